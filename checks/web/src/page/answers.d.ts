@@ -10,7 +10,15 @@ export interface Run {
   is_final: boolean;
   end: number;
   all_events_from: number;
-  reached: ({ at: number; evidence: string } | null)[];
+  reached: ({ at: number; position: number; evidence: string } | null)[];
+  scenes: ({ from: number; to: number } | null)[];
+  measurements: Measurement[];
+}
+
+export interface Measurement {
+  at: number;
+  read_mode: string;
+  read_ms: number;
 }
 
 export interface PlayedLine {
@@ -27,13 +35,15 @@ export interface Lesson {
   text: string;
   slides: Slide[];
   guarantees: string[];
-  goals: { text: string; rank: number }[];
-  hint: string;
+  goals: { text: string; hint: string }[];
+  sizes: number[];
   /** The name of a lesson of the course, or the whole text of any other. */
   source: string;
   slide: Slide;
   /** The number of `slide`, from 1. */
   number: number;
+  /** The name from which the seed of the task was made. */
+  learnerName: string;
 }
 
 export interface Slide {
@@ -41,11 +51,21 @@ export interface Slide {
   text: string;
   answers: { text: string; is_right: boolean; reason: string }[];
   scenario: string;
-  earlier: number;
+  introduced?: string[] | null;
+  introduces?: string[];
+}
+
+export interface CourseEntry {
+  name: string;
+  title: string;
+  summary: string;
+  minutes: number;
+  is_basic: boolean;
+  is_required: boolean;
 }
 
 export interface Catalogue {
-  course: [name: string, title: string][];
+  course: CourseEntry[];
   syntax: [heading: string, forms: [usage: string, help: string][]][];
   stories: { name: string; title: string; scenario: string }[];
   rules: Rule[];

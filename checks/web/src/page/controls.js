@@ -6,6 +6,7 @@
 import { linkChoices, messageChoices, repairLines, serverChoices } from "#page/choices.js";
 import { partitionForm, settingsForm } from "#page/forms.js";
 import { openHandIn, saveHandIn } from "#page/hand-in.js";
+import { MEASURE_LINE } from "#page/latencies.js";
 import { clickedBox, openMenu } from "#page/menus.js";
 import { readLine, writeLine } from "#page/scenario.js";
 import { blurAfterMouseClick, download, notify, openPanel, showError } from "#page/widgets.js";
@@ -15,6 +16,7 @@ import { timeText } from "#viewer/words.js";
 const LINE_BUTTONS = {
   put: (lab) => writeLine(lab.session.run, lab.viewer.leaders[0]),
   get: (lab) => readLine(lab.session.run, lab.viewer.leaders[0]),
+  load: () => MEASURE_LINE,
   heal: (lab) => repairLines(lab.viewer.faults).join("\n"),
   add: (lab) => `propose add ${nextServerName(Object.keys(lab.viewer.state))}`,
 };

@@ -16,7 +16,7 @@ export function openHandIn(learner, course) {
   nameBox.oninput = () => learner.rename(nameBox.value);
   find("#hand-in .main").disabled = Object.keys(solved).length === 0;
 
-  const titles = new Map(course);
+  const titles = new Map(course.map(({ name, title }) => [name, title]));
   const items = lessonsInOrder(course, solved).map((lesson) => {
     if (solved[lesson]) {
       return solvedItem(solved[lesson], (words) => learner.explain(lesson, words));
@@ -40,7 +40,7 @@ export async function saveHandIn(learner, course, engine) {
 
 /** Returns the lessons of the course, and then all others whose tasks are solved. */
 function lessonsInOrder(course, solved) {
-  const names = course.map(([name]) => name);
+  const names = course.map(({ name }) => name);
   return [...new Set([...names, ...Object.keys(solved)])];
 }
 

@@ -1,7 +1,7 @@
 // The first page: a cluster at work, the course, famous counterexamples, scenarios and recorded
 // runs.
 
-/** @import { Catalogue, Rule } from "#page/answers.js" */
+/** @import { Catalogue, CourseEntry, Rule } from "#page/answers.js" */
 import { address } from "#page/address.js";
 import { newCluster } from "#page/scenario.js";
 import { find } from "#page/widgets.js";
@@ -55,16 +55,44 @@ export function drawHome(catalogue, solved, runs) {
   drawRuns(runs);
 }
 
+/** @param {CourseEntry[]} course */
 function drawCourse(course, solved) {
-  const [firstUnsolved] = course.find(([name]) => !solved[name]) ?? course[0];
+  const firstUnsolved = course.find(({ name }) => !solved[name]) ?? course[0];
   const start = find("#start");
-  start.href = address({ lesson: firstUnsolved });
+  start.href = address({ lesson: firstUnsolved.name });
   start.textContent = Object.keys(solved).length ? "Continue the course" : "Start the course";
 
-  const cards = course.map(([lesson, title], index) =>
-    card({ lesson }, `${index + 1}. ${title}`, solved[lesson] && "✓ solved"),
+  const cardOf = (lesson) => lessonCard(lesson, course.indexOf(lesson) + 1, solved[lesson.name]);
+  const drawGroup = (selector, lessons) => {
+    const minutes = lessons.reduce((sum, lesson) => sum + lesson.minutes, 0);
+    find(`${selector} h2 span`).textContent = `${lessons.length} lessons, about ${minutes} minutes`;
+    find(`${selector} ol`).replaceChildren(...lessons.map(cardOf));
+  };
+  drawGroup(
+    "#basic",
+    course.filter((lesson) => lesson.is_basic),
   );
-  find("#course").replaceChildren(...cards);
+  drawGroup(
+    "#advanced",
+    course.filter((lesson) => !lesson.is_basic),
+  );
+
+  const required = course.filter((lesson) => lesson.is_required);
+  const solvedCount = required.filter(({ name }) => solved[name]).length;
+  find("#progress").textContent =
+    `You have solved ${solvedCount} of the ${required.length} required tasks.`;
+}
+
+/** @param {CourseEntry} lesson */
+function lessonCard({ name, title, summary, minutes, is_required: isRequired }, number, solution) {
+  const badges = html(
+    "small",
+    {},
+    `${minutes} min`,
+    isRequired && html("b", { class: "required" }, "required"),
+    Boolean(solution) && html("b", { class: "solved" }, "✓ solved"),
+  );
+  return card({ lesson: name }, `${number}. ${title}`, summary, badges);
 }
 
 /** @param {Rule[]} rules */
@@ -108,8 +136,8 @@ function link(parts, ...content) {
   return html("a", { href: address(parts) }, content);
 }
 
-function card(parts, title, text) {
-  return html("li", {}, link(parts, html("strong", {}, title), html("span", {}, text)));
+function card(parts, title, text, badges = null) {
+  return html("li", {}, link(parts, html("strong", {}, title), html("span", {}, text), badges));
 }
 
 /** Returns a text without backquotes, and without references to sections of the paper. */

@@ -14,6 +14,7 @@ import { stageHandlers } from "#page/controls.js";
 import { Editor } from "#page/editor.js";
 import { isAbandoned } from "#page/engine.js";
 import { DEMO, drawHome } from "#page/home.js";
+import { drawLatencies } from "#page/latencies.js";
 import { Learner } from "#page/learner.js";
 import { SlideView } from "#page/lesson.js";
 import { openRecordedRun } from "#page/recorded.js";
@@ -68,7 +69,13 @@ export class Lab {
     this.addressBar = addressBar;
     this.catalogue = catalogue;
     this.editor = new Editor(catalogue.syntax);
-    this.session = new Session({ engine, addressBar, now: () => this.viewer.time, notify });
+    this.session = new Session({
+      engine,
+      addressBar,
+      learner: this.learner,
+      now: () => this.viewer.time,
+      notify,
+    });
   }
 
   get viewer() {
@@ -86,6 +93,8 @@ export class Lab {
 
   /** Does something to the session as soon as earlier actions are done, if there still is one. */
   inTurn(action) {
+    // A slide must not start to move under a menu, or during an action.
+    this.#slideView?.endReading();
     this.#turns.take(async () => {
       await this.#opening;
       if (this.session.run) await action();
@@ -104,6 +113,7 @@ export class Lab {
   async #open() {
     this.engine.abandon();
     notify(null);
+    this.#slideView?.endReading();
     this.viewer?.pause();
     if (!find("#events").open) closePanel();
 
@@ -145,7 +155,7 @@ export class Lab {
   /** Opens a scenario or a slide, given the parts of its address. */
   async openSession(parts) {
     await this.session.open(parts);
-    const { run, lesson } = this.session;
+    const { run, lesson, scene } = this.session;
 
     this.#reset("lab");
     if (lesson) {
@@ -168,13 +178,12 @@ export class Lab {
           "Click a server, a link or a message to cause a fault, and watch how Raft responds.",
         );
       }
-    } else if (parts.scenario || this.session.slideStart === null) {
-      // This is the learner's own attempt, or a slide that adds no commands, so show its end.
-      viewer.seek(viewer.length);
+    } else if (scene && scene.from < scene.to) {
+      viewer.seek(scene.from);
+      this.#slideView.playAfterReading(viewer);
     } else {
-      // Play what this slide adds, starting just before its first command.
-      viewer.seek(viewer.momentAt(this.session.slideStart - 1));
-      viewer.play();
+      // This is a task, or a slide in which nothing moves, so show its end.
+      viewer.seek(viewer.length);
     }
   }
 
@@ -313,15 +322,16 @@ export class Lab {
 
   /** Returns the moment from which playback starts if the user presses play at the last event. */
   #resume() {
-    const replayFrom = this.session.resume();
-    return replayFrom === null ? this.viewer.moment : this.viewer.momentAt(replayFrom - 1);
+    return this.session.resume() ?? this.viewer.moment;
   }
 
   // Drawing
 
   /** @param {"home" | "lab"} page */
   #reset(page) {
+    this.#slideView?.endReading();
     this.screen.reset(page);
+    find("#viewer").inert = this.session.needsName;
     this.#shownRun = null;
     this.#slideView = null;
   }
@@ -341,22 +351,20 @@ export class Lab {
 
   #showSlide(lesson) {
     const { course } = this.catalogue;
-    const index = course.findIndex(([name]) => name === lesson.source);
+    const index = course.findIndex(({ name }) => name === lesson.source);
     const isInCourse = index >= 0;
     const title = isInCourse ? `${index + 1}. ${lesson.title}` : lesson.title;
     this.screen.showTitle({ summary: [title] });
 
-    this.#slideView = new SlideView(lesson, {
+    this.#slideView = new SlideView(this.session, {
       learner: this.learner,
       addressBar: this.addressBar,
-      nextLesson: isInCourse ? course[index + 1]?.[0] : undefined,
-      onCheck: () => this.inTurn(() => this.#checkTask()),
+      nextLesson: isInCourse ? course[index + 1]?.name : undefined,
+      onName: (name) => {
+        this.learner.rename(name);
+        this.followAddress();
+      },
     });
-  }
-
-  #checkTask() {
-    this.viewer.seek(this.viewer.length);
-    this.#slideView.check(this.session.run);
   }
 
   /**
@@ -408,10 +416,11 @@ export class Lab {
     if (!viewer) return;
 
     this.screen.showGuarantees(session.run);
+    drawLatencies(session.run?.measurements ?? [], viewer.time);
     session.cancelSave();
     if (!session.run) return;
 
-    this.#slideView?.drawGoals(session.run, viewer.time);
+    this.#slideView?.drawMoment(viewer);
     find("[data-do=heal]").disabled = repairLines(viewer.faults).length === 0;
     if (!viewer.isPlaying) session.saveSoon();
   }

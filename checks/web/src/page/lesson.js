@@ -1,171 +1,166 @@
 // The current slide of a lesson: its caption, its question or task, and its buttons.
 
 /** @import { AddressBar } from "#page/address.js" */
-/** @import { Lesson, Run } from "#page/answers.js" */
 /** @import { Learner } from "#page/learner.js" */
-import { openMenu } from "#page/menus.js";
-import { disabledRule, resizedCluster } from "#page/scenario.js";
+/** @import { Session } from "#page/session.js" */
+/** @import { Viewer } from "#viewer/main.js" */
+import { readingTime } from "#page/reading.js";
+import { TaskView, nameForm } from "#page/task.js";
 import { button, find } from "#page/widgets.js";
 import { html, withCode } from "#viewer/dom.js";
 
+const NAME_QUESTION = "Before your first task: what is your name?";
+const NAME_REASON =
+  "Your clusters are made from it, and it goes on your hand-in, but it stays in this browser.";
+
 export class SlideView {
+  #session;
   #lesson;
-  #learner;
   #addressBar;
-  /** The line that answers the learner. */
+  #section = find("#lesson");
+  /** The line that answers the learner, unless the slide is the task. */
   #response = html("p", { id: "response" });
   #nextButton;
-  /** An item for each goal, if the slide is the task. */
-  #goalItems;
+  /** @type {TaskView | null} */
+  #task = null;
+  /** The pause before playback, while it lasts: its timer, its button, and the moment it shows. */
+  #reading = null;
 
   /**
-   * Draws the slide at which a lesson is open.
-   * @param {Lesson} lesson
+   * Draws the slide at which the session's lesson is open.
+   * @param {Session} session
    * @param {object} surroundings
    * @param {Learner} surroundings.learner
    * @param {AddressBar} surroundings.addressBar
    * @param {string | undefined} surroundings.nextLesson The name of the course's next lesson.
-   * @param {() => void} surroundings.onCheck Is called if the learner asks for a check of the task.
+   * @param {(name: string) => void} surroundings.onName Is called with the learner's name.
    */
-  constructor(lesson, { learner, addressBar, nextLesson, onCheck }) {
-    const { kind, text } = lesson.slide;
+  constructor(session, { learner, addressBar, nextLesson, onName }) {
+    const { lesson } = session;
+    this.#session = session;
     this.#lesson = lesson;
-    this.#learner = learner;
     this.#addressBar = addressBar;
-    this.#goalItems = kind === "task" ? lesson.goals.map(() => html("li")) : [];
-
-    // "Next" stands out only if the slide asks nothing of the learner.
-    const isOnlyText = kind === "say" || kind === "conclude";
     this.#nextButton = this.#createNextButton(nextLesson);
     this.#nextButton.id = "next";
-    this.#nextButton.className = isOnlyText ? "main" : "";
+    this.#section.className = lesson.slide.kind;
 
-    const prefix = kind === "task" && html("b", {}, "Your turn. ");
-    const caption = html("p", { class: "caption", tabindex: -1 }, prefix, withCode(text));
-    const section = find("#lesson");
-    section.className = kind;
-    section.replaceChildren(
-      html("div", {}, caption, this.#content(), this.#response),
-      this.#navigation(onCheck),
-    );
-
-    const focused = isOnlyText ? this.#nextButton : caption;
-    focused.focus({ preventScroll: true });
-  }
-
-  /**
-   * Ticks the goals that are reached up to a time. With the last one, the task is solved.
-   * @param {Run} run
-   */
-  drawGoals(run, time) {
-    const isReached = (goal) => goal?.at <= time;
-    const hadOpenGoal = this.#goalItems.some((item) => item.className !== "right");
-    if (hadOpenGoal && run.reached.every(isReached)) this.#learner.solve(this.#lesson, run);
-
-    for (const [index, item] of this.#goalItems.entries()) {
-      const goal = this.#lesson.goals[index];
-      const isDone = isReached(run.reached[index]);
-      const text = isDone ? `✓ ${goal.text}` : `${goal.rank}. ${goal.text}`;
-      // Screen readers announce every change, so leave an item alone if it is the same.
-      if (item.textContent === text) continue;
-      item.textContent = text;
-      item.className = isDone ? "right" : "";
-      item.title = isDone ? run.reached[index].evidence : "";
+    if (session.needsName) {
+      this.#drawNameQuestion(onName);
+    } else if (lesson.slide.kind === "task") {
+      this.#task = new TaskView(lesson, { learner, addressBar });
+      const caption = [html("b", {}, "Your turn. "), withCode(lesson.slide.text)];
+      this.#draw(caption, this.#task.content, this.#task.buttons);
+    } else {
+      this.#drawExplanation();
     }
   }
 
   /**
-   * Says whether a run solves the task, and if so, keeps it for the hand-in.
-   * @param {Run} run
+   * Plays the slide after a pause in which the learner can read the caption.
+   * @param {Viewer} viewer
    */
-  check(run) {
-    const lesson = this.#lesson;
-    if (disabledRule(run.text) !== disabledRule(lesson.slide.scenario)) {
-      this.#reject("Not yet.", "A solution counts only if it uses the same rules as the lesson.");
+  playAfterReading(viewer) {
+    const duration = readingTime(this.#lesson.slide.text, viewer.speed);
+    const play = () => {
+      this.endReading();
+      viewer.play();
+    };
+    if (duration === 0) {
+      play();
       return;
     }
 
-    const missing = lesson.goals.find((_, index) => !run.reached[index]);
-    if (missing) {
-      const order = missing.rank > 1 ? ` after goal ${missing.rank - 1}` : "";
-      this.#reject(
-        "Not yet.",
-        `Still missing${order}: ${missing.text}. Keep trying, or press play to let time pass.`,
-      );
-      return;
-    }
+    // Skipping is the main button for now, so that the space key does not leave the slide unseen.
+    const skipButton = button("Play now", play, { class: "main" });
+    this.#reading = { timer: setTimeout(play, duration), skipButton, moment: viewer.moment };
+    this.#section.style.setProperty("--reading-time", `${duration}ms`);
+    this.#section.classList.add("reading");
+    find("#lesson nav").append(skipButton);
+    this.#nextButton.className = "";
+    skipButton.focus({ preventScroll: true });
+  }
 
-    this.#learner.solve(lesson, run);
-    this.#accept("Solved.", "This session is now in your hand-in, where you can explain it.");
+  /** Ends the pause for reading, if it is going on, without starting playback. */
+  endReading() {
+    if (!this.#reading) return;
+    const { timer, skipButton } = this.#reading;
+    this.#reading = null;
+    clearTimeout(timer);
+    this.#section.classList.remove("reading");
+
+    this.#nextButton.className = this.#lesson.slide.kind === "ask" ? "" : "main";
+    if (document.activeElement === skipButton) this.#nextButton.focus({ preventScroll: true });
+    skipButton.remove();
+  }
+
+  /**
+   * Updates the slide for the moment on the stage.
+   * @param {Viewer} viewer
+   */
+  drawMoment(viewer) {
+    // A learner who steps or plays by hand has stopped reading.
+    if (viewer.moment !== this.#reading?.moment) this.endReading();
+    if (!this.#task) return;
+
+    const wasSolved = this.#task.isSolved;
+    this.#task.draw(this.#session, viewer);
+    const { isSolved } = this.#task;
+    const goesOn = isSolved && this.#lesson.guarantees.length === 0;
+    this.#nextButton.className = goesOn ? "main" : "";
+    this.#section.classList.toggle("solved", isSolved);
+    if (isSolved && !wasSolved) find("#lesson .main")?.focus({ preventScroll: true });
   }
 
   /** Responds to an action of the learner, which is expected only in the task. */
   noteAction() {
-    const isTask = this.#lesson.slide.kind === "task";
-    this.#response.textContent = isTask
-      ? ""
-      : "You are now trying your own ideas. Press “Next” to return to the lesson.";
+    this.#response.textContent =
+      "You are now trying your own ideas. Press “Next” to return to the lesson.";
   }
 
-  /** Returns what is below the caption, if anything. */
-  #content() {
-    const { slide, guarantees } = this.#lesson;
-    switch (slide.kind) {
-      case "ask":
-        return html(
-          "p",
-          { class: "tools" },
-          slide.answers.map((answer) => this.#answerButton(answer)),
-        );
-      case "conclude":
-        if (guarantees.length === 0) return null;
-        return html("p", {}, "The guarantee behind it: ", html("b", {}, guarantees.join(" · ")));
-      case "task":
-        return html("ol", { class: "tools", "aria-label": "Goals" }, this.#goalItems);
-      case "say":
-        return null;
-    }
+  #drawExplanation() {
+    const { slide, slides, number } = this.#lesson;
+    const answers = slide.answers.map((answer) => this.#answerButton(answer));
+    const question = answers.length > 0 && html("p", { class: "tools" }, answers);
+    const counter = html("span", {}, `${number} of ${slides.length}`);
+    this.#draw(withCode(slide.text), [question, this.#response], [counter]);
+
+    // "Next" stands out only if the slide asks nothing of the learner.
+    if (!question) this.#emphasizeNext();
   }
 
-  #answerButton({ text, is_right: isRight, reason }) {
-    return button(text, (event) => {
-      event.target.className = isRight ? "right" : "wrong";
-      if (isRight) {
-        this.#accept("Right.", reason);
-      } else {
-        this.#reject("No.", reason);
-      }
-    });
+  #drawNameQuestion(onName) {
+    this.#section.classList.add("naming");
+    this.#draw([NAME_QUESTION], [html("p", {}, NAME_REASON), nameForm(onName)], []);
+    find("#lesson input").focus({ preventScroll: true });
   }
 
-  #navigation(onCheck) {
-    const { slide, slides, number, hint } = this.#lesson;
+  /** Draws a caption with `content` below it. `extras` go below the buttons "Back" and "Next". */
+  #draw(captionParts, content, extras) {
+    const { number } = this.#lesson;
+    const caption = html("p", { class: "caption", tabindex: -1 }, ...captionParts);
     const back = button("Back", () => this.#visit({ slide: number - 1 }), {
       disabled: number === 1,
     });
-    if (slide.kind !== "task") {
-      return html(
-        "nav",
-        {},
-        back,
-        this.#nextButton,
-        html("span", {}, `${number} of ${slides.length}`),
-      );
-    }
-
-    return html(
-      "nav",
-      {},
-      button("Hint", () => this.#response.replaceChildren(hint), { disabled: !hint }),
-      button("Check", onCheck, { class: "main" }),
-      back,
-      this.#nextButton,
-      html(
-        "span",
-        {},
-        button("Start over", (event) => this.#offerClusters(event.target)),
-      ),
+    this.#section.replaceChildren(
+      html("div", {}, caption, content),
+      html("nav", {}, back, this.#nextButton, extras),
     );
+    caption.focus({ preventScroll: true });
+  }
+
+  #answerButton({ text, is_right: isRight, reason }) {
+    const look = isRight ? "right" : "wrong";
+    return button(text, (event) => {
+      event.target.className = look;
+      const verdict = html("b", { class: look }, isRight ? "Right." : "No.");
+      this.#response.replaceChildren(verdict, " ", ...withCode(reason));
+      if (isRight) this.#emphasizeNext();
+    });
+  }
+
+  #emphasizeNext() {
+    this.#nextButton.className = "main";
+    this.#nextButton.focus({ preventScroll: true });
   }
 
   #createNextButton(nextLesson) {
@@ -175,38 +170,7 @@ export class SlideView {
     return button("Finish", () => this.#addressBar.visit({}));
   }
 
-  /** Opens a menu with the clusters on which the task can be started again. */
-  #offerClusters(anchor) {
-    const { slide, number } = this.#lesson;
-    const actions = [3, 5].map((size) => ({
-      label: `A new cluster of ${size}`,
-      action: () => this.#visit({ scenario: resizedCluster(slide.scenario, size), slide: number }),
-    }));
-    actions.push({ label: "The lesson's cluster", action: () => this.#visit({ slide: number }) });
-    openMenu(anchor.getBoundingClientRect(), { title: "Solve the task with", actions });
-  }
-
   #visit(parts) {
     this.#addressBar.visit({ lesson: this.#lesson.source, ...parts });
-  }
-
-  #reject(verdict, reason) {
-    this.#response.replaceChildren(
-      html("b", { class: "wrong" }, verdict),
-      " ",
-      ...withCode(reason),
-    );
-  }
-
-  /** Confirms an answer or a solution, and makes "Next" the main button. */
-  #accept(verdict, reason) {
-    this.#response.replaceChildren(
-      html("b", { class: "right" }, verdict),
-      " ",
-      ...withCode(reason),
-    );
-    find("#lesson .main")?.classList.remove("main");
-    this.#nextButton.className = "main";
-    this.#nextButton.focus({ preventScroll: true });
   }
 }

@@ -16,14 +16,14 @@ export function newCluster(size, rest = "wait 3s") {
   return `up ${size} ${TEACHING_FLAGS.join(" ")}\n${rest}\n`;
 }
 
-/**
- * Returns a new cluster of another size, with the flags that the servers of a scenario end with.
- */
+/** Returns the same scenario with another number of servers at its start. */
 export function resizedCluster(text, size) {
-  const [upLine] = text.split("\n");
-  const laterFlags = text.match(/(?<=^restart all ).*/gm) ?? [];
-  const withoutComments = [upLine, ...laterFlags].map((part) => part.replace(/#.*/, ""));
-  return `${withoutComments.join(" ").replace(/\d+/, size)}\nwait 500ms\n`;
+  return text.replace(/^up\s+\d+/m, `up ${size}`);
+}
+
+/** Returns the seed that a scenario sets, if any. */
+export function seedOf(text) {
+  return /^seed\s+(\d+)/m.exec(text)?.[1];
 }
 
 /** Returns whether a text has captions, which make a scenario a lesson. */

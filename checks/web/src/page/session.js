@@ -8,12 +8,21 @@
 /** @import { AddressBar } from "#page/address.js" */
 /** @import { Lesson, Run } from "#page/answers.js" */
 /** @import { Engine } from "#page/engine.js" */
+/** @import { Learner } from "#page/learner.js" */
 import { Refusal, isAbandoned } from "#page/engine.js";
-import { extended, flagAt, isLesson, lastActionTime, upTo } from "#page/scenario.js";
+import {
+  disabledRule,
+  extended,
+  flagAt,
+  isLesson,
+  lastActionTime,
+  seedOf,
+  upTo,
+} from "#page/scenario.js";
 
 /** Simulated time that playback adds to the scenario at once, in microseconds. */
 export const EXTENSION_US = 4e6;
-/** Simulated time without an action after which playback stops, outside of lessons. */
+/** Simulated time without an action after which playback stops at the latest. */
 const IDLE_US = 20e6;
 
 /** Real time after which the user is told that a simulation is still running, in milliseconds. */
@@ -40,11 +49,14 @@ export class Session {
   /** The run that is being extended, if any. */
   #extending = null;
   /** Simulated time from which playback no longer extends the scenario. */
-  #stopsAt = 0;
+  #idleAt = 0;
+  /** Simulated time up to which it does so anyway, because the user has pressed play. */
+  #resumedUntil = 0;
   #saveTimer;
 
   #engine;
   #addressBar;
+  #learner;
   #now;
   #notify;
 
@@ -52,12 +64,14 @@ export class Session {
    * @param {object} surroundings
    * @param {Pick<Engine, "call" | "abandon">} surroundings.engine
    * @param {AddressBar} surroundings.addressBar
+   * @param {Pick<Learner, "name" | "solve">} surroundings.learner
    * @param {() => number} surroundings.now Returns the time on the stage, in microseconds.
    * @param {(text: string | null) => void} surroundings.notify Shows a notice, or removes it.
    */
-  constructor({ engine, addressBar, now, notify }) {
+  constructor({ engine, addressBar, learner, now, notify }) {
     this.#engine = engine;
     this.#addressBar = addressBar;
+    this.#learner = learner;
     this.#now = now;
     this.#notify = notify;
   }
@@ -82,9 +96,30 @@ export class Session {
     return this.#run.text === this.#lesson?.slide.scenario;
   }
 
-  /** The time at which the slide's own commands start, or `null` if it adds none. */
-  get slideStart() {
-    return this.#run.lines[this.#lesson.slide.earlier]?.from_us ?? null;
+  /** The events that the open slide plays, or `null` if the run is not that slide's own. */
+  get scene() {
+    return sceneOf(this.#run, this.#lesson);
+  }
+
+  /** True if the open slide is a task that cannot begin, because its seed comes from the name. */
+  get needsName() {
+    return isTask(this.#lesson) && this.isScripted && !this.#lesson.learnerName;
+  }
+
+  /**
+   * The way in which the run differs from the task's cluster, so that it cannot be a solution.
+   * @returns {"rules" | "seed" | null}
+   */
+  get obstacle() {
+    const { text } = this.#run;
+    const { scenario } = this.#lesson.slide;
+    if (disabledRule(text) !== disabledRule(scenario)) return "rules";
+    return seedOf(text) === seedOf(scenario) ? null : "seed";
+  }
+
+  get #isSolution() {
+    if (!this.#run || !isTask(this.#lesson)) return false;
+    return !this.obstacle && this.#run.reached.every(Boolean);
   }
 
   /** The time of the user's next action: one microsecond after everything that is shown. */
@@ -115,9 +150,10 @@ export class Session {
     const isSameLesson = !scenario && source === this.#lesson?.source;
     const prepared = isSameLesson ? this.#preparedResult(text) : null;
 
-    this.#run = await this.#simulateWithNotice(text, lesson, prepared);
+    const run = await this.#simulateWithNotice(text, lesson, prepared);
+    this.close();
     this.#lesson = lesson;
-    this.#modelOrigin = null;
+    this.#setRun(run);
 
     // Simulate the next slide in advance. Slide numbers count from 1, so `number` is its index.
     const nextSlide = lesson?.slides[lesson.number];
@@ -134,6 +170,23 @@ export class Session {
     this.#modelOrigin = modelOrigin;
   }
 
+  /**
+   * Goes on with a run. If it is the first to solve the task, the learner keeps it at once: they
+   * may leave before playback gets to the last goal.
+   * @param {Run} run
+   */
+  #setRun(run) {
+    const wasSolution = this.#isSolution;
+    this.#run = untilRest(run, this.#lesson);
+    if (this.#isSolution && !wasSolution) this.#learner.solve(this.#lesson, this.#run);
+
+    // A lesson waits for the learner, but not in the middle of an election that their task has
+    // caused. Any other cluster keeps running for a while.
+    const awaitsElection = isTask(this.#lesson) && !this.#isSolution && isElecting(run);
+    const keepsRunning = !this.#lesson || awaitsElection;
+    this.#idleAt = keepsRunning ? lastActionTime(run) + IDLE_US : 0;
+  }
+
   /** @returns {Promise<Lesson>} */
   async #lessonAt(source, slideNumber) {
     // An address can contain the whole text of a lesson, followed by the slide number. If that
@@ -142,12 +195,15 @@ export class Session {
       throw new Error("Its end is cut off. Ask the sender for the whole link.");
     }
 
-    const isOpen = source === this.#lesson?.source;
-    const lesson = isOpen ? this.#lesson : await this.#engine.call("lesson", { lesson: source });
+    const { name } = this.#learner;
+    const isOpen = source === this.#lesson?.source && name === this.#lesson.learnerName;
+    const lesson = isOpen
+      ? this.#lesson
+      : await this.#engine.call("lesson", { lesson: source, name });
     const number = Number(slideNumber ?? 1);
     const slide = lesson.slides[number - 1];
     if (!slide) throw new Error(`This lesson has the slides 1 to ${lesson.slides.length}.`);
-    return { ...lesson, source, slide, number };
+    return { ...lesson, source, slide, number, learnerName: name };
   }
 
   // Actions of the user
@@ -166,7 +222,7 @@ export class Session {
 
     const run = await this.#simulateWithNotice(text, this.#lesson, prepared);
     this.#push(this.#addressParts(text, time));
-    this.#run = run;
+    this.#setRun(run);
   }
 
   /**
@@ -230,7 +286,7 @@ export class Session {
    */
   get stopReason() {
     if (!extended(this.#run, EXTENSION_US)) return "final";
-    return this.#run.end >= this.#stopsAt ? "idle" : null;
+    return this.#run.end >= Math.max(this.#idleAt, this.#resumedUntil) ? "idle" : null;
   }
 
   /** Adds time to the end of the scenario. Returns false if something else has happened first. */
@@ -240,7 +296,7 @@ export class Session {
     try {
       const longer = await simulate(this.#engine, extended(run, EXTENSION_US), this.#lesson);
       if (this.#run !== run) return false;
-      this.#run = longer;
+      this.#setRun(longer);
       return true;
     } catch (error) {
       if (isAbandoned(error) || this.#run !== run) return false;
@@ -251,17 +307,14 @@ export class Session {
   }
 
   /**
-   * Handles the play button at the end of the run. A slide plays again, and its start time is
-   * returned. Any other session gets more time, and the result is `null`.
+   * Handles the play button at the end of the run. A slide in which something moves plays again,
+   * and its first moment is returned. Any other session gets more time, and the result is `null`.
    */
   resume() {
-    const replays =
-      this.isScripted && this.#lesson.slide.kind !== "task" && this.slideStart !== null;
-    if (replays) {
-      this.#stopsAt = 0;
-      return this.slideStart;
-    }
-    this.#stopsAt = this.#run.end + (this.#lesson ? EXTENSION_US : IDLE_US);
+    const { scene } = this;
+    if (scene && scene.from < scene.to) return scene.from;
+
+    this.#resumedUntil = this.#run.end + (this.#lesson ? EXTENSION_US : IDLE_US);
     return null;
   }
 
@@ -312,9 +365,7 @@ export class Session {
       clearTimeout(notice);
     }
     this.#notify(null);
-
-    // A lesson waits for the learner, while any other cluster keeps running for a while.
-    this.#stopsAt = lesson ? 0 : lastActionTime(run) + IDLE_US;
+    this.#resumedUntil = 0;
     return run;
   }
 
@@ -338,4 +389,40 @@ export class Session {
 export async function simulate(engine, text, lesson = null) {
   const played = await engine.call("play", { scenario: text, lesson: lesson?.source });
   return { ...played, text };
+}
+
+/** @param {Lesson | null} lesson */
+function isTask(lesson) {
+  return lesson?.slide.kind === "task";
+}
+
+/**
+ * @param {Run} run
+ * @param {Lesson | null} lesson
+ */
+function sceneOf(run, lesson) {
+  return lesson ? (run.scenes[lesson.number - 1] ?? null) : null;
+}
+
+/**
+ * Returns the run of a slide without the events after the one on which that slide rests. Any other
+ * run is returned as it is.
+ * @param {Run} run
+ * @param {Lesson | null} lesson
+ */
+function untilRest(run, lesson) {
+  const scene = sceneOf(run, lesson);
+  if (!scene) return run;
+  return { ...run, stream: { ...run.stream, events: run.stream.events.slice(0, scene.to) } };
+}
+
+/**
+ * Returns whether a run ends without a leader, or while a server wants to become one.
+ * @param {Run} run
+ */
+function isElecting({ stream }) {
+  const states = Object.assign({}, stream.initial, ...stream.events.map((event) => event.after));
+  const running = Object.values(states).filter(({ status }) => status !== "down");
+  const roles = running.map(({ role }) => role);
+  return roles.includes("candidate") || !roles.includes("leader");
 }

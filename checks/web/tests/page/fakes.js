@@ -9,9 +9,9 @@ const MICROSECONDS = { us: 1, ms: 1e3, s: 1e6 };
 export const LESSON = {
   title: "Two of three",
   slides: [
-    { kind: "say", scenario: "up 3\nwait 1s", earlier: 0 },
-    { kind: "say", scenario: "up 3\nwait 1s\nkill n1\nwait 1s", earlier: 2 },
-    { kind: "task", scenario: "up 3\nwait 1s\nkill n1\nwait 1s", earlier: 4 },
+    { kind: "say", scenario: "up 3\nwait 1s" },
+    { kind: "say", scenario: "up 3\nwait 1s\nkill n1\nwait 1s" },
+    { kind: "task", scenario: "up 3\nwait 500ms" },
   ],
 };
 
@@ -57,12 +57,12 @@ class FakeEngine {
     this.#controller = new AbortController();
   }
 
-  async call(name, { scenario }) {
+  async call(name, { scenario, name: learnerName }) {
     const { signal } = this.#controller;
     if (name === "play") this.played.push(scenario);
     await this.gate;
     signal.throwIfAborted();
-    return name === "lesson" ? LESSON : play(scenario);
+    return name === "lesson" ? seededLesson(learnerName) : play(scenario);
   }
 
   /** Holds back the answers to all calls from now on, until the returned function is called. */
@@ -75,7 +75,16 @@ class FakeEngine {
   }
 }
 
-/** Returns the run of a scenario, with the times of its lines but without events. */
+/** Returns the lesson with a task whose seed is the length of the learner's name. */
+function seededLesson(name = "") {
+  const task = { kind: "task", scenario: `up 3\nseed ${name.length}\nwait 500ms` };
+  return { ...LESSON, slides: LESSON.slides.with(-1, task) };
+}
+
+/**
+ * Returns the run of a scenario, with one event for each line. n1 leads until it is killed, the
+ * only goal is to kill n2, and the second slide plays only its first own event.
+ */
 export function play(text) {
   const lines = [];
   let time = 0;
@@ -95,7 +104,17 @@ export function play(text) {
   }
 
   const verdict = text.includes("expect failure") ? { name: "UNEXPECTED", text: "no" } : undefined;
-  return { text, lines, end: time, is_final: text.includes("down"), stream: { verdict } };
+  const initial = { n1: { role: text.includes("kill n1") ? "follower" : "leader" } };
+  const events = lines.map((line) => ({ at: line.from_us }));
+  return {
+    text,
+    lines,
+    end: time,
+    is_final: text.includes("down"),
+    stream: { verdict, initial, events },
+    reached: [text.includes("kill n2") ? {} : null],
+    scenes: [null, text === LESSON.slides[1].scenario ? { from: 2, to: 3 } : null, null],
+  };
 }
 
 /** Follows a link, and returns the session with its surroundings. Set `stage.time` to seek. */
@@ -107,10 +126,12 @@ export async function openSession(parts) {
   const notify = (text) => {
     stage.notice = text;
   };
-  const session = new Session({ engine, addressBar, now: () => stage.time, notify });
+  const solutions = [];
+  const learner = { name: "Ada", solve: (_, run) => solutions.push(run.text) };
+  const session = new Session({ engine, addressBar, learner, now: () => stage.time, notify });
 
   addressBar.visit(parts);
   await session.open(addressBar.parts);
   addressBar.markShown();
-  return { session, addressBar, engine, stage };
+  return { session, addressBar, engine, stage, learner, solutions };
 }

@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
 import { Learner } from "#page/learner.js";
+import { readingTime } from "#page/reading.js";
 import {
   disabledRule,
   readLine,
@@ -50,9 +51,14 @@ test("writes and reads are numbered separately", () => {
   assert.equal(readLine(run), "get x as r2");
 });
 
-test("a new cluster for a task has the flags of the lesson's last restart", () => {
-  const text = resizedCluster("up 3 --pre-vote false\nrestart all --pre-vote true", 5);
-  assert.equal(text, "up 5 --pre-vote false --pre-vote true\nwait 500ms\n");
+test("a task that is started over with another size keeps its seed and its preparation", () => {
+  const rest = " --pre-vote false\nseed 7\nwait 500ms\nput x 1";
+  assert.equal(resizedCluster(`up 3${rest}`, 5), `up 5${rest}`);
+});
+
+test("a longer caption gets more time to be read, and the fastest playback gets none", () => {
+  assert.ok(readingTime("The leader crashes at once.", 1) > readingTime("It crashes.", 1));
+  assert.equal(readingTime("It crashes.", 12), 0);
 });
 
 test("tabs share the solutions, and a new solution keeps the explanation", () => {

@@ -123,12 +123,68 @@ test("a lesson opens at a slide, and prepares the next one", async () => {
 
 test("play repeats a slide, but lets time pass in a task", async () => {
   const { session } = await openSession({ lesson: "two", slide: 2 });
-  assert.equal(session.resume(), 1_000_000);
+  assert.equal(session.resume(), 2);
   assert.equal(session.stopReason, "idle");
 
   await session.open({ lesson: "two", slide: "3" });
   assert.equal(session.resume(), null);
   assert.equal(session.stopReason, null);
+});
+
+test("a slide shows no event after the one on which it rests, unless the learner acts", async () => {
+  const { session, stage } = await openSession({ lesson: "two", slide: 2 });
+  assert.equal(session.run.stream.events.length, 3);
+
+  stage.time = 1_500_000;
+  await session.addLine("kill n2");
+  assert.equal(session.scene, null);
+  assert.equal(session.run.stream.events.length, session.run.lines.length);
+});
+
+test("a task waits for a name, and then gets the cluster of that name", async () => {
+  const { session, learner } = await openSession({ lesson: "two" });
+  learner.name = "";
+  await session.open({ lesson: "two", slide: "3" });
+  assert.equal(session.needsName, true);
+
+  learner.name = "Grace";
+  await session.open({ lesson: "two", slide: "3" });
+  assert.equal(session.needsName, false);
+  assert.match(session.run.text, /seed 5/);
+});
+
+test("a solution is kept before playback gets to it, and only once", async () => {
+  const { session, solutions, stage } = await openSession({ lesson: "two", slide: 3 });
+  await session.addLine("kill n3");
+  assert.deepEqual(solutions, []);
+
+  stage.time = 1000;
+  await session.addLine("kill n2");
+  const solution = session.run.text;
+  stage.time = 2000;
+  await session.addLine("heal");
+  assert.deepEqual(solutions, [solution]);
+});
+
+test("neither another learner's session nor one on an earlier slide is a solution", async () => {
+  const scenario = "up 3\nseed 99\nkill n2\nwait 1s";
+  const { session, solutions } = await openSession({ lesson: "two", slide: 3, scenario });
+  assert.equal(session.obstacle, "seed");
+
+  await session.open({ lesson: "two", slide: "1" });
+  await session.addLine("kill n2");
+  assert.deepEqual(solutions, []);
+});
+
+test("the clock of a task stops after an action, unless an election is still to come", async () => {
+  const { session } = await openSession({ lesson: "two", slide: 3 });
+  await session.addLine("kill n3");
+  assert.equal(session.stopReason, "idle");
+
+  await session.addLine("kill n1");
+  assert.equal(session.stopReason, null);
+  while (!session.stopReason) await session.extend();
+  assert.ok(session.run.end >= 20e6);
 });
 
 test("the address of a lesson has a scenario only after the learner has acted", async () => {

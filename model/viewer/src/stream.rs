@@ -439,7 +439,7 @@ pub struct Disk {
 /// A fault that lasts for some time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fault {
-    /// Kind, such as `partition`, `pause`, `crash`, `disk` or `clock`.
+    /// Kind: `down`, `pause`, `link`, `disk` or `clock`.
     pub kind: String,
     /// Time at which the fault starts.
     pub from: u64,

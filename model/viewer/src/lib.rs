@@ -30,6 +30,7 @@ pub type Module = (&'static str, &'static str);
 /// The viewer's modules. `package.json` gives them the same names, for the tools that check them.
 const MODULES: &[Module] = &[
     ("#viewer/axis.js", include_str!("viewer/axis.js")),
+    ("#viewer/cells.js", include_str!("viewer/cells.js")),
     ("#viewer/changes.js", include_str!("viewer/changes.js")),
     ("#viewer/client.js", include_str!("viewer/client.js")),
     ("#viewer/curves.js", include_str!("viewer/curves.js")),
@@ -40,16 +41,23 @@ const MODULES: &[Module] = &[
     ("#viewer/grid.js", include_str!("viewer/grid.js")),
     ("#viewer/inspector.js", include_str!("viewer/inspector.js")),
     (
+        "#viewer/introduced.js",
+        include_str!("viewer/introduced.js"),
+    ),
+    (
         "#viewer/lane-drawing.js",
         include_str!("viewer/lane-drawing.js"),
     ),
     ("#viewer/lanes.js", include_str!("viewer/lanes.js")),
+    ("#viewer/legend.js", include_str!("viewer/legend.js")),
     ("#viewer/main.js", include_str!("viewer/main.js")),
+    ("#viewer/members.js", include_str!("viewer/members.js")),
     ("#viewer/network.js", include_str!("viewer/network.js")),
     ("#viewer/numbers.js", include_str!("viewer/numbers.js")),
     ("#viewer/player.js", include_str!("viewer/player.js")),
     ("#viewer/raft.js", include_str!("viewer/raft.js")),
     ("#viewer/sections.js", include_str!("viewer/sections.js")),
+    ("#viewer/server.js", include_str!("viewer/server.js")),
     ("#viewer/shapes.js", include_str!("viewer/shapes.js")),
     ("#viewer/stage.js", include_str!("viewer/stage.js")),
     ("#viewer/timeline.js", include_str!("viewer/timeline.js")),

@@ -1,6 +1,7 @@
 // Sentences about the difference between two states of a server.
 
 /** @import { ServerState } from "#viewer/stream.js" */
+import { membersText } from "#viewer/members.js";
 import { contains, deletedEntries, hasGrantedVote, statusOf } from "#viewer/raft.js";
 import { contentText, counted, writeText } from "#viewer/words.js";
 
@@ -71,7 +72,7 @@ function raftChanges(name, before, after) {
     ({ kind, value }) => kind === "configuration" && value === after.members,
   );
   if (after.members !== before.members && !isInLog) {
-    phrases.push(`uses the configuration ${after.members}`);
+    phrases.push(`uses the configuration with ${membersText(after.members ?? "")}`);
   }
   return phrases;
 }

@@ -3,9 +3,10 @@
 /** @import { Timeline } from "#viewer/timeline.js" */
 import { html, icon, svg } from "#viewer/dom.js";
 import { Path } from "#viewer/geometry.js";
-import { arrow } from "#viewer/shapes.js";
 
 const POSITION = { x: 34, y: 30 };
+/** Height at which the list of requests begins. */
+const LIST_TOP = 60;
 const REQUESTS_SHOWN = 3;
 
 export class Client {
@@ -18,8 +19,11 @@ export class Client {
     this.#timeline = timeline;
   }
 
-  /** Draws a moment. `positions` has the position of each server on the stage. */
-  draw(moment, positions) {
+  /**
+   * Draws a moment. `positions` has the position of each server on the stage, and `listWidth` is
+   * the width that the list of requests takes there.
+   */
+  draw(moment, positions, listWidth) {
     // A request's `from` and `to` are the moments at which it was sent and answered.
     const requests = [...this.#timeline.requests.values()]
       .filter((request) => request.from <= moment)
@@ -33,10 +37,7 @@ export class Client {
       const target = this.#target(request, moment, positions);
       const wasAnsweredEarlier = request.to < moment;
       if (!target || wasAnsweredEarlier) continue;
-      const path = new Path(POSITION, target);
-      const ends = [path.at(0), path.at(1)];
-      if (request.to === moment) ends.reverse();
-      arrows.push(arrow("rv-asks", ends[0], ends[1]));
+      arrows.push(requestArrow(target, listWidth, { isAnswer: request.to === moment }));
     }
 
     const figure = svg("g", { transform: "translate(18 8)" }, icon("client", 32));
@@ -57,6 +58,20 @@ export class Client {
     const [leader] = this.#timeline.leadersAt(moment);
     return positions.get(leader?.name);
   }
+}
+
+/** Draws an arrow between the client and a server. It bends if the list of requests is in its way. */
+function requestArrow(server, listWidth, { isAnswer }) {
+  const slope = (server.y - POSITION.y) / (server.x - POSITION.x);
+  const crossesList = listWidth > 0 && POSITION.y + slope * (listWidth - POSITION.x) > LIST_TOP;
+  const bend = crossesList
+    ? { x: listWidth + 50, y: POSITION.y }
+    : new Path(POSITION, server).at(0.5);
+
+  const ends = [new Path(POSITION, bend).at(0), new Path(server, bend).at(0)];
+  const [tail, head] = isAnswer ? ends.reverse() : ends;
+  const d = `M${tail.x} ${tail.y}Q${bend.x} ${bend.y} ${head.x} ${head.y}`;
+  return svg("path", { class: "rv-trace rv-asks", d, "marker-end": "url(#rv-head)" });
 }
 
 function listItem(request, moment, positions) {

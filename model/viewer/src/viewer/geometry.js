@@ -4,9 +4,9 @@
 /** @typedef {{ width: number, height: number }} Size */
 
 /** Radius of a server. */
-export const RADIUS = 37;
+export const RADIUS = 42;
 /** Distance between the middle of a server and the edge of the stage. */
-export const BORDER = RADIUS + 15;
+export const BORDER = RADIUS + 14;
 
 /** The visible part of the straight line from one server to another. */
 export class Path {

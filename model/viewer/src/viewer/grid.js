@@ -1,14 +1,27 @@
 // All logs in one grid, as in Figures 6 to 8 of the paper: a row for each server, and a column for
 // each index.
 
+/** @import { Introduced } from "#viewer/introduced.js" */
 /** @import { ServerState } from "#viewer/stream.js" */
 /** @import { Timeline } from "#viewer/timeline.js" */
+import { entryContent, entryLabel, entryWidth, snapshotBox, termClass } from "#viewer/cells.js";
 import { classes, html } from "#viewer/dom.js";
-import { contains, entryAt, lastIndex, quorum, statusOf } from "#viewer/raft.js";
-import { SHORT_COMMAND, cellText, contentText, roleName, voteText } from "#viewer/words.js";
+import { legend } from "#viewer/legend.js";
+import { membersText } from "#viewer/members.js";
+import { contains, entryAt, isRetired, lastIndex, quorum } from "#viewer/raft.js";
+import { serverLook } from "#viewer/server.js";
+import { contentText, counted, roleName, voteText } from "#viewer/words.js";
 
 /** Minimum number of columns, so that the cells do not change their width with each new entry. */
 const COLUMNS_MIN = 6;
+/** Maximum number of columns with which a term stays beside its label. */
+const WIDE_COLUMNS_MAX = 7;
+/** Maximum number of rows with which a cell is high enough for a term on top of its label. */
+const HIGH_ROWS_MAX = 5;
+/** Minimum width of a column while only commands are shown, in em. */
+const COMMAND_WIDTH = 4.6;
+/** Minimum width of the last column of a snapshot, in em. */
+const SNAPSHOT_WIDTH = 7.5;
 
 /** The states of an entry. Each is also the name of a CSS class. */
 const ENTRY_STATES = {
@@ -20,6 +33,7 @@ const ENTRY_STATES = {
 
 export class Grid {
   #timeline;
+  #introduced;
   #table = html("div", { class: "rv-table", role: "table", "aria-label": "Logs", tabindex: 0 });
   #moment = 0;
   /** Everything that the table was last drawn from, as JSON. */
@@ -29,17 +43,26 @@ export class Grid {
   /**
    * The columns, each with the voters that store its entry. A gap in the indexes has the `index`
    * `null`.
-   * @type {{ index: number | null, holders: string[], hasMajority: boolean }[]}
+   * @type {{ index: number | null, holders: string[], isLit: boolean }[]}
    */
   #columns = [];
   /** The heading of the column with the newest entry. */
   #newestHeading;
 
-  /** @param {Timeline} timeline */
-  constructor(timeline) {
+  /**
+   * @param {Timeline} timeline
+   * @param {Introduced} introduced
+   */
+  constructor(timeline, introduced) {
     this.#timeline = timeline;
+    this.#introduced = introduced;
     this.isRaft = !Object.values(timeline.states[0]).some((state) => state.fields);
-    this.element = html("div", { class: "rv-logs" }, this.#table, this.isRaft && legend());
+    this.element = html(
+      "div",
+      { class: "rv-logs" },
+      this.#table,
+      this.isRaft && legend(introduced),
+    );
   }
 
   draw(moment) {
@@ -70,27 +93,53 @@ export class Grid {
     const voters = servers.filter(({ name }) => this.#voters.includes(name));
     this.#columns = indexes.map((index) => {
       const holders = holdersOf(index, voters);
-      return { index, holders, hasMajority: holders.length >= quorum(this.#voters) };
+      const isLit = this.#introduced.has("commit") && holders.length >= quorum(this.#voters);
+      return { index, holders, isLit };
     });
 
-    // Indexes with three digits need wider cells, and a small table is enlarged.
-    const cellWidth = indexes.at(-1) > 99 ? 5.6 : 3.7;
-    const zoom = indexes.length > 7 || servers.length > 5 ? 1 : 1.3;
-    this.#table.style.cssText = [
-      `--cell: ${cellWidth}em`,
-      `--columns: ${indexes.length}`,
-      `--rows: ${servers.length}`,
-      `--zoom: ${zoom}`,
-    ].join("; ");
+    this.#table.style.setProperty("--rows", servers.length);
+    if (this.#introduced.has("no-op")) {
+      this.#drawEntries(servers);
+    } else {
+      this.#drawCommands(servers);
+    }
+    requestAnimationFrame(() => this.#scrollToNewest());
+  }
+
+  /** Draws every entry, in the column of its index. */
+  #drawEntries(servers) {
+    const states = servers.map(({ state }) => state);
+    const indexes = this.#columns.map(({ index }) => index);
+    const isStacked = indexes.length > WIDE_COLUMNS_MAX && servers.length <= HIGH_ROWS_MAX;
+    this.#table.classList.toggle("rv-stacked", isStacked);
+    this.#setColumnWidths(indexes.map((index) => columnWidth(index, states, { isStacked })));
 
     const headings = this.#columns.map((column) => this.#columnHeading(column));
-    const corner = html("div", { role: "rowheader" }, "log index");
-    const rows = servers.map(({ name, state }) => this.#row(name, state));
-    this.#table.replaceChildren(html("div", { role: "row" }, corner, headings), ...rows);
+    const rows = servers.map(({ name, state }) => this.#row(name, state, this.#cells(name, state)));
+    this.#table.replaceChildren(headingRow("log index", headings), ...rows);
+    this.#newestHeading = headings[indexes.indexOf(Math.max(...states.map(lastIndex)))];
+  }
 
-    const newestIndex = Math.max(...states.map(lastIndex));
-    this.#newestHeading = headings[indexes.indexOf(newestIndex)];
-    requestAnimationFrame(() => this.#scrollToNewest());
+  /** Draws only the commands of clients, one after the other and without their indexes. */
+  #drawCommands(servers) {
+    const logs = servers.map(({ name, state }) => this.#commandCells(name, state));
+    const longest = Math.max(...logs.map((cells) => cells.length));
+    const columns = Array.from({ length: Math.max(longest + 1, COLUMNS_MIN) });
+    this.#setColumnWidths(columns.map(() => COMMAND_WIDTH));
+
+    const headings = columns.map(() => html("div", { role: "columnheader" }));
+    const rows = servers.map(({ name, state }, row) => {
+      const cells = columns.map((_, column) => logs[row][column] ?? html("div", { role: "cell" }));
+      return this.#row(name, state, cells);
+    });
+    this.#table.replaceChildren(headingRow("log", headings), ...rows);
+    this.#newestHeading = headings[longest - 1];
+  }
+
+  /** Sets the minimum width of each column, in em. The columns share any room that is left. */
+  #setColumnWidths(widths) {
+    const tracks = widths.map((width) => `minmax(${width}em, 1fr)`);
+    this.#table.style.setProperty("--columns", tracks.join(" "));
   }
 
   /** Returns the state of a server that does not run Raft, with the last changes highlighted. */
@@ -109,26 +158,33 @@ export class Grid {
     this.#table.scrollLeft = right - this.#table.clientWidth;
   }
 
-  #columnHeading({ index, holders, hasMajority }) {
+  #columnHeading({ index, holders, isLit }) {
     const title = "Voters that have this entry on disk";
+    const showsCopies = this.#introduced.has("commit") && holders.length > 0;
     const copies =
-      holders.length > 0 && html("span", { title }, `${holders.length}/${this.#voters.length}`);
+      showsCopies && html("span", { title }, `${holders.length}/${this.#voters.length}`);
     return html(
       "div",
-      { role: "columnheader", class: hasMajority && "rv-lit" },
+      { role: "columnheader", class: isLit && "rv-lit" },
       html("b", {}, index ?? "…"),
       copies,
     );
   }
 
+  /** @param {ServerState} state */
+  #row(name, state, cells) {
+    const look = serverLook(state, this.#introduced);
+    return html("div", { role: "row", class: look }, this.#rowHeading(name, state), cells);
+  }
+
   /**
-   * Returns the row of a server: its heading, its snapshot, and a cell for each later column.
+   * Returns the cells of a server: its snapshot, and a cell for each later column.
    * @param {ServerState} state
    */
-  #row(name, state) {
+  #cells(name, state) {
     // The row marks a leader's matchIndex and nextIndex for this server. If there are two leaders,
     // it uses the one that this server follows.
-    const leaders = this.#timeline.leadersAt(this.#moment);
+    const leaders = this.#introduced.has("progress") ? this.#timeline.leadersAt(this.#moment) : [];
     const leader = leaders.find((server) => server.name === state.leader) ?? leaders[0];
 
     // A snapshot is one cell that spans all columns up to its last index.
@@ -141,27 +197,56 @@ export class Grid {
     }
 
     for (let column = snapshotColumns; column < this.#columns.length; column++) {
-      const { index, holders, hasMajority } = this.#columns[column];
+      const { index, holders, isLit } = this.#columns[column];
       // The column of a gap has no index of its own, so it shows the last index that it hides.
       const content = this.#cellContent(name, state, index ?? this.#columns[column + 1].index - 1);
-      const isLit = hasMajority && holders.includes(name);
+      const look = isLit && holders.includes(name) && "rv-lit";
       const markers = progressMarkers(leader, name, index);
-      cells.push(html("div", { role: "cell", class: isLit && "rv-lit" }, content, markers));
+      cells.push(html("div", { role: "cell", class: look }, content, markers));
     }
+    return cells;
+  }
 
-    const look = `rv-${state.role} rv-is-${statusOf(state)}`;
-    return html("div", { role: "row", class: look }, this.#rowHeading(name, state), cells);
+  /**
+   * Returns a cell for each command that a server has, or has just deleted.
+   * @param {ServerState} state
+   */
+  #commandCells(name, state) {
+    const deleted = this.#timeline.deletionAt(name, this.#moment)?.entries ?? [];
+    const commands = [...state.log, ...deleted].filter(({ kind }) => kind === "command");
+    return this.#columns
+      .filter(({ index }) => entryAt(commands, index))
+      .map(({ index }) => html("div", { role: "cell" }, this.#cellContent(name, state, index)));
   }
 
   /** @param {ServerState} state */
   #rowHeading(name, state) {
-    const hasOtherVoters = state.voters && String(state.voters) !== String(this.#voters);
-    const detail = hasOtherVoters
-      ? html("em", {}, `${state.voters.length} voters`)
-      : voteText(state);
-    const summary = html("span", {}, `commit ${state.commit}`, html("br"), detail);
-    const title = `${roleName(state, name)}, configuration ${state.members}`;
+    const facts = this.#rowFacts(state).filter(Boolean);
+    const summary = html(
+      "span",
+      {},
+      facts.map((fact) => html("div", {}, fact)),
+    );
+    const title = [roleName(state, name), state.members && membersText(state.members)]
+      .filter(Boolean)
+      .join(" · ");
     return html("div", { role: "rowheader", title }, html("b", {}, name), summary);
+  }
+
+  /**
+   * Returns the lines beside a server's name. A line that has not been introduced is `false`.
+   * @param {ServerState} state
+   */
+  #rowFacts(state) {
+    if (isRetired(state)) return ["removed"];
+
+    const introduced = this.#introduced;
+    const commit = introduced.has("commit") && introduced.has("no-op") && `commit ${state.commit}`;
+    const hasOtherVoters = state.voters && String(state.voters) !== String(this.#voters);
+    if (hasOtherVoters && introduced.has("quorum")) {
+      return [commit, html("em", {}, counted(state.voters.length, "voter"))];
+    }
+    return [commit, introduced.has("vote") && voteText(state)];
   }
 
   /** Returns a server's entry at an index, and the one that it has just deleted there. */
@@ -169,50 +254,61 @@ export class Grid {
     const deletion = this.#timeline.deletionAt(name, this.#moment);
     const deleted = deletion && entryAt(deletion.entries, index);
     const isGone = deleted && deletion.done <= this.#moment;
-    const remains =
-      isGone && html("del", { title: "This entry was deleted" }, `✗ ${cellText(deleted)}`);
+    const remains = isGone && remainsOf(deleted);
 
     const entry = entryAt(state.log, index);
-    if (entry) return [this.#entryBox(entry, state, { isDoomed: deleted && !isGone }), remains];
+    const isShown = entry && (entry.kind === "command" || this.#introduced.has("no-op"));
+    if (isShown) return [this.#entryBox(entry, state, { isDoomed: deleted && !isGone }), remains];
     if (remains) return remains;
     return index <= lastIndex(state) && html("span", { title: "Older entries are not shown" }, "…");
   }
 
   #entryBox(entry, state, { isDoomed }) {
     const entryState = this.#entryState(entry, state);
-    const isShort = entry.kind === "command" && entry.value.length <= SHORT_COMMAND;
-    // There are eight colors, and term 1 has the first.
-    const color = (entry.term + 7) % 8;
+    const showsTerm = this.#introduced.has("term");
     const look = classes(
       "rv-entry",
-      `rv-term-${color}`,
-      `rv-${entryState}`,
-      isShort && "rv-short",
+      termClass(showsTerm ? entry.term : 1),
+      entryState && `rv-${entryState}`,
       isDoomed && "rv-doomed",
     );
 
     const description = `index ${entry.index}, term ${entry.term}${contentText(entry)}`;
-    const title = `${description}, ${ENTRY_STATES[entryState]}`;
-    return html(
-      "div",
-      { class: look, title },
-      html("small", {}, entry.term),
-      html("span", {}, cellText(entry)),
-    );
+    const title = entryState ? `${description}, ${ENTRY_STATES[entryState]}` : description;
+    const style = `--width: ${entryWidth(entry, { isStacked: false })}`;
+    return html("div", { class: look, title, style }, entryContent(entry, { showsTerm }));
   }
 
-  /** @returns {keyof ENTRY_STATES} */
+  /** @returns {keyof ENTRY_STATES | null} `null` if the state has not been introduced. */
   #entryState(entry, state) {
-    if (!entry.durable) return "unsynced";
+    if (!entry.durable && this.#introduced.has("disk")) return "unsynced";
+    if (!this.#introduced.has("commit")) return null;
     if (entry.index <= state.commit) return "committed";
     return this.#timeline.isCommitted(entry, this.#moment) ? "elsewhere" : "uncommitted";
   }
 }
 
-/** @param {ServerState} state */
-function snapshotBox(state) {
-  const label = html("b", {}, `snapshot 1–${state.snapshot}`);
-  return html("div", { class: "rv-snapshot" }, label, state.snapshot_members);
+function headingRow(corner, headings) {
+  return html("div", { role: "row" }, html("div", { role: "rowheader" }, corner), headings);
+}
+
+function remainsOf(entry) {
+  const [label] = entryLabel(entry).lines;
+  return html("del", { title: "This entry was deleted" }, `✗ ${label}`);
+}
+
+/**
+ * Returns the width in em that a column needs for its heading and all its cells.
+ * @param {ServerState[]} states
+ */
+function columnWidth(index, states, layout) {
+  const entries = states.flatMap((state) => entryAt(state.log, index) ?? []);
+  const endsSnapshot = states.some((state) => state.snapshot === index);
+
+  const digits = String(index ?? "").length;
+  const heading = 0.7 * digits + (entries.length > 0 ? 2.2 : 1.5);
+  const cells = entries.map((entry) => entryWidth(entry, layout));
+  return Math.max(heading, ...cells, endsSnapshot ? SNAPSHOT_WIDTH : 0);
 }
 
 /**
@@ -277,20 +373,4 @@ function holdersOf(index, servers) {
     if (group.length > largest.length) largest = group;
   }
   return largest.map(({ name }) => name);
-}
-
-function legend() {
-  const meanings = {
-    "rv-entry rv-committed": "committed",
-    "rv-entry rv-uncommitted": "uncommitted",
-    "rv-entry rv-unsynced": "not on disk",
-    "rv-lit": "on a majority",
-    "rv-match": "matchIndex",
-    "rv-next-index": "nextIndex",
-  };
-  const samples = Object.entries(meanings).map(([look, meaning]) =>
-    html("span", {}, html("i", { class: `${look} rv-term-0` }), meaning),
-  );
-  const note = "color and small number: term · ✓ this server knows that it is committed";
-  return html("p", { class: "rv-legend" }, samples, html("span", {}, note));
 }

@@ -3,6 +3,7 @@
 /** @import { ServerState } from "#viewer/stream.js" */
 /** @import { Timeline } from "#viewer/timeline.js" */
 import { buttonRole, html } from "#viewer/dom.js";
+import { membersText } from "#viewer/members.js";
 import { roleName } from "#viewer/words.js";
 
 export class Inspector {
@@ -26,7 +27,7 @@ export class Inspector {
   toggle(name, moment) {
     this.#server = name === this.#server ? null : name;
     this.draw(moment);
-    // On a phone, the panel is below the screen.
+    // On a phone, the panel may be below the screen.
     if (this.#server) this.element.scrollIntoView({ block: "nearest" });
   }
 
@@ -77,8 +78,8 @@ function raftFacts(state, name) {
   const progress = Object.entries(state.progress ?? {}).map(
     ([peer, { matched, next }]) => `${peer} ${matched}/${next}`,
   );
-  const entries = state.log.map(({ index, term, kind, value }) =>
-    kind === "no-op" ? `${index}@${term}` : `${index}@${term}=${value}`,
+  const entries = state.log.map(({ index, term, kind, value, change }) =>
+    kind === "no-op" ? `${index}@${term}` : `${index}@${term}=${change?.text ?? value}`,
   );
 
   return [
@@ -88,10 +89,10 @@ function raftFacts(state, name) {
     ["leader", state.leader || "unknown"],
     ["votes", state.votes?.join(", ")],
     ["match/next index", progress.join(", ")],
-    ["log (index@term)", entries.join(" ") || "empty"],
+    ["log (index@term)", entries.join(", ") || "empty"],
     ["snapshot", state.snapshot && `up to ${state.snapshot}`],
     ["commit, applied", state.applied ? `${state.commit}, ${state.applied}` : `${state.commit}`],
-    ["configuration", state.members],
+    ["configuration", state.members && membersText(state.members)],
     ["on disk", disk.log && `term ${disk.term}, vote ${disk.vote || "none"}, log ${disk.log}`],
     ["not synced", state.unsynced?.join(", ")],
     ["executed", state.executed?.join(", ")],

@@ -1,11 +1,13 @@
 // The viewer, which shows a stream of events (`raftlab-events/2`) in an element.
 
+/** @import { Preview, Selection } from "#viewer/stage.js" */
 /** @import { Message, Stream, StreamEvent } from "#viewer/stream.js" */
 import { Curves } from "#viewer/curves.js";
 import { classes, html } from "#viewer/dom.js";
 import { EventList, describeEvent } from "#viewer/events.js";
 import { Grid } from "#viewer/grid.js";
 import { Inspector } from "#viewer/inspector.js";
+import { Introduced } from "#viewer/introduced.js";
 import { Lanes } from "#viewer/lanes.js";
 import { Player } from "#viewer/player.js";
 import { details, fullOutput, headline } from "#viewer/sections.js";
@@ -28,6 +30,7 @@ import { Timeline } from "#viewer/timeline.js";
  *   moment from which to play.
  * @property {(event?: StreamEvent) => Node[]} [explain] Returns elements to show after the
  *   description of an event.
+ * @property {Introduced} [introduced] The symbols to show. Without it, all are shown.
  * @property {Element} [tools] An element to show beside the player.
  * @property {boolean} [hasNoKeys] True if the arrow keys and the space key keep their usual
  *   meaning.
@@ -48,6 +51,8 @@ export function mount(element, stream, options = {}) {
 export class Viewer {
   /** @type {HTMLElement} The element with the lanes, the list of events and the curves. */
   lists;
+  /** The column with the logs. Whatever the page puts into it covers no server. */
+  side = html("div", { class: "rv-side" });
 
   #options;
   #timeline;
@@ -79,26 +84,29 @@ export class Viewer {
   constructor(element, stream, options) {
     const timeline = new Timeline(stream, options.live);
     const seek = (moment) => this.seek(moment);
+    const introduced = options.introduced ?? new Introduced();
     this.#options = options;
     this.#timeline = timeline;
 
-    this.#stage = new Stage(timeline, {
+    this.#stage = new Stage(timeline, introduced, {
       onServerClick: options.onServerClick ?? ((name) => this.inspect(name)),
       onLinkClick: options.onLinkClick,
       onMessageClick: options.onMessageClick,
     });
-    this.#grid = new Grid(timeline);
+    this.#grid = new Grid(timeline, introduced);
     this.#inspector = new Inspector(timeline, seek);
     this.#events = new EventList(timeline, seek);
     this.#curves = new Curves(timeline);
     this.#lanes = new Lanes(timeline, seek, (axis) => this.#curves.resize(axis));
-    this.#player = new Player(timeline, {
+    this.#player = new Player(timeline, introduced, {
       show: (moment) => this.#draw(moment),
       travel: (part) => this.#stage.travel(part),
       onMore: options.onMore,
       onResume: options.onResume,
     });
 
+    this.#caption.hidden = !introduced.has("reasons");
+    this.#caption.classList.toggle("rv-new", introduced.isNew("reasons"));
     this.#assemble(stream);
     element.replaceChildren(this.#root);
     this.#listen();
@@ -213,6 +221,27 @@ export class Viewer {
   }
 
   /**
+   * Highlights a server, a link or a message on the stage. `null` ends that.
+   * @param {Selection | null} selection
+   */
+  select(selection) {
+    this.#stage.select(selection);
+  }
+
+  /**
+   * Shows a partition that has not been made yet. `null` ends that.
+   * @param {Preview | null} preview
+   */
+  previewPartition(preview) {
+    this.#stage.previewPartition(preview);
+  }
+
+  /** Counts the running voters in a group of servers, and says whether they are a quorum. */
+  strengthOf(group) {
+    return this.#timeline.strengthAt(this.moment, group);
+  }
+
+  /**
    * Replaces the stream by one that has the same events up to a moment. A viewer that follows a
    * live run moves on to the new last event.
    * @param {Stream} stream
@@ -246,13 +275,8 @@ export class Viewer {
    * @param {Stream} stream
    */
   #assemble(stream) {
-    const scene = html(
-      "div",
-      { class: "rv-scene" },
-      this.#stage.element,
-      this.#grid.element,
-      this.#inspector.element,
-    );
+    this.side.append(this.#grid.element, this.#inspector.element);
+    const scene = html("div", { class: "rv-scene" }, this.#stage.element, this.side);
     const controls = html(
       "div",
       { class: "rv-controls" },

@@ -1,5 +1,6 @@
 // The player: its slider, buttons and keys, and the loop that plays the film.
 
+/** @import { Introduced } from "#viewer/introduced.js" */
 /** @import { Timeline } from "#viewer/timeline.js" */
 import { html, icon } from "#viewer/dom.js";
 import { clamp } from "#viewer/numbers.js";
@@ -34,6 +35,7 @@ export class Player {
   isHeld = false;
 
   #timeline;
+  #introduced;
   #hooks;
   #places = [];
   /** Position in the film, in milliseconds. */
@@ -53,14 +55,16 @@ export class Player {
 
   /**
    * @param {Timeline} timeline
+   * @param {Introduced} introduced
    * @param {object} hooks
    * @param {(moment: number) => void} hooks.show Draws a moment.
    * @param {(part: number) => void} hooks.travel Moves the messages towards the next moment.
    * @param {() => void} [hooks.onMore] See the options of the viewer.
    * @param {() => number} [hooks.onResume] See the options of the viewer.
    */
-  constructor(timeline, hooks) {
+  constructor(timeline, introduced, hooks) {
     this.#timeline = timeline;
+    this.#introduced = introduced;
     this.#hooks = hooks;
 
     this.#playButton.classList.add("rv-play");
@@ -106,8 +110,10 @@ export class Player {
     this.#slider.max = length;
     this.#slider.value = this.#places[this.moment];
 
-    const kindsAbove = ["violation", "deletion", "election"];
-    if (this.#momentsMarked("commit").length <= COMMIT_MARKS_MAX) kindsAbove.push("commit");
+    const kindsAbove = ["violation", "deletion"];
+    if (this.#introduced.has("role")) kindsAbove.push("election");
+    const hasFewCommits = this.#momentsMarked("commit").length <= COMMIT_MARKS_MAX;
+    if (this.#introduced.has("commit") && hasFewCommits) kindsAbove.push("commit");
     this.#marksAbove.replaceChildren(...this.#marks(kindsAbove));
     this.#marksBelow.replaceChildren(...this.#marks(["fault"]));
 

@@ -15,6 +15,14 @@ export function statusOf(state) {
   return state.status ?? "running";
 }
 
+/**
+ * Returns whether a server has been removed from the cluster, and no longer tries to lead it.
+ * @param {ServerState} state
+ */
+export function isRetired({ isRemoved = false, role, status }) {
+  return isRemoved && (role === "follower" || status === "down");
+}
+
 /** @param {LogEntry[]} log */
 export function entryAt(log, index) {
   return log.find((entry) => entry.index === index);

@@ -1,27 +1,48 @@
 // The stage: servers in a circle, the links between them, messages on their way, and the client.
 
-/** @import { ServerState } from "#viewer/stream.js" */
+/** @import { Introduced } from "#viewer/introduced.js" */
 /** @import { Timeline } from "#viewer/timeline.js" */
 import { Client } from "#viewer/client.js";
-import { arrowhead, buttonRole, classes, clip, html, svg } from "#viewer/dom.js";
-import { BORDER, Path, RADIUS, onEllipse } from "#viewer/geometry.js";
+import { arrowhead, buttonRole, classes, html, svg } from "#viewer/dom.js";
+import { Path, RADIUS, onEllipse } from "#viewer/geometry.js";
 import { linkKey } from "#viewer/network.js";
 import { clamp } from "#viewer/numbers.js";
-import { quorum, statusOf } from "#viewer/raft.js";
+import { isRetired, quorum } from "#viewer/raft.js";
+import {
+  BALLOTS_Y,
+  BALLOT_SIZE,
+  WARNING_POSITION,
+  ballots,
+  serverDisc,
+  serverLook,
+  serverWarning,
+} from "#viewer/server.js";
 import { tag, tagSize, tooltip } from "#viewer/shapes.js";
 import { Traffic } from "#viewer/traffic.js";
-import { counted, roleName, serverText } from "#viewer/words.js";
+import { counted, serverText } from "#viewer/words.js";
 
 /** Width of the client's column, in the stage's own units. */
 const CLIENT_WIDTH = 135;
 /** The part of a server that labels must not cover. */
 const SERVER_SIZE = { width: 1.8 * RADIUS, height: 1.8 * RADIUS };
 
+/** @typedef {{ server?: string, link?: [string, string], message?: number }} Selection */
+
+/**
+ * A partition that has not been made yet. While it is shown, it gets the clicks on servers.
+ * @typedef {{ groups: string[][], onServerClick: (name: string) => void }} Preview
+ */
+
 export class Stage {
   moment = 0;
   #timeline;
+  #introduced;
   #onLinkClick;
   #isPlaying = false;
+  /** @type {Selection | null} */
+  #selection = null;
+  /** @type {Preview | null} */
+  #preview = null;
 
   /** Size of the picture in its own units. The servers are to the right of `left`. */
   #area = { left: 0, width: 0, height: 0 };
@@ -37,19 +58,28 @@ export class Stage {
   #picture;
   #partitionLayer = svg("g");
   #linkLayer = svg("g");
-  #quorumLine = html("p", { class: "rv-quorum" });
+  #voterCount = html("b");
+  #quorumLine = html("p", { class: "rv-quorum" }, this.#voterCount);
   /** The element of each server. It is never replaced, so that it keeps the focus. */
   #serverElements = new Map();
 
-  /** @param {Timeline} timeline */
-  constructor(timeline, { onServerClick, onLinkClick, onMessageClick }) {
+  /**
+   * @param {Timeline} timeline
+   * @param {Introduced} introduced
+   */
+  constructor(timeline, introduced, { onServerClick, onLinkClick, onMessageClick }) {
     this.#timeline = timeline;
+    this.#introduced = introduced;
     this.#onLinkClick = onLinkClick;
     this.#client = new Client(timeline);
-    this.#traffic = new Traffic(timeline, onMessageClick);
+    this.#traffic = new Traffic(timeline, introduced, onMessageClick);
+    this.#quorumLine.hidden = !introduced.has("quorum");
+    this.#voterCount.classList.toggle("rv-new", introduced.isNew("quorum"));
 
     for (const name of timeline.servers) {
-      const button = buttonRole((event) => onServerClick(name, event));
+      const button = buttonRole((event) =>
+        (this.#preview?.onServerClick ?? onServerClick)(name, event),
+      );
       this.#serverElements.set(name, svg("g", { "data-server": name, ...button }));
     }
 
@@ -80,9 +110,8 @@ export class Stage {
     const left = this.#timeline.hasClock && !isNarrow ? CLIENT_WIDTH : 0;
 
     const { clientWidth, clientHeight, offsetTop } = this.frame;
-    const heightNeeded = this.#timeline.servers.length > 5 ? 380 : 330;
-    const widthNeeded = heightNeeded + 70 + left;
-    const scale = Math.min(clientHeight / heightNeeded, clientWidth / widthNeeded) || 1;
+    const needed = sizeNeeded(this.#timeline.servers.length);
+    const scale = Math.min(clientHeight / needed.height, clientWidth / (needed.width + left)) || 1;
     this.#area = { left, width: clientWidth / scale, height: clientHeight / scale };
 
     this.#picture.setAttribute("viewBox", `0 0 ${this.#area.width} ${this.#area.height}`);
@@ -102,17 +131,46 @@ export class Stage {
     const cutLinks = new Set(
       faults.flatMap((fault) => fault.cut ?? []).map(([from, to]) => linkKey(from, to)),
     );
-    const groups = connectedGroups(names, cutLinks);
+
+    // A removed server keeps its seat, but belongs to no group, and so has no links.
+    const retired = names.filter((name) => isRetired(states.get(name)));
+    const members = names.filter((name) => !retired.includes(name));
+    const groups = this.#previewedGroups(members) ?? connectedGroups(members, cutLinks);
 
     const positions = onEllipse(seatingOrder(names, groups), this.#area);
     this.#positions = positions;
     this.#obstacles = [...positions.values()].map((position) => ({ ...position, ...SERVER_SIZE }));
 
-    this.#drawQuorum(groups, states);
-    this.#drawLinks(groups, faults, cutLinks);
     this.#drawServers(states, faults);
-    if (this.#timeline.hasClock) this.#client.draw(moment, positions);
+    this.#drawQuorum(groups);
+    this.#drawLinks(groups, faults, this.#preview ? new Set() : cutLinks);
+    if (this.#timeline.hasClock) this.#client.draw(moment, positions, this.#area.left);
     this.#traffic.draw({ moment, isPlaying, positions, obstacles: this.#obstacles });
+    if (this.#selection) this.select(this.#selection);
+  }
+
+  /** @param {Selection | null} selection */
+  select(selection) {
+    this.#selection = selection;
+    this.#picture.querySelector("[data-selected]")?.removeAttribute("data-selected");
+    for (const [kind, id] of Object.entries(selection ?? {})) {
+      const part = this.#picture.querySelector(`[data-${kind}="${CSS.escape(String(id))}"]`);
+      part?.setAttribute("data-selected", "");
+    }
+  }
+
+  /** @param {Preview | null} preview */
+  previewPartition(preview) {
+    this.#preview = preview;
+    this.#picture.classList.toggle("rv-preview", preview !== null);
+    this.draw(this.moment, this.#isPlaying);
+  }
+
+  /** Returns the groups of the preview, if there is one, with only these servers. */
+  #previewedGroups(members) {
+    return this.#preview?.groups
+      .map((group) => group.filter((name) => members.includes(name)))
+      .filter((group) => group.length > 0);
   }
 
   /** Moves messages and election timers towards the next moment, as `part` goes from 0 to 1. */
@@ -130,30 +188,28 @@ export class Stage {
    * Writes the line about the size of the quorum. During a partition, also outlines each group of
    * servers, and says whether it has a quorum.
    */
-  #drawQuorum(groups, states) {
+  #drawQuorum(groups) {
     const voters = this.#timeline.votersAt(this.moment);
-    this.#quorumLine.replaceChildren(html("b", {}, voters.length > 0 && quorumText(voters)));
+    const strengths = groups.map((group) => this.#timeline.strengthAt(this.moment, group));
+    const isSplitBrain = strengths.filter(({ hasQuorum }) => hasQuorum).length > 1;
+    this.#voterCount.classList.toggle("rv-split-brain", isSplitBrain);
+    this.#voterCount.textContent = isSplitBrain
+      ? "The groups disagree about the voters"
+      : quorumText(voters);
+
+    for (const label of this.#quorumLine.querySelectorAll("span")) label.remove();
     this.#partitionLayer.replaceChildren();
     if (groups.length < 2) return;
 
-    for (const group of groups) {
-      // The groups disagree about the voters if a membership change has reached only one of them.
-      const groupVoters = this.#timeline.votersAt(this.moment, group);
-      const running = group.filter(
-        (name) => groupVoters.includes(name) && states.get(name).status !== "down",
-      );
-      const needed = quorum(groupVoters);
-      const hasQuorum = running.length >= needed;
-      const look = hasQuorum ? "rv-majority" : "rv-minority";
-
-      const count = `${running.length} of ${groupVoters.length}`;
-      const text = `${group.join(" ")}: ${count}, ${hasQuorum ? "has" : "lacks"} quorum ${needed}`;
-      this.#quorumLine.append(html("span", { class: look }, text));
+    for (const [index, group] of groups.entries()) {
+      const { hasQuorum, text } = strengths[index];
+      const look = this.#introduced.has("quorum") && (hasQuorum ? "rv-majority" : "rv-minority");
+      this.#quorumLine.append(html("span", { class: look }, `${group.join(" ")}: ${text}`));
 
       // A very thick line through the servers looks like an island around them.
       const corners = group.map((name) => this.#positions.get(name)).map(({ x, y }) => `${x},${y}`);
-      const outline = { d: `M${corners.join("L")}z`, "stroke-width": 2 * BORDER - 4 };
-      this.#partitionLayer.append(svg("path", { class: `rv-island ${look}`, ...outline }));
+      const outline = { d: `M${corners.join("L")}z`, "stroke-width": 2 * RADIUS + 20 };
+      this.#partitionLayer.append(svg("path", { class: classes("rv-island", look), ...outline }));
     }
   }
 
@@ -182,8 +238,9 @@ export class Stage {
     if (!this.#onLinkClick) return [line];
 
     const button = buttonRole((event) => this.#onLinkClick(from, to, event));
+    const attributes = { class: "rv-hit", "data-link": String([from, to]), ...ends, ...button };
     const title = tooltip(`Link between ${from} and ${to}`);
-    return [line, svg("line", { class: "rv-hit", ...ends, ...button }, title)];
+    return [line, svg("line", attributes, title)];
   }
 
   /** Names the fault of a link near its middle. If there is no room, only the line shows it. */
@@ -212,44 +269,52 @@ export class Stage {
       const isInViolation = event?.violation?.servers?.includes(name);
       const look = classes(
         "rv-server",
-        `rv-${state.role}`,
-        `rv-is-${statusOf(state)}`,
+        serverLook(state, this.#introduced),
         isActive && "rv-active",
         isInViolation && "rv-wrong",
       );
       element.setAttribute("class", look);
       element.setAttribute("aria-label", serverText(name, state));
 
-      const warning = isInViolation ? "violation" : serverWarning(name, state, event, faults);
-      element.replaceChildren(...this.#serverParts(name, state, warning).filter(Boolean));
+      // A fault may be the cause of the violation, so its name comes first.
+      const warning = serverWarning(name, state, event, faults) ?? (isInViolation && "violation");
+      const parts = [
+        this.#timerRing(name, state),
+        ...serverDisc(name, state, this.#introduced),
+        ...this.#ballots(name, state),
+        this.#warningTag(name, warning),
+      ];
+      element.replaceChildren(...parts.filter(Boolean));
     }
   }
 
-  /** @param {ServerState} state */
-  #serverParts(name, state, warning) {
-    const disc = svg("circle", { class: "rv-disc", r: RADIUS });
-    const warningTag = warning && tag(warning, { x: 0, y: -RADIUS - 2 });
-    if (state.fields) return [disc, textInDisc(name, { y: 6, size: 18 }), warningTag];
+  /** Draws the votes of a candidate below it, and keeps labels away from them. */
+  #ballots(name, state) {
+    const dots = this.#introduced.has("vote") ? ballots(state) : [];
+    if (dots.length === 0) return [];
+    const { x, y } = this.#positions.get(name);
+    const size = { width: dots.length * BALLOT_SIZE, height: BALLOT_SIZE };
+    this.#obstacles.push({ x, y: y + BALLOTS_Y, ...size });
+    return dots;
+  }
 
-    return [
-      disc,
-      this.#timerRing(name, state),
-      textInDisc(name, { y: -10, size: 19 }),
-      textInDisc(roleName(state, name), { y: 6, size: 12, weight: 400 }),
-      textInDisc(`term ${state.term}`, { y: 22, size: 12 }),
-      warningTag,
-      ...ballots(state),
-    ];
+  /** Draws a warning above a server, if there is one, and keeps labels away from it. */
+  #warningTag(name, warning) {
+    if (!warning) return null;
+    const { x, y } = this.#positions.get(name);
+    this.#obstacles.push({ x, y: y + WARNING_POSITION.y, ...tagSize(warning) });
+    return tag(warning, WARNING_POSITION);
   }
 
   /** Draws the time that remains until an election as a ring, if it is known. */
   #timerRing(name, state) {
+    if (!this.#introduced.has("timer") || isRetired(state)) return null;
     const timer = this.#timeline.timers.at(name, this.moment);
     if (!timer || state.status === "paused" || timer.to <= timer.from) return null;
 
     const attributes = {
       class: "rv-timer",
-      r: RADIUS + 3,
+      r: RADIUS + 3.5,
       pathLength: 1,
       transform: "rotate(-90)",
     };
@@ -266,35 +331,10 @@ function setRing(ring, timer, time) {
   ring.setAttribute("stroke-dasharray", `${clamp(remaining, 0, 1)} 1`);
 }
 
-function textInDisc(text, { y, size, weight = 700 }) {
-  const font = { "font-size": size, "font-weight": weight, "text-anchor": "middle" };
-  return svg("text", { y, ...font }, clip(text, 2 * RADIUS - 4, size, weight));
-}
-
-/**
- * Draws a dot for each voter below a candidate. It is filled if the candidate has that vote.
- * @param {ServerState} state
- */
-function ballots({ votes, voters = [], status }) {
-  if (!votes || status === "down") return [];
-  const middle = (voters.length - 1) / 2;
-  return voters.map((voter, index) => {
-    const look = classes("rv-ballot", votes.includes(voter) && "rv-granted");
-    return svg("circle", { class: look, cx: (index - middle) * 14, cy: RADIUS + 3, r: 5.5 });
-  });
-}
-
-/** Returns a word or two about what is wrong with a server, if anything is. */
-function serverWarning(name, state, event, faults) {
-  // In a model, a server crashes and restarts in the same step.
-  if (event?.server === name && event.kind === "crash" && state.status !== "down") return "crashed";
-  if (state.disk_stalled) return "disk stalled";
-
-  const isOnlyHere = ({ servers, cut }) => !cut && servers.length === 1 && servers[0] === name;
-  const tags = [
-    ...new Set(faults.filter((fault) => fault.tag && isOnlyHere(fault)).map((fault) => fault.tag)),
-  ];
-  return tags.length > 1 ? `${tags.at(-1)} +${tags.length - 1}` : tags[0];
+/** Returns the room that a number of servers need, with the messages between them. */
+function sizeNeeded(serverCount) {
+  if (serverCount <= 3) return { width: 335, height: 280 };
+  return serverCount <= 5 ? { width: 400, height: 330 } : { width: 460, height: 400 };
 }
 
 /** Returns the CSS class and the label of a faulty link, or `null` if the link works. */
@@ -312,6 +352,7 @@ function linkFault(from, to, faults, cutLinks) {
 }
 
 function quorumText(voters) {
+  if (voters.length === 0) return "";
   const tolerated = counted(voters.length - quorum(voters), "failure");
   return `${counted(voters.length, "voter")} · quorum ${quorum(voters)} · tolerates ${tolerated}`;
 }
@@ -339,9 +380,13 @@ function connectedGroups(names, cutLinks) {
  * Returns the order of the servers around the circle. It changes only to bring a group together.
  */
 function seatingOrder(names, groups) {
-  const groupOf = (name) => groups.find((group) => group.includes(name));
-  const borders = names.filter((name, index) => groupOf(name) !== groupOf(names.at(index - 1)));
-  return borders.length > groups.length ? groups.flat() : names;
+  if (groups.length < 2) return names;
+
+  const outsiders = names.filter((name) => !groups.flat().includes(name));
+  const parties = [...groups, ...outsiders.map((name) => [name])];
+  const partyOf = (name) => parties.find((party) => party.includes(name));
+  const borders = names.filter((name, index) => partyOf(name) !== partyOf(names.at(index - 1)));
+  return borders.length > parties.length ? parties.flat() : names;
 }
 
 /** Returns each pair of these names once. */

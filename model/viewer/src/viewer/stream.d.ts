@@ -100,6 +100,8 @@ export interface ServerState {
   status?: "paused" | "down";
   disk_stalled?: boolean;
   fields?: string[];
+  /** The timeline sets this once the removal of the server is committed. */
+  isRemoved?: boolean;
 }
 
 export interface LogEntry {
@@ -108,10 +110,22 @@ export interface LogEntry {
   kind: "no-op" | "configuration" | "session" | "command" | "routine";
   value: string;
   durable: boolean;
+  /** The timeline adds this to a configuration. */
+  change?: MemberChange;
+}
+
+/** The difference between a configuration and the one before it. */
+export interface MemberChange {
+  /** The change in a few words, such as "promote n4". */
+  text: string;
+  /** Its effect, such as "3 → 4 voters". */
+  detail: string;
+  added: string[];
+  removed: string[];
 }
 
 export interface Fault {
-  kind: string;
+  kind: "down" | "pause" | "link" | "disk" | "clock";
   from: number;
   to?: number;
   text: string;

@@ -9,9 +9,10 @@
 /** @import { States, Stream, StreamEvent } from "#viewer/stream.js" */
 import { changeText, changedWrite } from "#viewer/changes.js";
 import { Film } from "#viewer/film.js";
+import { MemberChanges } from "#viewer/members.js";
 import { Network } from "#viewer/network.js";
 import { lastWhere } from "#viewer/numbers.js";
-import { deletedEntries, lastIndex } from "#viewer/raft.js";
+import { deletedEntries, lastIndex, quorum } from "#viewer/raft.js";
 import { ElectionTimers } from "#viewer/timers.js";
 import { writeText } from "#viewer/words.js";
 
@@ -37,6 +38,7 @@ export class Timeline {
 
   /** For each moment and term, the highest index that any server has known to be committed. */
   #committed = [];
+  #memberChanges = new MemberChanges();
   /** The times of all commits, cached for a number of events. */
   #commits = { eventCount: -1, times: [] };
 
@@ -90,12 +92,16 @@ export class Timeline {
     this.network = new Network(this);
     this.timers = new ElectionTimers(this);
     this.#committed = [withCommits({}, this.stream.initial)];
+
+    this.#memberChanges = new MemberChanges();
+    for (const state of Object.values(this.stream.initial)) this.#memberChanges.annotate(state);
   }
 
   /** @param {StreamEvent} event */
   #add(event) {
     const states = { ...this.states[this.last] };
     for (const [name, state] of Object.entries(event.after ?? {})) {
+      this.#memberChanges.annotate(state, states[name]);
       states[name] = this.#withLastWrite(name, state);
     }
     this.states.push(states);
@@ -220,12 +226,22 @@ export class Timeline {
 
   // The cluster at a moment
 
-  /** Returns the states of all servers. Those that a fault pauses have the status `paused`. */
+  /**
+   * Returns the states of all servers. Those that a fault pauses have the status `paused`, and
+   * those that are no longer members have `isRemoved`, whether or not they know that.
+   */
   statesAt(moment) {
     const states = { ...this.states[moment] };
     const pauses = this.faultsAt(moment).filter((fault) => fault.kind === "pause");
     for (const name of pauses.flatMap((fault) => fault.servers)) {
       if (states[name].status !== "down") states[name] = { ...states[name], status: "paused" };
+    }
+
+    const removed = this.#memberChanges.removedServers((entry) => this.isCommitted(entry, moment));
+    for (const name of this.servers.filter((server) => removed.has(server))) {
+      // With a rule disabled, a committed removal can be lost, and the server votes again.
+      if (this.votersAt(moment).includes(name)) continue;
+      states[name] = { ...states[name], isRemoved: true };
     }
     return states;
   }
@@ -257,6 +273,19 @@ export class Timeline {
       .filter((state) => state.voters)
       .sort((a, b) => lastTerm(b) - lastTerm(a) || lastIndex(b) - lastIndex(a));
     return newest?.voters ?? [];
+  }
+
+  /** Counts the running voters in a group of servers, and says whether they are a quorum. */
+  strengthAt(moment, group) {
+    // The groups disagree about the voters if a membership change has reached only one of them.
+    const voters = this.votersAt(moment, group);
+    const running = group.filter(
+      (name) => voters.includes(name) && this.states[moment][name].status !== "down",
+    );
+    const needed = quorum(voters);
+    const hasQuorum = running.length >= needed;
+    const count = `${running.length} of ${voters.length}`;
+    return { hasQuorum, text: `${count}, ${hasQuorum ? "has" : "lacks"} quorum ${needed}` };
   }
 
   /** Returns the faults that are in effect. */

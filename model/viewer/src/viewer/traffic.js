@@ -1,12 +1,13 @@
 // The messages on the stage. Each is a "pill" with a label, which moves along its link.
 
+/** @import { Introduced } from "#viewer/introduced.js" */
 /** @import { Timeline } from "#viewer/timeline.js" */
 import { buttonRole, classes, svg, textWidth } from "#viewer/dom.js";
 import { Path } from "#viewer/geometry.js";
 import { arrow, messageClass, tooltip } from "#viewer/shapes.js";
 import { messageText } from "#viewer/words.js";
 
-const FONT_SIZE = 12.5;
+const FONT_SIZE = 13;
 /** Distance between a message and its link, so that the two directions do not collide. */
 const OFFSET = 10;
 
@@ -20,6 +21,7 @@ export class Traffic {
   arrowLayer = svg("g");
   pillLayer = svg("g");
   #timeline;
+  #introduced;
   #onClick;
   /** What `draw` was last called with. */
   #scene;
@@ -28,9 +30,13 @@ export class Traffic {
   /** The pills of the next moment, once `travel` has needed them. */
   #nextPills = null;
 
-  /** @param {Timeline} timeline */
-  constructor(timeline, onClick) {
+  /**
+   * @param {Timeline} timeline
+   * @param {Introduced} introduced
+   */
+  constructor(timeline, introduced, onClick) {
     this.#timeline = timeline;
+    this.#introduced = introduced;
     this.#onClick = onClick;
   }
 
@@ -86,8 +92,17 @@ export class Traffic {
     return isTooFast || this.#timeline.network.isRoutine(message) ? null : message;
   }
 
-  #isOnStage({ from, to }) {
-    return this.#scene.positions.has(from) && this.#scene.positions.has(to);
+  #isOnStage(message) {
+    const { positions } = this.#scene;
+    if (!positions.has(message.from) || !positions.has(message.to)) return false;
+    if (message.kind.includes("Vote")) return this.#introduced.has("vote");
+    return this.#introduced.has("heartbeat") || !this.#timeline.network.isRoutine(message);
+  }
+
+  /** Returns the label of a message. It names no index while the logs do not show any. */
+  #label({ label }) {
+    if (this.#introduced.has("no-op")) return label;
+    return label.replace(/^append .*/, "copy").replace(/^has .*/, "got it");
   }
 
   #path({ from, to }) {
@@ -115,7 +130,7 @@ export class Traffic {
       if (this.#timeline.network.isRoutine(message)) {
         shape = { spot: path.at(progress), size: SMALL_DOT, hasLabel: false };
       } else {
-        shape = freeShape(message.label, path, progress, taken);
+        shape = freeShape(this.#label(message), path, progress, taken);
         taken.push({ ...shape.spot, ...shape.size });
       }
       const element = this.#pill(message, fate, shape);
@@ -144,7 +159,7 @@ export class Traffic {
     const title = messageText(message) + (fate === "lost" ? " (never arrives)" : "");
     const body = svg("rect", { x: -width / 2, y: -height / 2, width, height, rx: height / 2 });
     const font = { "font-size": FONT_SIZE, "text-anchor": "middle" };
-    const label = hasLabel && svg("text", { y: FONT_SIZE * 0.35, ...font }, message.label);
+    const label = hasLabel && svg("text", { y: FONT_SIZE * 0.35, ...font }, this.#label(message));
     return svg("g", attributes, tooltip(title), body, label);
   }
 }

@@ -1,6 +1,7 @@
 // Words for servers, log entries, messages and times.
 
 /** @import { LogEntry, Message, ServerState } from "#viewer/stream.js" */
+import { isRetired } from "#viewer/raft.js";
 
 const ROLES = {
   follower: "Follower",
@@ -12,11 +13,9 @@ const ROLES = {
 /** Maximum number of characters of a value that are shown. */
 const VALUE_MAX = 32;
 
-/** Maximum number of characters of a command that fit on one line of a cell in the grid. */
-export const SHORT_COMMAND = 6;
-
 /** @param {ServerState} state */
 export function roleName(state, name) {
+  if (isRetired(state)) return "Removed";
   if (state.status === "down") return "Down";
   if (state.status === "paused") return "Paused";
   if (state.learners?.includes(name)) return "Learner";
@@ -37,27 +36,6 @@ export function counted(count, noun) {
 export function voteText(state) {
   if (state.votes) return counted(state.votes.length, "vote");
   return state.vote ? `voted ${state.vote}` : "no vote";
-}
-
-/**
- * Returns the label of a log entry in the grid, on one or two lines.
- * @param {LogEntry} entry
- */
-export function cellText({ kind, value }) {
-  switch (kind) {
-    case "no-op":
-      return "no-op";
-    case "configuration":
-      // `{n1 n2 | n3}` becomes `12+3`.
-      return `config\n${value.replace(/\bn(?=\d)|[{} ]/g, "").replace("|", "+")}`;
-    case "command":
-      return value.length > SHORT_COMMAND ? value.replace("=", "=\n") : value;
-    case "routine":
-      // A server's name at the end gets the second line.
-      return value.replace(/-(of-)?(?=n\d+$)/, "\n");
-    default:
-      return value;
-  }
 }
 
 /** Returns a time with its unit: "1.250 s" or "step 7". */
@@ -83,11 +61,11 @@ export function writeText({ kind, value }) {
 }
 
 /** Returns the content of a log entry as text that can follow its index and term: ` (x=1)`. */
-export function contentText({ kind, value }) {
+export function contentText({ kind, value, change }) {
   const texts = {
     "no-op": " (no-op)",
     session: " (registers the client)",
-    configuration: ` with the configuration ${value}`,
+    configuration: ` (${change?.text})`,
     routine: "",
   };
   return texts[kind] ?? ` (${value})`;

@@ -1,0 +1,88 @@
+// The content of a cell in the grid of logs: an entry, or a snapshot. Sizes are in em, and match
+// those of the style sheet.
+
+/** @import { LogEntry, ServerState } from "#viewer/stream.js" */
+import { html, textWidth } from "#viewer/dom.js";
+import { membersText } from "#viewer/members.js";
+
+/** Maximum number of characters of a command that is shown on one line, in a large font. */
+const SHORT_COMMAND = 6;
+
+/** Font sizes of a label at which it must still fit into its cell. */
+const FONT_SIZES = { command: 1, change: 0.9, preparation: 0.7, other: 0.7 };
+/** Maximum width of a label. A longer one is cut off. */
+const LABEL_WIDTH_MAX = 8;
+/** Width of each digit of a term. */
+const DIGIT_WIDTH = 1.3;
+
+/** Labels for the entries with which a leader prepares a change of the members. */
+const PREPARATIONS = {
+  "address-of": (server) => ["address", `of ${server}`],
+  probe: (server) => [server, "ready?"],
+  retire: (server) => [server, "leaves"],
+};
+
+/**
+ * Returns the lines of an entry's label, and its style, which is also a CSS class.
+ * @param {LogEntry} entry
+ * @returns {{ lines: string[], style: keyof FONT_SIZES }}
+ */
+export function entryLabel({ kind, value, change }) {
+  if (change) return { lines: [change.text, change.detail], style: "change" };
+  if (kind === "no-op") return { lines: ["no-op"], style: "other" };
+  if (kind === "command") {
+    if (value.length <= SHORT_COMMAND) return { lines: [value], style: "command" };
+    return { lines: value.replace("=", "=\n").split("\n"), style: "other" };
+  }
+
+  const [, purpose, server] = /^(address-of|probe|retire)-(n\d+)$/.exec(value) ?? [];
+  if (purpose) return { lines: PREPARATIONS[purpose](server), style: "preparation" };
+  // The value that a load writes is of no interest, so only its key is shown.
+  return { lines: [value.replace(/=.*/, "")], style: "other" };
+}
+
+/**
+ * Returns the term and the label of an entry.
+ * @param {LogEntry} entry
+ */
+export function entryContent(entry, { showsTerm }) {
+  const { lines, style } = entryLabel(entry);
+  const spans = lines.map((line) => html("span", {}, line));
+  return [
+    showsTerm && html("b", {}, entry.term),
+    html("div", { class: `rv-label-${style}` }, spans),
+  ];
+}
+
+/**
+ * Returns the width that an entry needs, with its term beside its label or stacked on top of it.
+ * @param {LogEntry} entry
+ */
+export function entryWidth(entry, { isStacked }) {
+  const { lines, style } = entryLabel(entry);
+  const [first, ...others] = lines;
+  const isBold = style === "command" || style === "change";
+  const widths = [
+    emWidth(first, FONT_SIZES[style], isBold ? 700 : 400),
+    ...others.map((line) => emWidth(line, FONT_SIZES.other, 400)),
+  ];
+
+  const label = Math.min(Math.max(...widths), LABEL_WIDTH_MAX);
+  const term = String(entry.term).length * DIGIT_WIDTH;
+  return isStacked ? Math.max(label, term) + 0.7 : label + term + 1.8;
+}
+
+function emWidth(text, size, weight) {
+  return (size * textWidth(text, 100, weight)) / 100;
+}
+
+/** @param {ServerState} state */
+export function snapshotBox({ snapshot, snapshot_members: members }) {
+  const label = html("b", {}, `snapshot 1–${snapshot}`);
+  return html("div", { class: "rv-snapshot" }, label, members && membersText(members));
+}
+
+/** Returns the CSS class with the color of a term. There are eight, and term 1 has the first. */
+export function termClass(term) {
+  return term > 0 ? `rv-term-${(term - 1) % 8}` : "rv-no-term";
+}

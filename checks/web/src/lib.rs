@@ -54,6 +54,7 @@ const MODULES: &[viewer::Module] = &[
     ("#page/lesson.js", include_str!("page/lesson.js")),
     ("#page/main.js", include_str!("page/main.js")),
     ("#page/menus.js", include_str!("page/menus.js")),
+    ("#page/partition.js", include_str!("page/partition.js")),
     ("#page/recorded.js", include_str!("page/recorded.js")),
     ("#page/rules.js", include_str!("page/rules.js")),
     ("#page/scenario.js", include_str!("page/scenario.js")),

@@ -42,6 +42,8 @@ export interface Slide {
   answers: { text: string; is_right: boolean; reason: string }[];
   scenario: string;
   earlier: number;
+  introduced?: string[] | null;
+  introduces?: string[];
 }
 
 export interface Catalogue {

@@ -6,7 +6,7 @@
 import { address } from "#page/address.js";
 import { repairLines } from "#page/choices.js";
 import { isAbandoned } from "#page/engine.js";
-import { clickedBox, openMenu } from "#page/menus.js";
+import { openMenu } from "#page/menus.js";
 import { disabledRule, newCluster, withoutRule } from "#page/scenario.js";
 import { button, showError } from "#page/widgets.js";
 import { html, withCode } from "#viewer/dom.js";
@@ -143,8 +143,7 @@ export async function openExecution(lab, parts) {
  * is `null`. Choosing a step opens the execution that continues with it.
  * @param {Lab} lab
  */
-export async function offerNextSteps(lab, event, server = null) {
-  const anchor = clickedBox(event);
+export async function offerNextSteps(lab, server = null) {
   lab.viewer.pause();
   const origin = stateOnStage(lab);
   const execution = await lab.engine.call("follow", origin).catch(showError);
@@ -180,7 +179,9 @@ export async function offerNextSteps(lab, event, server = null) {
     note = "No further step is possible within the bounds of this model.";
   }
   const title = server ? `What can happen next at ${server}` : "What can happen next";
-  openMenu(anchor, { title, note, actions });
+  const { viewer } = lab;
+  openMenu({ title, note, actions, onClose: () => viewer.select(null) });
+  if (server) viewer.select({ server });
 }
 
 /**

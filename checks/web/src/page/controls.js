@@ -3,13 +3,14 @@
 /** @import { Choice } from "#page/choices.js" */
 /** @import { Lab } from "#page/lab.js" */
 /** @import { MenuAction } from "#page/menus.js" */
+/** @import { Selection } from "#viewer/stage.js" */
 import { linkChoices, messageChoices, repairLines, serverChoices } from "#page/choices.js";
 import { partitionForm, settingsForm } from "#page/forms.js";
 import { openHandIn, saveHandIn } from "#page/hand-in.js";
-import { clickedBox, openMenu } from "#page/menus.js";
+import { closeMenu, openMenu } from "#page/menus.js";
 import { readLine, writeLine } from "#page/scenario.js";
 import { blurAfterMouseClick, download, notify, openPanel, showError } from "#page/widgets.js";
-import { timeText } from "#viewer/words.js";
+import { roleName, timeText } from "#viewer/words.js";
 
 /** @type {Record<string, (lab: Lab) => string>} The buttons that add a line to the scenario. */
 const LINE_BUTTONS = {
@@ -54,70 +55,108 @@ export function connectButtons(lab) {
 }
 
 /**
- * Returns the viewer's options that open a menu for a server, a link or a message.
+ * Returns the viewer's options that open a menu for a server, a link or a message. Links and
+ * messages can be clicked only once they have been introduced.
  * @param {Lab} lab
  */
 export function stageHandlers(lab) {
+  const onServerClick = (name, event) => offerChoices(lab, event, () => serverMenu(lab, name));
+
+  const onLinkClick = (from, to, event) =>
+    offerChoices(lab, event, () => ({
+      title: `Link ${from} – ${to}`,
+      selection: { link: [from, to] },
+      choices: linkChoices(from, to, lab.viewer.faults),
+    }));
+
+  const onMessageClick = (message, event) =>
+    offerChoices(lab, event, () => ({
+      title: `${message.kind} from ${message.from} to ${message.to}`,
+      selection: { message: message.id },
+      choices: messageChoices(message, lab.viewer.messages),
+    }));
+
   return {
-    onServerClick(name, event) {
-      offerChoices(lab, event, name, () => ({
-        choices: serverChoices(name, lab.viewer.state[name], lab.session.run, lab.viewer.faults),
-        extras: [{ label: "Show its state", action: () => lab.viewer.inspect(name) }],
-      }));
-    },
+    onServerClick,
+    onLinkClick: lab.introduced.has("links") ? onLinkClick : null,
+    onMessageClick: lab.introduced.has("messages") ? onMessageClick : null,
+  };
+}
 
-    onLinkClick(from, to, event) {
-      offerChoices(lab, event, `Link ${from} – ${to}`, () => ({
-        choices: linkChoices(from, to, lab.viewer.faults),
-      }));
-    },
+/**
+ * @param {Lab} lab
+ * @returns {ChoiceMenu}
+ */
+function serverMenu({ viewer, session, introduced }, name) {
+  const state = viewer.state[name];
+  const choices = serverChoices(
+    name,
+    { state, run: session.run, faults: viewer.faults },
+    introduced,
+  );
+  const inspect = { label: "Show its state", group: "Details", action: () => viewer.inspect(name) };
 
-    onMessageClick(message, event) {
-      offerChoices(lab, event, `${message.kind} from ${message.from} to ${message.to}`, () => ({
-        choices: messageChoices(message, lab.viewer.messages),
-      }));
-    },
+  let note;
+  if (state.isRemoved) {
+    note = `${name} is no longer a member. It gets no entries, and its vote does not count.`;
+  } else if (choices.length === 0) {
+    note = "You can act on this server later in the lesson.";
+  }
+  return {
+    title: introduced.has("role") ? `${name} · ${roleName(state, name)}` : name,
+    selection: { server: name },
+    note,
+    choices,
+    extras: introduced.has("tools") ? [inspect] : [],
   };
 }
 
 /** @param {Lab} lab */
 function offerPartition(lab, event) {
-  offerChoices(lab, event, "Partition into groups", () => {
-    const { state, leaders, faults } = lab.viewer;
-    return partitionForm(Object.keys(state), leaders[0], faults);
-  });
+  offerChoices(lab, event, () => ({ title: "Partition", ...partitionForm(lab.viewer) }));
 }
 
 /** @param {Lab} lab */
 function offerSettings(lab, event) {
-  offerChoices(lab, event, "Settings of all servers", () =>
-    settingsForm(lab.session.run, lab.viewer.time),
-  );
+  offerChoices(lab, event, () => ({
+    title: "Settings of all servers",
+    ...settingsForm(lab.session.run, lab.viewer.time),
+  }));
 }
+
+/**
+ * @typedef {object} ChoiceMenu
+ * @property {string} title
+ * @property {Choice[]} choices
+ * @property {MenuAction[]} [extras] Actions that add no line.
+ * @property {Selection} [selection] The part of the stage that the menu is about.
+ * @property {string} [note]
+ * @property {Element} [form]
+ * @property {boolean} [usesStage]
+ */
 
 /**
  * Opens a menu whose choices add a line to the scenario. The clock stands still while it is open.
  * @param {Lab} lab
  * @param {Event} event
- * @param {string} title
- * @param {() => { choices: Choice[], extras?: MenuAction[], fields?: Element[], note?: string }}
- *   content Is called once earlier actions are done, because they change what is possible.
+ * @param {() => ChoiceMenu} content Is called once earlier actions are done, because they change
+ *   what is possible.
  */
-function offerChoices(lab, event, title, content) {
-  const anchor = clickedBox(event);
+function offerChoices(lab, event, content) {
   blurAfterMouseClick(event);
 
   lab.inTurn(() => {
-    const { keepsPlaying } = lab;
+    // A menu that is still open has paused playback, and resumes it now.
+    closeMenu();
+    const { keepsPlaying, viewer } = lab;
     // If the menu is closed without a choice, playback goes on as before. If the user chooses
     // something, `lab.act` decides whether playback goes on.
-    let resumesOnClose = lab.viewer.isPlaying;
-    lab.viewer.pause();
+    let resumesOnClose = viewer.isPlaying;
+    viewer.pause();
 
-    const { choices, extras = [], fields, note = pastWarning(lab) } = content();
-    const actions = choices.map(({ label, about, line }) => ({
-      label,
-      about,
+    const { choices, extras = [], selection, note, ...menu } = content();
+    const actions = choices.map(({ line, ...appearance }) => ({
+      ...appearance,
       onPress: () => lab.session.prepareLine(line()),
       action: () => {
         resumesOnClose = false;
@@ -126,9 +165,14 @@ function offerChoices(lab, event, title, content) {
       },
     }));
     const onClose = () => {
-      if (resumesOnClose) lab.viewer?.play();
+      viewer.select(null);
+      if (menu.usesStage) viewer.previewPartition(null);
+      if (resumesOnClose) viewer.play();
     };
-    openMenu(anchor, { title, note, fields, actions: [...actions, ...extras], onClose });
+
+    const notes = [note, choices.length > 0 && pastWarning(lab)].filter(Boolean);
+    openMenu({ ...menu, note: notes.join(" "), actions: [...actions, ...extras], onClose });
+    viewer.select(selection);
   });
 }
 

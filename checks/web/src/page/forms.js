@@ -1,8 +1,10 @@
-// The two menus that are forms: the settings of the servers, and the groups of a partition.
+// The two menus that are forms: the settings of the servers, and the sides of a partition.
 
 /** @import { Run } from "#page/answers.js" */
-/** @import { Fault } from "#viewer/stream.js" */
+/** @import { Viewer } from "#viewer/main.js" */
+import { PartitionPlan } from "#page/partition.js";
 import { flagAt } from "#page/scenario.js";
+import { button, find } from "#page/widgets.js";
 import { html } from "#viewer/dom.js";
 
 const ON_OFF = { true: "on", false: "off" };
@@ -37,8 +39,6 @@ const SETTINGS = [
   },
 ];
 
-const GROUPS = { A: "A", B: "B", C: "C" };
-
 /**
  * Returns the form for the servers' settings: a field for each setting, filled in with its value at
  * `time`, and a button that restarts the servers with the chosen values.
@@ -54,55 +54,67 @@ export function settingsForm(run, time) {
     // Short logs would otherwise be kept behind a snapshot, and no follower would ever need one.
     return `restart all ${flags.join(" ")} --kept-bytes 0`;
   };
-  const about = "All running servers restart with these settings.";
-  return { fields, choices: [{ label: "Restart with these", about, line }] };
+  return {
+    note: "All running servers restart with these settings.",
+    form: html("div", { class: "fields" }, fields),
+    choices: [{ label: "Restart with these", look: "main", line }],
+  };
 }
 
 /**
- * Returns the form for partitioning the network. It has a field for each server, in which the user
- * assigns it to a group, and a button that cuts all links between the groups.
- * @param {string[]} names
- * @param {string | undefined} leader
- * @param {Fault[]} faults
+ * Returns the form for partitioning the network, and shows the partition on the stage. A click on a
+ * server, there or in the form, moves it to the other side.
+ * @param {Viewer} viewer
  */
-export function partitionForm(names, leader, faults) {
-  // Suggest the most instructive partition: the leader and its neighbors in a minority.
-  const first = Math.max(0, names.indexOf(leader));
-  const leaderFirst = [...names.slice(first), ...names.slice(0, first)];
-  const minority = leaderFirst.slice(0, Math.floor(names.length / 2));
-  const fields = names.map((name) =>
-    listField(`Group of ${name}`, GROUPS, minority.includes(name) ? "A" : "B"),
-  );
+export function partitionForm(viewer) {
+  const { state, leaders, faults } = viewer;
+  const names = Object.keys(state).filter((name) => !state[name].isRemoved);
+  const plan = new PartitionPlan(names, leaders[0], faults);
+  const form = html("div", { class: "sides" });
 
-  // An older partition should end first, which takes the line `heal`. But `heal` also repairs disks
-  // and clocks, so it is used only if all the faults that it would repair are cut links.
-  const isPartitioned = faults.some((fault) => fault.cut);
-  const hasOtherFaults = faults.some((fault) => fault.repair === "heal" && !fault.cut);
-  const healing = isPartitioned && !hasOtherFaults ? "heal\n" : "";
-
-  const line = () => {
-    const membersOf = (group) => names.filter((_, index) => valueOf(fields[index]) === group);
-    const groups = Object.keys(GROUPS)
-      .map(membersOf)
-      .filter((members) => members.length > 0);
-    return healing + partitionLines(groups).join("\n");
+  const move = (name) => {
+    plan.move(name);
+    draw();
+    find(".menu .main").disabled = !plan.hasTwoSides;
   };
-  const about = "No message passes between the groups.";
-  const form = { fields, choices: [{ label: "Split the network", about, line }] };
-  if (isPartitioned && hasOtherFaults) {
-    form.note = "Links that are already cut stay cut until you press “Heal all”.";
+  const serverButton = (name) => {
+    const moveWithFocus = () => {
+      move(name);
+      find(`.sides [value="${name}"]`).focus();
+    };
+    return button(name, moveWithFocus, { value: name, title: `Move ${name} to the other side` });
+  };
+  const draw = () => {
+    form.replaceChildren(...plan.sides.map((side) => sideBox(viewer, side, serverButton)));
+    viewer.previewPartition({ groups: plan.sides, onServerClick: move });
+  };
+  draw();
+
+  const sentences = [
+    "Click a server to move it to the other side. No message will pass between the sides.",
+  ];
+  if (plan.keepsOldCuts) {
+    sentences.push("Links that are already cut stay cut until you press “Heal all”.");
   }
-  return form;
+  const choices = [{ label: "Split the network", look: "main", line: () => plan.lines }];
+  return { note: sentences.join(" "), form, choices, usesStage: true };
 }
 
-/** Returns the lines that separate each group from all groups before it. */
-function partitionLines(groups) {
-  const lines = [];
-  for (let index = 1; index < groups.length; index++) {
-    const earlier = groups.slice(0, index).flat();
-    lines.push(`partition ${earlier.join(",")} | ${groups[index].join(",")}`);
-  }
-  return lines;
+/**
+ * Returns the box of one side, with its servers and its size against the quorum.
+ * @param {Viewer} viewer
+ */
+function sideBox(viewer, side, serverButton) {
+  if (side.length === 0) return html("div", {}, "This side needs a server.");
+
+  const { hasQuorum, text } = viewer.strengthOf(side);
+  const servers = html("div", { class: "tools" }, side.map(serverButton));
+  return html(
+    "div",
+    { class: hasQuorum ? "rv-majority" : "rv-minority" },
+    servers,
+    html("b", {}, text),
+  );
 }
 
 /** Returns a labelled list to choose from. A `selected` value that it lacks is added to it. */

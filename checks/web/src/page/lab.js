@@ -16,14 +16,16 @@ import { isAbandoned } from "#page/engine.js";
 import { DEMO, drawHome } from "#page/home.js";
 import { Learner } from "#page/learner.js";
 import { SlideView } from "#page/lesson.js";
+import { closeMenu } from "#page/menus.js";
 import { openRecordedRun } from "#page/recorded.js";
 import { openRules } from "#page/rules.js";
 import { disabledRule, lastActionTime, withoutRule } from "#page/scenario.js";
 import { Screen, canUpdate } from "#page/screen.js";
 import { EXTENSION_US, Session, simulate } from "#page/session.js";
 import { Turns } from "#page/turns.js";
-import { button, closePanel, find, notify, showError } from "#page/widgets.js";
+import { button, closePanel, find, notify, notifyQuietly, showError } from "#page/widgets.js";
 import { html } from "#viewer/dom.js";
+import { Introduced } from "#viewer/introduced.js";
 import { plainText, timeText } from "#viewer/words.js";
 
 /** Maximum length of the reason why a link cannot be opened. It may quote a hostile link. */
@@ -68,11 +70,21 @@ export class Lab {
     this.addressBar = addressBar;
     this.catalogue = catalogue;
     this.editor = new Editor(catalogue.syntax);
-    this.session = new Session({ engine, addressBar, now: () => this.viewer.time, notify });
+    this.session = new Session({
+      engine,
+      addressBar,
+      now: () => this.viewer.time,
+      notify: notifyQuietly,
+    });
   }
 
   get viewer() {
     return this.screen.viewer;
+  }
+
+  /** The symbols and actions that the open slide shows. Outside of the course, that is all. */
+  get introduced() {
+    return new Introduced(this.session.lesson?.slide);
   }
 
   /** True if playback should go on after an action: it is running, or has run out of events. */
@@ -104,6 +116,7 @@ export class Lab {
   async #open() {
     this.engine.abandon();
     notify(null);
+    closeMenu();
     this.viewer?.pause();
     if (!find("#events").open) closePanel();
 
@@ -164,7 +177,7 @@ export class Lab {
       // The scenario of a new cluster has only the lines `up` and `wait`.
       const isNewCluster = run.lines.length === 2;
       if (isNewCluster) {
-        notify(
+        notifyQuietly(
           "Click a server, a link or a message to cause a fault, and watch how Raft responds.",
         );
       }
@@ -193,7 +206,7 @@ export class Lab {
     this.screen.showBanner(...banner);
     this.screen.showTitle(stream);
 
-    const onServerClick = origin?.path ? (name, event) => offerNextSteps(this, event, name) : null;
+    const onServerClick = origin?.path ? (name) => offerNextSteps(this, name) : null;
     this.showStream(stream, { live, onServerClick });
     if (!live && !this.addressBar.parts.at) {
       this.viewer.seek(this.viewer.opening);
@@ -334,7 +347,9 @@ export class Lab {
   showStream(stream, options) {
     const onSeek = () => this.#drawMoment();
     const explain = (event) => [this.#eventButtons(event)];
-    this.screen.showStream(stream, { onSeek, explain, ...options });
+    const { introduced } = this;
+    this.screen.showStream(stream, { onSeek, explain, introduced, ...options });
+    this.screen.showIntroduced(introduced);
     find("[data-do=text]").disabled = !this.session.run;
     this.#drawMoment();
   }
@@ -413,6 +428,8 @@ export class Lab {
 
     this.#slideView?.drawGoals(session.run, viewer.time);
     find("[data-do=heal]").disabled = repairLines(viewer.faults).length === 0;
+    const members = Object.values(viewer.state).filter((state) => !state.isRemoved);
+    find("[data-do=partition]").disabled = members.length < 2;
     if (!viewer.isPlaying) session.saveSoon();
   }
 
@@ -427,7 +444,7 @@ export class Lab {
     }
 
     if (this.session.run || this.session.modelOrigin?.path) {
-      buttons.push(button("What else can happen next?", (click) => offerNextSteps(this, click)));
+      buttons.push(button("What else can happen next?", () => offerNextSteps(this)));
     }
     return html("div", { class: "reasons" }, buttons);
   }

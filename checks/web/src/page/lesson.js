@@ -163,7 +163,7 @@ export class SlideView {
       html(
         "span",
         {},
-        button("Start over", (event) => this.#offerClusters(event.target)),
+        button("Start over", () => this.#offerClusters()),
       ),
     );
   }
@@ -176,14 +176,14 @@ export class SlideView {
   }
 
   /** Opens a menu with the clusters on which the task can be started again. */
-  #offerClusters(anchor) {
+  #offerClusters() {
     const { slide, number } = this.#lesson;
     const actions = [3, 5].map((size) => ({
       label: `A new cluster of ${size}`,
       action: () => this.#visit({ scenario: resizedCluster(slide.scenario, size), slide: number }),
     }));
     actions.push({ label: "The lesson's cluster", action: () => this.#visit({ slide: number }) });
-    openMenu(anchor.getBoundingClientRect(), { title: "Solve the task with", actions });
+    openMenu({ title: "Solve the task with", actions });
   }
 
   #visit(parts) {

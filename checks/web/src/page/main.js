@@ -4,6 +4,7 @@ import { AddressBar } from "#page/address.js";
 import { connectButtons } from "#page/controls.js";
 import { ServerEngine, WorkerEngine } from "#page/engine.js";
 import { Lab } from "#page/lab.js";
+import { closeMenu } from "#page/menus.js";
 import { closePanel, find, showError } from "#page/widgets.js";
 
 async function start() {
@@ -17,7 +18,9 @@ async function start() {
 
   connectButtons(lab);
   addEventListener("keydown", (event) => {
-    if (event.key === "Escape") closePanel();
+    if (event.key !== "Escape") return;
+    closeMenu();
+    closePanel();
   });
   addEventListener("popstate", () => lab.followAddress());
   await lab.followAddress();

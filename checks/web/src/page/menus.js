@@ -1,91 +1,109 @@
-// A menu that opens beside what was clicked.
+// The menu. It opens beside the stage, over the logs, so that it never covers a server.
 
-import { button } from "#page/widgets.js";
-import { html } from "#viewer/dom.js";
-import { clamp } from "#viewer/numbers.js";
+import { button, find } from "#page/widgets.js";
+import { classes, html } from "#viewer/dom.js";
 
-/** Distance of a menu from what was clicked and from the edges of the window, in pixels. */
-const GAP = 8;
-
-/** How far each arrow key moves the focus. The buttons are in two columns. */
-const FOCUS_STEPS = { ArrowDown: 2, ArrowUp: -2, ArrowRight: 1, ArrowLeft: -1 };
+/** How far each arrow key moves the focus among the buttons. */
+const FOCUS_STEPS = { ArrowDown: 1, ArrowUp: -1, ArrowRight: 1, ArrowLeft: -1 };
 
 /**
  * @typedef {object} MenuAction
  * @property {string} label
- * @property {() => void} action Is called after the menu has been hidden.
- * @property {string} [about] A tooltip.
+ * @property {() => void} action Is called just before the menu closes.
+ * @property {string} [about] A sentence that explains the action.
+ * @property {string} [group] The heading of the row in which the action is a small button. Without
+ *   a group, it is a large button at the top.
+ * @property {string | false} [look] A CSS class of the button.
  * @property {() => void} [onPress] Is called when the mouse button goes down, before `action`.
  */
 
 /**
- * Opens a menu beside a box.
- * @param {DOMRect} anchor
+ * Opens a menu in place of any other.
  * @param {object} content
  * @param {string} content.title
  * @param {string} [content.note] A sentence below the title.
- * @param {Element[]} [content.fields] The fields of a form, above the buttons.
+ * @param {Element} [content.form] Fields, above the buttons.
  * @param {MenuAction[]} content.actions
+ * @param {boolean} [content.usesStage] True if the menu stays open after a click on the stage.
  * @param {() => void} [content.onClose] Is called whether or not an action was chosen.
  */
-export function openMenu(anchor, { title, note, fields = [], actions, onClose }) {
-  const menu = html("div", { class: "menu", popover: "auto", role: "dialog", "aria-label": title });
-  const buttons = actions.map(({ label, about, action, onPress }) => {
-    const choose = () => {
-      menu.hidePopover();
-      action();
-    };
-    return button(label, choose, { title: about, onpointerdown: () => onPress?.() });
-  });
-  menu.append(html("h2", {}, title));
-  if (note) menu.append(html("p", {}, note));
-  menu.append(html("div", {}, fields, buttons));
+export function openMenu({ title, note, form, actions, usesStage = false, onClose }) {
+  closeMenu();
+  const opener = /** @type {HTMLElement} */ (document.activeElement);
+  const menu = html(
+    "div",
+    { class: "menu", role: "dialog", "aria-label": title, onkeydown: moveFocus },
+    html("h2", {}, title),
+    note ? html("p", {}, note) : null,
+    form,
+    actionButtons(actions),
+    button("×", closeMenu, { class: "close", "aria-label": "Close the menu" }),
+  );
 
-  menu.addEventListener("toggle", (event) => {
-    if (event.newState !== "closed") return;
+  const closeIfOutside = ({ target }) => {
+    if (!target.closest(usesStage ? ".menu, .rv-cluster" : ".menu")) closeMenu();
+  };
+  document.addEventListener("click", closeIfOutside, { capture: true });
+  menu.addEventListener("close", () => {
+    document.removeEventListener("click", closeIfOutside, { capture: true });
+    if (menu.contains(document.activeElement)) opener.focus({ preventScroll: true });
     menu.remove();
     onClose?.();
   });
-  // In a form, the lists need the arrow keys themselves.
-  if (fields.length === 0) menu.addEventListener("keydown", (event) => moveFocus(event, buttons));
 
-  document.body.append(menu);
-  menu.showPopover();
-  placeBeside(menu, anchor);
-  const firstControl = menu.querySelector("select") ?? buttons[0];
-  firstControl?.focus();
+  find("#lab .rv-side").append(menu);
+  const firstControl = find(".menu :is(select, [data-action])") ?? find(".menu .close");
+  firstControl.focus({ preventScroll: true });
+  // On a phone, the menu may be below the screen.
+  menu.scrollIntoView({ block: "nearest" });
 }
 
-function moveFocus(event, buttons) {
+export function closeMenu() {
+  find(".menu")?.dispatchEvent(new Event("close"));
+}
+
+/**
+ * Returns the large buttons, and then a row of small buttons for each group.
+ * @param {MenuAction[]} actions
+ */
+function actionButtons(actions) {
+  const buttonsOf = (group) => actions.filter((action) => action.group === group).map(actionButton);
+  const groups = new Set(actions.flatMap((action) => action.group ?? []));
+  const rows = [...groups].map((group) =>
+    html(
+      "div",
+      { class: "row", role: "group", "aria-label": group },
+      html("span", {}, group),
+      html("div", { class: "tools" }, buttonsOf(group)),
+    ),
+  );
+  return [html("div", { class: "large" }, buttonsOf(undefined)), rows];
+}
+
+/** @param {MenuAction} action */
+function actionButton({ label, about, group, look, action, onPress }) {
+  const choose = () => {
+    action();
+    closeMenu();
+  };
+  // Only a large button has room for its explanation.
+  const isExplained = Boolean(about) && !group;
+  const content = isExplained ? [html("strong", {}, label), html("small", {}, about)] : label;
+  return button(content, choose, {
+    class: classes(look),
+    title: !isExplained && about,
+    "data-action": true,
+    onpointerdown: () => onPress?.(),
+  });
+}
+
+function moveFocus(event) {
+  // A list needs the arrow keys itself.
   const step = FOCUS_STEPS[event.key];
-  if (!step) return;
+  if (!step || event.target.matches("select")) return;
+
   event.preventDefault();
   event.stopPropagation();
-  buttons[buttons.indexOf(document.activeElement) + step]?.focus();
-}
-
-/** Moves a menu to the right of a box, or else to its left, or else below it. */
-function placeBeside(menu, anchor) {
-  const { width, height } = menu.getBoundingClientRect();
-  const leftMax = document.documentElement.clientWidth - width - GAP;
-  const topMax = innerHeight - height - GAP;
-
-  const beside = [anchor.right + GAP, anchor.left - width - GAP].find(
-    (x) => x >= GAP && x <= leftMax,
-  );
-  const left = beside ?? anchor.left;
-  const top = beside === undefined ? anchor.bottom + GAP : anchor.top;
-  menu.style.left = `${clamp(left, GAP, leftMax)}px`;
-  menu.style.top = `${clamp(top, GAP, topMax)}px`;
-}
-
-/** Returns the box of what was clicked, at which a menu opens. */
-export function clickedBox(event) {
-  const box = event.currentTarget.getBoundingClientRect();
-  if (event.currentTarget.tagName !== "line") return box;
-
-  // The box of a link is too large, so use the point of the click, or its middle for a key.
-  const isByMouse = event.detail > 0;
-  if (isByMouse) return new DOMRect(event.clientX, event.clientY);
-  return new DOMRect(box.x + box.width / 2, box.y + box.height / 2);
+  const buttons = [...event.currentTarget.querySelectorAll("button:enabled")];
+  buttons[buttons.indexOf(event.target) + step]?.focus();
 }

@@ -1,8 +1,10 @@
 // The viewer of the lab, and the texts around it.
 
+/** @import { ActionName, Introduced } from "#viewer/introduced.js" */
 /** @import { Options, Viewer } from "#viewer/main.js" */
 /** @import { Stream } from "#viewer/stream.js" */
-import { button, find } from "#page/widgets.js";
+import { closeMenu } from "#page/menus.js";
+import { button, find, placeNotice } from "#page/widgets.js";
 import { html, withCode } from "#viewer/dom.js";
 import { mount } from "#viewer/main.js";
 import { plainText } from "#viewer/words.js";
@@ -37,7 +39,21 @@ export class Screen {
     this.viewer = mount(find("#viewer"), stream, { isEmbedded: true, ...options });
     this.viewer.speed = this.#speed;
     find("#events .rv").append(this.viewer.lists);
+    placeNotice();
     focused.focus({ preventScroll: true });
+  }
+
+  /**
+   * Shows only the parts of the lab that have been introduced. The attribute `data-needs` of a part
+   * has the names of which it needs any one. The part is new together with the first.
+   * @param {Introduced} introduced
+   */
+  showIntroduced(introduced) {
+    for (const part of document.querySelectorAll("[data-needs]")) {
+      const names = /** @type {ActionName[]} */ (part.getAttribute("data-needs").split(" "));
+      part.toggleAttribute("hidden", !names.some((name) => introduced.has(name)));
+      part.classList.toggle("rv-new", part.matches("button") && introduced.isNew(names[0]));
+    }
   }
 
   /** Plays a stream on the first page, again and again. `onClick` gets the time of a click. */
@@ -104,8 +120,12 @@ export class Screen {
   #closeViewer() {
     const { viewer } = this;
     if (!viewer) return;
+    closeMenu();
     this.viewer = null;
     this.#speed = viewer.speed;
+
+    // The notice may be inside the viewer, and must outlive it.
+    document.body.prepend(find("#notice"));
     viewer.destroy();
   }
 }

@@ -23,15 +23,36 @@ export function blurAfterMouseClick(event) {
   if (isByMouse) event.currentTarget.blur();
 }
 
-/** Shows a sentence on top of the page, with any buttons after it. `null` removes it. */
+/** Shows a sentence with any buttons after it, and scrolls to it. `null` removes it. */
 export function notify(text, ...buttons) {
+  notifyQuietly(text, ...buttons);
+  if (text) find("#notice").scrollIntoView({ block: "nearest" });
+}
+
+/** Like `notify`, but never scrolls the page. */
+export function notifyQuietly(text, ...buttons) {
   const notice = find("#notice");
   if (!text) {
     notice.replaceChildren();
     return;
   }
+  placeNotice();
   const dismiss = button("×", () => notify(null), { "aria-label": "Dismiss" });
   notice.replaceChildren(html("span", {}, withCode(text)), ...buttons, dismiss);
+}
+
+/**
+ * Moves the notice to where it is in sight and covers nothing: into an open panel, or else into the
+ * column of the logs, or else to the top of the page.
+ */
+export function placeNotice() {
+  const notice = find("#notice");
+  const place = find("dialog[open]") ?? find("#lab .rv-side");
+  if (!place) {
+    document.body.prepend(notice);
+  } else if (notice.parentElement !== place) {
+    place.append(notice);
+  }
 }
 
 /** Shows an error, unless it only says that a call was abandoned for a newer one. */

@@ -1,0 +1,116 @@
+// What the stage says and offers, as far as that needs no browser.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { serverChoices } from "#page/choices.js";
+import { PartitionPlan } from "#page/partition.js";
+import { Introduced } from "#viewer/introduced.js";
+import { membersText } from "#viewer/members.js";
+import { Timeline } from "#viewer/timeline.js";
+import { roleName } from "#viewer/words.js";
+
+const NAMES = ["n1", "n2", "n3", "n4", "n5"];
+const FOLLOWER = {
+  role: "follower",
+  term: 1,
+  log: [],
+  commit: 0,
+  members: "{n1 n2 n3}",
+  voters: ["n1", "n2", "n3"],
+};
+
+/** Returns a timeline in which n1 appends each configuration in one step, and commits it in the next. */
+function timelineOf(...configurations) {
+  const entries = configurations.map((value, position) => ({
+    index: position + 1,
+    term: 1,
+    kind: "configuration",
+    value,
+  }));
+  const states = entries.flatMap(({ index, value }) =>
+    [index - 1, index].map((commit) => ({
+      ...FOLLOWER,
+      members: value,
+      voters: value.split("|")[0].match(/n\d/g),
+      commit,
+      log: structuredClone(entries.slice(0, index)),
+    })),
+  );
+  const events = states.map((n1, step) => ({
+    at: step + 1,
+    kind: "other",
+    server: "n1",
+    after: { n1 },
+  }));
+  return new Timeline(
+    { servers: ["n1", "n2"], initial: { n1: FOLLOWER, n2: FOLLOWER }, events },
+    false,
+  );
+}
+
+function changesIn(timeline) {
+  const { log } = timeline.statesAt(timeline.last).n1;
+  return log.map(({ change }) => `${change.text}: ${change.detail}`);
+}
+
+function menuOf(state, slide) {
+  return serverChoices("n2", { state, run: { lines: [] }, faults: [] }, new Introduced(slide));
+}
+
+const labelsOf = (choices) => choices.map(({ label }) => label);
+
+test("a configuration reads as the change that it makes", () => {
+  const timeline = timelineOf("{n1 n2 n3 | n4}", "{n1 n2 n3 n4}", "{n1 n3 n4}", "{n1 n3 n4 n5 n6}");
+  assert.deepEqual(changesIn(timeline), [
+    "add n4: learner",
+    "promote n4: 3 → 4 voters",
+    "remove n2: 4 → 3 voters",
+    "add n5 n6: 3 → 5 voters",
+  ]);
+  assert.deepEqual(changesIn(timelineOf("add learner n4")), ["add n4: learner"]);
+  assert.equal(membersText("{n1 n2 | n3}"), "voters n1 n2, learner n3");
+});
+
+test("a server is removed from the commit of its removal until it is added again", () => {
+  const timeline = timelineOf("{n1 n3}", "{n1 n2 n3}");
+  const roles = [1, 2, 4].map((moment) => roleName(timeline.statesAt(moment).n2, "n2"));
+  assert.deepEqual(roles, ["Follower", "Removed", "Follower"]);
+});
+
+test("a removed server can be crashed only while it disturbs the others", () => {
+  assert.deepEqual(menuOf({ ...FOLLOWER, isRemoved: true }), []);
+
+  const labels = labelsOf(menuOf({ ...FOLLOWER, isRemoved: true, role: "candidate" }));
+  assert.ok(labels.includes("Crash") && !labels.includes("Remove"));
+});
+
+test("a menu has only the actions that are introduced, and marks the new ones", () => {
+  const menu = menuOf(FOLLOWER, { introduced: ["crash", "timeout"], introduces: ["timeout"] });
+  assert.deepEqual(labelsOf(menu), ["Crash", "Election timeout"]);
+  assert.deepEqual(labelsOf(menu.filter(({ look }) => look)), ["Election timeout"]);
+  assert.ok(menu.every(({ group }) => !group));
+});
+
+test("a full menu puts all but the most used actions into groups", () => {
+  const large = menuOf(FOLLOWER).filter(({ group }) => !group);
+  assert.deepEqual(labelsOf(large), ["Crash", "Isolate"]);
+});
+
+test("a partition starts with the leader in a minority, and servers change sides", () => {
+  const plan = new PartitionPlan(NAMES, "n5", []);
+  assert.equal(plan.lines, "partition n1,n5 | n2,n3,n4");
+
+  plan.move("n1");
+  plan.move("n5");
+  assert.ok(!plan.hasTwoSides);
+  plan.move("n3");
+  assert.equal(plan.lines, "partition n3 | n1,n2,n4,n5");
+});
+
+test("a partition ends the one before it, unless that would also repair a disk", () => {
+  const cut = { repair: "heal", cut: [["n1", "n2"]] };
+  const slowDisk = { repair: "heal" };
+  assert.match(new PartitionPlan(NAMES, "n1", [cut]).lines, /^heal\npartition/);
+  assert.match(new PartitionPlan(NAMES, "n1", [cut, slowDisk]).lines, /^partition/);
+});

@@ -70,6 +70,10 @@ fn start_over(page: &Page, cluster: &str) {
 fn learn(page: &Page, count: usize) {
     page.click("Start the course");
     page.see("1 of");
+    // The first slide shows nothing that has not been introduced.
+    for word in ["term 1", "no-op", "matchIndex", "Partition", "Timeline"] {
+        assert!(!page.text().contains(word), "{word}: {}", page.text());
+    }
     page.choose("Speed", "fastest");
     for ((name, _), (wrong, right)) in COURSE.iter().zip(ATTEMPTS).take(count) {
         for slide in Lesson::open(name).expect(name).slides {
@@ -167,7 +171,7 @@ fn a_learner_takes_the_course_and_hands_in_one_page() {
 #[test]
 fn the_grid_shows_the_leaders_progress_and_a_deleted_entry() {
     at_width(1280, &Lab::file(), |_, page| {
-        page.click("Start the course");
+        page.link(&json!({ "lesson": "figure-8" }));
         page.click("Text");
         let text = "# Mine\nsay Watch.\nup 3\nisolate leader\nput x 1 to leader\nwait 5s\nheal\nwait 300ms";
         page.fill("Scenario", text);
@@ -238,7 +242,7 @@ fn a_task_is_solved_with_five_servers_and_the_keyboard_alone() {
 fn a_teacher_shares_a_lesson_and_a_session_survives_damaged_links() {
     at_width(1280, &Lab::file(), |_, page| {
         let text = "# Mine\nsay <b>Watch</b>.\nup 3\ntask Crash one.\ngoal a server is down";
-        page.click("Start the course");
+        page.link(&json!({ "lesson": "figure-8" }));
         page.click("Text");
         page.fill("Scenario", &text.replace("down", "dwn"));
         page.click("Run this text");
@@ -302,9 +306,9 @@ fn a_refused_change_is_explained_and_a_new_partition_replaces_the_old_one() {
         page.see("Your turn");
         attempt(page, "Partition > Split the network");
         page.click("Partition");
-        for (server, group) in [(1, "A"), (2, "B"), (3, "B"), (4, "A"), (5, "B")] {
-            page.choose(&format!("Group of n{server}"), group);
-        }
+        page.see("n1 n2: 2 of 5, lacks quorum 3");
+        page.click("n2");
+        page.click("n4");
         attempt(page, "Split the network");
         page.see("n2 n3 n5: 3 of 5, has quorum 3");
         page.link(&json!({ "scenario": "up 3 --check-quorum false\nmove-leader n1\nisolate n1\npropose remove n2\nwait 200ms", "at": 9_000_000 }));

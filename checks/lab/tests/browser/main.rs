@@ -159,11 +159,23 @@ fn an_execution_that_ends_in_a_loop_plays_it_again() {
 
 fn seven_servers_fit_on_one_screen(_: &Lab, page: &Page) {
     page.click("7");
-    page.leader(&[]);
+    let leader = page.leader(&[]);
+    page.see("Click a server, a link or a message");
+    page.check_screens();
+    page.click(&leader);
+    page.see("Show its state");
+    page.check_screens();
+    page.click("Close the menu");
+
+    // The suggestion has the leader on the smaller side.
     page.click("Partition");
-    page.choose("Group of n7", "C");
+    page.see("3 of 7, lacks quorum 4");
+    page.click(&leader);
+    page.see("5 of 7, has quorum 4");
+    page.check_screens();
     page.click("Split the network");
-    page.see("n7: 1 of 7, lacks quorum 4");
+    page.until("!document.querySelector('[data-do=heal]').disabled");
+    page.see("2 of 7, lacks quorum 4");
     page.see("7 voters · quorum 4 · tolerates 3 failures");
     page.check_screens();
 }
@@ -253,6 +265,7 @@ fn the_state_of_a_server_opens_in_sight(_: &Lab, page: &Page) {
     page.wait("the whole panel", || {
         page.evaluate(is_in_sight).as_bool()?.then_some(())
     });
+    page.check_screens();
 }
 
 fn a_write_through_an_isolated_leader_is_not_confirmed(_: &Lab, page: &Page) {

@@ -216,15 +216,22 @@ impl Page {
     }
 
     /// Checks that caption, stage, logs and controls are inside the windows of three laptops, and do not overlap.
+    /// Also checks, on a phone too, that no menu or notice covers a server.
     pub fn check_screens(&self) {
+        let hidden = || self.evaluate(&format!("({})", include_str!("hidden.js")));
         if self.width < 500 {
+            assert_eq!(hidden(), json!([]), "on a phone: {}", self.text());
             return self.check_width();
         }
         for (width, height) in [(1920, 1080), (1366, 657), (self.width, 800)] {
             let metrics = json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": false });
             self.devtools("Emulation.setDeviceMetricsOverride", &metrics);
-            let hidden = self.evaluate(&format!("({})", include_str!("hidden.js")));
-            assert_eq!(hidden, json!([]), "at {width} × {height}: {}", self.text());
+            assert_eq!(
+                hidden(),
+                json!([]),
+                "at {width} × {height}: {}",
+                self.text()
+            );
         }
     }
 

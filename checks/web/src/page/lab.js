@@ -17,14 +17,16 @@ import { DEMO, drawHome } from "#page/home.js";
 import { drawLatencies } from "#page/latencies.js";
 import { Learner } from "#page/learner.js";
 import { SlideView } from "#page/lesson.js";
+import { closeMenu } from "#page/menus.js";
 import { openRecordedRun } from "#page/recorded.js";
 import { openRules } from "#page/rules.js";
 import { disabledRule, lastActionTime, withoutRule } from "#page/scenario.js";
 import { Screen, canUpdate } from "#page/screen.js";
 import { EXTENSION_US, Session, simulate } from "#page/session.js";
 import { Turns } from "#page/turns.js";
-import { button, closePanel, find, notify, showError } from "#page/widgets.js";
+import { button, closePanel, find, notify, notifyQuietly, showError } from "#page/widgets.js";
 import { html } from "#viewer/dom.js";
+import { Introduced } from "#viewer/introduced.js";
 import { plainText, timeText } from "#viewer/words.js";
 
 /** Maximum length of the reason why a link cannot be opened. It may quote a hostile link. */
@@ -74,12 +76,17 @@ export class Lab {
       addressBar,
       learner: this.learner,
       now: () => this.viewer.time,
-      notify,
+      notify: notifyQuietly,
     });
   }
 
   get viewer() {
     return this.screen.viewer;
+  }
+
+  /** The symbols and actions that the open slide shows. Outside of the course, that is all. */
+  get introduced() {
+    return new Introduced(this.session.lesson?.slide);
   }
 
   /** True if playback should go on after an action: it is running, or has run out of events. */
@@ -114,6 +121,7 @@ export class Lab {
     this.engine.abandon();
     notify(null);
     this.#slideView?.endReading();
+    closeMenu();
     this.viewer?.pause();
     if (!find("#events").open) closePanel();
 
@@ -174,7 +182,7 @@ export class Lab {
       // The scenario of a new cluster has only the lines `up` and `wait`.
       const isNewCluster = run.lines.length === 2;
       if (isNewCluster) {
-        notify(
+        notifyQuietly(
           "Click a server, a link or a message to cause a fault, and watch how Raft responds.",
         );
       }
@@ -202,7 +210,7 @@ export class Lab {
     this.screen.showBanner(...banner);
     this.screen.showTitle(stream);
 
-    const onServerClick = origin?.path ? (name, event) => offerNextSteps(this, event, name) : null;
+    const onServerClick = origin?.path ? (name) => offerNextSteps(this, name) : null;
     this.showStream(stream, { live, onServerClick });
     if (!live && !this.addressBar.parts.at) {
       this.viewer.seek(this.viewer.opening);
@@ -344,7 +352,9 @@ export class Lab {
   showStream(stream, options) {
     const onSeek = () => this.#drawMoment();
     const explain = (event) => [this.#eventButtons(event)];
-    this.screen.showStream(stream, { onSeek, explain, ...options });
+    const { introduced } = this;
+    this.screen.showStream(stream, { onSeek, explain, introduced, ...options });
+    this.screen.showIntroduced(introduced);
     find("[data-do=text]").disabled = !this.session.run;
     this.#drawMoment();
   }
@@ -422,6 +432,8 @@ export class Lab {
 
     this.#slideView?.drawMoment(viewer);
     find("[data-do=heal]").disabled = repairLines(viewer.faults).length === 0;
+    const members = Object.values(viewer.state).filter((state) => !state.isRemoved);
+    find("[data-do=partition]").disabled = members.length < 2;
     if (!viewer.isPlaying) session.saveSoon();
   }
 
@@ -436,7 +448,7 @@ export class Lab {
     }
 
     if (this.session.run || this.session.modelOrigin?.path) {
-      buttons.push(button("What else can happen next?", (click) => offerNextSteps(this, click)));
+      buttons.push(button("What else can happen next?", () => offerNextSteps(this)));
     }
     return html("div", { class: "reasons" }, buttons);
   }

@@ -30,6 +30,7 @@ const PREPARATIONS = {
 export function entryLabel({ kind, value, change }) {
   if (change) return { lines: [change.text, change.detail], style: "change" };
   if (kind === "no-op") return { lines: ["no-op"], style: "other" };
+  if (kind === "session") return { lines: ["new", "client"], style: "other" };
   if (kind === "command") {
     if (value.length <= SHORT_COMMAND) return { lines: [value], style: "command" };
     return { lines: value.replace("=", "=\n").split("\n"), style: "other" };
@@ -37,6 +38,9 @@ export function entryLabel({ kind, value, change }) {
 
   const [, purpose, server] = /^(address-of|probe|retire)-(n\d+)$/.exec(value) ?? [];
   if (purpose) return { lines: PREPARATIONS[purpose](server), style: "preparation" };
+
+  // The keys of a measurement mean nothing to the reader.
+  if (value.startsWith("measure/")) return { lines: ["write"], style: "other" };
   // The value that a load writes is of no interest, so only its key is shown.
   return { lines: [value.replace(/=.*/, "")], style: "other" };
 }

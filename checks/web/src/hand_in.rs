@@ -10,10 +10,8 @@
 //! | [`page`], `pictures` | the file |
 //! | [`checklist`] | what is done and what is missing, for the learner and for the teacher |
 //! | [`grade`] | the check of a file that was handed in |
-//! | [`example`] | a complete hand-in |
 
 pub mod checklist;
-pub mod example;
 pub mod grade;
 mod growth;
 mod invariants;

@@ -16,10 +16,12 @@
 //! | [`lesson`], [`goal`] | the course, and the check of its tasks |
 //! | [`observed`] | what goals and evidence know of a run, on any backend |
 //! | [`hand_in`], [`guarantee`] | the file with a learner's solutions, and its check |
+//! | [`example`] | a model solution of each task |
 //! | `page/` | HTML, CSS and JavaScript, around `raftlab-viewer`; start with `session.js` and `lab.js` |
 
 pub mod catalogue;
 mod code;
+pub mod example;
 pub mod goal;
 pub mod guarantee;
 pub mod hand_in;
@@ -60,15 +62,19 @@ const MODULES: &[viewer::Module] = &[
     ("#page/hand-in.js", include_str!("page/hand-in.js")),
     ("#page/home.js", include_str!("page/home.js")),
     ("#page/lab.js", include_str!("page/lab.js")),
+    ("#page/latencies.js", include_str!("page/latencies.js")),
     ("#page/learner.js", include_str!("page/learner.js")),
     ("#page/lesson.js", include_str!("page/lesson.js")),
     ("#page/main.js", include_str!("page/main.js")),
     ("#page/menus.js", include_str!("page/menus.js")),
+    ("#page/partition.js", include_str!("page/partition.js")),
+    ("#page/reading.js", include_str!("page/reading.js")),
     ("#page/recorded.js", include_str!("page/recorded.js")),
     ("#page/rules.js", include_str!("page/rules.js")),
     ("#page/scenario.js", include_str!("page/scenario.js")),
     ("#page/screen.js", include_str!("page/screen.js")),
     ("#page/session.js", include_str!("page/session.js")),
+    ("#page/task.js", include_str!("page/task.js")),
     ("#page/turns.js", include_str!("page/turns.js")),
     ("#page/widgets.js", include_str!("page/widgets.js")),
 ];
@@ -93,7 +99,8 @@ pub enum Call {
     WriteHandIn,
     /// [`hand_in::page::read`]
     ReadHandIn,
-    /// [`session::play`], with the goals of the lesson that it has [reached](lesson::Lesson::reached).
+    /// [`session::play`], with the goals of the lesson that it has [reached](lesson::Lesson::reached), and the
+    /// [scenes](lesson::Lesson::scenes) of its slides.
     Play,
     /// [`session::report`], as the text of an HTML file.
     Page,
@@ -187,7 +194,9 @@ pub fn answer(
         Call::Play => {
             let mut session = session::play(scenario, cancel)?;
             if !lesson.is_empty() {
-                session.reached = lesson::Lesson::open(lesson)?.reached(&session);
+                let lesson = lesson::Lesson::open(lesson)?;
+                session.reached = lesson.reached(&session);
+                session.scenes = lesson.scenes(scenario, &session)?;
             }
             serde_json::to_string(&session)
         }

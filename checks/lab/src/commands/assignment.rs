@@ -14,8 +14,8 @@ use raftlab_live::directory;
 use raftlab_units::Failure;
 use raftlab_web::hand_in::checklist::Checklist;
 use raftlab_web::hand_in::review::{Evidence, Review};
-use raftlab_web::hand_in::{self, HandIn, Recording, Source, example, page};
-use raftlab_web::{Cancel, Refused};
+use raftlab_web::hand_in::{self, HandIn, Recording, Source, page};
+use raftlab_web::{Cancel, Refused, example};
 
 use super::run::Variant;
 use super::start::{self, BackendKind};
@@ -49,8 +49,8 @@ pub struct AssignmentArgs {
     /// Task that the imported run solves, such as `truncated`
     #[arg(long, requires = "import")]
     task: Option<String>,
-    /// Name of the learner, for the example or if --import starts a new hand-in
-    #[arg(long, conflicts_with = "check")]
+    /// Name of the learner, if --import starts a new hand-in
+    #[arg(long, requires = "import")]
     name: Option<String>,
     /// Make the example from runs on these servers, as far as there are built-in scenarios for its tasks
     #[arg(long, value_enum, value_name = "WHERE", group = "mode")]
@@ -113,8 +113,7 @@ fn write_example(args: &AssignmentArgs, common: &Common, console: &Console) -> R
         )));
     }
 
-    let name = args.name.as_deref().unwrap_or(example::NAME);
-    let mut hand_in = example::example(name, &Cancel::default()).map_err(data_error)?;
+    let mut hand_in = example::hand_in(example::NAME).map_err(data_error)?;
     if let Some(on) = args.on {
         record_built_in_scenarios(&mut hand_in, on, common, console)?;
     }

@@ -125,8 +125,8 @@ export class HandInPage {
 
   /** @param {TaskItem} task */
   #shortTitle({ lesson, behaviour }) {
-    const entry = this.#catalogue.course.find(([name]) => name === lesson);
-    return entry?.[1] ?? behaviour;
+    const entry = this.#catalogue.course.find(({ name }) => name === lesson);
+    return entry?.title ?? behaviour;
   }
 
   // The tasks
@@ -217,7 +217,7 @@ export class HandInPage {
 
   /** Returns the address of the lesson after that of a task, or else of the first page. */
   #addressAfter({ lesson }) {
-    const names = this.#catalogue.course.map(([name]) => name);
+    const names = this.#catalogue.course.map(({ name }) => name);
     const position = names.indexOf(lesson);
     return position < 0 ? {} : { lesson: names[position + 1] };
   }
@@ -272,7 +272,7 @@ export class HandInPage {
 
     const { name, solved } = this.#learner;
     if (saved.name !== name && Object.keys(solved).length > 0) {
-      const question = `This is the hand-in of ${saved.name}. Replace the work of ${name} with it?`;
+      const question = `This is the hand-in of ${saved.name}. Delete the work of ${name}, and open it?`;
       if (!confirm(question)) return;
     }
     this.#learner.merge(saved);

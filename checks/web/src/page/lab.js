@@ -15,16 +15,19 @@ import { Editor } from "#page/editor.js";
 import { isAbandoned } from "#page/engine.js";
 import { HandInPage } from "#page/hand-in.js";
 import { DEMO, drawHome } from "#page/home.js";
+import { drawLatencies } from "#page/latencies.js";
 import { Learner } from "#page/learner.js";
 import { SlideView } from "#page/lesson.js";
+import { closeMenu } from "#page/menus.js";
 import { openRecordedRun } from "#page/recorded.js";
 import { openRules } from "#page/rules.js";
 import { disabledRule, lastActionTime, withoutRule } from "#page/scenario.js";
 import { Screen, canUpdate } from "#page/screen.js";
 import { EXTENSION_US, Session, simulate } from "#page/session.js";
 import { Turns } from "#page/turns.js";
-import { button, closePanel, find, notify, showError } from "#page/widgets.js";
+import { button, closePanel, find, notify, notifyQuietly, showError } from "#page/widgets.js";
 import { html } from "#viewer/dom.js";
+import { Introduced } from "#viewer/introduced.js";
 import { plainText, timeText } from "#viewer/words.js";
 
 /** Maximum length of the reason why a link cannot be opened. It may quote a hostile link. */
@@ -71,11 +74,22 @@ export class Lab {
     this.catalogue = catalogue;
     this.#handInPage = new HandInPage(this.learner, engine, catalogue);
     this.editor = new Editor(catalogue.syntax);
-    this.session = new Session({ engine, addressBar, now: () => this.viewer.time, notify });
+    this.session = new Session({
+      engine,
+      addressBar,
+      learner: this.learner,
+      now: () => this.viewer.time,
+      notify: notifyQuietly,
+    });
   }
 
   get viewer() {
     return this.screen.viewer;
+  }
+
+  /** The symbols and actions that the open slide shows. Outside of the course, that is all. */
+  get introduced() {
+    return new Introduced(this.session.lesson?.slide);
   }
 
   /** True if playback should go on after an action: it is running, or has run out of events. */
@@ -89,6 +103,8 @@ export class Lab {
 
   /** Does something to the session as soon as earlier actions are done, if there still is one. */
   inTurn(action) {
+    // A slide must not start to move under a menu, or during an action.
+    this.#slideView?.endReading();
     this.#turns.take(async () => {
       await this.#opening;
       if (this.session.run) await action();
@@ -107,6 +123,8 @@ export class Lab {
   async #open() {
     this.engine.abandon();
     notify(null);
+    this.#slideView?.endReading();
+    closeMenu();
     this.viewer?.pause();
     if (!find("#events").open) closePanel();
 
@@ -143,7 +161,7 @@ export class Lab {
     this.#reset("home");
     closePanel();
     document.title = "raftlab";
-    drawHome(this.catalogue, this.learner.solved, runs);
+    drawHome(this.catalogue, this.learner, runs);
     this.screen.showDemo(demo.stream, (at) => this.addressBar.visit({ scenario: DEMO, at }));
   }
 
@@ -168,7 +186,7 @@ export class Lab {
   /** Opens a scenario or a slide, given the parts of its address. */
   async openSession(parts) {
     await this.session.open(parts);
-    const { run, lesson } = this.session;
+    const { run, lesson, scene } = this.session;
 
     this.#reset("lab");
     if (lesson) {
@@ -187,17 +205,16 @@ export class Lab {
       // The scenario of a new cluster has only the lines `up` and `wait`.
       const isNewCluster = run.lines.length === 2;
       if (isNewCluster) {
-        notify(
+        notifyQuietly(
           "Click a server, a link or a message to cause a fault, and watch how Raft responds.",
         );
       }
-    } else if (parts.scenario || this.session.slideStart === null) {
-      // This is the learner's own attempt, or a slide that adds no commands, so show its end.
-      viewer.seek(viewer.length);
+    } else if (scene && scene.from < scene.to) {
+      viewer.seek(scene.from);
+      this.#slideView.playAfterReading(viewer);
     } else {
-      // Play what this slide adds, starting just before its first command.
-      viewer.seek(viewer.momentAt(this.session.slideStart - 1));
-      viewer.play();
+      // This is a task, or a slide in which nothing moves, so show its end.
+      viewer.seek(viewer.length);
     }
   }
 
@@ -216,7 +233,7 @@ export class Lab {
     this.screen.showBanner(...banner);
     this.screen.showTitle(stream);
 
-    const onServerClick = origin?.path ? (name, event) => offerNextSteps(this, event, name) : null;
+    const onServerClick = origin?.path ? (name) => offerNextSteps(this, name) : null;
     this.showStream(stream, { live, onServerClick });
     if (!live && !this.addressBar.parts.at) {
       this.viewer.seek(this.viewer.opening);
@@ -336,15 +353,16 @@ export class Lab {
 
   /** Returns the moment from which playback starts if the user presses play at the last event. */
   #resume() {
-    const replayFrom = this.session.resume();
-    return replayFrom === null ? this.viewer.moment : this.viewer.momentAt(replayFrom - 1);
+    return this.session.resume() ?? this.viewer.moment;
   }
 
   // Drawing
 
   /** @param {"home" | "lab" | "hand-in"} page */
   #reset(page) {
+    this.#slideView?.endReading();
     this.screen.reset(page);
+    find("#viewer").inert = this.session.needsName;
     this.#shownRun = null;
     this.#slideView = null;
   }
@@ -357,29 +375,29 @@ export class Lab {
   showStream(stream, options) {
     const onSeek = () => this.#drawMoment();
     const explain = (event) => [this.#eventButtons(event)];
-    this.screen.showStream(stream, { onSeek, explain, ...options });
+    const { introduced } = this;
+    this.screen.showStream(stream, { onSeek, explain, introduced, ...options });
+    this.screen.showIntroduced(introduced);
     find("[data-do=text]").disabled = !this.session.run;
     this.#drawMoment();
   }
 
   #showSlide(lesson) {
     const { course } = this.catalogue;
-    const index = course.findIndex(([name]) => name === lesson.source);
+    const index = course.findIndex(({ name }) => name === lesson.source);
     const isInCourse = index >= 0;
     const title = isInCourse ? `${index + 1}. ${lesson.title}` : lesson.title;
     this.screen.showTitle({ summary: [title] });
 
-    this.#slideView = new SlideView(lesson, {
+    this.#slideView = new SlideView(this.session, {
       learner: this.learner,
       addressBar: this.addressBar,
-      nextLesson: isInCourse ? course[index + 1]?.[0] : undefined,
-      onCheck: () => this.inTurn(() => this.#checkTask()),
+      nextLesson: isInCourse ? course[index + 1]?.name : undefined,
+      onName: (name) => {
+        this.learner.rename(name);
+        this.followAddress();
+      },
     });
-  }
-
-  #checkTask() {
-    this.viewer.seek(this.viewer.length);
-    this.#slideView.check(this.session.run);
   }
 
   /**
@@ -431,11 +449,14 @@ export class Lab {
     if (!viewer) return;
 
     this.screen.showGuarantees(session.run);
+    drawLatencies(session.run?.measurements ?? [], viewer.time);
     session.cancelSave();
     if (!session.run) return;
 
-    this.#slideView?.drawGoals(session.run, viewer.time);
+    this.#slideView?.drawMoment(viewer);
     find("[data-do=heal]").disabled = repairLines(viewer.faults).length === 0;
+    const members = Object.values(viewer.state).filter((state) => !state.isRemoved);
+    find("[data-do=partition]").disabled = members.length < 2;
     if (!viewer.isPlaying) session.saveSoon();
   }
 
@@ -450,7 +471,7 @@ export class Lab {
     }
 
     if (this.session.run || this.session.modelOrigin?.path) {
-      buttons.push(button("What else can happen next?", (click) => offerNextSteps(this, click)));
+      buttons.push(button("What else can happen next?", () => offerNextSteps(this)));
     }
     return html("div", { class: "reasons" }, buttons);
   }

@@ -15,11 +15,10 @@ use raftlab_cli::console::{Console, columns, wrap_words};
 use raftlab_cli::{Common, WriteOut};
 use raftlab_units::untrusted::printable;
 use raftlab_units::{Failure, Verdict, exit};
-use raftlab_web::Cancel;
 use raftlab_web::hand_in::checklist::{Gap, TaskItem};
 use raftlab_web::hand_in::grade::{self, Fingerprint, Grade, Part};
 use raftlab_web::hand_in::review::Status;
-use raftlab_web::hand_in::{self, example};
+use raftlab_web::{example, hand_in};
 use rayon::prelude::*;
 
 use super::check::{LIMITS, Outcome, Score, describe_choice, lines, list_gaps, one_line};
@@ -198,7 +197,7 @@ fn check_in_process(file: &Path, required: &[String]) -> Result<Outcome, Failure
 
 /// Adds a remark to each row that has a part in common with another row, or with the example.
 fn point_out_copies(rows: &mut [Row]) -> Result<(), Failure> {
-    let example = example::example(example::NAME, &Cancel::default()).map_err(super::data_error)?;
+    let example = example::hand_in(example::NAME).map_err(super::data_error)?;
     let mut owners = BTreeMap::<Fingerprint, Vec<String>>::new();
     for fingerprint in grade::fingerprints(&example) {
         owners.insert(fingerprint, vec!["the example".into()]);

@@ -411,7 +411,11 @@ impl Process {
         handle.shared.stop_all();
         drop(handle);
 
-        let has_panicked = threads.into_iter().any(|thread| thread.join().is_err());
+        // Wait for every thread, even after one has panicked: the others may still hold the disk or a socket.
+        let mut has_panicked = false;
+        for thread in threads {
+            has_panicked |= thread.join().is_err();
+        }
         match result {
             Ok(()) if has_panicked => Err(EndError::Panic),
             result => result,

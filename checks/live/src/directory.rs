@@ -349,11 +349,16 @@ pub fn tidy(dir: &Path, keeps_data: bool) {
     }
 }
 
-/// Compresses the journals in a directory, if they are large.
+/// Compresses the journals of all clusters, if they are large together.
 fn compress_journals(dir: &Path) {
+    let cluster_dirs = entries(dir)
+        .map(|entry| entry.path())
+        .filter(|path| path.is_dir());
+    let files_of_clusters = cluster_dirs.flat_map(|cluster| entries(&cluster));
+
     let mut paths = Vec::new();
     let mut total_bytes = 0;
-    for file in entries(dir) {
+    for file in entries(dir).chain(files_of_clusters) {
         let is_journal = file
             .file_name()
             .to_string_lossy()

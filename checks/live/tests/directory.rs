@@ -127,3 +127,26 @@ fn a_trimmed_run_keeps_its_monitoring_and_cannot_be_judged_again() {
     assert!(directory::load(dir.path()).unwrap().monitoring == report.record.monitoring);
     assert_eq!(directory::judge(dir.path()).unwrap_err().exit, exit::DATA);
 }
+
+#[test]
+fn the_journals_of_several_clusters_are_compressed() {
+    // Only both journals together are large enough.
+    let bytes = 3_000_000;
+    let dir = TempDir::new().unwrap();
+    let journals = ["cluster-1", "cluster-2"].map(|cluster| {
+        let cluster = dir.path().join(directory::JOURNALS).join(cluster);
+        fs::create_dir_all(&cluster).unwrap();
+        let journal = cluster.join("n1-1.journal");
+        fs::File::create(&journal).unwrap().set_len(bytes).unwrap();
+        journal
+    });
+
+    let keeps_data = false;
+    directory::tidy(dir.path(), keeps_data);
+    for journal in journals {
+        assert!(
+            fs::metadata(&journal).unwrap().len() < bytes / 10,
+            "{journal:?}"
+        );
+    }
+}

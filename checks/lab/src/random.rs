@@ -151,7 +151,9 @@ pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u
         console.print(&format!("{totals}\n"));
         tally.print_counts(console);
         let exit = print_verdict(Verdict::Verified, ONLY_A_SAMPLE, console);
-        console.print(&rerun(&args.command_line(first_seed, args.seeds)));
+        console.print(&rerun(
+            &args.command_line(first_seed, args.seeds, args.shard),
+        ));
         return Ok(exit);
     };
 
@@ -166,7 +168,9 @@ pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u
     }
     console.print(&format!("{totals}\n"));
     let exit = print_verdict(verdict, &reason, console);
-    console.print(&rerun(&args.command_line(seed, 1)));
+    // The seed that failed is the only one of its rerun, so there is nothing to divide.
+    let shard = None;
+    console.print(&rerun(&args.command_line(seed, 1, shard)));
     Ok(exit)
 }
 
@@ -200,11 +204,14 @@ fn print_verdict(verdict: Verdict, reason: &str, console: &Console) -> u8 {
 }
 
 impl RandomArgs {
-    /// Returns the command that plays this number of seeds again, from `first_seed` on.
-    fn command_line(&self, first_seed: u64, seeds: u64) -> String {
+    /// Returns the command that plays this number of seeds again, from `first_seed` on, or one shard of them.
+    fn command_line(&self, first_seed: u64, seeds: u64, shard: Option<Shard>) -> String {
         let duration = Time(self.duration);
         let mut command =
             format!("raftlab random --seeds {seeds} --for {duration} --seed {first_seed}");
+        if let Some(Shard { number, count }) = shard {
+            command.extend([format!(" --shard {number}/{count}")]);
+        }
         if self.procedures {
             command += " --procedures";
         }

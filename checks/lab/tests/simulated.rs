@@ -591,6 +591,12 @@ fn shards_share_all_seeds() {
             "random", "--seeds", "7", "--seed", "1", "--for", "1s", "--shard", part, "-q",
         ]);
         assert_eq!(output.status.code(), Some(0), "{}", all_output(&output));
+        let rerun = format!("--seed 1 --shard {part}");
+        assert!(
+            all_output(&output).contains(&rerun),
+            "{}",
+            all_output(&output)
+        );
         let runs = all_output(&output)
             .lines()
             .find_map(|line| line.split_once(" runs").map(|(runs, _)| runs.to_string()));

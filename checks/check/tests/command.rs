@@ -787,12 +787,14 @@ fn the_rerun_command_repeats_the_search() {
 /// A walk tests all properties, but a replay only one. Both must agree.
 #[test]
 fn counterexamples_of_random_walks_can_be_replayed() {
-    for rule in [
-        "majority-commits",
-        "one-vote-per-term",
-        "match-starts-at-zero",
-        "stop-on-write-error",
-        "persist-term",
+    for (rule, seed) in [
+        ("majority-commits", "1"),
+        ("one-vote-per-term", "1"),
+        ("match-starts-at-zero", "1"),
+        ("stop-on-write-error", "1"),
+        ("persist-term", "1"),
+        // A step of this walk violates two properties, and the replay would delay it.
+        ("snapshot-checked-when-stored", "2"),
     ] {
         let output = check(
             "walked",
@@ -802,7 +804,7 @@ fn counterexamples_of_random_walks_can_be_replayed() {
                 "--without",
                 rule,
                 "--seed",
-                "1",
+                seed,
                 "-w",
                 "json",
             ],

@@ -262,6 +262,28 @@ impl Trace {
         bounds: &Bounds,
         found: &str,
     ) -> Result<Trace, Failure> {
+        // A reduction never delays a step that violates a property. A replay tests fewer properties than the search, so
+        // it may delay such a step, and then needs the world without reductions.
+        let unreduced = Bounds {
+            unreduced: true,
+            ..bounds.clone()
+        };
+        Trace::replayed(rule, violation, bounds, found)
+            .or_else(|_| Trace::replayed(rule, violation, &unreduced, found))
+            .map_err(|error| {
+                Failure::internal(format!(
+                    "the replay of a new counterexample failed: {error}"
+                ))
+            })
+    }
+
+    /// Records a violation within these bounds, and fails unless a replay shows it.
+    fn replayed(
+        rule: &str,
+        violation: &Violation,
+        bounds: &Bounds,
+        found: &str,
+    ) -> Result<Trace, TraceError> {
         let property = violation.property;
         let facts = [
             ("format", FORMAT.to_string()),
@@ -284,12 +306,7 @@ impl Trace {
         };
 
         // Record the steps in the model that a replay will use, which is not quite that of the search.
-        let internal_error = |error| {
-            Failure::internal(format!(
-                "the replay of a new counterexample failed: {error}"
-            ))
-        };
-        let model = RaftModel::new(trace.setup().map_err(internal_error)?);
+        let model = RaftModel::new(trace.setup()?);
         let steps = &violation.execution.steps;
         let actions = steps.iter().map(|step| step.action.clone());
         if let Some(execution) = Execution::of(&model, actions) {
@@ -297,7 +314,7 @@ impl Trace {
             trace.why = execution.violation(property).unwrap_or_default();
         }
 
-        trace.replay().map_err(internal_error)?;
+        trace.replay()?;
         Ok(trace)
     }
 }

@@ -58,7 +58,7 @@ use raftlab_node::peers::Peers;
 
 pub use self::brief::brief;
 pub use self::events::{
-    Events, Outages, decode_commands, describe_command, is_generated, readable,
+    AnsweredChange, Events, Outages, decode_commands, describe_command, is_generated, readable,
 };
 pub use self::figures::{Commit, Figures, ServerFigures};
 pub use self::properties::{CheckedProperty, When, when};

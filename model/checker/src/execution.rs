@@ -115,7 +115,7 @@ impl Execution {
         let at = at(&action);
         let reasons = match &at {
             Some((id, event)) => explain(server(before, *id), event, server(&after, *id), &done),
-            None => vec![Reason::plain("networks can lose messages")],
+            None => vec![Reason::remark("networks can lose messages")],
         };
 
         self.steps.push(Transition {
@@ -197,9 +197,7 @@ impl Execution {
                 broken.property, broken.why
             ));
         }
-        for decision in step.decisions() {
-            lines.push(format!("because {decision}"));
-        }
+        lines.extend(step.decisions().map(String::from));
         lines
     }
 }

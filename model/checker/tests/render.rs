@@ -154,11 +154,11 @@ fn wide_text_has_one_column_per_server() {
         2,
         "unchanged servers are repeated\n{drawn}"
     );
-    let timer = "because n1 has not heard from a leader for an election timeout (§5.2)";
+    let timer = "n1 starts an election, because it has not heard from a leader for an election timeout (§5.2)";
     assert_eq!(lines[3].trim(), timer, "every step has a reason");
     assert_eq!(
         lines[5].trim(),
-        "because n2 saw term 1, newer than its own 0 (§5.1)"
+        "n2 moves to term 1, because n1 is in that newer term (§5.1)"
     );
     assert!(drawn.contains("L 1 [1@1 2@1=a1] commit=1"), "{drawn}");
     assert!(drawn.contains("✗ disk: term 1 vote=n1 [1@1]"), "{drawn}");
@@ -169,7 +169,9 @@ fn wide_text_has_one_column_per_server() {
 fn narrow_text_lists_the_changed_servers() {
     let drawn = draw::text(&plain(&short()), 80);
     assert!(
-        drawn.contains("   1   timeout n1\n         n1  C 1 vote=n1\n         because n1 has not"),
+        drawn.contains(
+            "   1   timeout n1\n         n1  C 1 vote=n1\n         n1 starts an election"
+        ),
         "{drawn}"
     );
     for width in [60, 80, 100, 120, 200] {

@@ -98,7 +98,8 @@ pub struct Event {
     pub server: Option<String>,
     /// The event in one line.
     pub label: String,
-    /// Reasons for the event, with the section of the paper. For a fault in a real run: its consequence.
+    /// Reasons for the event. Each is a whole sentence without a full stop, which names both what happens and its cause:
+    /// `n1 steps down, because n3 is in the newer term 2 (§5.1)`. For a fault in a real run: its consequence.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub because: Vec<String>,
     /// Sections that the reasons are about: `§5.2` of the paper, or `D 9.6` of the dissertation.

@@ -5,14 +5,14 @@
 //! made only for what is kept.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::convert::Infallible;
 use std::mem;
 use std::ops::Range;
 
 use raftlab_checker::explain::{self, Reason};
 use raftlab_checker::stream;
 use raftlab_core::{
-    AppendResult, Body, Command, Entry, Index, Input, NodeId, Payload, Raft, Stored, Timer,
+    Answer, AppendResult, Body, Change, Command, Entry, Index, Input, NodeId, Payload, Raft,
+    Stored, Timer,
 };
 use raftlab_model::{self as model, StepOutput, Tick};
 use raftlab_node::kv::{self, Operation};
@@ -59,6 +59,17 @@ struct UnseenCommit {
     index: Index,
 }
 
+/// A server's answer to an operator's request to change the configuration.
+#[derive(Clone, Debug, PartialEq)]
+pub struct AnsweredChange {
+    /// Time of the answer in microseconds, on the clock of the run.
+    pub at_us: u64,
+    /// The requested change.
+    pub change: Change,
+    /// Answer of the server's core.
+    pub answer: Answer,
+}
+
 /// The events of a run, ordered by real time.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Events {
@@ -66,6 +77,8 @@ pub struct Events {
     pub list: Vec<Event>,
     /// Closing event with the final states of the servers. `None` if `list` already shows these states.
     pub end: Option<Event>,
+    /// Answers to all requests to change the configuration.
+    pub answers: Vec<AnsweredChange>,
     /// True if only key steps become events, such as elections, truncations and restarts.
     pub is_brief: bool,
     /// Time in microseconds from which all steps are kept: `is_brief` then becomes false.
@@ -148,6 +161,7 @@ impl Events {
             return;
         };
         self.now = at;
+        self.note_answer(cause, done);
         let timeout = self.note_timer(id, cause, done);
         let is_commit = server.raft().commit() > self.commit;
         self.commit = self.commit.max(server.raft().commit());
@@ -208,6 +222,19 @@ impl Events {
             mark,
             ..event
         });
+    }
+
+    /// Notes the answer, if the step was a request to change the configuration.
+    fn note_answer(&mut self, cause: Cause<'_>, done: &StepResult) {
+        if let Cause::Input(Input::Reconfigure(change)) = cause
+            && let Some(answer) = done.answer
+        {
+            self.answers.push(AnsweredChange {
+                at_us: self.now,
+                change: change.clone(),
+                answer,
+            });
+        }
     }
 
     /// Notes when a step restarts the election timer. If it was that timer that fired, returns how long it had run.
@@ -274,7 +301,7 @@ impl Events {
         let event = match self.last_commit.take() {
             Some(UnseenCommit { at, leader, index }) => {
                 let label = format!("{leader} commits index {index}");
-                let because = [Reason::of_unseen_commit()];
+                let because = [Reason::of_unseen_commit(leader)];
                 Event {
                     mark: Some(Mark::Commit),
                     ..event(at, leader, Kind::Commit, label, &because)
@@ -529,15 +556,20 @@ fn describe(
         Cause::Input(Input::Transfer(to)) => {
             return event_from(explain::transfer(id, *to, done.answer));
         }
-        Cause::Input(input) => model_event(input),
+        Cause::Input(input) => input,
     };
+    if let Input::Propose(command) = input
+        && server.before.is_leader()
+        && let Some(reason) = explain_own_entry(id, command)
+    {
+        let label = format!("{id} proposes an entry of its own");
+        return event_from((Kind::Other, label, reason));
+    }
+    let input = model_event(input);
 
     let was = server.in_model(&server.before);
-    // Most replies are sent only after fsync. Include those that still wait, to explain the step.
-    let Ok(waiting) = server.unsynced().persist(|_| Ok::<(), Infallible>(()));
-    let sent = done.sent.iter().cloned().chain(waiting.messages).collect();
     let output = StepOutput {
-        sent,
+        sent: done.sent.clone(),
         written: Vec::new(),
     };
     let because = explain::explain(&was, &input, is, &output);
@@ -560,6 +592,31 @@ fn describe(
         [] => return event(at, id, kind, label, &because),
     };
     event(at, id, Kind::Truncate, truncation, &because)
+}
+
+/// Explains why the leader `id` proposes a command that no client has sent. Returns `None` for a client's command.
+fn explain_own_entry(id: NodeId, command: &Command) -> Option<Reason> {
+    Some(match kv::Command::decode(command).ok()? {
+        kv::Command::Open | kv::Command::Execute { .. } => return None,
+        kv::Command::Found(_) => Reason::plain(
+            format_args!("{id} gives the cluster an id"),
+            "servers and clients must be able to tell it from any other cluster",
+        ),
+        kv::Command::Note { server, .. }
+        | kv::Command::Prepare(kv::MemberChange::Add(server, _)) => Reason::plain(
+            format_args!("{id} puts the address of {server} into the log"),
+            format_args!("every server must be able to reach {server}"),
+        ),
+        kv::Command::Prepare(kv::MemberChange::Remove(server)) => Reason::plain(
+            format_args!("{id} retires the name {server}"),
+            "a late message from a removed server must never count for a new one",
+        ),
+        kv::Command::Probe(learner) => Reason::citing(
+            "D 4.2.1",
+            format_args!("{id} sends a probe"),
+            format_args!("{learner} must show that it keeps up before it gets a vote"),
+        ),
+    })
 }
 
 /// Returns the text for an entry, such as `: x=1 (index 5, term 2)`. Only the index and term are shown for no-ops, new

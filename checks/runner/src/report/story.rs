@@ -5,9 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use raftlab_checker::explain::Reason;
 use raftlab_judge::journals::Outages;
 use raftlab_observe::{Sample, Second};
-use raftlab_scenario::{Fault, Target};
+use raftlab_scenario::{Fault, Proposal, Target};
 use raftlab_units::Verdict;
 use raftlab_units::format::float;
 use raftlab_viewer::stream::{
@@ -341,31 +342,82 @@ fn change_event(report: &Report, index: usize, change: &Change) -> Event {
     event
 }
 
-/// Describes a change. Most commands speak for themselves.
+/// Describes a change. The faults that the web lab offers are put into words. For the others, which a person can only
+/// type, the command is shown.
 fn label(change: &Change) -> String {
     let Some(fault) = change.fault() else {
         return change.to_string();
     };
+    let names = |side: &[Target]| {
+        let names: Vec<_> = side.iter().map(ToString::to_string).collect();
+        names.join(", ")
+    };
+
     match fault {
-        Fault::Partition { .. } => format!("the network splits: {change}"),
-        Fault::Isolate(server) => format!("{server} is cut off from all other servers"),
+        Fault::Kill(server) => format!("{server} crashes"),
+        Fault::Stop(server) => format!("{server} is stopped"),
+        Fault::Pause { server, duration } => {
+            format!("{server} freezes for {} s", duration.as_secs_f64())
+        }
         Fault::Timeout(server) => format!("the election timer of {server} is made to fire now"),
+        Fault::Skew { server, percent } => {
+            format!("the clock of {server} now runs at {percent} % of the normal speed")
+        }
+
+        Fault::Partition {
+            from,
+            to,
+            is_one_way: false,
+        } => {
+            format!("the network splits: {} | {}", names(from), names(to))
+        }
+        Fault::Partition { from, to, .. } => {
+            format!("no message passes from {} to {}", names(from), names(to))
+        }
+        Fault::Isolate(server) => format!("{server} is cut off from all other servers"),
+        Fault::Link {
+            from, to, fault, ..
+        } if fault.drop > 0.0 => {
+            format!(
+                "the link {from} – {to} now loses {:.0} % of its messages",
+                fault.drop * 100.0
+            )
+        }
+        Fault::Link {
+            from, to, fault, ..
+        } if fault.delay_ms > 0.0 => {
+            format!(
+                "the link {from} – {to} now delays its messages by {} ms",
+                fault.delay_ms
+            )
+        }
+        Fault::Deliver { from, to, .. } => format!("a message from {from} to {to} arrives early"),
+        Fault::Drop { from, to, .. } => format!("a message from {from} to {to} is lost"),
+
+        Fault::Disk { server, fault } if fault.stall => format!("the disk of {server} stalls"),
+        Fault::Disk { server, fault } if fault.sync_delay_ms > 0.0 => {
+            format!(
+                "each write to the disk of {server} now takes {} ms longer",
+                fault.sync_delay_ms
+            )
+        }
+        Fault::MoveLog { server, .. } => format!("the log of {server} moves to a new disk"),
         Fault::Heal => "all links, disks and clocks work again".into(),
-        Fault::Kill(_)
-        | Fault::Stop(_)
-        | Fault::Start(_)
+
+        Fault::Propose(Proposal::Add(server)) => format!("an operator asks to add {server}"),
+        Fault::Propose(Proposal::Promote(server)) => {
+            format!("an operator asks to promote {server}")
+        }
+        Fault::Propose(Proposal::Remove(server)) => format!("an operator asks to remove {server}"),
+
+        Fault::Start(_)
         | Fault::CutPower(_)
-        | Fault::Pause { .. }
         | Fault::Link { .. }
         | Fault::Disk { .. }
         | Fault::FailWrite(_)
-        | Fault::Skew { .. }
         | Fault::Jump { .. }
-        | Fault::MoveLog { .. }
         | Fault::Data(..)
         | Fault::EditCluster { .. }
-        | Fault::Deliver { .. }
-        | Fault::Drop { .. }
         | Fault::Propose(_) => change.to_string(),
     }
 }
@@ -583,21 +635,26 @@ fn mark_crashed_servers(stream: &mut Stream) {
     }
 }
 
-/// Explains a timer that fires right after the fault `timeout n1` by that fault, in place of its usual reason. Each
-/// event is paired with the fault that it shows, if any.
+/// Explains an election that follows the fault `timeout n1` by that fault, in place of its usual reason. Each event is
+/// paired with the fault that it shows, if any.
 fn explain_forced_timeouts(events: &mut [(Option<&Fault>, Event)]) {
-    let mut forced_server = None;
+    let mut forced_servers = BTreeSet::new();
     for (fault, event) in events {
-        if event.kind == Kind::Timeout && event.server == forced_server {
-            event.because = vec!["the scenario fires it now".to_string()];
-            event.sections.clear();
-        }
-        let forces_timeout = matches!(fault, Some(Fault::Timeout(_)));
-        forced_server = if forces_timeout {
-            event.server.clone()
-        } else {
-            None
+        let Some(server) = &event.server else {
+            continue;
         };
+        if matches!(fault, Some(Fault::Timeout(_))) {
+            forced_servers.insert(server.clone());
+        } else if event.kind == Kind::Crash {
+            forced_servers.remove(server);
+        } else if event.timeout.is_some() && forced_servers.remove(server) {
+            // A server that may not campaign does nothing, and its own reason says why.
+            let campaigns = event.kind == Kind::Role || !event.sent.is_empty();
+            if campaigns {
+                event.because = vec![Reason::of_forced_election(server).text];
+                event.sections.clear();
+            }
+        }
     }
 }
 

@@ -151,7 +151,7 @@ impl<'a> Row<'a> {
             }
         }
 
-        let reason_head = "         because ";
+        let reason_head = "         ";
         let reason_width = columns.total.saturating_sub(reason_head.len());
         for reason in self.because {
             lines.extend(hanging(reason_head, &wrap(reason, reason_width)));

@@ -4,7 +4,7 @@
 import { contains, deletedEntries, hasGrantedVote, statusOf } from "#viewer/raft.js";
 import { contentText, counted, writeText } from "#viewer/words.js";
 
-const NEW_STATUS = { down: "goes down", paused: "is paused", running: "runs again" };
+const NEW_STATUS = { down: "goes down", paused: "is paused", running: "is running" };
 const NEW_ROLE = {
   follower: "becomes a follower in",
   "pre-candidate": "asks for pre-votes in",
@@ -65,6 +65,9 @@ function raftChanges(name, before, after) {
   if (after.commit < before.commit && !isRestart) {
     phrases.push(`forgets that index ${before.commit} is committed`);
   }
+
+  // A server that is about to join has no configuration yet.
+  if (after.members === "{}") return phrases;
 
   // A configuration in the log has already been named together with its entry.
   const isInLog = after.log.some(
@@ -141,7 +144,7 @@ function logChanges(before, after) {
 
   for (const [peer, { matched }] of Object.entries(after.progress ?? {})) {
     if (matched > before.progress?.[peer]?.matched) {
-      phrases.push(`knows that ${peer} has index ${matched}`);
+      phrases.push(`learns that ${peer} has index ${matched}`);
     }
   }
   return phrases;

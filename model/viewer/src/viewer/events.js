@@ -84,11 +84,11 @@ export function describeEvent(timeline, moment) {
   const effects = timeline.effects(moment).map((text) => html("p", { class: "rv-effect" }, text));
   const label = html("p", { class: effects.length ? "rv-label" : "rv-effect" }, event.label);
 
-  // The "reasons" of an injected fault are its consequences, so they have no "because".
-  const reasons = (event.because ?? []).map((reason) => {
-    const because = !timeline.isInjectedFault(event) && html("span", {}, "because ");
-    return html("p", { class: "rv-because" }, because, withCode(plainText(reason)));
-  });
+  // The effects list all changes, but a cause explains only one thing. So each reason is a sentence
+  // of its own, which names that thing.
+  const reasons = (event.because ?? []).map((reason) =>
+    html("p", { class: "rv-because" }, withCode(`${plainText(reason)}.`)),
+  );
   const violation =
     event.violation &&
     html("p", { class: "rv-violated" }, withCode(violationText(event.violation)));

@@ -27,7 +27,7 @@ pub fn events(record: &Record, logs: &Logs, figures: &Figures) -> Events {
     list.extend(starts(record, logs));
     for commit in &figures.commits {
         let label = format!("{} commits index {}", commit.server, commit.to);
-        let because = [Reason::of_unseen_commit()];
+        let because = [Reason::of_unseen_commit(&commit.server)];
         let mut event = event(commit.at_us, Kind::Commit, &commit.server, label, &because);
         event.mark = Some(Mark::Commit);
         list.push(event);
@@ -111,12 +111,33 @@ fn reported_event(line: &EventLine, logs: &Logs) -> Option<Event> {
     let server = &line.event.server;
     let label = describe_truncation(line, logs)
         .unwrap_or_else(|| format!("{server}: {}", line.event.summary()));
+    let reason = explain(line);
 
     Some(Event {
-        because: line.event.because().into_iter().collect(),
         mark: (line.role() == Some(Role::Leader)).then_some(Mark::Election),
-        ..event(line.at_us, kind, server, label, &[])
+        ..event(line.at_us, kind, server, label, reason.as_slice())
     })
+}
+
+/// Returns the reason for a new role or a truncation, as far as the line in the server's log gives one.
+fn explain(line: &EventLine) -> Option<Reason> {
+    let server = &line.event.server;
+    let term = line.event.term;
+    match &line.event.kind {
+        EventKind::Role { to, .. } => {
+            let cause = line.event.because()?;
+            Some(Reason::plain(
+                format_args!("{server} is a {to} in term {term}"),
+                cause,
+            ))
+        }
+        EventKind::Truncated { .. } => Some(Reason::citing(
+            "§5.3",
+            format_args!("{server} deletes entries"),
+            "they conflict with the leader's log",
+        )),
+        _ => None,
+    }
 }
 
 /// Describes the entries that a server has removed, if the line reports a truncation that its disk shows.

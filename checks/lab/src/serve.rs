@@ -249,7 +249,7 @@ async fn compute(
     });
 
     let result = match tokio::time::timeout(DURATION_MAX, thread).await {
-        Ok(joined) => joined.unwrap_or_else(|panic| Err(Refused::new(panic))),
+        Ok(joined) => joined.unwrap_or_else(|panic| Err(Refused::bug(panic))),
         Err(_) => Err(Refused::too_large()),
     };
     result.map_err(Json).into_response()

@@ -13,39 +13,42 @@ use crate::record::Fact;
 
 /// Carries out the steps after `up` of the run's scenario. Stops at the first failure, because later steps were written
 /// for another situation. The record says how far it came.
-pub async fn play(cluster: &Cluster) {
+///
+/// Returns the failure of a command, if there is one. In the record, its message also names the line.
+pub async fn play(cluster: &Cluster) -> Option<Failure> {
     let run = &cluster.run;
-    let Some(scenario) = &run.setup.scenario else {
-        return;
-    };
+    let scenario = run.setup.scenario.as_ref()?;
 
     // The first step is `up`, which has been done before.
     run.add(Fact::StepDone);
     for (index, statement) in scenario.statements.iter().enumerate().skip(1) {
         run.add(Fact::Step(index));
         match &statement.command {
-            Command::Down => return,
+            Command::Down => break,
             Command::Expect(expected) => {
                 let checked = expect::check(cluster, expected).await;
                 // Another system may be known not to meet an expectation. That does not end the run.
                 let continues = checked.holds || checked.differs.is_some();
                 run.add(Fact::Checked(checked));
                 if !continues {
-                    return run.add(Fact::StepDone);
+                    run.add(Fact::StepDone);
+                    break;
                 }
             }
             // `violates` and `seed` describe the whole run, so there is nothing to carry out at their lines.
             Command::Violates(_) | Command::Seed(_) => {}
             command => {
-                if let Err(Failure { exit, message }) = act::carry_out(cluster, command).await {
+                if let Err(failure) = act::carry_out(cluster, command).await {
                     let message = format!(
-                        "{}:{}: `{command}`: {message}",
+                        "{}:{}: `{command}`: {failure}",
                         scenario.name, statement.line
                     );
-                    return run.add(Fact::Stopped(Failure { exit, message }));
+                    run.add(Fact::Stopped(Failure { message, ..failure }));
+                    return Some(failure);
                 }
             }
         }
         run.add(Fact::StepDone);
     }
+    None
 }

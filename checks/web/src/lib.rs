@@ -12,6 +12,7 @@
 //! |---|---|
 //! | [`catalogue`] | the lessons, scenarios and rules with which a session can start |
 //! | [`session`] | plays a session in the simulator |
+//! | `notice` | tells a learner why a click cannot be carried out |
 //! | [`search`] | continues a session in the model checker |
 //! | [`lesson`], [`goal`] | the course, and the check of its tasks |
 //! | [`hand_in`] | the page with a learner's solutions |
@@ -22,6 +23,7 @@ mod code;
 pub mod goal;
 pub mod hand_in;
 pub mod lesson;
+mod notice;
 pub mod search;
 pub mod session;
 mod snapshots;
@@ -112,8 +114,10 @@ pub struct Question {
 /// Reason why a call has no result.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Refused {
-    /// Message for people.
+    /// Message for the person who wrote the scenario. It may name lines, commands and flags.
     pub error: String,
+    /// Message for a learner who has only clicked. `None` if `error` suits a learner too.
+    pub notice: Option<String>,
     /// Number of the scenario's line that is wrong, from 1.
     pub line: Option<usize>,
     /// True if the call needs more time or memory than it may use, or was cancelled.
@@ -170,7 +174,7 @@ pub fn answer(
         Call::Break => serde_json::to_string(&search::violation(scenario, rule, cancel, progress)?),
         Call::Follow => serde_json::to_string(&search::follow(scenario, rule, path, cancel)?),
     };
-    json.map_err(Refused::new)
+    json.map_err(Refused::bug)
 }
 
 impl Refused {
@@ -180,6 +184,14 @@ impl Refused {
         Refused {
             error: error.to_string(),
             ..Refused::default()
+        }
+    }
+
+    /// Creates the refusal of a call that has failed because of a bug in this program.
+    pub fn bug(error: impl ToString) -> Refused {
+        Refused {
+            notice: Some(notice::BUG.into()),
+            ..Refused::new(error)
         }
     }
 
@@ -193,7 +205,8 @@ impl Refused {
 
     /// Creates the refusal of a call that has reached a limit.
     pub fn too_large() -> Refused {
-        let error = "this session is too large for the web lab: go back in time, or save it and use `raftlab run`";
+        let error = "This session has become too large for the page. Go back in time and continue there, or start a new \
+                     cluster. On the command line, a saved session can be of any size.";
         Refused {
             is_too_large: true,
             ..Refused::new(error)
@@ -201,8 +214,9 @@ impl Refused {
     }
 }
 
+/// A failure outside of the lines of a scenario is about an unknown rule or a wrong flag, which no click leads to.
 impl From<Failure> for Refused {
     fn from(failure: Failure) -> Refused {
-        Refused::new(failure.message)
+        Refused::bug(failure.message)
     }
 }

@@ -67,7 +67,7 @@ pub fn counterexample(rule: &str) -> Result<ShownExecution, Refused> {
     let entry = gallery::find(rule)?;
     let execution = Trace::parse(entry.trace)
         .and_then(|trace| trace.replay())
-        .map_err(Refused::new)?;
+        .map_err(Refused::bug)?;
     Ok(show(Some(entry), &browse::model(entry.setup()), &execution))
 }
 
@@ -125,7 +125,7 @@ pub fn follow(
     }
     let model = model(scenario, rule, cancel)?;
     let execution = browse::follow(&model, path)
-        .ok_or_else(|| Refused::new(format!("{path} is not possible")))?;
+        .ok_or_else(|| Refused::bug(format!("{path} is not possible")))?;
     Ok(show(gallery::find(rule).ok(), &model, &execution))
 }
 
@@ -231,7 +231,8 @@ fn on_stage(scenario: &str, setup: Setup, cancel: &Cancel) -> Result<Setup, Refu
 
     if matches!(run.journals, Journals::Clusters(_)) {
         return Err(Refused::new(
-            "a search cannot start from a cluster that `restore` or `new-cluster` has begun",
+            "The model checker cannot continue this session, because an operator has replaced its first cluster. Go back \
+             to a moment before that.",
         ));
     }
     let Journals::Inputs(inputs) = run.journals else {
@@ -240,7 +241,7 @@ fn on_stage(scenario: &str, setup: Setup, cancel: &Cancel) -> Result<Setup, Refu
 
     // Replaying the journals in the model gives its servers the states of the simulated ones.
     let options = replay::options(&run.record);
-    let mut servers = journals::last_servers(&inputs, &options, &running).map_err(Refused::new)?;
+    let mut servers = journals::last_servers(&inputs, &options, &running).map_err(Refused::bug)?;
     if longest_history(&servers) > ENTRIES_MAX {
         return Err(Refused::too_large());
     }

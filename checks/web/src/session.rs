@@ -15,7 +15,7 @@ use raftlab_units::{Failure, exit};
 use raftlab_viewer::stream::{Detail, Kind, Stream};
 use serde::Serialize;
 
-use crate::{Cancel, Refused};
+use crate::{Cancel, Refused, notice};
 
 /// Minimum period at the end of a session whose events include every heartbeat, in microseconds. The page simulates
 /// less than this ahead, so playback stays within the period.
@@ -47,6 +47,9 @@ pub struct Session {
     pub end: u64,
     /// Time from which the events include every step, even heartbeats. If it changes, earlier events change too.
     pub all_events_from: u64,
+    /// Reason why the last action has had no effect, if it proposes a change of members that no leader has accepted. A
+    /// scenario may do that on purpose, but the page takes back such a click.
+    pub refusal: Option<Refused>,
     /// Result for each goal, if the session is an attempt at a task.
     pub reached: Vec<Option<crate::goal::Reached>>,
 }
@@ -92,7 +95,7 @@ pub fn play(text: &str, cancel: &Cancel) -> Result<Session, Refused> {
         Some(last) if record.panics.is_empty() => last.until_us,
         _ => record.end_us,
     };
-    let lines = zip(scenario.statements, &record.steps)
+    let lines: Vec<_> = zip(scenario.statements, &record.steps)
         .map(|(statement, &span)| PlayedLine { statement, span })
         .collect();
 
@@ -109,7 +112,9 @@ pub fn play(text: &str, cancel: &Cancel) -> Result<Session, Refused> {
         keeps_changes: !has_load,
         ..replay::options(record)
     };
-    let mut stream = stream_for_stage(run, &options);
+    let report = Report::with(run.record, &run.journals, &options);
+    let refusal = refused_change(&lines, &report);
+    let mut stream = stream_for_stage(&report);
     cut(&mut stream, end);
 
     Ok(Session {
@@ -118,19 +123,28 @@ pub fn play(text: &str, cancel: &Cancel) -> Result<Session, Refused> {
         is_final,
         end,
         all_events_from,
+        refusal,
         reached: Vec::new(),
     })
 }
 
+/// Returns the refusal of the last action, if that is a change of members which no leader has accepted.
+fn refused_change(lines: &[PlayedLine], report: &Report) -> Option<Refused> {
+    let is_action = |line: &&PlayedLine| !matches!(line.statement.command, Command::Wait(_));
+    let actions: Vec<_> = lines.iter().filter(is_action).collect();
+    let notice = notice::of_refused_change(&actions, report)?;
+    Some(Refused {
+        line: actions.last().map(|action| action.statement.line),
+        ..Refused::new(notice)
+    })
+}
+
 /// Returns the stream of a run, without the parts of its report that do not suit a session that is still going on.
-fn stream_for_stage(run: Run, options: &Options) -> Stream {
-    let has_panicked = !run.record.panics.is_empty();
-    let has_failed_expectation = run
-        .record
-        .expectations
-        .last()
-        .is_some_and(|last| !last.holds);
-    let mut stream = Report::with(run.record, &run.journals, options).stream();
+fn stream_for_stage(report: &Report) -> Stream {
+    let record = &report.record;
+    let has_panicked = !record.panics.is_empty();
+    let has_failed_expectation = record.expectations.last().is_some_and(|last| !last.holds);
+    let mut stream = report.stream();
 
     // Keep the verdict only after a panic, a failed expectation or a violation. Any other verdict would be misleading
     // here, because it is about checks that need metrics, or about faults that have had no time to fire.
@@ -174,22 +188,33 @@ pub(crate) fn parse(text: &str) -> Result<Scenario, Refused> {
         return Err(Refused::too_large());
     }
 
-    let mut scenario = Scenario::parse("session", text).map_err(|error| refusal(&error))?;
+    let mut scenario = Scenario::parse("session", text).map_err(|error| mistakes(&error, text))?;
     if scenario.about.is_empty() {
         scenario.about = "A simulated cluster".into();
     }
     Ok(scenario)
 }
 
-/// Returns a refusal that lists all mistakes of a scenario.
-fn refusal(error: &ScenarioError) -> Refused {
+/// Returns a refusal that lists all mistakes in the text of a scenario.
+fn mistakes(error: &ScenarioError, text: &str) -> Refused {
     let mistakes: Vec<_> = error
         .mistakes
         .iter()
         .map(|(line, mistake)| format!("Line {line}: {}", mistake.message))
         .collect();
+
+    // If a clicked line is right by itself, it does not fit the lines before it, which say what servers there are.
+    let wrong_line = error.line().and_then(|line| text.lines().nth(line - 1));
+    let is_well_formed = wrong_line.is_some_and(|line| Command::parse_line(line).is_ok());
+    let notice = if is_well_formed {
+        notice::NO_SUCH_SERVER
+    } else {
+        notice::BUG
+    };
+
     Refused {
         line: error.line(),
+        notice: Some(notice.into()),
         ..Refused::new(mistakes.join("\n"))
     }
 }
@@ -213,6 +238,7 @@ pub(crate) fn simulate(
     };
     let cluster = simulated::cluster(setup, Box::new(|_| {}), limits)?;
 
+    let mut failed_line = None;
     let outcome = simulated::complete(&cluster, async {
         // Continue even if no leader is elected: a disabled rule can cause that, and the user should see it.
         if let Err(failure) = cluster.bootstrap().await
@@ -220,25 +246,40 @@ pub(crate) fn simulate(
         {
             return Err(failure);
         }
-        raftlab_runner::play::play(&cluster).await;
+        if let Some(failure) = raftlab_runner::play::play(&cluster).await {
+            failed_line = Some(refuse_line(scenario, &cluster, &failure));
+        }
         end(&cluster).await
     });
 
-    // A refusal names the first line that was not completed.
-    let refuse = |record: &Record, refused: Refused| {
-        let line = scenario
-            .statements
-            .get(record.steps.len())
-            .map(|statement| statement.line);
-        Refused { line, ..refused }
-    };
     let Some(result) = outcome else {
-        return Err(refuse(&cluster.run.record(), Refused::too_large()));
+        let unfinished = unfinished_statement(scenario, &cluster.run.record());
+        return Err(Refused {
+            line: unfinished.map(|statement| statement.line),
+            ..Refused::too_large()
+        });
     };
-    let run = result?;
-    match run.record.stopped.clone() {
-        Some(failure) => Err(refuse(&run.record, failure.into())),
-        None => Ok(run),
+    match failed_line {
+        Some(refused) => Err(refused),
+        None => Ok(result?),
+    }
+}
+
+/// Returns the first statement that was not completed.
+fn unfinished_statement<'a>(scenario: &'a Scenario, record: &Record) -> Option<&'a Statement> {
+    scenario.statements.get(record.steps.len())
+}
+
+/// Returns the refusal of the line that has just failed.
+fn refuse_line(scenario: &Scenario, cluster: &Cluster, failure: &Failure) -> Refused {
+    let running = cluster.running();
+    let record = cluster.run.record();
+    let Some(Statement { line, command }) = unfinished_statement(scenario, &record) else {
+        return Refused::bug(failure);
+    };
+    Refused {
+        notice: Some(notice::of_failure(command, failure, &running, &record)),
+        ..Refused::at(*line, &format!("`{command}`: {failure}"))
     }
 }
 

@@ -3,6 +3,7 @@
 
 mod lessons;
 mod limits;
+mod notices;
 mod reasons;
 mod searches;
 mod sessions;

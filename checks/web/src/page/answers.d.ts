@@ -10,6 +10,7 @@ export interface Run {
   is_final: boolean;
   end: number;
   all_events_from: number;
+  refusal: { error: string; line: number } | null;
   reached: ({ at: number; evidence: string } | null)[];
 }
 

@@ -5,7 +5,7 @@
 /** @import { ModelOrigin } from "#page/session.js" */
 import { address } from "#page/address.js";
 import { repairLines } from "#page/choices.js";
-import { isAbandoned } from "#page/engine.js";
+import { isAbandoned, noticeOf } from "#page/engine.js";
 import { clickedBox, openMenu } from "#page/menus.js";
 import { disabledRule, newCluster, withoutRule } from "#page/scenario.js";
 import { button, showError } from "#page/widgets.js";
@@ -63,7 +63,9 @@ async function search(lab, scenario, rule) {
       progress.value = effort(states);
     });
   } catch (error) {
-    if (!isAbandoned(error)) screen.showBanner(html("p", {}, withCode(error.message)), backButton);
+    if (!isAbandoned(error)) {
+      screen.showBanner(html("p", {}, withCode(noticeOf(error))), backButton);
+    }
     return;
   }
 

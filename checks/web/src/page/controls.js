@@ -4,6 +4,7 @@
 /** @import { Lab } from "#page/lab.js" */
 /** @import { MenuAction } from "#page/menus.js" */
 import { linkChoices, messageChoices, repairLines, serverChoices } from "#page/choices.js";
+import { throwForAuthor } from "#page/engine.js";
 import { partitionForm, settingsForm } from "#page/forms.js";
 import { openHandIn, saveHandIn } from "#page/hand-in.js";
 import { clickedBox, openMenu } from "#page/menus.js";
@@ -16,7 +17,7 @@ const LINE_BUTTONS = {
   put: (lab) => writeLine(lab.session.run, lab.viewer.leaders[0]),
   get: (lab) => readLine(lab.session.run, lab.viewer.leaders[0]),
   heal: (lab) => repairLines(lab.viewer.faults).join("\n"),
-  add: (lab) => `propose add ${nextServerName(Object.keys(lab.viewer.state))}`,
+  add: (lab) => `propose add ${nextServerName(lab)}`,
 };
 
 /** @type {Record<string, (lab: Lab, event: Event) => void>} All other buttons. */
@@ -139,8 +140,15 @@ function pastWarning(lab) {
   return `You are in the past, at ${time}. An action now replaces everything that came after.`;
 }
 
-/** Returns the name after the highest of `n1`, `n2` and so on. */
-function nextServerName(names) {
+/**
+ * Returns the name after the highest of `n1`, `n2` and so on.
+ * @param {Lab} lab
+ */
+function nextServerName({ viewer, session }) {
+  // A server that a scenario has proposed but never started is not on the stage. Yet its name is
+  // taken.
+  const proposed = session.textSoFar.match(/(?<=^\s*propose-add\s+)n\d+/gm) ?? [];
+  const names = [...Object.keys(viewer.state), ...proposed];
   const numbers = names.map((name) => Number(name.slice(1)));
   return `n${Math.max(...numbers) + 1}`;
 }
@@ -171,6 +179,6 @@ function saveScenario(lab) {
 
 /** @param {Lab} lab */
 async function saveReport(lab) {
-  const page = await lab.engine.call("page", { scenario: lab.editor.text });
+  const page = await lab.engine.call("page", { scenario: lab.editor.text }).catch(throwForAuthor);
   download(page, "session.html");
 }

@@ -4,12 +4,36 @@
 /** Time between two questions to the server about the progress of a search, in milliseconds. */
 const PROGRESS_INTERVAL_MS = 250;
 
-/** An error that the engine reports. `line` is the number of the scenario's wrong line, if any. */
+/** The HTTP status of a question that is larger than the server accepts. */
+const CONTENT_TOO_LARGE = 413;
+
+const BUG_NOTICE =
+  "The page cannot do that, because of a bug of its own. Reload it, or start a new cluster.";
+
+/** An error that the engine reports. Its message is for the person who has typed the scenario. */
 export class Refusal extends Error {
-  constructor(message, line) {
+  /**
+   * @param {string} message
+   * @param {number} [line] The number of the scenario's wrong line.
+   * @param {string} [notice] The message for a learner who has only clicked, if that differs.
+   */
+  constructor(message, line, notice) {
     super(message);
     this.line = line;
+    this.notice = notice;
   }
+}
+
+/** Returns what a learner is told about an error. */
+export function noticeOf(error) {
+  // The page throws only plain errors. Others, such as a `TypeError`, come from a bug.
+  const isIntended = error.name === "Error";
+  return error.notice ?? (isIntended ? error.message : BUG_NOTICE);
+}
+
+/** Throws an error again so that its whole message is shown, for a text that the user has typed. */
+export function throwForAuthor(error) {
+  throw error instanceof Refusal ? new Refusal(error.message, error.line) : error;
 }
 
 /** Returns whether an error only says that a call was abandoned. */
@@ -19,7 +43,7 @@ export function isAbandoned(error) {
 
 /** Returns an answer, or throws it if it is a refusal. */
 function accepted(answer) {
-  if (answer?.error) throw new Refusal(answer.error, answer.line);
+  if (answer?.error) throw new Refusal(answer.error, answer.line, answer.notice);
   return answer;
 }
 
@@ -75,7 +99,15 @@ export class ServerEngine extends Abandonable {
       if (isAbandoned(error)) throw error;
       throw new Error("The server does not answer. Start it again with `raftlab serve`.");
     }
-    if (!response.ok) throw new Error((await response.text()) || `${path}: ${response.status}`);
+    if (response.status === CONTENT_TOO_LARGE) {
+      throw new Error(
+        "This session is too large for the page. Shorten it, or start a new cluster.",
+      );
+    }
+    if (!response.ok) {
+      const message = (await response.text()) || `${path}: ${response.status}`;
+      throw new Refusal(message, undefined, "The server has refused that. Reload the page.");
+    }
 
     const isJson = response.headers.get("Content-Type").includes("json");
     return isJson ? accepted(await response.json()) : null;

@@ -12,7 +12,7 @@ import { offerNextSteps, openExecution, openSearch } from "#page/checker.js";
 import { repairLines } from "#page/choices.js";
 import { stageHandlers } from "#page/controls.js";
 import { Editor } from "#page/editor.js";
-import { isAbandoned } from "#page/engine.js";
+import { isAbandoned, throwForAuthor } from "#page/engine.js";
 import { DEMO, drawHome } from "#page/home.js";
 import { Learner } from "#page/learner.js";
 import { SlideView } from "#page/lesson.js";
@@ -35,6 +35,9 @@ const STOP_NOTICES = {
     "To continue, press play, or click a server, a link or a message.",
   final: "The scenario ends here. To continue, click a server or a link.",
 };
+const OTHER_COURSE_NOTICE =
+  "The rules cannot be changed in this session, because it would take another course, in which " +
+  "one of its actions is impossible. Undo your last actions, or start a new cluster.";
 const UNSAVED_NOTICE =
   "This browser cannot store your solutions. Save your hand-in before you close the page.";
 
@@ -208,7 +211,14 @@ export class Lab {
     const { session } = this;
     const { actionTime, isInPast } = session;
     this.viewer.pause();
-    await session.addLine(line);
+    try {
+      await session.addLine(line);
+    } catch (error) {
+      // The action has not happened, so the clock goes on as before.
+      const resumes = keepsPlaying && !isAbandoned(error) && !this.viewer.isAtEnd;
+      if (resumes) this.viewer.play();
+      throw error;
+    }
     this.#showRun(this.viewer.momentAt(actionTime - 1));
 
     // Go to the action. It may have happened after `actionTime`, because an action has to wait
@@ -221,24 +231,19 @@ export class Lab {
       const undo = button("Undo", () => this.addressBar.back());
       notify(`What came after ${timeText(actionTime, "us")} is replaced.`, undo);
     }
-    this.#explainRefusal(actionTime);
     this.#slideView?.noteAction();
-  }
-
-  /** Says why the leader has refused a change of the membership since a time, if it has. */
-  #explainRefusal(since) {
-    const { events } = this.session.run.stream;
-    const refusal = events.find(({ at, kind }) => kind === "refusal" && at >= since);
-    if (!refusal) return;
-    const reasons = plainText((refusal.because ?? []).join(" "));
-    notify(`${refusal.label}, because ${reasons}. Let the cluster settle, and try again.`);
   }
 
   /** Runs the scenario again with only this rule disabled. `null` enables all rules. */
   async #disableRule(name) {
     const { time } = this.viewer;
     this.viewer.pause();
-    await this.session.replace(withoutRule(this.session.run.text, name), time);
+    try {
+      await this.session.replace(withoutRule(this.session.run.text, name), time);
+    } catch (error) {
+      const isAboutAction = error.line && error.notice;
+      throw isAboutAction ? new Error(OTHER_COURSE_NOTICE) : error;
+    }
     this.#showRun();
     this.viewer.seek(this.viewer.eventAt(time));
   }
@@ -255,7 +260,7 @@ export class Lab {
       await this.session.submit(this.editor.text);
     } catch (error) {
       if (error.line) this.editor.selectLine(error.line);
-      throw error;
+      throwForAuthor(error);
     }
     this.editor.discardDraft();
     await this.#open();

@@ -152,20 +152,38 @@ export class Session {
 
   // Actions of the user
 
-  /** Adds a line at the time on the stage, in place of everything after that time. */
-  addLine(line) {
-    return this.replace(this.#withLine(line), this.actionTime);
+  /**
+   * Adds a line at the time on the stage, in place of everything after that time. If the engine or
+   * the leader refuses it, nothing changes.
+   */
+  async addLine(line) {
+    const { actionTime, textSoFar } = this;
+    const run = await this.#simulateInstead(this.#withLine(line));
+
+    // A refusal among the earlier lines belongs to the scenario, and stays in it.
+    const earlierLines = textSoFar.split("\n").length;
+    if (run.refusal?.line > earlierLines) throw new Refusal(run.refusal.error, run.refusal.line);
+    this.#adopt(run, actionTime);
   }
 
   /** Replaces the scenario, with `time` in the new address. If that fails, nothing changes. */
   async replace(text, time) {
+    this.#adopt(await this.#simulateInstead(text), time);
+  }
+
+  /** Simulates a scenario that is meant to replace the present one. */
+  #simulateInstead(text) {
     // Abandon older calls, which would only delay this one, unless one of them is preparing this
     // very result. A running search must end in either case.
     const prepared = this.#preparedResult(text);
     if (!prepared || this.#isSearching) this.#engine.abandon();
 
-    const run = await this.#simulateWithNotice(text, this.#lesson, prepared);
-    this.#push(this.#addressParts(text, time));
+    return this.#simulateWithNotice(text, this.#lesson, prepared);
+  }
+
+  /** Makes a run the session's own, and adds it to the browser's history. */
+  #adopt(run, time) {
+    this.#push(this.#addressParts(run.text, time));
     this.#run = run;
   }
 

@@ -1,6 +1,6 @@
 // Small parts that the whole page uses: buttons, the notice, panels and downloads.
 
-import { isAbandoned } from "#page/engine.js";
+import { isAbandoned, noticeOf } from "#page/engine.js";
 import { html, withCode } from "#viewer/dom.js";
 
 /**
@@ -36,7 +36,12 @@ export function notify(text, ...buttons) {
 
 /** Shows an error, unless it only says that a call was abandoned for a newer one. */
 export function showError(error) {
-  if (!isAbandoned(error)) notify(error.message);
+  if (isAbandoned(error)) return;
+  const notice = noticeOf(error);
+  notify(notice);
+
+  // The details are still of use to a developer who looks into the problem.
+  if (notice !== error.message) console.info(error);
 }
 
 /** Opens a panel in place of any other. The stage beside it can still be used. */

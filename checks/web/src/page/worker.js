@@ -29,7 +29,7 @@ class Host {
       if (this.#panic) this.#engine = null;
     } catch {
       this.#engine = null;
-      postMessage({ id, json: JSON.stringify({ error: this.#explainTrap() }) });
+      postMessage({ id, json: JSON.stringify(this.#explainTrap()) });
     }
   }
 
@@ -62,14 +62,21 @@ class Host {
     }
   }
 
+  /** Returns the refusal of the request that has caused a trap. */
   #explainTrap() {
     if (this.#isPanicking) {
-      return (
-        `An assertion in the program has failed: ${this.#panic}. ` +
-        "This page cannot continue after that, but `raftlab serve` can."
-      );
+      return {
+        error:
+          `An assertion in the program has failed: ${this.#panic}. ` +
+          "This page cannot continue after that, but `raftlab serve` can.",
+        notice:
+          "The simulation cannot continue, because one of its own checks has failed. " +
+          "If you have disabled a rule, enable it again. Otherwise, start a new cluster.",
+      };
     }
-    return "The page has run out of memory. Try again with fewer servers, or with shorter logs.";
+    return {
+      error: "The page has run out of memory. Try again with fewer servers, or with shorter logs.",
+    };
   }
 }
 

@@ -82,7 +82,7 @@ export function play(text) {
   for (const [index, row] of text.split("\n").entries()) {
     const [kind, ...words] = row.replace(/#.*/, "").trim().split(" ");
     if (!kind || kind === "say") continue;
-    if (kind === "nonsense") throw new Refusal("nonsense is not a command", index + 1);
+    if (kind === "nonsense") throw new Refusal("nonsense is not a command", index + 1, "No.");
 
     const start = time;
     if (kind === "wait" || kind === "expect") {
@@ -95,7 +95,12 @@ export function play(text) {
   }
 
   const verdict = text.includes("expect failure") ? { name: "UNEXPECTED", text: "no" } : undefined;
-  return { text, lines, end: time, is_final: text.includes("down"), stream: { verdict } };
+  const isFinal = text.includes("down");
+
+  // The leader refuses every change of members.
+  const lastAction = lines.findLast(({ command }) => !command.wait);
+  const refusal = lastAction?.command.propose ? { error: "Not now.", line: lastAction.line } : null;
+  return { text, lines, end: time, is_final: isFinal, refusal, stream: { verdict } };
 }
 
 /** Follows a link, and returns the session with its surroundings. Set `stage.time` to seek. */

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { noticeOf, throwForAuthor } from "#page/engine.js";
 import { LESSON, openSession } from "./fakes.js";
 
 const CLUSTER = "up 3\nwait 3s\n";
@@ -49,6 +50,33 @@ test("whatever the engine refuses changes neither the session nor the address", 
   assert.equal(session.run, run);
   assert.equal(session.lesson, null);
   assert.deepEqual(addressBar.parts, { scenario: CLUSTER });
+});
+
+test("a change that the leader refuses leaves nothing behind", async () => {
+  const { session, addressBar } = await openSession({ scenario: CLUSTER });
+  const { run } = session;
+
+  session.prepareLine("propose add n4");
+  await assert.rejects(session.addLine("propose add n4"), { message: "Not now." });
+  assert.equal(session.run, run);
+  assert.deepEqual(addressBar.parts, { scenario: CLUSTER });
+  assert.equal(addressBar.canUndo, false);
+});
+
+test("a scenario may contain a refused change", async () => {
+  const { session, stage } = await openSession({ scenario: "up 3\npropose add n4\nwait 1s" });
+  stage.time = 500;
+  await session.addLine("wait 1ms");
+  assert.match(session.run.text, /propose add n4\n.*\nwait 1ms/);
+});
+
+test("only a person who has typed a line is told about its text", async () => {
+  const { session } = await openSession({ scenario: CLUSTER });
+  assert.equal(await session.addLine("nonsense").catch(noticeOf), "No.");
+
+  const typed = session.submit("up 3\nnonsense").catch(throwForAuthor);
+  assert.equal(await typed.catch(noticeOf), "nonsense is not a command");
+  assert.doesNotMatch(noticeOf(new TypeError("viewer is null")), /viewer/);
 });
 
 test("a prepared line is simulated only once", async () => {

@@ -1,8 +1,11 @@
 //! Integration tests of the web lab's functions. The tests of `raftlab` try its server, and its page in a browser.
 //! The tests in `page/` are JavaScript, and `.ci/page` runs them.
 
+mod hand_in;
 mod lessons;
 mod limits;
+mod notices;
+mod reasons;
 mod searches;
 mod sessions;
 mod tasks;

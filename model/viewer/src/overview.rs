@@ -1,4 +1,4 @@
-//! Pages that summarize several runs and link to them, for `check`, `raftlab run all`, `raftlab compare` and `raftlab assignment`.
+//! Pages that summarize several runs and link to them, for `check`, `raftlab run all` and `raftlab compare`.
 
 use raftlab_units::Verdict;
 
@@ -15,25 +15,12 @@ pub struct Part {
     pub text: Vec<String>,
     /// Lines of evidence.
     pub evidence: Vec<String>,
-    /// Evidence of several systems, such as etcd and the simulator, shown side by side in place of `evidence`.
-    pub systems: Vec<Evidence>,
     /// True if the evidence is a table or a drawing. Its lines are then not wrapped.
     pub has_columns: bool,
     /// Rows of a table. The first is its head.
     pub table: Vec<Row>,
     /// Links to other pages: text and address.
     pub links: Vec<(String, String)>,
-}
-
-/// Evidence from one Raft implementation.
-#[derive(Clone, Debug, Default)]
-pub struct Evidence {
-    /// Name and version of the Raft implementation that was tested, such as raftlab or etcd.
-    pub system: String,
-    /// Lines of evidence.
-    pub lines: Vec<String>,
-    /// Address of the page about the run. Empty if there was none.
-    pub story: String,
 }
 
 /// A row of a table that compares two runs: a name, and a value for each run.
@@ -97,7 +84,6 @@ fn section(part: &Part) -> String {
     let body = [
         paragraphs(&part.text),
         evidence(part),
-        side_by_side(&part.systems),
         table(&part.table),
         links(&part.links),
     ]
@@ -133,30 +119,6 @@ fn evidence(part: &Part) -> String {
     } else {
         text
     }
-}
-
-/// Returns the evidence of several systems, with a column for each.
-fn side_by_side(systems: &[Evidence]) -> String {
-    if systems.is_empty() {
-        return String::new();
-    }
-    let columns: String = systems.iter().map(column).collect();
-    format!("<div class=\"systems\">\n{columns}</div>\n")
-}
-
-fn column(evidence: &Evidence) -> String {
-    let heading = if evidence.story.is_empty() {
-        escape(&evidence.system)
-    } else {
-        link(&evidence.system, &evidence.story)
-    };
-    let lines: Vec<_> = evidence
-        .lines
-        .iter()
-        .map(|line| escape(line.trim_start()))
-        .collect();
-    let text = lines.join("\n");
-    format!("<div><h3>{heading}</h3>\n<pre>{text}</pre></div>\n")
 }
 
 fn table(rows: &[Row]) -> String {

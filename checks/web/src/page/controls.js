@@ -5,6 +5,7 @@
 /** @import { MenuAction } from "#page/menus.js" */
 /** @import { Selection } from "#viewer/stage.js" */
 import { linkChoices, messageChoices, repairLines, serverChoices } from "#page/choices.js";
+import { throwForAuthor } from "#page/engine.js";
 import { partitionForm, settingsForm } from "#page/forms.js";
 import { MEASURE_LINE } from "#page/latencies.js";
 import { closeMenu, openMenu } from "#page/menus.js";
@@ -18,7 +19,7 @@ const LINE_BUTTONS = {
   get: (lab) => readLine(lab.session.run, lab.viewer.leaders[0]),
   load: () => MEASURE_LINE,
   heal: (lab) => repairLines(lab.viewer.faults).join("\n"),
-  add: (lab) => `propose add ${nextServerName(Object.keys(lab.viewer.state))}`,
+  add: (lab) => `propose add ${nextServerName(lab)}`,
 };
 
 /** @type {Record<string, (lab: Lab, event: Event) => void>} All other buttons. */
@@ -183,8 +184,15 @@ function pastWarning(lab) {
   return `You are in the past, at ${time}. An action now replaces everything that came after.`;
 }
 
-/** Returns the name after the highest of `n1`, `n2` and so on. */
-function nextServerName(names) {
+/**
+ * Returns the name after the highest of `n1`, `n2` and so on.
+ * @param {Lab} lab
+ */
+function nextServerName({ viewer, session }) {
+  // A server that a scenario has proposed but never started is not on the stage. Yet its name is
+  // taken.
+  const proposed = session.textSoFar.match(/(?<=^\s*propose-add\s+)n\d+/gm) ?? [];
+  const names = [...Object.keys(viewer.state), ...proposed];
   const numbers = names.map((name) => Number(name.slice(1)));
   return `n${Math.max(...numbers) + 1}`;
 }
@@ -215,6 +223,6 @@ function saveScenario(lab) {
 
 /** @param {Lab} lab */
 async function saveReport(lab) {
-  const page = await lab.engine.call("page", { scenario: lab.editor.text });
+  const page = await lab.engine.call("page", { scenario: lab.editor.text }).catch(throwForAuthor);
   download(page, "session.html");
 }

@@ -91,7 +91,7 @@ export function play(text) {
   for (const [index, row] of text.split("\n").entries()) {
     const [kind, ...words] = row.replace(/#.*/, "").trim().split(" ");
     if (!kind || kind === "say") continue;
-    if (kind === "nonsense") throw new Refusal("nonsense is not a command", index + 1);
+    if (kind === "nonsense") throw new Refusal("nonsense is not a command", index + 1, "No.");
 
     const start = time;
     if (kind === "wait" || kind === "expect") {
@@ -106,9 +106,14 @@ export function play(text) {
   const verdict = text.includes("expect failure") ? { name: "UNEXPECTED", text: "no" } : undefined;
   const initial = { n1: { role: text.includes("kill n1") ? "follower" : "leader" } };
   const events = lines.map((line) => ({ at: line.from_us }));
+
+  // The leader refuses every change of members.
+  const lastAction = lines.findLast(({ command }) => !command.wait);
+  const refusal = lastAction?.command.propose ? { error: "Not now.", line: lastAction.line } : null;
   return {
     text,
     lines,
+    refusal,
     end: time,
     is_final: text.includes("down"),
     stream: { verdict, initial, events },

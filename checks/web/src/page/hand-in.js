@@ -168,14 +168,15 @@ export class HandInPage {
 
     const showChoice = () => {
       const isRight = task.accepted.includes(task.guarantee);
+      const look = isRight ? "right" : "wrong";
       for (const element of buttons) {
         const isChosen = element.value === task.guarantee;
         element.setAttribute("aria-pressed", String(isChosen));
-        element.className = isChosen ? (isRight ? "right" : "wrong") : "";
+        element.className = isChosen ? look : "";
       }
       if (!task.guarantee) return;
       response.replaceChildren(
-        html("b", { class: isRight ? "right" : "wrong" }, isRight ? "Right." : "Not quite."),
+        html("b", { class: look }, isRight ? "Right." : "Not quite."),
         isRight ? " Now say why, in your own words." : ` ${task.hint}`,
       );
     };
@@ -260,7 +261,9 @@ export class HandInPage {
   async #save() {
     const file = await this.#engine.call("write-hand-in", { hand_in: this.#learner.handIn });
     download(file, "hand-in.html");
-    const state = this.#missingSteps().length ? "It is not complete yet." : "Give it to your teacher.";
+    const state = this.#missingSteps().length
+      ? "It is not complete yet."
+      : "Give it to your teacher.";
     notify(`Saved as \`hand-in.html\`, among your downloads. ${state} To print it, open it.`);
   }
 

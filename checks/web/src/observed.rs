@@ -279,8 +279,6 @@ fn configurations(record: &Record, stream: &Stream) -> Vec<Configuration> {
         let committed_at = match members.since {
             // Such a system reports a configuration only when it applies it, and so after the commit.
             None => Some(at),
-            // This configuration is in no log: an operator has put it on the disk.
-            Some(0) => None,
             Some(index) => commit_time(stream, &members, index),
         };
         all.push(Configuration {
@@ -289,22 +287,43 @@ fn configurations(record: &Record, stream: &Stream) -> Vec<Configuration> {
             members,
         });
     }
+
+    // The states of another system are samples, which may show a configuration that its log does not name.
+    if record.setup.system.is_none() {
+        add_bypassing_configurations(stream, &mut all);
+    }
     all
 }
 
-/// Returns whether a server that goes from the configuration `previous` to `members` is the first to do so. The first of
-/// the `known` configurations is the initial one.
+/// Adds the configurations that are in no log, because an operator has started a server with them. They have the index 0.
+fn add_bypassing_configurations(stream: &Stream, all: &mut Vec<Configuration>) {
+    for event in &stream.events {
+        for state in event.after.values() {
+            let is_known = all.iter().any(|known| known.members.voters == state.voters);
+            // A server that has not joined yet has no voters.
+            if !is_known && !state.voters.is_empty() {
+                all.push(Configuration {
+                    at: event.at,
+                    committed_at: None,
+                    members: Members {
+                        since: Some(0),
+                        ..Members::initial(&state.voters)
+                    },
+                });
+            }
+        }
+    }
+    all.sort_by_key(|configuration| configuration.at);
+}
+
+/// Returns whether a server that goes from the configuration `previous` to `members` is the first to do so.
 fn is_new(members: &Members, previous: &Members, known: &[Configuration]) -> bool {
     let is_same = |a: &Members, b: &Members| a.voters == b.voters && a.learners == b.learners;
-    let is_unknown = known.iter().all(|other| other.members != *members);
     match (members.since, known) {
         // Without indexes, only the order tells a new configuration from an old one that has the same members.
         (None, [.., last]) => is_same(previous, &last.members) && !is_same(members, previous),
-        // A server that has not joined yet reports no voters.
-        (Some(0), [initial, ..]) => {
-            is_unknown && !members.voters.is_empty() && !is_same(members, &initial.members)
-        }
-        _ => is_unknown,
+        (Some(0), _) => false,
+        _ => known.iter().all(|other| other.members != *members),
     }
 }
 

@@ -248,7 +248,7 @@ fn recording(row: &Row<'_>) -> String {
         return format!("{html}<p class=\"missing\">{why}</p>\n</section>\n");
     };
 
-    let _ = writeln!(html, "<p class=\"origin\">{}</p>", origin(row));
+    html += &origin(row);
     let observed = &evidence.observed;
     let figure = |caption: &str, position| {
         let logs = pictures::logs(observed, position);
@@ -276,17 +276,18 @@ fn recording(row: &Row<'_>) -> String {
     html + "</section>\n"
 }
 
+/// Returns a paragraph about where a recorded run comes from. A session has none.
 fn origin(row: &Row<'_>) -> String {
     match (
         row.task.solution.map(|solution| &solution.run),
         &row.item.recorded_on,
     ) {
         (Some(Source::Recorded(recording)), Some(system)) => format!(
-            "<b>Recorded, not replayed.</b> From {}: <code>{}</code>",
+            "<p class=\"origin\"><b>Recorded, not replayed.</b> From {}: <code>{}</code></p>\n",
             escape(system),
             escape(&recording.command)
         ),
-        _ => "A session in the web lab, which a check plays again.".into(),
+        _ => String::new(),
     }
 }
 
@@ -408,10 +409,10 @@ fn commit_row(commit: &Commit) -> String {
     )
 }
 
-/// Returns the applied entries of one run: that with the truncated entry if possible, where the logs have differed.
+/// Returns the applied entries of one run: that with the minority if possible, where the logs have differed.
 fn applied_table(rows: &[Row<'_>]) -> String {
     let Some((row, evidence)) =
-        shown(rows).min_by_key(|(row, _)| row.task.name != Some("truncated"))
+        shown(rows).min_by_key(|(row, _)| row.task.name != Some("minority"))
     else {
         return String::new();
     };
@@ -455,7 +456,7 @@ fn growth(rows: &[Row<'_>]) -> String {
     };
 
     html += "<section>\n<table class=\"facts figures\">\n<tr><th>Time<th>Step<th>Voters<th>Learners<th>Quorum<th>Failures tolerated\
-             <th>Committed at<th>Servers in any two majorities\n";
+             <th>Committed at<th>Shared by any two majorities\n";
     for step in Growth::of(&evidence.observed).steps {
         let configuration = step.configuration;
         let members = &configuration.members;

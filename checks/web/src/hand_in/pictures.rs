@@ -18,9 +18,9 @@ const COLOURS: u64 = 7;
 
 /// Size of a chart's plot, and of the margins that hold its labels, in the units of its SVG.
 const PLOT_WIDTH: u64 = 300;
-const PLOT_HEIGHT: u64 = 70;
+const PLOT_HEIGHT: u64 = 64;
 const LEFT: u64 = 34;
-const TOP: u64 = 12;
+const TOP: u64 = 21;
 const BOTTOM: u64 = 24;
 
 /// Distance between the lines of two servers that have the same value.
@@ -32,11 +32,11 @@ pub fn logs(observed: &Observed, position: usize) -> String {
     // A server that has not been started yet is not part of the picture.
     states.retain(|_, state| state.status != Status::Down || state.term > 0);
 
-    let last_entries = states.values().filter_map(|state| state.log.last());
-    let last = last_entries.map(|entry| entry.index).max().unwrap_or(1);
-    let first_entries = states.values().filter_map(|state| state.log.first());
-    let first = first_entries.map(|entry| entry.index).min().unwrap_or(1);
-    let indexes = first.max(last.saturating_sub(COLUMNS_MAX - 1))..=last;
+    let last_indexes = states
+        .values()
+        .map(|state| state.log.last().map(|entry| entry.index).or(state.snapshot));
+    let last = last_indexes.flatten().max().unwrap_or(1);
+    let indexes = last.saturating_sub(COLUMNS_MAX - 1).max(1)..=last;
 
     let mut html = String::from("<table class=\"logs\">\n<tr><th><th>");
     for index in indexes.clone() {
@@ -141,7 +141,7 @@ pub fn term_chart(observed: &Observed) -> String {
             );
         }
     });
-    chart(observed, "term", &terms, None)
+    chart(observed, "term of each server", &terms, None)
 }
 
 /// Returns the chart of the newest leader's commitIndex, and of its matchIndex for each follower.
@@ -165,7 +165,12 @@ pub fn commit_chart(observed: &Observed) -> String {
             add(series, at, progress.map(|progress| progress.matched));
         }
     });
-    chart(observed, "index", &matched, Some(&commits))
+    chart(
+        observed,
+        "commitIndex (wide) and matchIndex",
+        &matched,
+        Some(&commits),
+    )
 }
 
 /// Adds a value to a series, unless it is the same as the last one.
@@ -197,6 +202,10 @@ fn chart(
         "<svg viewBox=\"0 0 {} {}\" role=\"img\" aria-label=\"{quantity} over time\">\n",
         LEFT + PLOT_WIDTH + 16,
         TOP + PLOT_HEIGHT + BOTTOM
+    );
+    let _ = writeln!(
+        svg,
+        "<text class=\"title\" x=\"{LEFT}\" y=\"10\">{quantity}</text>"
     );
     svg += &scale.axes();
     if let Some(series) = background {

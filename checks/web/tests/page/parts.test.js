@@ -73,8 +73,32 @@ test("tabs share the solutions, and a new solution keeps the explanation", () =>
   firstTab.solve({ source: "write" }, SOLUTION);
   secondTab.explain("write", "A majority is enough.");
   firstTab.solve({ source: "write" }, { ...SOLUTION, text: "up 5" });
-  assert.equal(secondTab.solved.write.words, "A majority is enough.");
-  assert.equal(secondTab.solved.write.scenario, "up 5");
+  assert.equal(secondTab.solved.write.explanation, "A majority is enough.");
+  assert.equal(secondTab.solved.write.run.session, "up 5");
+});
+
+test("a saved hand-in adds its runs, and replaces the work of another learner", () => {
+  const learner = new Learner(() => ({ getItem: () => null, setItem() {} }), assert.fail);
+  learner.rename("Ada");
+  learner.solve({ source: "write" }, SOLUTION);
+  learner.solve({ source: "election" }, SOLUTION);
+  learner.choose("write", "cp-trade-off", false);
+  learner.choose("write", "log-matching", true);
+  learner.explain("write", "My newest words.");
+
+  const run = { recorded: {} };
+  const saved = { lesson: "write", run, guarantee: null, rejected: [], explanation: "Old words." };
+  learner.merge({ name: "Ada", solutions: [saved] });
+  assert.deepEqual(Object.keys(learner.solved), ["write", "election"]);
+  assert.deepEqual(learner.solved.write, {
+    ...saved,
+    guarantee: "log-matching",
+    rejected: ["cp-trade-off"],
+    explanation: "My newest words.",
+  });
+
+  learner.merge({ name: "Grace", solutions: [saved] });
+  assert.deepEqual(learner.handIn.solutions, [saved]);
 });
 
 test("without storage, solutions last as long as the page, and the learner is told once", () => {
@@ -86,6 +110,6 @@ test("without storage, solutions last as long as the page, and the learner is to
 
   learner.solve({ source: "write" }, SOLUTION);
   learner.rename("Ada");
-  assert.equal(learner.solved.write.evidence, "n1 is down");
+  assert.equal(learner.solved.write.run.session, SOLUTION.text);
   assert.equal(warnings, 1);
 });

@@ -50,7 +50,7 @@ fn the_example_is_a_hand_in_that_solves_every_task() {
     expect(
         dir,
         "assignment example.html --check --require elections",
-        64,
+        2,
         "did you mean election",
     );
 

@@ -40,7 +40,7 @@ fn file(hand_in: &HandIn) -> String {
 fn the_example_is_a_hand_in_that_solves_every_task() {
     let dir = TempDir::new().unwrap();
     let dir = dir.path();
-    expect(dir, "assignment example", 0, "example.html");
+    expect(dir, "assignment example.html", 0, "example.html");
     expect(
         dir,
         "assignment example.html --check --require all",
@@ -187,7 +187,7 @@ fn each_file_of_a_class_gets_its_own_row() {
     }
     symlink("/dev/zero", class.join("zero.html")).unwrap();
 
-    // The second check must not take the first one's result for a hand-in.
+    // The second check must neither overwrite the first one's result, nor take it for a hand-in.
     for _ in 0..2 {
         let summary =
             "8 files: 3 complete, 2 with false claims, 3 unreadable. With identical parts: 2.";
@@ -198,7 +198,8 @@ fn each_file_of_a_class_gets_its_own_row() {
             summary,
         );
     }
-    let csv = fs::read_to_string(class.join("grades.csv")).unwrap();
+    assert!(class.join("grades.csv").exists());
+    let csv = fs::read_to_string(class.join("grades-2.csv")).unwrap();
     let row = |file: &str| {
         csv.lines()
             .find(|line| line.starts_with(&format!("\"{file}")))
@@ -219,6 +220,6 @@ fn each_file_of_a_class_gets_its_own_row() {
         dir,
         "assignment class --check --csv marks.csv",
         65,
-        "raftlab has not written it",
+        "exists already",
     );
 }

@@ -28,7 +28,9 @@ use raftlab_runner::{Journals, Record, Report};
 use raftlab_units::suggest::unknown;
 use raftlab_viewer::stream::{Event, Kind, Stream};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use siphasher::sip::SipHasher13;
+use unicode_normalization::UnicodeNormalization;
 
 use crate::Refused;
 use crate::guarantee::Guarantee;
@@ -54,16 +56,25 @@ const GROWTH: &str = "membership";
 pub const BYTES_MAX: usize = 8 << 20;
 
 /// Maximum length of a name, in characters.
-pub const NAME_MAX: usize = 60;
+pub const NAME_MAX: usize = 40;
 
 /// Maximum length of an explanation in characters, so that the write-up fits on one printed page.
-pub const EXPLANATION_MAX: usize = 300;
+pub const EXPLANATION_MAX: usize = 400;
 
 /// Maximum number of solutions: those of the course, and a few of a teacher's own lessons.
 const SOLUTIONS_MAX: usize = 24;
 
 /// Maximum number of events in a [`Recording`], so that a browser can store one for each task.
 const RECORDED_EVENTS_MAX: usize = 600;
+
+/// Maximum number of servers in a [`Recording`].
+const RECORDED_SERVERS_MAX: usize = 16;
+
+/// Maximum length of any text in a [`Recording`], in bytes. The file may print it once for each server and each goal.
+const RECORDED_TEXT_MAX: usize = 500;
+
+/// Maximum number of operations in a run that is imported. It would take minutes to find out that it has too many events.
+const OPERATIONS_MAX: usize = 20_000;
 
 /// Seeds have at most nine digits, so that a learner can type theirs.
 const SEEDS: u64 = 1_000_000_000;
@@ -76,7 +87,9 @@ pub struct HandIn {
     pub version: String,
     /// Name of the learner, from which the [`seed`] of all sessions is made.
     pub name: String,
-    /// Lessons that the learner was told to solve. A check relies on the teacher's own list instead.
+    /// Lessons that the learner was told to solve, for the learner's checklist. The file does not contain them, because
+    /// a check has the teacher's own list.
+    #[serde(skip_serializing)]
     pub required: Vec<String>,
     /// At most one solution for each lesson.
     pub solutions: Vec<Solution>,
@@ -148,7 +161,19 @@ impl HandIn {
             .collect();
         let mut explanations = self.solutions.iter().map(|solution| &solution.explanation);
 
-        let problem = if self.name.chars().count() > NAME_MAX {
+        let is_version = self.version.len() <= 12
+            && self.version.chars().all(|c| c.is_ascii_digit() || c == '.');
+        for solution in &self.solutions {
+            if let Source::Recorded(recording) = &solution.run {
+                recording.validate()?;
+            }
+        }
+
+        let problem = if !is_version {
+            "the version is not a number".into()
+        } else if is_blank(&self.name) && !self.solutions.is_empty() {
+            "the name is missing".into()
+        } else if self.name.chars().count() > NAME_MAX {
             format!("the name has more than {NAME_MAX} characters")
         } else if self.solutions.len() > SOLUTIONS_MAX {
             format!("the hand-in has more than {SOLUTIONS_MAX} solutions")
@@ -206,6 +231,10 @@ impl Recording {
             ));
         }
 
+        if record.history.len() > OPERATIONS_MAX {
+            return Err(too_long());
+        }
+
         // As in a session, keep every change of a log unless there is a load, and no heartbeats.
         let options = Options {
             all_events_from: Some(NEVER_US),
@@ -219,21 +248,49 @@ impl Recording {
                 report.verdict.summary()
             )));
         }
-        let stream = without_prose(report.stream());
-        if stream.events.len() > RECORDED_EVENTS_MAX {
-            return Err(Refused::new(format!(
-                "the run has more than {RECORDED_EVENTS_MAX} events that matter: show the behaviour in a shorter one"
-            )));
-        }
 
         let setup = &report.record.setup;
-        Ok(Recording {
+        let recording = Recording {
             backend: setup.backend.clone(),
             command: setup.rerun(),
             seed: setup.seed,
-            observed: Observed::new(&report, stream),
-        })
+            observed: Observed::new(&report, without_prose(report.stream())),
+        };
+        recording.validate()?;
+        Ok(recording)
     }
+
+    /// Checks that the recording is small, so that nothing which is computed from it can be large.
+    fn validate(&self) -> Result<(), Refused> {
+        let stream = &self.observed.stream;
+        let later_states = stream.events.iter().flat_map(|event| &event.after);
+        let mut states = stream.initial.iter().chain(later_states);
+
+        let is_small = stream.servers.len() <= RECORDED_SERVERS_MAX
+            && is_small(&serde_json::json!(self))
+            && states.all(|(name, _)| stream.servers.contains(name));
+        if is_small { Ok(()) } else { Err(too_long()) }
+    }
+}
+
+/// Returns whether no list in a value is longer than that of the events may be, and no text is too long.
+fn is_small(value: &Value) -> bool {
+    match value {
+        Value::String(text) => text.len() <= RECORDED_TEXT_MAX,
+        Value::Array(items) => items.len() <= RECORDED_EVENTS_MAX && items.iter().all(is_small),
+        Value::Object(fields) => {
+            let mut all = fields.iter();
+            fields.len() <= RECORDED_EVENTS_MAX
+                && all.all(|(name, field)| name.len() <= RECORDED_TEXT_MAX && is_small(field))
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) => true,
+    }
+}
+
+fn too_long() -> Refused {
+    Refused::new(
+        "the run is too long for a hand-in: show the behaviour in a shorter one, with less load",
+    )
 }
 
 /// Returns the states, requests, faults and verdict of a stream, without its messages and explanations.
@@ -304,15 +361,25 @@ pub fn built_in_scenario(lesson: &str) -> Option<&str> {
     }
 }
 
-/// Returns the seed of a learner's clusters. Case and spacing of the name do not matter.
+/// Returns the seed of a learner's clusters. Only the letters and digits of the name matter, without case and accents.
 pub fn seed(name: &str) -> u64 {
     fingerprint(&normalized(name)) % SEEDS
 }
 
-/// Returns a text in lower case, with one space between its words.
+/// Returns whether a text has neither a letter nor a digit.
+pub fn is_blank(text: &str) -> bool {
+    normalized(text).is_empty()
+}
+
+/// Returns the letters and digits of a text, in lower case and without accents. So texts that look alike are mostly equal,
+/// however they were typed, and invisible characters make no difference.
 fn normalized(text: &str) -> String {
-    let words: Vec<_> = text.split_whitespace().map(str::to_lowercase).collect();
-    words.join(" ")
+    // These two fillers of Korean syllables are the only letters that are invisible.
+    let is_visible = |c: &char| c.is_alphanumeric() && !matches!(c, '\u{115f}' | '\u{1160}');
+    text.nfkd()
+        .flat_map(char::to_lowercase)
+        .filter(is_visible)
+        .collect()
 }
 
 /// Returns a hash that is the same on every platform.

@@ -317,10 +317,13 @@ impl Lesson {
     /// follow the same rules as those of the task.
     pub fn reached_from(&self, observed: &Observed, from_us: u64) -> Vec<Option<Reached>> {
         let (_, task_flags) = self.task().map(|task| task.founding()).unwrap_or_default();
-        let has_same_rules = observed
+        let mut weakenings = observed
             .settings
-            .first()
-            .is_some_and(|first| spec::weakening(&first.flags) == spec::weakening(&task_flags));
+            .iter()
+            .map(|settings| spec::weakening(&settings.flags));
+        let of_task = spec::weakening(&task_flags);
+        let has_same_rules = weakenings.next() == Some(of_task)
+            && weakenings.all(|later| later.is_none() || later == of_task);
         if has_same_rules {
             goal::reached(&self.goals, observed, from_us)
         } else {

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use raftlab_judge::journals::Figures;
-use raftlab_runner::record::ChangeKind;
+use raftlab_runner::record::{Change, ChangeKind};
 use raftlab_runner::report::configurations::Members;
 use raftlab_runner::{Record, Report};
 use raftlab_scenario::{Command, Fault};
@@ -31,7 +31,11 @@ pub struct Observed {
     /// Single writes that were confirmed to their clients. The writes of a load are not listed.
     pub confirmed: Vec<ConfirmedWrite>,
     /// Processes that ended abruptly.
-    pub crashes: Vec<Crash>,
+    pub crashes: Vec<Incident>,
+    /// Logs that were moved to a fast disk.
+    pub moves: Vec<Incident>,
+    /// Disks that were emptied, or replaced by an old copy. Raft assumes that this never happens.
+    pub replaced_disks: Vec<Incident>,
     /// Configurations of the cluster, in the order in which they were first seen.
     pub configurations: Vec<Configuration>,
     /// The terms of each server, and the advances of commitIndex.
@@ -71,10 +75,10 @@ pub struct ConfirmedWrite {
     pub command: String,
 }
 
-/// The abrupt end of a server's process.
+/// Something that was done to one server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Crash {
-    /// Time of the crash.
+pub struct Incident {
+    /// Time at which it was done.
     pub at: u64,
     /// Name of the server.
     pub server: String,
@@ -121,7 +125,13 @@ impl Observed {
             is_loaded: !record.monitoring.load.is_empty(),
             settings: settings(record),
             confirmed: confirmed_writes(report),
-            crashes: crashes(record),
+            crashes: incidents(record, |change| {
+                matches!(change.fault(), Some(Fault::Kill(_) | Fault::CutPower(_)))
+            }),
+            moves: incidents(record, |change| {
+                matches!(change.fault(), Some(Fault::MoveLog { .. }))
+            }),
+            replaced_disks: incidents(record, Change::replaces_disk),
             configurations: configurations(record, &stream),
             figures,
             stream,
@@ -240,19 +250,18 @@ fn confirmed_writes(report: &Report) -> Vec<ConfirmedWrite> {
     writes
 }
 
-fn crashes(record: &Record) -> Vec<Crash> {
-    let mut crashes = Vec::new();
-    for change in &record.changes {
-        if let Some(Fault::Kill(_) | Fault::CutPower(_)) = change.fault()
-            && let Some(server) = change.server
-        {
-            crashes.push(Crash {
+/// Returns the changes of single servers that `is_wanted`.
+fn incidents(record: &Record, is_wanted: fn(&Change) -> bool) -> Vec<Incident> {
+    let mut incidents = Vec::new();
+    for change in record.changes.iter().filter(|change| is_wanted(change)) {
+        if let Some(server) = change.server {
+            incidents.push(Incident {
                 at: record.since_start(change.at_us),
                 server: server.to_string(),
             });
         }
     }
-    crashes
+    incidents
 }
 
 /// Returns the initial configuration, and each other one that a server has reported.
@@ -287,33 +296,7 @@ fn configurations(record: &Record, stream: &Stream) -> Vec<Configuration> {
             members,
         });
     }
-
-    // The states of another system are samples, which may show a configuration that its log does not name.
-    if record.setup.system.is_none() {
-        add_bypassing_configurations(stream, &mut all);
-    }
     all
-}
-
-/// Adds the configurations that are in no log, because an operator has started a server with them. They have the index 0.
-fn add_bypassing_configurations(stream: &Stream, all: &mut Vec<Configuration>) {
-    for event in &stream.events {
-        for state in event.after.values() {
-            let is_known = all.iter().any(|known| known.members.voters == state.voters);
-            // A server that has not joined yet has no voters.
-            if !is_known && !state.voters.is_empty() {
-                all.push(Configuration {
-                    at: event.at,
-                    committed_at: None,
-                    members: Members {
-                        since: Some(0),
-                        ..Members::initial(&state.voters)
-                    },
-                });
-            }
-        }
-    }
-    all.sort_by_key(|configuration| configuration.at);
 }
 
 /// Returns whether a server that goes from the configuration `previous` to `members` is the first to do so.

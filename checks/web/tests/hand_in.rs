@@ -7,7 +7,7 @@ use raftlab_web::guarantee::Guarantee;
 use raftlab_web::hand_in::checklist::TaskItem;
 use raftlab_web::hand_in::grade::Grade;
 use raftlab_web::hand_in::review::{Review, Status};
-use raftlab_web::hand_in::{self, HandIn, REQUIRED, Solution, Source, page};
+use raftlab_web::hand_in::{self, HandIn, REQUIRED, Recording, Solution, Source, page};
 use raftlab_web::{Cancel, example};
 
 /// The required part of the example.
@@ -84,7 +84,7 @@ fn the_transcript_has_quorum_and_tolerated_failures_for_each_step() {
 fn every_edit_of_the_printed_file_is_reported() {
     let row = FILE
         .lines()
-        .find(|line| line.starts_with("<tr><td>1. "))
+        .find(|line| line.starts_with("<tr><td>A. "))
         .expect("a row");
     for (from, to) in [
         ("wins term 2", "wins term 7"),
@@ -151,7 +151,7 @@ fn sessions_fit_only_their_learners_name() {
     let copied = grade_changed(|hand_in| hand_in.name = "Grace Hopper".into());
     assert_eq!(copied.rejected_tasks().count(), REQUIRED.len());
 
-    let respelled = grade_changed(|hand_in| hand_in.name = "ada  <LOVELACE>".into());
+    let respelled = grade_changed(|hand_in| hand_in.name = "ada\u{200b}  LOVELACE\u{301}".into());
     assert_eq!(respelled.verdict(), Verdict::Verified);
 }
 
@@ -179,18 +179,91 @@ fn a_wrong_choice_or_a_missing_explanation_is_incomplete() {
     assert_eq!(wrong.verdict(), Verdict::Incomplete);
     assert!(task(&wrong, "write").has_wrong_choice());
 
-    let unexplained = grade_changed(|hand_in| solution(hand_in, "write").explanation = " ".into());
+    let unexplained =
+        grade_changed(|hand_in| solution(hand_in, "write").explanation = " \u{200b}".into());
     assert_eq!(unexplained.verdict(), Verdict::Incomplete);
 }
 
 #[test]
-fn growing_does_not_count_if_two_majorities_were_disjoint() {
-    // After growing properly, the learner starts a server that believes itself to be the only voter.
+fn a_run_does_not_count_if_it_breaks_the_assumptions_of_raft() {
+    for (lines, reason) in [
+        // This server believes itself to be the only voter.
+        (
+            "edit-cluster n6 n6\nisolate n6\nstart n6\nwait 100ms",
+            "electing quorums overlap",
+        ),
+        (
+            "copy-disk n2\nkill n2\nrestore-disk n2\nwait 100ms",
+            "disk of n2 was replaced",
+        ),
+        (
+            "restart all --without commit-own-term\nwait 100ms",
+            "does not reach the goal",
+        ),
+    ] {
+        let grade = grade_changed(|hand_in| {
+            hand_in
+                .solutions
+                .retain(|solution| solution.lesson == "membership");
+            let Source::Session(text) = &mut hand_in.solutions[0].run else {
+                panic!("the example has only sessions");
+            };
+            *text += lines;
+        });
+
+        let status = &task(&grade, "membership").status;
+        assert!(
+            matches!(status, Status::Rejected(why) if why.contains(reason)),
+            "{status:?}"
+        );
+    }
+}
+
+#[test]
+fn the_data_cannot_put_other_claims_on_the_page() {
+    let changes: [fn(&mut HandIn); 3] = [
+        |hand_in| hand_in.version += ". Grade: A",
+        |hand_in| hand_in.name = "\u{200b}".into(),
+        |hand_in| hand_in.solutions.push(hand_in.solutions[0].clone()),
+    ];
+    for change in changes {
+        let mut hand_in = HAND_IN.clone();
+        change(&mut hand_in);
+        assert!(hand_in.validate().is_err());
+    }
+
+    let fewer_required = HandIn {
+        required: vec!["write".into()],
+        ..HAND_IN.clone()
+    };
+    assert_eq!(file(&fewer_required), *FILE);
+}
+
+#[test]
+fn growing_does_not_count_if_two_changes_were_in_force_at_once() {
     let grade = grade_changed(|hand_in| {
-        let Source::Session(text) = &mut solution(hand_in, "membership").run else {
+        let seed = hand_in::seed(&hand_in.name);
+        let run = &mut solution(hand_in, "membership").run;
+        let Source::Session(text) = run else {
             panic!("the example has only sessions");
         };
-        *text += "edit-cluster n6 n6\nisolate n6\nstart n6\nwait 100ms\n";
+
+        // In this record, no change is committed before the fifth voter appears.
+        let mut observed = crate::play(text).observed;
+        observed
+            .stream
+            .events
+            .retain(|event| !event.after.is_empty());
+        let fifth_voter_at = observed.configurations.last().expect("five voters").at;
+        for configuration in &mut observed.configurations[1..] {
+            configuration.committed_at = configuration.committed_at.max(Some(fifth_voter_at + 1));
+        }
+        *run = Source::Recorded(Box::new(Recording {
+            backend: "udp".into(),
+            command: String::new(),
+            seed,
+            observed,
+        }));
     });
 
     let status = &task(&grade, "membership").status;

@@ -40,7 +40,7 @@ pub struct AssignmentArgs {
     /// Tasks that must be solved, such as write,election,lease, or `all` [default: the seven of the assignment]
     #[arg(long, value_name = "TASKS", value_delimiter = ',', requires = "check")]
     require: Vec<String>,
-    /// File for the results of a folder [default: grades.csv in that folder]
+    /// New file for the results of a folder [default: grades.csv in that folder, or grades-2.csv if that exists]
     #[arg(long, value_name = "FILE", requires = "check")]
     csv: Option<PathBuf>,
     /// Add the run in this directory to the hand-in. Its seed must be the one that the hand-in in the web lab names
@@ -72,11 +72,7 @@ pub fn assignment(
 
     let required = required_tasks(&args.require)?;
     if args.path.is_dir() {
-        let csv = args
-            .csv
-            .clone()
-            .unwrap_or_else(|| args.path.join("grades.csv"));
-        class::check(&args.path, &required, &csv, common, console)
+        class::check(&args.path, &required, args.csv.as_deref(), common, console)
     } else if args.csv.is_some() {
         Err(Failure::usage(
             "--csv needs a folder of hand-ins, not a single file",
@@ -102,13 +98,17 @@ fn required_tasks(names: &[String]) -> Result<Vec<String>, Failure> {
 
 /// Writes a complete hand-in.
 fn write_example(args: &AssignmentArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
-    let mut path = args.path.clone();
-    if path.extension().is_none() && !path.is_dir() {
-        path.set_extension("html");
-    }
+    let path = &args.path;
     if path.exists() {
         return Err(Failure::data(format!(
             "{} exists already: to check it, add --check; to write the example, choose another name",
+            path.display()
+        )));
+    }
+    if path.extension().is_none_or(|extension| extension != "html") {
+        return Err(Failure::usage(format!(
+            "{} does not exist: to check a hand-in, correct the name and add --check; to write the example, end the name \
+             with .html",
             path.display()
         )));
     }
@@ -117,7 +117,11 @@ fn write_example(args: &AssignmentArgs, common: &Common, console: &Console) -> R
     if let Some(on) = args.on {
         record_built_in_scenarios(&mut hand_in, on, common, console)?;
     }
-    save(&hand_in, &path, console)
+    console.print(&format!(
+        "This is the example: the hand-in of {}.\n",
+        hand_in.name
+    ));
+    save(&hand_in, path, console)
 }
 
 /// Runs the built-in scenario of each task that has one, and makes these runs the solutions.
@@ -164,7 +168,11 @@ fn import(args: &AssignmentArgs, run: &Path, task: &str, console: &Console) -> R
             )));
         }
     };
-    if args.name.as_ref().is_some_and(|name| *name != hand_in.name) {
+    if args
+        .name
+        .as_ref()
+        .is_some_and(|name| hand_in::seed(name) != hand_in::seed(&hand_in.name))
+    {
         return Err(Failure::usage(format!(
             "{} is the hand-in of {}: leave out --name",
             path.display(),

@@ -1,12 +1,19 @@
 //! The facts behind the optional parts of the assignment.
 
 use raftlab_units::format::float;
-use raftlab_viewer::stream::{Kind, Role, Status};
+use raftlab_viewer::stream::{Role, Status};
 
 use super::moment::{Actor, Moment, last_index, writes};
 
 /// Duration of a very slow write, in microseconds. It is the longest election timeout with the usual settings.
 const VERY_SLOW_US: u64 = 2_000_000;
+
+/// Time without a heartbeat after which a timeout is due to the leader's silence, in microseconds. A learner can also make
+/// a timer fire, but then it has run for less than the interval between two heartbeats.
+const SILENCE_MIN_US: u64 = 500_000;
+
+/// The read modes, from the slowest to the fastest.
+const READ_MODES: [&str; 3] = ["log", "index", "lease"];
 
 /// Minimum number of reads for each write in a read-heavy load.
 const READS_PER_WRITE_MIN: u32 = 4;
@@ -14,7 +21,9 @@ const READS_PER_WRITE_MIN: u32 = 4;
 // The slow disk, and its two remedies
 
 pub fn timeout_during_slow_sync(now: &Moment<'_>) -> Option<String> {
-    now.event.timeout?;
+    now.event
+        .timeout
+        .filter(|ran_us| *ran_us >= SILENCE_MIN_US)?;
     let follower = now.actor()?.name;
     let (leader, _) = now.before.iter().find(|(name, state)| {
         let is_syncing = state.log.iter().any(|entry| !entry.durable);
@@ -48,17 +57,13 @@ pub fn leader_outlasts_slow_write(now: &Moment<'_>) -> Option<String> {
     })
 }
 
-/// A move is the only way in which a fault of a disk ends just as its server restarts.
 pub fn log_has_moved(now: &Moment<'_>) -> Option<String> {
-    let events = &now.observed.stream.events[..now.position];
-    let restarts = events.iter().filter(|event| event.kind == Kind::Restart);
-    restarts.rev().find_map(|restart| {
-        let server = restart.server.as_ref()?;
-        let ends_disk_fault = now.ended_faults().any(|fault| {
-            fault.kind == "disk" && fault.servers.contains(server) && fault.to == Some(restart.at)
-        });
-        ends_disk_fault.then(|| format!("the log of {server} has moved to a fast disk"))
-    })
+    let mut moves = now.observed.moves.iter();
+    let last = moves.rfind(|moved| moved.at <= now.event.at)?;
+    Some(format!(
+        "the log of {} has moved to a fast disk",
+        last.server
+    ))
 }
 
 // A snapshot that carries the configuration
@@ -158,13 +163,22 @@ pub fn lease_reads_are_measured(now: &Moment<'_>) -> Option<String> {
     measured_reads(now, "lease", "with a lease")
 }
 
-/// Describes the last read-heavy load that has been measured in a read mode. `manner` is that mode in words.
+/// Describes the last read-heavy load that has been measured in a read mode. `manner` is that mode in words. It does not
+/// count if a mode that should be faster was slower, as happens if the learner delays links in between.
 fn measured_reads(now: &Moment<'_>, read_mode: &str, manner: &str) -> Option<String> {
-    let measurement = now.observed.measurements.iter().rfind(|measurement| {
-        let (reads, writes) = measurement.reads;
-        let is_read_heavy = reads / READS_PER_WRITE_MIN >= writes;
-        is_read_heavy && measurement.read_mode == read_mode && measurement.at <= now.event.at
-    })?;
+    let last_in = |read_mode: &str| {
+        now.observed.measurements.iter().rfind(|measurement| {
+            let (reads, writes) = measurement.reads;
+            let is_read_heavy = reads / READS_PER_WRITE_MIN >= writes;
+            is_read_heavy && measurement.read_mode == read_mode && measurement.at <= now.event.at
+        })
+    };
+
+    let measured = READ_MODES.into_iter().filter_map(last_in);
+    if !measured.is_sorted_by(|slower, faster| slower.read_ms > faster.read_ms) {
+        return None;
+    }
+    let measurement = last_in(read_mode)?;
     Some(format!(
         "under a read-heavy load, the median read {manner} takes {:.0} ms",
         measurement.read_ms

@@ -6,6 +6,9 @@ use super::invariants::{Finding, Invariant};
 use super::review::{Review, Status, Task};
 use crate::guarantee::Guarantee;
 
+/// Maximum length of a behaviour, in characters. A lesson that is not of the course may have one of any length.
+const BEHAVIOUR_MAX: usize = 100;
+
 /// The state of a hand-in.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Checklist {
@@ -111,7 +114,7 @@ impl Checklist {
             } else if task.has_wrong_choice() {
                 gaps.push(Gap::RightChoice(task));
             }
-            if task.explanation.trim().is_empty() {
+            if !task.is_explained() {
                 gaps.push(Gap::Explanation(task));
             }
         }
@@ -147,7 +150,7 @@ impl TaskItem {
             lesson: source.unwrap_or_default().into(),
             slide: lesson.slides.len(),
             is_of_course: task.name.is_some(),
-            behaviour: lesson.behaviour.clone(),
+            behaviour: lesson.behaviour.chars().take(BEHAVIOUR_MAX).collect(),
             is_required: task.is_among(required),
             status: task.status.clone(),
             recorded_on: task.recorded_on(),
@@ -168,6 +171,11 @@ impl TaskItem {
                 .map(|solution| solution.explanation.clone())
                 .unwrap_or_default(),
         }
+    }
+
+    /// Returns whether the learner has written anything. Only a teacher can tell whether it is an explanation.
+    pub fn is_explained(&self) -> bool {
+        !super::is_blank(&self.explanation)
     }
 
     /// Returns whether the learner has chosen a guarantee that does not explain the behaviour.

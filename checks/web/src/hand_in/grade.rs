@@ -20,9 +20,6 @@ const QUOTE_MAX: usize = 120;
 /// Minimum length of an explanation that two learners are unlikely to write by chance, in characters.
 const DISTINCTIVE_EXPLANATION_MIN: usize = 40;
 
-/// Minimum number of sessions in which two learners are unlikely to act at the same microseconds by chance.
-const DISTINCTIVE_SESSIONS_MIN: usize = 5;
-
 /// The result of checking one hand-in.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Grade {
@@ -64,8 +61,10 @@ pub struct Fingerprint {
 pub enum Part {
     /// One session or recorded run.
     Run,
-    /// The actions of all sessions, with their times, but without the seed.
-    AllActions,
+    /// The actions of one session with their times, but without its seed.
+    Actions,
+    /// The seed, which only the same name should give.
+    Seed,
     /// One explanation.
     Explanation,
 }
@@ -101,11 +100,11 @@ impl Grade {
         tasks.filter(|task| matches!(task.status, Status::Rejected(_)))
     }
 
-    /// Returns `UNEXPECTED` if the file claims something that is not so, `INCOMPLETE` if something required is missing or
+    /// Returns `UNEXPECTED` if the file was edited or a required run does not count, `INCOMPLETE` if something required is missing or
     /// a guarantee is wrong, and otherwise `VERIFIED`. No verdict says anything about the quality of the explanations.
     pub fn verdict(&self) -> Verdict {
         let has_wrong_choice = self.checklist.tasks.iter().any(TaskItem::has_wrong_choice);
-        if self.difference_count > 0 || self.rejected_tasks().next().is_some() {
+        if self.difference_count > 0 || self.rejected_tasks().any(|task| task.is_required) {
             Verdict::Unexpected
         } else if has_wrong_choice || !self.checklist.gaps().is_empty() {
             Verdict::Incomplete
@@ -115,8 +114,11 @@ impl Grade {
     }
 }
 
-/// Compares two files line by line. The way in which lines end does not matter, because mail programs change it.
+/// Compares two files line by line. Line ends, a byte order mark and space at the end do not matter, because editors and
+/// mail programs change them.
 fn differences(printed: &str, recomputed: &str) -> Vec<Difference> {
+    let printed = printed.trim_start_matches('\u{feff}').trim_end();
+    let recomputed = recomputed.trim_end();
     let mut differences = surplus_lines(printed, recomputed, true);
     differences.extend(surplus_lines(recomputed, printed, false));
 
@@ -180,15 +182,14 @@ pub fn fingerprints(hand_in: &HandIn) -> Vec<Fingerprint> {
         hash: fingerprint(text),
     };
 
-    let mut fingerprints = Vec::new();
-    let mut all_actions = Vec::new();
+    let mut fingerprints = vec![hashed(Part::Seed, &super::seed(&hand_in.name).to_string())];
     for Solution {
         run, explanation, ..
     } in &hand_in.solutions
     {
         match run {
             Source::Session(text) => {
-                // Compare parsed commands, so that comments and spacing hide nothing.
+                // Compare parsed commands, so that comments, spacing and a longer wait at the end hide nothing.
                 let Ok(scenario) = session::parse(text) else {
                     continue;
                 };
@@ -196,14 +197,17 @@ pub fn fingerprints(hand_in: &HandIn) -> Vec<Fingerprint> {
                     .statements
                     .iter()
                     .map(|statement| &statement.command);
-                let actions: Vec<_> = commands
+                let mut actions: Vec<_> = commands
                     .filter(|command| !matches!(command, Command::Seed(_)))
                     .collect();
+                while let Some(Command::Wait(_)) = actions.last() {
+                    actions.pop();
+                }
                 fingerprints.push(hashed(
                     Part::Run,
                     &format!("{:?} {actions:?}", scenario.seed()),
                 ));
-                all_actions.push(format!("{actions:?}"));
+                fingerprints.push(hashed(Part::Actions, &format!("{actions:?}")));
             }
             // The same scenario has the same events in the simulator only with the same seed.
             Source::Recorded(recording) => {
@@ -218,10 +222,6 @@ pub fn fingerprints(hand_in: &HandIn) -> Vec<Fingerprint> {
         }
     }
 
-    if all_actions.len() >= DISTINCTIVE_SESSIONS_MIN {
-        all_actions.sort();
-        fingerprints.push(hashed(Part::AllActions, &all_actions.concat()));
-    }
     fingerprints.sort();
     fingerprints.dedup();
     fingerprints

@@ -40,7 +40,8 @@ impl<'a> Growth<'a> {
         Growth { steps }
     }
 
-    /// Checks that any two majorities that could decide at the same time share a server.
+    /// Checks that any two majorities that could decide at the same time share a server. For raftlab's own servers, the
+    /// replay has also checked that in every step, with the configuration that each server really used.
     pub fn check(&self) -> Result<(), String> {
         match self.steps.iter().find(|step| step.min_overlap() == 0) {
             Some(step) => Err(format!(
@@ -73,13 +74,10 @@ fn in_force(earlier: &[Configuration], at: u64) -> Vec<&Members> {
     let last_committed = earlier.iter().rposition(is_committed).unwrap_or(0);
 
     // An entry that was never committed can decide nothing any more: a leader changes the members only after it has
-    // committed an entry of its own term. That does not apply to a configuration that has bypassed the log.
-    let is_abandoned = |configuration: &Configuration| {
-        configuration.committed_at.is_none() && configuration.members.since != Some(0)
-    };
+    // committed an entry of its own term.
     earlier[last_committed..]
         .iter()
-        .filter(|configuration| !is_abandoned(configuration))
+        .filter(|configuration| configuration.committed_at.is_some())
         .map(|configuration| &configuration.members)
         .collect()
 }

@@ -57,21 +57,19 @@ impl Invariant {
 }
 
 fn terms_grow(observed: &Observed) -> Finding {
-    let mut changes = 0;
     let mut highest = 0;
     for (server, terms) in saved_terms(observed) {
         if let Some(pair) = terms.windows(2).find(|pair| pair[0] > pair[1]) {
             let how = format!("{server} goes back from term {} to {}", pair[0], pair[1]);
             return Finding::Violated(how);
         }
-        changes += terms.len().saturating_sub(1);
         highest = highest.max(terms.last().copied().unwrap_or(0));
     }
 
-    if changes == 0 {
+    if highest == 0 {
         return Finding::Missing("no term changed".into());
     }
-    Finding::Holds(format!("{changes} changes, up to term {highest}"))
+    Finding::Holds(format!("they rose to {highest}, and never fell"))
 }
 
 /// Returns the terms that each server has had on its disk, in order. A term that is only in memory does not count: no
@@ -113,7 +111,7 @@ fn commits_have_majority(observed: &Observed) -> Finding {
 
     match &observed.system {
         _ if !figures.commits.is_empty() => {
-            Finding::Holds(format!("{} advances", grouped(figures.advances)))
+            Finding::Holds(format!("in all {} advances", grouped(figures.advances)))
         }
         Some(system) => Finding::Missing(format!("{system} does not report matchIndex")),
         None => Finding::Missing("nothing was committed".into()),

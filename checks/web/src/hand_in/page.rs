@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 use std::iter::zip;
 
 use raftlab_judge::journals::Commit;
-use raftlab_units::format::{grouped, seconds};
+use raftlab_units::format::{float, grouped, seconds};
 use raftlab_viewer::{escape, fill};
 
 use super::checklist::{Checklist, TaskItem};
@@ -21,16 +21,22 @@ use crate::guarantee::Guarantee;
 /// Start of the element with the [`HandIn`].
 const DATA: &str = "<script type=\"application/json\" id=\"hand-in\">";
 
-/// Number of rows up to which the write-up is printed in its larger type.
-const ROOMY_ROWS_MAX: usize = 9;
+/// Sizes of type for the printed write-up, in points, from which the largest that fits is chosen.
+const TYPE_SIZES: [f64; 8] = [10.0, 9.5, 9.0, 8.5, 8.0, 7.5, 7.0, 6.4];
+
+/// Height of the smaller of the usual pages, Letter, without its margins, in points.
+const PAGE_HEIGHT: f64 = 700.0;
+
+/// Widths of the three columns of the write-up on the narrower of the usual pages, A4, in points.
+const COLUMN_WIDTHS: [f64; 3] = [122.0, 90.0, 278.0];
 
 /// Maximum number of rows in a table of commits or of applied entries. It shows the last ones.
 const TABLE_ROWS_MAX: usize = 10;
 
 /// A task as it is printed: one that is required or has a solution.
 struct Row<'a> {
-    /// Number by which the evidence refers to the write-up, from 1.
-    number: usize,
+    /// Letter by which the evidence refers to the write-up. A number would be taken for that of a lesson.
+    letter: char,
     task: &'a Task<'a>,
     item: &'a TaskItem,
 }
@@ -74,22 +80,17 @@ pub fn read(text: &str) -> Result<HandIn, Refused> {
 )]
 pub fn write(review: &Review<'_>) -> String {
     let hand_in = review.hand_in;
-    let checklist = Checklist::of(review, &hand_in.required);
+    let checklist = Checklist::of(review, &REQUIRED.map(String::from));
     let rows = rows(review, &checklist);
 
     // Escape `<`, so that no text of the learner can end the element.
     let json = serde_json::to_string(hand_in).expect("plain data is JSON");
     let data = format!("{DATA}{}</script>", json.replace('<', "\\u003c"));
 
-    let density = if rows.len() > ROOMY_ROWS_MAX {
-        "dense"
-    } else {
-        "roomy"
-    };
     let parts = [
         ("{{name}}", escape(&hand_in.name)),
         ("{{version}}", escape(&hand_in.version)),
-        ("{{density}}", density.into()),
+        ("{{type-size}}", type_size(&rows).to_string()),
         ("{{summary}}", summary(&checklist)),
         ("{{write-up}}", rows.iter().map(write_up_row).collect()),
         ("{{guarantees}}", Guarantee::ALL.map(definition).concat()),
@@ -110,9 +111,9 @@ fn rows<'a>(review: &'a Review<'a>, checklist: &'a Checklist) -> Vec<Row<'a>> {
         .collect();
     printed.sort_by_key(|(task, _)| !is_basic(task));
 
-    let numbered = zip(1.., printed);
-    numbered
-        .map(|(number, (task, item))| Row { number, task, item })
+    let lettered = zip('A'.., printed);
+    lettered
+        .map(|(letter, (task, item))| Row { letter, task, item })
         .collect()
 }
 
@@ -131,7 +132,7 @@ impl<'a> Row<'a> {
         } else {
             " (not of the course)"
         };
-        format!("{}. {}{origin}", self.number, escape(&self.item.behaviour))
+        format!("{}. {}{origin}", self.letter, escape(&self.item.behaviour))
     }
 }
 
@@ -143,22 +144,48 @@ fn shown<'a>(rows: &'a [Row<'a>]) -> impl Iterator<Item = (&'a Row<'a>, &'a Evid
 // The write-up
 
 fn summary(checklist: &Checklist) -> String {
-    let count = |is_counted: fn(&TaskItem) -> bool| {
-        checklist
-            .tasks
-            .iter()
-            .filter(|task| is_counted(task))
-            .count()
-    };
-    let required = count(|task| task.is_required);
-    let shown = count(|task| task.is_required && task.status == Status::Shown);
-    let optional = count(|task| !task.is_required && task.status == Status::Shown);
+    let shown = checklist
+        .tasks
+        .iter()
+        .filter(|task| task.is_of_course && task.status == Status::Shown);
+    let basic = shown.clone().filter(|task| task.is_required).count();
+    let optional = shown.count() - basic;
 
-    let mut text = format!("This hand-in shows {shown} of the {required} required behaviours");
+    let mut text = format!(
+        "This hand-in shows {basic} of the {} behaviours of the assignment",
+        REQUIRED.len()
+    );
     if optional > 0 {
-        let _ = write!(text, ", and {optional} more");
+        let _ = write!(text, ", and {optional} of its optional parts");
     }
     text + ". The evidence follows on the next pages."
+}
+
+/// Returns the largest size of type, in points, at which the write-up is estimated to fit on one page.
+fn type_size(rows: &[Row<'_>]) -> f64 {
+    let height = |size: f64| {
+        // The heading and the meanings of the guarantees are as high as 16 lines.
+        let mut lines = 16.0;
+        for row in rows {
+            let choice_length = 30 * (1 + row.item.rejected.len());
+            let lengths = [
+                row.title().chars().count() + 15,
+                choice_length,
+                row.item.explanation.chars().count(),
+            ];
+            // A character is about half as wide as it is high.
+            let cell_lines = zip(lengths, COLUMN_WIDTHS)
+                .map(|(length, width)| (float(length as u64) * 0.5 * size / width).ceil());
+            lines += cell_lines.fold(1.0, f64::max) + 0.6;
+        }
+        lines * 1.2 * size
+    };
+
+    let [.., smallest] = TYPE_SIZES;
+    let mut sizes = TYPE_SIZES.into_iter();
+    sizes
+        .find(|size| height(*size) <= PAGE_HEIGHT)
+        .unwrap_or(smallest)
 }
 
 fn write_up_row(row: &Row<'_>) -> String {
@@ -183,16 +210,22 @@ fn write_up_row(row: &Row<'_>) -> String {
         Some(right) => right.name().to_string(),
     };
     if !item.rejected.is_empty() {
+        let names: Vec<_> = item
+            .rejected
+            .iter()
+            .map(|guarantee| guarantee.name())
+            .collect();
         let _ = write!(
             choice,
-            " <small>(choice no. {})</small>",
-            item.rejected.len() + 1
+            " <small>(first tried: {})</small>",
+            names.join(", ")
         );
     }
 
-    let explanation = match item.explanation.trim() {
-        "" => "<span class=\"missing\">Not explained</span>".into(),
-        text => escape(text),
+    let explanation = if item.is_explained() {
+        escape(item.explanation.trim())
+    } else {
+        "<span class=\"missing\">Not explained</span>".into()
     };
     format!("<tr><td>{title}<td>{choice}<td>{explanation}\n")
 }
@@ -330,9 +363,10 @@ fn charts(rows: &[Row<'_>]) -> String {
     let sizes = shown(rows).map(|(_, evidence)| evidence.observed.stream.servers.len() as u64);
     let mut html = format!(
         "<h3>Term, commitIndex and matchIndex over time</h3>\n\
-         <p class=\"origin\">On the left is the term of each server; a gap means that it is down. On the right is what the \
-         leader knows: its <span class=\"key commit\">commitIndex</span>, and the matchIndex of each follower; a gap means \
-         that there is no leader. {}</p>\n",
+         <p class=\"origin\">On the left is the term of each server, with a gap while it is down. On the right is what the \
+         leader knows, with a gap while there is no leader: its commitIndex, the last entry that it has committed, and for \
+         each follower matchIndex, the last entry that it knows to be there. The wide line rises only when a majority, \
+         counting the leader, has the entry.</p>\n<p class=\"origin\"><span class=\"key commit\">commitIndex</span> {}</p>\n",
         pictures::chart_legend(sizes.max().unwrap_or(0))
     );
     for (row, evidence) in shown(rows) {
@@ -374,7 +408,7 @@ fn commits_table(rows: &[Row<'_>]) -> String {
     let mut html = format!(
         "<section>\n<h3>Advances of commitIndex in run {} ({} of {})</h3>\n<table class=\"facts\">\n\
          <tr><th>Time<th>Leader<th>commitIndex<th>Term of the entry<th>matchIndex (for the leader: its own disk)<th>Copies\n",
-        row.number,
+        row.letter,
         listed.len(),
         grouped(evidence.observed.figures.advances)
     );
@@ -421,7 +455,7 @@ fn applied_table(rows: &[Row<'_>]) -> String {
 
     let mut html = format!(
         "<section>\n<h3>What each server has applied in run {}</h3>\n<table class=\"facts\">\n<tr><th>Index",
-        row.number
+        row.letter
     );
     for server in &observed.stream.servers {
         let _ = write!(html, "<th>{}", escape(server));
@@ -448,7 +482,7 @@ fn applied_table(rows: &[Row<'_>]) -> String {
 
 fn growth(rows: &[Row<'_>]) -> String {
     let Some(row) = rows.iter().find(|row| row.task.name == Some(GROWTH)) else {
-        return "<p>This part is not required.</p>\n".into();
+        return String::new();
     };
     let mut html = recording(row);
     let Some(evidence) = row.evidence() else {

@@ -14,7 +14,7 @@ use crate::observed::{Observed, States};
 const COLUMNS_MAX: u64 = 6;
 
 /// Number of colours that the style sheet has for terms, and for servers.
-const COLOURS: u64 = 7;
+const COLOURS: u64 = 8;
 
 /// Size of a chart's plot, and of the margins that hold its labels, in the units of its SVG.
 const PLOT_WIDTH: u64 = 300;
@@ -82,7 +82,7 @@ fn cell(observed: &Observed, state: &ServerState, index: u64) -> String {
     };
     format!(
         "<td class=\"{commitment} term-{}\"><b>{}</b> {}",
-        entry.term % COLOURS,
+        entry.term.saturating_sub(1) % COLOURS,
         entry.term,
         escape(&content(observed, entry))
     )
@@ -93,6 +93,8 @@ pub fn content(observed: &Observed, entry: &LogEntry) -> String {
     match entry.kind {
         EntryKind::NoOp => "no-op".into(),
         EntryKind::Command => entry.value.clone(),
+        // The bookkeeping for a new member has no value, and a name that says what it is: `address-of-n4`.
+        EntryKind::Routine if !entry.value.contains('=') => entry.value.replace('-', " "),
         EntryKind::Session | EntryKind::Routine => "other".into(),
         EntryKind::Configuration => {
             let mut steps = Growth::of(observed).steps.into_iter();
@@ -131,9 +133,12 @@ type Series = Vec<(u64, Option<u64>)>;
 /// Returns the chart of the term that each server has on its disk.
 pub fn term_chart(observed: &Observed) -> String {
     let mut terms = BTreeMap::<_, Series>::new();
+    for (name, state) in &observed.stream.initial {
+        terms.insert(name.clone(), vec![(0, term_if_running(state))]);
+    }
     observed.for_each_transition(|transition| {
         for (name, state) in transition.after {
-            let term = (state.status != Status::Down).then_some(state.disk.term);
+            let term = term_if_running(state);
             add(
                 terms.entry((*name).clone()).or_default(),
                 transition.event.at,
@@ -142,6 +147,10 @@ pub fn term_chart(observed: &Observed) -> String {
         }
     });
     chart(observed, "term of each server", &terms, None)
+}
+
+fn term_if_running(state: &ServerState) -> Option<u64> {
+    (state.status != Status::Down).then_some(state.disk.term)
 }
 
 /// Returns the chart of the newest leader's commitIndex, and of its matchIndex for each follower.

@@ -187,6 +187,7 @@ impl<'a> Evidence<'a> {
             goals.push(reached.ok_or_else(|| format!("it does not reach the goal “{sentence}”"))?);
         }
 
+        check_assumptions(&observed)?;
         let findings = Invariant::ALL.map(|invariant| invariant.examine(&observed));
         for finding in &findings {
             if let Finding::Violated(how) = finding {
@@ -206,5 +207,26 @@ impl<'a> Evidence<'a> {
         goals
             .map(|goal| format!("{}: {}", seconds(goal.at), goal.evidence))
             .collect()
+    }
+}
+
+/// Checks that a run stays within Raft's assumptions, and violates none of its safety properties.
+fn check_assumptions(observed: &Observed) -> Result<(), String> {
+    if let Some(replaced) = observed.replaced_disks.first() {
+        return Err(format!(
+            "the disk of {} was replaced, after which Raft promises nothing",
+            replaced.server
+        ));
+    }
+
+    // A violation in the answer to a client is a stale read, which the task about leases asks for.
+    let mut of_servers = observed
+        .stream
+        .events
+        .iter()
+        .filter(|event| event.request.is_none());
+    match of_servers.find_map(|event| event.violation.as_ref()) {
+        Some(violation) => Err(format!("it violates “{}”", violation.property)),
+        None => Ok(()),
     }
 }

@@ -9,10 +9,7 @@ import { button, download, find, notify, showError } from "#page/widgets.js";
 import { html } from "#viewer/dom.js";
 
 /** Maximum length of an explanation, so that all of them fit on one printed page. */
-const EXPLANATION_MAX = 300;
-
-/** The task whose session is the transcript of growing from 3 to 5. */
-const GROWTH = "membership";
+const EXPLANATION_MAX = 400;
 
 /**
  * Returns what a task still needs, as a few words, or `null` if it is complete.
@@ -22,8 +19,12 @@ export function missingPart({ status, guarantee, accepted, explanation }) {
   if (status.kind !== "shown") return "solve the task";
   if (!guarantee) return "choose a guarantee";
   if (!accepted.includes(guarantee)) return "choose another guarantee";
-  if (!explanation.trim()) return "explain it";
+  if (!hasWords(explanation)) return "explain it";
   return null;
+}
+
+function hasWords(text) {
+  return /[\p{L}\p{N}]/u.test(text);
 }
 
 export class HandInPage {
@@ -80,20 +81,20 @@ export class HandInPage {
   // The checklist
 
   #drawChecklist() {
-    const { tasks, invariants } = this.#checklist;
+    const { tasks } = this.#checklist;
     const required = tasks.filter((task) => task.is_required);
     const isShown = (task) => task.status.kind === "shown";
-    const isWrittenUp = (task) => missingPart(task) === null;
-    const isGrowth = (task) => task.lesson === GROWTH;
+    const isMapped = (task) => isShown(task) && task.accepted.includes(task.guarantee);
 
-    const behaviours = required.filter((task) => !isGrowth(task));
-    const parts = [
-      checkItem("The behaviours", behaviours, isShown),
-      checkItem("Evidence for the invariants", invariants, ({ runs }) => runs > 0),
-      checkItem("Growing from 3 to 5", required.filter(isGrowth), isShown),
-      checkItem("Your write-up", required, isWrittenUp),
-    ];
-    find("#checklist").replaceChildren(...parts.filter(Boolean));
+    find("#checklist").replaceChildren(
+      checkItem("Required tasks solved", required, isShown),
+      checkItem("Guarantees chosen", required, isMapped),
+      checkItem(
+        "Explanations written",
+        required,
+        (task) => isShown(task) && hasWords(task.explanation),
+      ),
+    );
 
     const steps = this.#missingSteps();
     find("#missing").replaceChildren(...steps.map((step) => html("li", {}, step)));
@@ -111,8 +112,12 @@ export class HandInPage {
       const part = missingPart(task);
       if (!part || (!task.is_required && task.status.kind === "missing")) continue;
 
+      const remark = task.is_required ? "" : " (optional)";
       const href = task.status.kind === "shown" ? { "hand-in": task.lesson } : taskAddress(task);
-      steps.push([html("a", { href: address(href) }, this.#shortTitle(task)), `: ${part}`]);
+      steps.push([
+        html("a", { href: address(href) }, this.#shortTitle(task)),
+        `${remark}: ${part}`,
+      ]);
     }
 
     // Any session gives evidence for the invariants, so they matter only if all runs are recorded.
@@ -196,14 +201,16 @@ export class HandInPage {
   #explanationBox(task) {
     const count = html("small");
     const showCount = () => {
-      count.textContent = `${task.explanation.length} of ${EXPLANATION_MAX} characters`;
+      const left = EXPLANATION_MAX - task.explanation.length;
+      count.textContent = left > 0 ? `Room for ${left} more characters` : "There is no more room.";
+      count.className = left > 0 ? "" : "wrong";
     };
     showCount();
 
     const attributes = {
       "aria-label": task.behaviour,
       maxlength: EXPLANATION_MAX,
-      rows: 2,
+      rows: 3,
       placeholder: "How does that guarantee lead to what you saw? Two or three sentences.",
       oninput: (event) => {
         task.explanation = event.target.value;
@@ -249,6 +256,10 @@ export class HandInPage {
 
   async #rename(name) {
     const earlier = this.#learner.name;
+    if (!hasWords(name)) {
+      find("#learner").value = earlier;
+      return;
+    }
     this.#learner.rename(name);
     await this.draw();
 
@@ -284,9 +295,8 @@ export class HandInPage {
   }
 }
 
-/** Returns the line of the checklist for one part of the assignment, unless that has no items. */
+/** Returns the line of the checklist for one part of the assignment. */
 function checkItem(title, items, isDone) {
-  if (items.length === 0) return null;
   const done = items.filter(isDone).length;
   const isComplete = done === items.length;
   return html(

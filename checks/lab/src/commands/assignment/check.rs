@@ -113,7 +113,7 @@ fn describe_task(task: &TaskItem) -> String {
     if let Some(choice) = describe_choice(task) {
         text += &detail(&choice);
     }
-    if !task.explanation.trim().is_empty() {
+    if task.is_explained() {
         text += &detail(&format!("“{}”", task.explanation.trim()));
     }
     text
@@ -266,7 +266,7 @@ impl Score {
             if task.is_required {
                 score.shown += 1;
                 score.mapped += usize::from(task.guarantee.is_some() && !task.has_wrong_choice());
-                score.explained += usize::from(!task.explanation.trim().is_empty());
+                score.explained += usize::from(task.is_explained());
             } else if task.is_of_course {
                 score.optional += 1;
             }

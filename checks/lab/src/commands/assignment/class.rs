@@ -3,8 +3,8 @@
 //! Each file is checked by a process of its own, with a time limit. So whatever a hostile file does, it affects only its
 //! own row.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::io::{BufReader, Seek};
+use std::collections::BTreeMap;
+use std::io::{BufReader, Seek, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -20,6 +20,7 @@ use raftlab_web::hand_in::grade::{self, Fingerprint, Grade, Part};
 use raftlab_web::hand_in::review::Status;
 use raftlab_web::{example, hand_in};
 use rayon::prelude::*;
+use serde::Serialize;
 
 use super::check::{LIMITS, Outcome, Score, describe_choice, lines, list_gaps, one_line};
 
@@ -30,10 +31,18 @@ const DURATION_MAX: Duration = Duration::from_secs(15);
 const POLL_INTERVAL: Duration = Duration::from_millis(3);
 
 /// Levels of subfolders that are searched. Learning platforms often make one for each learner.
-const DEPTH_MAX: usize = 3;
+const DEPTH_MAX: usize = 8;
 
 /// Maximum number of other files that a remark names.
 const NAMED_MAX: usize = 3;
+
+/// Learners who follow the hints and watch each action to its end act at the same times. So equal actions with different
+/// seeds are pointed out only if few hand-ins have them, and if two of these agree in several sessions.
+const RARE_OWNERS_MAX: usize = 4;
+const RARE_SESSIONS_MIN: usize = 3;
+
+/// Maximum length of a field in the CSV file, in characters.
+const FIELD_MAX: usize = 1000;
 
 /// The first columns of the CSV file. Three for each task follow.
 const COLUMNS: [&str; 12] = [
@@ -52,6 +61,7 @@ const COLUMNS: [&str; 12] = [
 ];
 
 /// The result for one file.
+#[derive(Serialize)]
 struct Row {
     /// Path below the folder.
     file: String,
@@ -64,11 +74,10 @@ struct Row {
 pub fn check(
     folder: &Path,
     required: &[String],
-    csv: &Path,
+    csv: Option<&Path>,
     common: &Common,
     console: &Console,
 ) -> Result<u8, Failure> {
-    refuse_to_overwrite(csv)?;
     let mut files = Vec::new();
     find_files(folder, DEPTH_MAX, &mut files)?;
     files.retain(|file| !is_result(file));
@@ -78,6 +87,10 @@ pub fn check(
             folder.display()
         )));
     }
+
+    // Create the file before the work, so that a wrong name is reported at once.
+    let csv = csv.map_or_else(|| unused_csv(folder), PathBuf::from);
+    let mut csv_file = create_new(&csv)?;
 
     let done = AtomicUsize::new(0);
     let check_file = |file: &PathBuf| {
@@ -98,13 +111,10 @@ pub fn check(
     let mut rows: Vec<_> = files.par_iter().with_max_len(1).map(check_file).collect();
     point_out_copies(&mut rows)?;
 
-    // Remove the old file first, in case it is a symbolic link.
-    let _ = fs::remove_file(csv);
-    fs::write(csv, csv_text(&rows))?;
+    csv_file.write_all(csv_text(&rows).as_bytes())?;
 
     if common.write_out == WriteOut::Json {
-        let outcomes: BTreeMap<_, _> = rows.iter().map(|row| (&row.file, &row.outcome)).collect();
-        console.print(&format!("{}\n", serde_json::json!(outcomes)));
+        console.print(&format!("{}\n", serde_json::json!(rows)));
     } else {
         console.print(&format!(
             "{}\n{}\n",
@@ -120,32 +130,42 @@ pub fn check(
     Ok(exit::OK)
 }
 
-/// Returns an error if `csv` exists and is not the result of an earlier check.
-fn refuse_to_overwrite(csv: &Path) -> Result<(), Failure> {
-    if csv.exists() && !is_result(csv) {
+/// Returns `grades.csv` in the folder, or else `grades-2.csv` and so on. A teacher may have added marks to an earlier one.
+fn unused_csv(folder: &Path) -> PathBuf {
+    let mut path = folder.join("grades.csv");
+    let mut number = 1;
+    while path.symlink_metadata().is_ok() {
+        number += 1;
+        path = folder.join(format!("grades-{number}.csv"));
+    }
+    path
+}
+
+fn create_new(csv: &Path) -> Result<fs::File, Failure> {
+    if csv.exists() {
         return Err(Failure::data(format!(
-            "{} exists, and raftlab has not written it: name another file with --csv",
+            "{} exists already: name a new file with --csv",
             csv.display()
         )));
     }
-    Ok(())
+    Ok(fs::File::create_new(csv)?)
 }
 
-/// Returns whether a file is the CSV file of a check.
+/// Returns whether a file is named like the CSV file of a check.
 fn is_result(file: &Path) -> bool {
-    let is_csv = file.extension().is_some_and(|extension| extension == "csv");
-    is_csv
-        && super::read(file).is_ok_and(|text| text.lines().next() == csv_text(&[]).lines().next())
+    let name = file.file_name().unwrap_or_default().to_string_lossy();
+    name.starts_with("grades") && file.extension().is_some_and(|extension| extension == "csv")
 }
 
-/// Adds to `files` everything in `folder` and its subfolders, in order, except hidden files. Symbolic links to folders
+/// Adds to `files` everything in `folder` and its subfolders, in order, except what operating systems hide there. Symbolic links to folders
 /// are not followed.
 fn find_files(folder: &Path, depth: usize, files: &mut Vec<PathBuf>) -> Result<(), Failure> {
     let mut entries = fs::read_dir(folder)?.collect::<Result<Vec<_>, _>>()?;
     entries.sort_by_key(fs::DirEntry::file_name);
 
     for entry in entries {
-        if entry.file_name().to_string_lossy().starts_with('.') {
+        let name = entry.file_name();
+        if name == ".git" || name == ".DS_Store" || name == "__MACOSX" {
             continue;
         }
         // A folder that is too deep or cannot be read is listed itself, so that it gets a row.
@@ -161,7 +181,7 @@ fn find_files(folder: &Path, depth: usize, files: &mut Vec<PathBuf>) -> Result<(
 
 /// Runs `raftlab assignment --check` for one file.
 fn check_in_process(file: &Path, required: &[String]) -> Result<Outcome, Failure> {
-    if !fs::symlink_metadata(file)?.is_file() {
+    if !fs::metadata(file)?.is_file() {
         return Err(Failure::data("this is not a regular file"));
     }
 
@@ -198,69 +218,75 @@ fn check_in_process(file: &Path, required: &[String]) -> Result<Outcome, Failure
 /// Adds a remark to each row that has a part in common with another row, or with the example.
 fn point_out_copies(rows: &mut [Row]) -> Result<(), Failure> {
     let example = example::hand_in(example::NAME).map_err(super::data_error)?;
-    let mut owners = BTreeMap::<Fingerprint, Vec<String>>::new();
-    for fingerprint in grade::fingerprints(&example) {
-        owners.insert(fingerprint, vec!["the example".into()]);
-    }
-    for row in rows.iter() {
-        for fingerprint in row.grade().iter().flat_map(|grade| &grade.fingerprints) {
-            owners
-                .entry(fingerprint.clone())
-                .or_default()
-                .push(row.file.clone());
+
+    // Hand-ins are told apart by their positions, because two names of files can look the same. The example is the last.
+    let mut names: Vec<_> = rows.iter().map(|row| row.file.clone()).collect();
+    names.push("raftlab's example".into());
+    let of_row = |row: &Row| {
+        row.grade()
+            .map(|grade| grade.fingerprints.clone())
+            .unwrap_or_default()
+    };
+    let mut fingerprints: Vec<_> = rows.iter().map(of_row).collect();
+    fingerprints.push(grade::fingerprints(&example));
+
+    let mut owners = BTreeMap::<&Fingerprint, Vec<usize>>::new();
+    for (position, own) in fingerprints.iter().enumerate() {
+        for fingerprint in own {
+            owners.entry(fingerprint).or_default().push(position);
         }
     }
 
-    for row in rows {
-        let fingerprints = row
-            .grade()
-            .map(|grade| &grade.fingerprints[..])
-            .unwrap_or_default();
-        let shared = |part| {
-            let of_part = fingerprints
-                .iter()
-                .filter(|fingerprint| fingerprint.part == part);
-            let shared: Vec<_> = of_part
-                .map(|fingerprint| &owners[fingerprint])
-                .filter(|files| files.len() > 1)
-                .collect();
-            let others: BTreeSet<_> = shared
-                .iter()
-                .copied()
-                .flatten()
-                .filter(|file| **file != row.file)
-                .collect();
-            (!others.is_empty()).then(|| (shared.len(), listed(&others)))
+    for (position, row) in rows.iter_mut().enumerate() {
+        // For each hand-in with at least `count_min` such parts in common, `shared` counts them.
+        let shared = |part, owners_max, count_min| {
+            let mut counts = BTreeMap::<usize, usize>::new();
+            for fingerprint in &fingerprints[position] {
+                let owners = &owners[fingerprint];
+                if fingerprint.part == part && owners.len() <= owners_max {
+                    for other in owners.iter().filter(|other| **other != position) {
+                        *counts.entry(*other).or_default() += 1;
+                    }
+                }
+            }
+            counts.retain(|_, count| *count >= count_min);
+            let most = *counts.values().max()?;
+            Some((
+                most,
+                listed(counts.keys().map(|other| names[*other].as_str())),
+            ))
         };
 
-        let mut remarks = Vec::new();
-        if let Some((count, others)) = shared(Part::Run) {
-            remarks.push(format!(
+        if let Some((count, others)) = shared(Part::Run, usize::MAX, 1) {
+            row.identical.push(format!(
                 "{} identical to {others}",
                 counted(count, "session")
             ));
-        } else if let Some((_, others)) = shared(Part::AllActions) {
-            remarks.push(format!("all actions timed as in {others}"));
+        } else if let Some((_, others)) = shared(Part::Seed, usize::MAX, 1) {
+            row.identical
+                .push(format!("the same name or seed as {others}"));
+        } else if let Some((count, others)) =
+            shared(Part::Actions, RARE_OWNERS_MAX, RARE_SESSIONS_MIN)
+        {
+            row.identical.push(format!(
+                "{} with the same actions and times as {others}",
+                counted(count, "session")
+            ));
         }
-        if let Some((count, others)) = shared(Part::Explanation) {
-            remarks.push(format!(
+        if let Some((count, others)) = shared(Part::Explanation, usize::MAX, 1) {
+            row.identical.push(format!(
                 "{} identical to {others}",
                 counted(count, "explanation")
             ));
         }
-        row.identical = remarks;
     }
     Ok(())
 }
 
 /// Lists the first few of some files.
-fn listed(files: &BTreeSet<&String>) -> String {
-    let named: Vec<_> = files
-        .iter()
-        .take(NAMED_MAX)
-        .map(|file| file.as_str())
-        .collect();
-    match files.len() - named.len() {
+fn listed<'a>(mut files: impl Iterator<Item = &'a str>) -> String {
+    let named: Vec<_> = files.by_ref().take(NAMED_MAX).collect();
+    match files.count() {
         0 => named.join(", "),
         more => format!("{} and {more} more", named.join(", ")),
     }
@@ -303,9 +329,8 @@ impl Row {
                     if task.is_of_course {
                         &task.lesson
                     } else {
-                        &task.behaviour
+                        "another lesson"
                     }
-                    .as_str()
                 })
                 .collect();
             names.join(", ")
@@ -314,6 +339,12 @@ impl Row {
         let mut remarks = Vec::new();
         if grade.difference_count > 0 {
             remarks.push(format!("changed: {}", lines(grade.difference_count)));
+        }
+        if grade.verdict() == Verdict::Unexpected && grade.version != env!("CARGO_PKG_VERSION") {
+            remarks.push(format!(
+                "check it with raftlab {}, which has made it",
+                grade.version
+            ));
         }
         let mut omissions = grade.checklist.gaps();
         omissions.retain(Gap::is_omission);
@@ -471,9 +502,20 @@ fn csv_record(row: &Row) -> Vec<String> {
 
 /// Quotes a field, and keeps a spreadsheet from running it as a formula.
 fn csv_field(text: &str) -> String {
-    let mut text = printable(&one_line(text));
-    if text.starts_with(['=', '+', '-', '@']) {
-        text.insert(0, '\'');
-    }
-    format!("\"{}\"", text.replace('"', "\"\""))
+    // Where the comma is the decimal mark, spreadsheets split at semicolons, so a formula could begin after any of them.
+    let text = shortened(text, FIELD_MAX);
+    let parts: Vec<_> = text
+        .split(';')
+        .map(|part| {
+            let is_formula = part
+                .trim_start_matches([' ', '"'])
+                .starts_with(['=', '+', '-', '@']);
+            if is_formula {
+                format!("'{part}")
+            } else {
+                part.into()
+            }
+        })
+        .collect();
+    format!("\"{}\"", parts.join(";").replace('"', "\"\""))
 }

@@ -97,8 +97,8 @@ pub const LINES: [(Line, &str, &str); 16] = [
     ),
     (
         Line::Hint,
-        "hint TEXT",
-        "help with the goal above, shown on demand",
+        "hint TEXT | FACT, FACT",
+        "help with the goal above, or with all goals if it comes before them; with facts, it is shown unasked while they are true",
     ),
 ];
 

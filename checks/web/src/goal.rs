@@ -9,6 +9,7 @@ mod milestones;
 mod moment;
 mod named;
 mod optional;
+mod situations;
 
 use raftlab_runner::simulated::spec;
 use raftlab_units::suggest::unknown;
@@ -31,6 +32,26 @@ pub struct Goal {
     pub rank: usize,
     #[serde(skip)]
     conditions: Conditions,
+}
+
+/// A hint for a learner who has gone astray, or whose next step is easy to miss.
+#[derive(Debug)]
+pub struct Advice {
+    /// The hint.
+    pub text: String,
+    /// Index of the goal that it helps with. `None` if it helps with all.
+    goal: Option<usize>,
+    /// The situation that it fits.
+    situation: Conditions,
+}
+
+/// A change of the advice that fits a session.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Advised {
+    /// Position of the event in the stream.
+    pub position: usize,
+    /// The advice from this event on, if any fits.
+    pub text: Option<String>,
 }
 
 /// Facts and settings that must be true at the same moment.
@@ -82,6 +103,21 @@ impl Goal {
             rank,
             conditions: Conditions::parse(conditions)?,
         })
+    }
+}
+
+impl Advice {
+    /// Creates advice for the situation that `conditions` describe.
+    pub(crate) fn new(text: &str, conditions: &str, goal: Option<usize>) -> Result<Advice, String> {
+        Ok(Advice {
+            text: text.trim().into(),
+            goal,
+            situation: Conditions::parse(conditions)?,
+        })
+    }
+
+    fn fits(&self, open_goal: usize, now: &Moment<'_>) -> bool {
+        self.goal.is_none_or(|goal| goal == open_goal) && self.situation.evidence(now).is_some()
     }
 }
 
@@ -150,6 +186,34 @@ pub(crate) fn reached(goals: &[Goal], observed: &Observed, from_us: u64) -> Vec<
         }
     });
     results
+}
+
+/// Returns the events at which the advice for the first open goal changes. If several fit, the first of them is given.
+pub(crate) fn advised(
+    advice: &[Advice],
+    observed: &Observed,
+    reached: &[Option<Reached>],
+) -> Vec<Advised> {
+    let mut changes = Vec::new();
+    let mut current = None;
+    for_each_moment(observed, |now| {
+        let is_open = |goal: &Option<Reached>| {
+            goal.as_ref()
+                .is_none_or(|goal| goal.position > now.position)
+        };
+        let open_goal = reached.iter().position(is_open);
+        let fitting =
+            open_goal.and_then(|goal| advice.iter().position(|advice| advice.fits(goal, now)));
+
+        if fitting != current {
+            current = fitting;
+            changes.push(Advised {
+                position: now.position,
+                text: fitting.map(|index| advice[index].text.clone()),
+            });
+        }
+    });
+    changes
 }
 
 /// Calls `visit` for each event of a run, in order.

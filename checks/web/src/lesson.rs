@@ -13,7 +13,7 @@ use serde::Serialize;
 
 pub use self::introductions::{ACTIONS, SYMBOLS};
 pub use self::scene::Scene;
-use crate::goal::{self, Conditions, Goal, Reached};
+use crate::goal::{self, Advice, Advised, Conditions, Goal, Reached};
 use crate::guarantee::Guarantee;
 use crate::observed::Observed;
 use crate::session::{self, Session};
@@ -53,6 +53,9 @@ pub struct Lesson {
     pub guarantee_hint: String,
     /// Goals of the task, in the order in which they must be reached.
     pub goals: Vec<Goal>,
+    /// Hints that fit only in certain situations.
+    #[serde(skip)]
+    pub advice: Vec<Advice>,
     /// Numbers of servers with which the task can be started over.
     pub sizes: Vec<u8>,
     text: String,
@@ -204,7 +207,7 @@ impl Lesson {
         };
 
         match kind {
-            Line::Sizes | Line::Shows | Line::Guarantee | Line::Goal | Line::Also
+            Line::Sizes | Line::Shows | Line::Guarantee | Line::Goal | Line::Also | Line::Hint
                 if !is_in_task =>
             {
                 return Err("this line belongs below a `task`".into());
@@ -226,10 +229,7 @@ impl Lesson {
                 };
                 self.goals.push(Goal::parse(text, rank)?);
             }
-            Line::Hint => match self.goals.last_mut() {
-                Some(goal) => goal.hint = text.into(),
-                None => return Err("a hint belongs below a `goal`".into()),
-            },
+            Line::Hint => self.add_hint(text)?,
             Line::Introduce => self
                 .last_slide()?
                 .introduces
@@ -252,6 +252,17 @@ impl Lesson {
         self.slides
             .last_mut()
             .ok_or("this line belongs below a caption")
+    }
+
+    /// Adds a hint of the form `TEXT` or `TEXT | CONDITION, CONDITION` to the last goal.
+    fn add_hint(&mut self, line: &str) -> Result<(), String> {
+        let goal = self.goals.len().checked_sub(1);
+        match (line.split_once('|'), goal) {
+            (Some((text, conditions)), _) => self.advice.push(Advice::new(text, conditions, goal)?),
+            (None, Some(goal)) => self.goals[goal].hint = line.into(),
+            (None, None) => return Err("a hint without facts belongs below a `goal`".into()),
+        }
+        Ok(())
     }
 
     /// Adds an answer of the form `TEXT | REASON` to the question on the last slide.
@@ -326,6 +337,11 @@ impl Lesson {
         } else {
             vec![None; self.goals.len()]
         }
+    }
+
+    /// Returns the advice that fits a session as it goes on. `reached` has the goals that it reaches.
+    pub fn advised(&self, session: &Session, reached: &[Option<Reached>]) -> Vec<Advised> {
+        goal::advised(&self.advice, &session.observed, reached)
     }
 
     /// Returns the scenario with which the task starts.

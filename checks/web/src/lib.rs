@@ -200,6 +200,7 @@ pub fn answer(
             if !lesson.is_empty() {
                 let lesson = lesson::Lesson::open(lesson)?;
                 session.reached = lesson.reached(&session);
+                session.advised = lesson.advised(&session, &session.reached);
                 session.scenes = lesson.scenes(scenario, &session)?;
             }
             serde_json::to_string(&session)

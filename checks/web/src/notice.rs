@@ -22,7 +22,7 @@ pub const NO_SUCH_SERVER: &str = "That cannot be done, because it involves a ser
                                   moment. Choose another server, or go to a moment at which it is a member.";
 
 /// Advice for a cluster that needs a majority to get any further.
-const RESTORE_MAJORITY: &str = "start crashed servers, and heal links and disks";
+const RESTORE_MAJORITY: &str = "restart crashed servers, and heal links and disks";
 
 /// Time after a request for a change in which another request would replace it, in microseconds.
 const REQUEST_US: u64 = 1_000_000;
@@ -48,7 +48,7 @@ pub fn of_failure(
              First {RESTORE_MAJORITY}."
         ),
         Command::Restart { .. } if running.is_empty() => {
-            "The settings cannot be changed, because all servers are down. Start them again first."
+            "The settings cannot be changed, because all servers are down. Restart them first."
                 .into()
         }
         Command::Restart { .. } => {
@@ -104,7 +104,7 @@ fn of_fault(fault: &Fault, running: &BTreeSet<NodeId>) -> String {
                 .into()
         }
         _ if !running.contains(&server) => {
-            format!("That cannot be done to {server}, because it is down. Start it again first.")
+            format!("That cannot be done to {server}, because it is down. Restart it first.")
         }
         Fault::Start(_) => format!("{server} cannot start, because it is already running. Crash it first."),
         Fault::Timeout(_) => format!(

@@ -55,6 +55,8 @@ pub struct Session {
     pub refusal: Option<Refused>,
     /// Result for each goal, if the session is an attempt at a task.
     pub reached: Vec<Option<crate::goal::Reached>>,
+    /// Changes of the advice for the learner, if the session is an attempt at a task.
+    pub advised: Vec<crate::goal::Advised>,
     /// For each slide of the lesson, the events that it plays, if this session is the scenario of that slide.
     pub scenes: Vec<Option<crate::lesson::Scene>>,
 }
@@ -130,6 +132,7 @@ pub fn play(text: &str, cancel: &Cancel) -> Result<Session, Refused> {
         all_events_from,
         refusal,
         reached: Vec::new(),
+        advised: Vec::new(),
         scenes: Vec::new(),
     })
 }

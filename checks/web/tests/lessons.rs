@@ -16,13 +16,14 @@ use crate::{events, play, verdict};
 const CAPTION_CHARS_MAX: usize = 165;
 
 /// For each symbol, the beginnings of the words that make no sense without it.
-const JARGON: [(&str, &[&str]); 10] = [
+const JARGON: [(&str, &[&str]); 11] = [
     ("role", &["leader", "follower", "elect"]),
     ("term", &["term"]),
     ("timer", &["timer", "timeout", "candidate"]),
     ("vote", &["vote"]),
     ("heartbeat", &["heartbeat"]),
     ("commit", &["commit", "uncommitted"]),
+    ("apply", &["apply", "applie"]),
     ("disk", &["disk", "hatched"]),
     ("progress", &["matchindex", "nextindex"]),
     ("quorum", &["quorum"]),
@@ -210,9 +211,15 @@ fn no_text_needs_a_symbol_or_an_action_before_it_is_introduced() {
                         .iter()
                         .flat_map(|goal| [&goal.text, &goal.hint]),
                 );
+                texts.extend(lesson.advice.iter().map(|advice| &advice.text));
             }
 
             for text in texts {
+                // The learner has not been given the documents that these would refer to.
+                assert!(
+                    !text.contains('§') && !text.contains("dissertation"),
+                    "{text}"
+                );
                 for name in needed_by(text) {
                     assert!(has_met(slide, name), "{name}: {text}");
                 }
@@ -368,6 +375,7 @@ fn a_mistake_in_a_lesson_is_refused_with_its_line() {
         "until n1 is tired",
         "introduce trem",
         "sizes 3",
+        "hint Wait. | no link is cut",
         "rewind",
         "mark\nkil n1\nrewind",
     ] {

@@ -3,11 +3,16 @@
 use raftlab_web::example::{self, Example};
 use raftlab_web::hand_in;
 use raftlab_web::lesson::{COURSE, Lesson};
+use raftlab_web::session::Session;
 
 use crate::play;
 
 /// Number of learners who try each model solution.
 const LEARNERS: usize = 20;
+
+/// A partition that leaves the leader with one follower.
+const SPLIT: &str =
+    "partition {first-leader},{follower-1} | {follower-2},{follower-3},{follower-4}";
 
 /// A button that a hint can quote.
 pub struct Button {
@@ -19,21 +24,20 @@ pub struct Button {
 }
 
 #[rustfmt::skip]
-pub const BUTTONS: [Button; 18] = [
+pub const BUTTONS: [Button; 17] = [
     Button { label: "Write", action: "write", command: "put" },
     Button { label: "Crash", action: "crash", command: "kill" },
-    Button { label: "Start again", action: "crash", command: "start" },
+    Button { label: "Restart", action: "crash", command: "start" },
     Button { label: "Isolate", action: "isolate", command: "isolate" },
-    Button { label: "Heal all", action: "isolate", command: "heal" },
-    Button { label: "Heal all", action: "isolate", command: "start" },
-    Button { label: "Write through it", action: "through", command: "put" },
-    Button { label: "Read through it", action: "through", command: "get" },
+    Button { label: "Heal", action: "isolate", command: "heal" },
+    Button { label: "Write to it", action: "through", command: "put" },
+    Button { label: "Read from it", action: "read", command: "get" },
     Button { label: "Election timeout", action: "timeout", command: "timeout" },
     Button { label: "Partition", action: "partition", command: "partition" },
     Button { label: "Split the network", action: "partition", command: "partition" },
     Button { label: "Add a server", action: "members", command: "propose add" },
     Button { label: "Promote", action: "members", command: "propose promote" },
-    Button { label: "Very slow disk", action: "slow-disk", command: "slow-disk" },
+    Button { label: "Very slow (2.5 s)", action: "slow-disk", command: "slow-disk" },
     Button { label: "Move to a fast disk", action: "slow-disk", command: "move-log" },
     Button { label: "Slow clock", action: "clock", command: "skew" },
     Button { label: "Settings", action: "settings", command: "restart all" },
@@ -67,11 +71,22 @@ impl Task {
         self
     }
 
-    /// Returns the number of goals that stay open after these lines, which may also be separated by semicolons.
+    /// Plays the task with these lines, which may also be separated by semicolons.
+    fn attempt(&self, lines: &str) -> Session {
+        play(&example::continued(&self.start, &lines.replace("; ", "\n")).expect(lines))
+    }
+
+    /// Returns the number of goals that stay open after these lines.
     fn open_goals(&self, lines: &str) -> usize {
-        let scenario = example::continued(&self.start, &lines.replace("; ", "\n")).expect(lines);
-        let reached = self.lesson.reached(&play(&scenario));
+        let reached = self.lesson.reached(&self.attempt(lines));
         reached.iter().filter(|goal| goal.is_none()).count()
+    }
+
+    /// Returns the advice that the learner gets after these lines, if any.
+    fn advice(&self, lines: &str) -> Option<String> {
+        let session = self.attempt(lines);
+        let reached = self.lesson.reached(&session);
+        self.lesson.advised(&session, &reached).pop()?.text
     }
 }
 
@@ -81,7 +96,7 @@ fn solutions() -> impl Iterator<Item = Example> {
         lesson: "why",
         words: String::new(),
         steps: vec![
-            "kill n1\nwait 6s\nput x 1 to leader\nwait 1s",
+            "kill n1\nput x 1 to leader\nwait 1s",
             "kill n2\nput x 2\nwait 4s",
         ],
     };
@@ -162,11 +177,9 @@ fn every_task_can_be_solved_with_each_size_that_it_offers() {
         for &size in &lesson.sizes {
             let mut lines = example.steps.join("\n");
             if size == 3 {
+                let smaller_split = "partition {first-leader} | {follower-1},{follower-2}";
+                lines = lines.replace(SPLIT, smaller_split);
                 lines = lines.replace("kill {follower-3}", "");
-                lines = lines
-                    .replace(",{follower-1} |", " | {follower-1},")
-                    .replace(", {", ",{");
-                lines = lines.replace(",{follower-3},{follower-4}", "");
             } else {
                 lines = lines.replace("add n4", "add n6");
             }
@@ -250,6 +263,80 @@ fn a_near_miss_solves_no_task() {
                 "{name}: {lines}"
             );
         }
+    }
+}
+
+#[test]
+fn a_write_fails_in_the_minority_only_at_its_leader_or_for_want_of_one() {
+    let without_leader =
+        "partition {follower-1},{follower-2} | {first-leader},{follower-3},{follower-4}";
+    for (partition, write, counts) in [
+        (SPLIT, "wait 4s; put x 1 to {first-leader}", true),
+        (SPLIT, "put x 1 to leader", true),
+        (SPLIT, "wait 4s; put x 1 to {follower-1}", false),
+        (without_leader, "put x 1 to {follower-1}", true),
+        (without_leader, "put x 1 to {follower-3}", false),
+    ] {
+        let open = Task::new("minority", 0).open_goals(&format!("{partition}; {write}; wait 4s"));
+        assert_eq!(open == 1, counts, "{partition}; {write}");
+    }
+}
+
+#[test]
+fn the_opening_task_is_solved_whichever_server_crashes_and_in_either_order() {
+    for learner in 0..LEARNERS {
+        for lines in [
+            "kill {first-leader}; put x 1 to leader; wait 1s; kill {follower-1}; put x 2; wait 4s",
+            "kill n1; kill n2; put x 1; wait 4s; start n1; put x 2 to leader; wait 1s",
+        ] {
+            let open = Task::new("why", learner).open_goals(lines);
+            assert_eq!(open, 0, "learner {learner}: {lines}");
+        }
+    }
+}
+
+#[test]
+fn figure_8_can_also_be_solved_with_a_partition_that_ends_in_time() {
+    let lines = "put x 1 to {first-leader}; wait 100ms; kill {first-leader}; heal; start {first-leader}; \
+                 timeout {first-leader}; wait 4s";
+    assert_eq!(
+        Task::new("figure-8", 0).open_goals(&format!("{SPLIT}; {lines}")),
+        0
+    );
+}
+
+/// For each lesson, lines after which a learner is stuck, and words of the advice that helps. Without words, the usual
+/// hint fits. `SPLIT` stands for that partition.
+#[rustfmt::skip]
+const DEAD_ENDS: &[(&str, &str, Option<&str>)] = &[
+    ("why", "kill n1; kill n2", Some("“Restart”")),
+    ("write", "kill {follower-1}; put x 1", Some("applies nothing")),
+    ("truncated", "isolate {first-leader}; wait 4s; put x 1 to {first-leader}; wait 1s; kill {first-leader}", None),
+    ("truncated", "isolate {first-leader}; wait 4s; put x 1 to {first-leader}; wait 1s; kill {first-leader}; start all", Some("still cut off")),
+    ("truncated", "kill {follower-1}; kill {follower-2}; put x 1 to {first-leader}; wait 1s; kill {first-leader}; start {first-leader}; start {follower-1}; wait 8s", Some("Start over")),
+    ("survives", "isolate {follower-1}; put x 1; wait 1s; kill {first-leader}", Some("No majority")),
+    ("minority", "SPLIT; wait 4s; put x 1 to {follower-1}", Some("follower refuses")),
+    ("minority", "SPLIT; wait 4s; put x 1 to {first-leader}", None),
+    ("minority", "SPLIT; put x 1 to {first-leader}; wait 4s; heal", Some("partition is over")),
+    ("figure-8", "SPLIT; wait 4s; put x 1 to {first-leader}", Some("Start over")),
+    ("figure-8", "SPLIT; put x 1 to {first-leader}; wait 4s; heal", Some("Start over")),
+    ("figure-8", "kill {follower-1}; kill {follower-2}; kill {follower-3}; put x 1 to {first-leader}", None),
+    ("figure-8", "kill {follower-1}; kill {follower-2}; kill {follower-3}; put x 1 to {first-leader}; wait 1s; kill {first-leader}", Some("old leader")),
+    ("membership", "propose add n4", Some("“Promote”")),
+    ("membership", "propose add n4; wait 1s; propose promote n4", None),
+    ("slow-disk", "slow-disk {first-leader} 200ms; put x 1", Some("slow enough")),
+];
+
+#[test]
+fn the_advice_fits_what_the_learner_has_done() {
+    for (name, lines, words) in DEAD_ENDS {
+        let advice =
+            Task::new(name, 0).advice(&format!("{}; wait 4s", lines.replace("SPLIT", SPLIT)));
+        let fits = match (&advice, words) {
+            (Some(advice), Some(words)) => advice.contains(words),
+            _ => advice.is_none() && words.is_none(),
+        };
+        assert!(fits, "{name}: {lines}: {advice:?}");
     }
 }
 

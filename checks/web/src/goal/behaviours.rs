@@ -3,6 +3,7 @@
 //! They must also be recognized in runs on real servers, where fewer states are observed than in the simulator. So they
 //! rely on elections, truncations and the answers to clients wherever they can.
 
+use raftlab_units::{duration, micros};
 use raftlab_viewer::stream::{Event, LogEntry, Mark, Role, ServerState};
 
 use super::milestones::{Election, LeaderCrash};
@@ -10,6 +11,9 @@ use super::moment::{Actor, Moment, contains, writes};
 
 /// The smallest cluster that tolerates a failure.
 const VOTERS_MIN: usize = 3;
+
+/// Election timeout of servers that have no flag for it, in microseconds.
+const USUAL_ELECTION_TIMEOUT_US: u64 = 1_000_000;
 
 // A write is applied identically on all servers
 
@@ -179,25 +183,42 @@ pub fn majority_confirms_write_meanwhile(now: &Moment<'_>) -> Option<String> {
     })
 }
 
-/// Describes `event` if it ends, without success, a write that was sent to the minority of the present partition.
+/// Describes `event` if it ends a write that has failed because it was sent to the minority of the present partition.
 fn failure_in_minority(now: &Moment<'_>, event: &Event) -> Option<String> {
     let request = event.request.as_ref()?;
     let has_failed = request.is_write && request.answer.is_some() && !request.is_done;
-    if !has_failed || event.at.saturating_sub(request.took_us) < now.partition_start()? {
+    let sent_at = event.at.saturating_sub(request.took_us);
+    if !has_failed || sent_at < now.partition_start()? {
         return None;
     }
 
-    let (name, state) = now
-        .running()
-        .find(|(name, _)| Some(*name) == request.server.as_ref())?;
+    let recipient = now.recipient(request, sent_at)?;
+    let (name, state) = now.running().find(|(name, _)| *name == recipient)?;
     let voters = state.voters.len();
     let on_its_side = voters_on_side_of(now, name, state);
-    (voters >= VOTERS_MIN && on_its_side <= voters / 2).then(|| {
+    if voters < VOTERS_MIN || on_its_side > voters / 2 {
+        return None;
+    }
+
+    // A follower refuses writes on the majority's side, too. So its refusal counts only if its side cannot get a leader.
+    (now.has_led(name, sent_at) || side_lacks_leader(now, name, event.at)).then(|| {
         format!(
             "{name}, on the side with {on_its_side} of {voters} servers, cannot confirm “{}”",
             request.text
         )
     })
+}
+
+/// Returns whether the partition has left a server without any leader for the whole election timeout before `at`.
+fn side_lacks_leader(now: &Moment<'_>, name: &String, at: u64) -> bool {
+    let flag = now.observed.flag("--election-timeout", at);
+    let timeout = flag.and_then(|text| duration(text).ok());
+    let since = at.saturating_sub(timeout.map_or(USUAL_ELECTION_TIMEOUT_US, micros));
+
+    let mut elections = now.milestones.elections.iter();
+    let has_had_leader = elections
+        .any(|election| election.leads_during(since, at) && !now.is_cut(name, &election.leader));
+    !has_had_leader && now.partition_start().is_some_and(|start| start <= since)
 }
 
 /// Counts the voters from which no cut link separates a server, whether or not they are running.

@@ -4,7 +4,7 @@ use raftlab_units::format::float;
 use raftlab_viewer::stream::{Kind, LogEntry, Mark, Request, Role, ServerState};
 
 use super::moment::{Actor, Moment, last_index, writes};
-use super::{behaviours, optional};
+use super::{behaviours, optional, situations};
 
 /// A function that returns the evidence if a fact is true. The evidence for an absence is empty.
 pub type Fact = fn(&Moment<'_>) -> Option<String>;
@@ -35,6 +35,13 @@ pub const FACTS: &[(&str, Fact)] = &[
     ("reads with a lease are measured", optional::lease_reads_are_measured),
     ("a replaced leader has a skewed clock", optional::replaced_leader_has_skewed_clock),
     ("most of the first servers are in a minority", optional::founders_are_in_minority),
+    ("no majority is connected", situations::no_majority_is_connected),
+    ("a link is cut", situations::link_is_cut),
+    ("a server is a learner", situations::server_is_learner),
+    ("the leader has a slow disk", situations::leader_has_slow_disk),
+    ("the last write went to a follower", situations::last_write_went_to_follower),
+    ("no write is uncommitted", situations::no_write_is_uncommitted),
+    ("no write can still be committed", situations::no_write_can_be_committed),
     ("a write is confirmed", write_is_confirmed),
     ("a write is not confirmed", write_is_not_confirmed),
     ("a read is answered", read_is_answered),

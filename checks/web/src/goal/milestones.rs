@@ -1,6 +1,6 @@
 //! The few events of a run to which facts look back, or ahead: elections, crashes of leaders, and lost writes.
 
-use raftlab_viewer::stream::{Kind, LogEntry, Role, ServerState};
+use raftlab_viewer::stream::{Kind, LogEntry, Role, ServerState, Status};
 
 use super::moment::{contains, writes};
 use crate::observed::{Observed, Transition};
@@ -19,6 +19,15 @@ pub struct Election {
     pub at: u64,
     pub leader: String,
     pub term: u64,
+    /// Time at which the leader was first seen to be down or to have stepped down, if ever.
+    pub ended_at: Option<u64>,
+}
+
+impl Election {
+    /// Returns whether the winner has led at any moment from `from_us` to `to_us`.
+    pub fn leads_during(&self, from_us: u64, to_us: u64) -> bool {
+        self.at <= to_us && self.ended_at.is_none_or(|end| end > from_us)
+    }
 }
 
 /// The crash of a server that called itself leader.
@@ -55,12 +64,20 @@ impl Milestones {
 
         // Look at states and not at marks, because the first election of real servers may precede their first sample.
         for (name, state) in &event.after {
+            let leads = state.role == Role::Leader && state.status != Status::Down;
+            for election in &mut self.elections {
+                if election.leader == *name && !(leads && election.term == state.term) {
+                    election.ended_at.get_or_insert(event.at);
+                }
+            }
+
             let is_new = self.elections.iter().all(|known| known.term != state.term);
             if state.role == Role::Leader && is_new {
                 self.elections.push(Election {
                     at: event.at,
                     leader: name.clone(),
                     term: state.term,
+                    ended_at: None,
                 });
             }
         }

@@ -1,6 +1,8 @@
 //! One moment of a session, and the questions that facts ask about it.
 
-use raftlab_viewer::stream::{EntryKind, Event, Fault, LogEntry, Role, ServerState, Status};
+use raftlab_viewer::stream::{
+    EntryKind, Event, Fault, LogEntry, Request, Role, ServerState, Status,
+};
 
 use super::milestones::{LostWrite, Milestones};
 use crate::observed::{Observed, States};
@@ -116,6 +118,24 @@ impl Moment<'_> {
             .filter_map(|fault| fault.to);
         let last_end = ends.filter(|end| *end <= self.event.at).max();
         Some(last_start.max(last_end.unwrap_or(0)))
+    }
+
+    /// Returns whether a server called itself leader at a time.
+    pub fn has_led(&self, name: &String, at: u64) -> bool {
+        let mut elections = self.milestones.elections.iter();
+        elections.any(|election| election.leader == *name && election.leads_during(at, at))
+    }
+
+    /// Returns the only server that has got a request, unless its client has looked for the leader by itself.
+    pub fn recipient<'r>(&'r self, request: &'r Request, sent_at: u64) -> Option<&'r String> {
+        let server = request.server.as_ref()?;
+        if server != "leader" {
+            return Some(server);
+        }
+
+        let mut elections = self.milestones.elections.iter();
+        let newest = elections.rfind(|election| election.leads_during(sent_at, sent_at))?;
+        Some(&newest.leader)
     }
 
     /// Returns the uncommitted writes that this event truncates.

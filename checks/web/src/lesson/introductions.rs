@@ -7,8 +7,8 @@ use super::{COURSE, Slide};
 
 /// Names of the symbols on the stage. Servers, the commands in their logs, the client and messages are always shown.
 #[rustfmt::skip]
-pub const SYMBOLS: [&str; 11] = [
-    "role", "term", "timer", "vote", "heartbeat", "commit", "disk", "progress", "quorum", "no-op", "reasons",
+pub const SYMBOLS: [&str; 12] = [
+    "role", "term", "timer", "vote", "heartbeat", "commit", "apply", "disk", "progress", "quorum", "no-op", "reasons",
 ];
 
 /// Names of the learner's actions.

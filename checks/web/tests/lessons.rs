@@ -310,7 +310,7 @@ fn figure_8_has_the_logs_of_the_paper() {
         ("(a)", "11 11 1 1 1"),
         ("(b)", "11 11 1 1 12"),
         ("(c)", "113 113 11 1 12"),
-        ("n5 overwrites", "12 124 124 124 124"),
+        ("n5 overwrites", "124 124 124 124 124"),
         ("(e)", "113 113 113 1 12"),
     ] {
         let index = lesson

@@ -12,6 +12,7 @@ export interface Run {
   all_events_from: number;
   refusal: { error: string; line: number } | null;
   reached: ({ at: number; position: number; evidence: string } | null)[];
+  advised: { position: number; text: string | null }[];
   scenes: ({ from: number; to: number } | null)[];
   measurements: Measurement[];
 }

@@ -4,7 +4,7 @@
 /** @import { Lab } from "#page/lab.js" */
 /** @import { ModelOrigin } from "#page/session.js" */
 import { address } from "#page/address.js";
-import { repairLines } from "#page/choices.js";
+import { canHeal } from "#page/choices.js";
 import { isAbandoned, noticeOf } from "#page/engine.js";
 import { openMenu } from "#page/menus.js";
 import { disabledRule, newCluster, withoutRule } from "#page/scenario.js";
@@ -104,7 +104,7 @@ function differencesFromStage({ state, faults }) {
   if (crashed.length > 0) {
     sentences.push(`The checker first restarts ${crashed.join(" and ")}, which had crashed.`);
   }
-  if (repairLines(faults).includes("heal")) sentences.push("Links, disks and clocks work again.");
+  if (canHeal(faults)) sentences.push("Links, disks and clocks work again.");
   return sentences;
 }
 

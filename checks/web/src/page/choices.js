@@ -23,12 +23,17 @@ function choice(label, line, about) {
   return { label, about, line: () => line };
 }
 
+/** Returns the same choice, but one that is not highlighted when its action is new. */
+function minor(item) {
+  return { ...item, look: false };
+}
+
 /**
- * Returns the lines that end these faults.
+ * Returns whether the line `heal` would end any of these faults. It restarts no server.
  * @param {Fault[]} faults
  */
-export function repairLines(faults) {
-  return [...new Set(faults.flatMap((fault) => fault.repair ?? []))];
+export function canHeal(faults) {
+  return faults.some((fault) => fault.repair === "heal");
 }
 
 /**
@@ -50,7 +55,7 @@ export function serverChoices(name, { state, run, faults }, introduced) {
     .filter(({ action }) => introduced.has(action))
     .flatMap(({ action, group, choices: offered }) => {
       const look = introduced.look(action);
-      return offered.flatMap((item) => (item ? [{ ...item, group, look }] : []));
+      return offered.flatMap((item) => (item ? [{ group, look, ...item }] : []));
     });
 
   // A short menu needs no groups.
@@ -66,7 +71,7 @@ export function serverChoices(name, { state, run, faults }, introduced) {
 /** @returns {Offer[]} */
 function downOffers(name) {
   const start = choice(
-    "Start again",
+    "Restart",
     `start ${name}`,
     "The server remembers only what is on its disk.",
   );
@@ -86,6 +91,8 @@ function runningOffers(name, state, run, faults) {
   const promote = choice("Promote", `propose promote ${name}`, "The learner becomes a voter.");
   const crash = choice("Crash", `kill ${name}`, "The server stops at once.");
   const isolate = choice("Isolate", `isolate ${name}`, "No message gets in or out.");
+  const write = choice("Write to it", writeLine(run, name), "Only a leader accepts that.");
+  const read = choice("Read from it", readLine(run, name), "Only a leader answers.");
   const timeout = choice("Election timeout", `timeout ${name}`, "Its election timer fires now.");
   const pause = choice(
     "Pause 2 s",
@@ -99,7 +106,8 @@ function runningOffers(name, state, run, faults) {
     { action: "members", choices: [isLearner && promote] },
     { action: "crash", choices: [crash] },
     { action: "isolate", choices: [isolate] },
-    { action: "through", group: "Client", choices: clientChoices(name, run) },
+    { action: "through", group: "Client", choices: [write] },
+    { action: "read", group: "Client", choices: [read] },
     { action: "timeout", group: "Server", choices: [canCampaign && timeout] },
     { action: "pause", group: "Server", choices: [pause] },
     { action: "members", group: "Server", choices: [!state.isRemoved && removal(name)] },
@@ -109,27 +117,8 @@ function runningOffers(name, state, run, faults) {
 }
 
 function removal(name) {
-  return choice(
-    "Remove",
-    `propose remove ${name}`,
-    "The leader appends a configuration without this server.",
-  );
-}
-
-/** @param {Run} run */
-function clientChoices(name, run) {
-  return [
-    choice(
-      "Write through it",
-      writeLine(run, name),
-      "A client writes, and talks only to this server.",
-    ),
-    choice(
-      "Read through it",
-      readLine(run, name),
-      "A client reads, and talks only to this server.",
-    ),
-  ];
+  const about = "The leader appends a configuration without this server.";
+  return minor(choice("Remove", `propose remove ${name}`, about));
 }
 
 /**
@@ -142,33 +131,25 @@ function diskChoices(name, state, faults) {
     `move-log ${name}`,
     "The server stops, and restarts with its log on a fast disk.",
   );
-  const stall = choice("Stall disk", `stall-disk ${name}`, "No write to its disk finishes.");
+  const slow = choice("Slow (0.2 s)", `slow-disk ${name} 200ms`, "Every write takes that long.");
+  const verySlow = choice("Very slow (2.5 s)", `slow-disk ${name} 2500ms`, slow.about);
+  const stall = choice("Stalled", `stall-disk ${name}`, "No write ever finishes.");
   const hasSlowDisk = faults.some(({ kind, servers }) => kind === "disk" && servers.includes(name));
-  return [
-    hasSlowDisk && move,
-    choice("Slow disk", `slow-disk ${name} 200ms`, "Every write to its disk takes 200 ms longer."),
-    choice(
-      "Very slow disk",
-      `slow-disk ${name} 2500ms`,
-      "Every write to its disk takes 2.5 s longer.",
-    ),
-    !state.disk_stalled && stall,
-  ];
+  return [minor(slow), verySlow, !state.disk_stalled && minor(stall), hasSlowDisk && minor(move)];
 }
 
 function clockChoices(name) {
-  return [
-    choice(
-      "Slow clock",
-      `skew ${name} 2%`,
-      "Its clock runs at 2 % of the normal speed, so its timers fire late.",
-    ),
-    choice(
-      "Fast clock",
-      `skew ${name} 200%`,
-      "Its clock runs twice as fast, so its timers fire early.",
-    ),
-  ];
+  const slow = choice(
+    "Slow clock",
+    `skew ${name} 2%`,
+    "Its clock runs at 2 % of the normal speed, so its timers fire late.",
+  );
+  const fast = choice(
+    "Fast clock",
+    `skew ${name} 200%`,
+    "Its clock runs twice as fast, so its timers fire early.",
+  );
+  return [slow, minor(fast)];
 }
 
 /** @param {Fault[]} faults */
@@ -181,7 +162,7 @@ export function linkChoices(from, to, faults) {
     choice("Delay 300 ms", `link ${from} ${to} delay 300ms`, "Every message takes 300 ms longer."),
     choice("Lose half", `link ${from} ${to} drop 50%`, "Half of the messages are lost, at random."),
   ];
-  if (repairLines(faults).includes("heal")) {
+  if (canHeal(faults)) {
     choices.push(choice("Heal all links", "heal", "This also repairs all disks and clocks."));
   }
   return choices;

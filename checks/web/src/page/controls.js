@@ -4,7 +4,7 @@
 /** @import { Lab } from "#page/lab.js" */
 /** @import { MenuAction } from "#page/menus.js" */
 /** @import { Selection } from "#viewer/stage.js" */
-import { linkChoices, messageChoices, repairLines, serverChoices } from "#page/choices.js";
+import { linkChoices, messageChoices, serverChoices } from "#page/choices.js";
 import { throwForAuthor } from "#page/engine.js";
 import { partitionForm, settingsForm } from "#page/forms.js";
 import { MEASURE_LINE } from "#page/latencies.js";
@@ -15,12 +15,21 @@ import { roleName, timeText } from "#viewer/words.js";
 
 /** @type {Record<string, (lab: Lab) => string>} The buttons that add a line to the scenario. */
 const LINE_BUTTONS = {
-  put: (lab) => writeLine(lab.session.run, lab.viewer.leaders[0]),
-  get: (lab) => readLine(lab.session.run, lab.viewer.leaders[0]),
+  put: (lab) => writeLine(lab.session.run, recipient(lab)),
+  get: (lab) => readLine(lab.session.run, recipient(lab)),
   load: () => MEASURE_LINE,
-  heal: (lab) => repairLines(lab.viewer.faults).join("\n"),
+  heal: () => "heal",
   add: (lab) => `propose add ${nextServerName(lab)}`,
 };
+
+/**
+ * Returns the server that gets a client's request. During an election, the client waits for the
+ * winner.
+ * @param {Lab} lab
+ */
+function recipient(lab) {
+  return lab.viewer.leaders[0] ?? "leader";
+}
 
 /** @type {Record<string, (lab: Lab, event: Event) => void>} All other buttons. */
 const OTHER_BUTTONS = {
@@ -114,7 +123,10 @@ function serverMenu({ viewer, session, introduced }, name) {
 
 /** @param {Lab} lab */
 function offerPartition(lab, event) {
-  offerChoices(lab, event, () => ({ title: "Partition", ...partitionForm(lab.viewer) }));
+  offerChoices(lab, event, () => ({
+    title: "Partition",
+    ...partitionForm(lab.viewer, lab.session.textSoFar),
+  }));
 }
 
 /** @param {Lab} lab */
@@ -149,6 +161,7 @@ function offerChoices(lab, event, content) {
   lab.inTurn(() => {
     // A menu that is still open has paused playback, and resumes it now.
     closeMenu();
+    notify(null);
     const { keepsPlaying, viewer } = lab;
     // If the menu is closed without a choice, playback goes on as before. If the user chooses
     // something, `lab.act` decides whether playback goes on.

@@ -3,9 +3,10 @@
 /** @import { Run } from "#page/answers.js" */
 /** @import { Viewer } from "#viewer/main.js" */
 import { PartitionPlan } from "#page/partition.js";
-import { flagAt } from "#page/scenario.js";
+import { flagAt, removedServers } from "#page/scenario.js";
 import { button, find } from "#page/widgets.js";
 import { html } from "#viewer/dom.js";
+import { statusOf } from "#viewer/raft.js";
 
 const ON_OFF = { true: "on", false: "off" };
 
@@ -65,10 +66,15 @@ export function settingsForm(run, time) {
  * Returns the form for partitioning the network, and shows the partition on the stage. A click on a
  * server, there or in the form, moves it to the other side.
  * @param {Viewer} viewer
+ * @param {string} textSoFar The scenario to which the partition will be added.
  */
-export function partitionForm(viewer) {
+export function partitionForm(viewer, textSoFar) {
+  // A removal that is still under way on the stage ends before the next line begins.
   const { state, leaders, faults } = viewer;
-  const names = Object.keys(state).filter((name) => !state[name].isRemoved);
+  const leaving = removedServers(textSoFar);
+  const names = Object.keys(state).filter(
+    (name) => !state[name].isRemoved && !leaving.includes(name),
+  );
   const plan = new PartitionPlan(names, leaders[0], faults);
   const form = html("div", { class: "sides" });
 
@@ -82,7 +88,9 @@ export function partitionForm(viewer) {
       move(name);
       find(`.sides [value="${name}"]`).focus();
     };
-    return button(name, moveWithFocus, { value: name, title: `Move ${name} to the other side` });
+    const look = `rv-is-${statusOf(state[name])}`;
+    const title = `Move ${name} to the other side`;
+    return button(name, moveWithFocus, { class: look, value: name, title });
   };
   const draw = () => {
     form.replaceChildren(...plan.sides.map((side) => sideBox(viewer, side, serverButton)));
@@ -94,7 +102,7 @@ export function partitionForm(viewer) {
     "Click a server to move it to the other side. No message will pass between the sides.",
   ];
   if (plan.keepsOldCuts) {
-    sentences.push("Links that are already cut stay cut until you press “Heal all”.");
+    sentences.push("Links that are already cut stay cut until you press “Heal”.");
   }
   const choices = [{ label: "Split the network", look: "main", line: () => plan.lines }];
   return { note: sentences.join(" "), form, choices, usesStage: true };

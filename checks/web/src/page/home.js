@@ -14,7 +14,7 @@ const FAMOUS = {
     title: "The lost commit",
     text:
       "A leader commits an entry from an older term because a majority has it, " +
-      "and the entry is still lost (Figure 8 of the paper).",
+      "and the entry is still lost (Figure 8 of the Raft paper).",
   },
   "persist-vote": {
     title: "The lost vote",
@@ -47,16 +47,17 @@ wait 1s`,
  * @param {Learner} learner
  * @param {[string, object | null][]} runs The name and summary of each recorded run.
  */
-export function drawHome(catalogue, { solved, required }, runs) {
+export function drawHome(catalogue, learner, runs) {
   const sizes = [3, 5, 7].map((size) => link({ scenario: newCluster(size) }, size));
   find("#sizes").replaceChildren(...sizes);
 
   // A teacher's link may have named other tasks than those of the assignment.
+  const required = learner.requiredOf(catalogue.course);
   const course = catalogue.course.map((lesson) => ({
     ...lesson,
-    is_required: required?.includes(lesson.name) ?? lesson.is_required,
+    is_required: required.includes(lesson.name),
   }));
-  drawCourse(course, solved);
+  drawCourse(course, learner.solved);
   drawCounterexamples(catalogue.rules);
   drawScenarios(catalogue.stories);
   drawRuns(runs);
@@ -87,7 +88,9 @@ function drawCourse(course, solved) {
   const required = course.filter((lesson) => lesson.is_required);
   const solvedCount = required.filter(({ name }) => solved[name]).length;
   find("#progress").textContent =
-    `You have solved ${solvedCount} of the ${required.length} required tasks.`;
+    solvedCount === required.length
+      ? "You have solved all required tasks."
+      : `You have solved ${solvedCount} of the ${required.length} required tasks.`;
 }
 
 /** @param {CourseEntry} lesson */
@@ -96,7 +99,7 @@ function lessonCard({ name, title, summary, minutes, is_required: isRequired }, 
     "small",
     {},
     `${minutes} min`,
-    isRequired && html("b", { class: "required" }, "required"),
+    isRequired && html("b", { class: "required" }, "task required"),
     Boolean(solution) && html("b", { class: "solved" }, "✓ solved"),
   );
   return card({ lesson: name }, `${number}. ${title}`, summary, badges);

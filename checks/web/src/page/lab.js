@@ -9,7 +9,7 @@
 /** @import { Options } from "#viewer/main.js" */
 /** @import { Stream } from "#viewer/stream.js" */
 import { offerNextSteps, openExecution, openSearch } from "#page/checker.js";
-import { repairLines } from "#page/choices.js";
+import { canHeal } from "#page/choices.js";
 import { stageHandlers } from "#page/controls.js";
 import { Editor } from "#page/editor.js";
 import { isAbandoned, throwForAuthor } from "#page/engine.js";
@@ -21,14 +21,22 @@ import { SlideView } from "#page/lesson.js";
 import { closeMenu } from "#page/menus.js";
 import { openRecordedRun } from "#page/recorded.js";
 import { openRules } from "#page/rules.js";
-import { disabledRule, lastActionTime, withoutRule } from "#page/scenario.js";
+import { disabledRule, lastActionTime, withoutRule, withoutWaiting } from "#page/scenario.js";
 import { Screen, canUpdate } from "#page/screen.js";
 import { EXTENSION_US, Session, simulate } from "#page/session.js";
 import { Turns } from "#page/turns.js";
-import { button, closePanel, find, notify, notifyQuietly, showError } from "#page/widgets.js";
+import {
+  button,
+  closePanel,
+  expireNotice,
+  find,
+  notify,
+  notifyQuietly,
+  showError,
+} from "#page/widgets.js";
 import { html } from "#viewer/dom.js";
 import { Introduced } from "#viewer/introduced.js";
-import { plainText, timeText } from "#viewer/words.js";
+import { timeText } from "#viewer/words.js";
 
 /** Maximum length of the reason why a link cannot be opened. It may quote a hostile link. */
 const REASON_MAX = 280;
@@ -62,6 +70,8 @@ export class Lab {
   #shownRun = null;
   /** @type {SlideView | null} */
   #slideView = null;
+  /** @type {number | null} The time on the stage that the notice is about, if it is about any. */
+  #noticeTime = null;
   #handInPage;
   /** The buttons below the stage. They are not in the document while no run is shown. */
   #tools = find("#tools");
@@ -254,6 +264,8 @@ export class Lab {
     try {
       await session.addLine(line);
     } catch (error) {
+      this.#noticeTime = this.viewer.time;
+
       // The action has not happened, so the clock goes on as before.
       const resumes = keepsPlaying && !isAbandoned(error) && !this.viewer.isAtEnd;
       if (resumes) this.viewer.play();
@@ -262,14 +274,19 @@ export class Lab {
     this.#showRun(this.viewer.momentAt(actionTime - 1));
 
     // Go to the action. It may have happened after `actionTime`, because an action has to wait
-    // while the cluster is still starting.
+    // while the cluster is still starting, and a client while there is no leader.
     const { viewer } = this;
-    viewer.seek(viewer.eventAt(Math.max(actionTime, lastActionTime(session.run))));
+    const time = Math.max(actionTime, lastActionTime(session.run));
+    viewer.seek(viewer.eventAt(time));
     if (keepsPlaying && !viewer.isAtEnd) viewer.play();
 
     if (isInPast) {
       const undo = button("Undo", () => this.addressBar.back());
       notify(`What came after ${timeText(actionTime, "us")} is replaced.`, undo);
+    } else if (withoutWaiting(line) && time > actionTime) {
+      const seconds = ((time - actionTime) / 1e6).toFixed(1);
+      notifyQuietly(`The client had to wait ${seconds} s, until the servers were ready again.`);
+      this.#noticeTime = viewer.time;
     }
     this.#slideView?.noteAction();
   }
@@ -379,9 +396,10 @@ export class Lab {
    */
   showStream(stream, options) {
     const onSeek = () => this.#drawMoment();
-    const explain = (event) => [this.#eventButtons(event)];
     const { introduced } = this;
-    this.screen.showStream(stream, { onSeek, explain, introduced, ...options });
+    const explain = (event) => (introduced.has("tools") ? [this.#eventButtons(event)] : []);
+    const isBrief = Boolean(this.session.lesson);
+    this.screen.showStream(stream, { onSeek, explain, introduced, isBrief, ...options });
     this.screen.showIntroduced(introduced);
     find("[data-do=text]").disabled = !this.session.run;
     this.#drawMoment();
@@ -397,6 +415,7 @@ export class Lab {
     this.#slideView = new SlideView(this.session, {
       learner: this.learner,
       addressBar: this.addressBar,
+      required: this.learner.requiredOf(course),
       nextLesson: isInCourse ? course[index + 1]?.name : undefined,
       onName: (name) => {
         this.learner.rename(name);
@@ -453,13 +472,18 @@ export class Lab {
     const { viewer, session } = this;
     if (!viewer) return;
 
+    if (this.#noticeTime !== null && this.#noticeTime !== viewer.time) {
+      this.#noticeTime = null;
+      expireNotice();
+    }
+
     this.screen.showGuarantees(session.run);
     drawLatencies(session.run?.measurements ?? [], viewer.time);
     session.cancelSave();
     if (!session.run) return;
 
     this.#slideView?.drawMoment(viewer);
-    find("[data-do=heal]").disabled = repairLines(viewer.faults).length === 0;
+    find("[data-do=heal]").disabled = !canHeal(viewer.faults);
     const members = Object.values(viewer.state).filter((state) => !state.isRemoved);
     find("[data-do=partition]").disabled = members.length < 2;
     if (!viewer.isPlaying) session.saveSoon();
@@ -472,7 +496,7 @@ export class Lab {
       this.catalogue.rules.some((rule) => rule.section.includes(section));
     const section = event?.sections?.findLast(hasRules);
     if (section) {
-      buttons.push(button(`Rules of ${plainText(section)}`, () => this.listRules(section)));
+      buttons.push(button("Which rules apply?", () => this.listRules(section)));
     }
 
     if (this.session.run || this.session.modelOrigin?.path) {

@@ -1,7 +1,7 @@
 // The learner's name and solutions. The browser keeps them for all its tabs. If it refuses, they
 // last as long as this page.
 
-/** @import { HandIn, Lesson, Run, Solution } from "#page/answers.js" */
+/** @import { CourseEntry, HandIn, Lesson, Run, Solution } from "#page/answers.js" */
 
 const STORAGE_KEY = "raftlab-hand-in";
 
@@ -34,6 +34,14 @@ export class Learner {
   /** The lessons whose tasks a teacher requires, or `undefined` for those of the assignment. */
   get required() {
     return this.#load().required;
+  }
+
+  /**
+   * Returns the names of the lessons whose tasks this learner must solve.
+   * @param {CourseEntry[]} course
+   */
+  requiredOf(course) {
+    return this.required ?? course.filter((lesson) => lesson.is_required).map(({ name }) => name);
   }
 
   /** @returns {HandIn} */

@@ -32,10 +32,11 @@ export class SlideView {
    * @param {object} surroundings
    * @param {Learner} surroundings.learner
    * @param {AddressBar} surroundings.addressBar
+   * @param {string[]} surroundings.required The lessons whose tasks the learner must solve.
    * @param {string | undefined} surroundings.nextLesson The name of the course's next lesson.
    * @param {(name: string) => void} surroundings.onName Is called with the learner's name.
    */
-  constructor(session, { learner, addressBar, nextLesson, onName }) {
+  constructor(session, { learner, addressBar, required, nextLesson, onName }) {
     const { lesson } = session;
     this.#session = session;
     this.#lesson = lesson;
@@ -47,7 +48,7 @@ export class SlideView {
     if (session.needsName) {
       this.#drawNameQuestion(onName);
     } else if (lesson.slide.kind === "task") {
-      this.#task = new TaskView(lesson, { learner, addressBar });
+      this.#task = new TaskView(lesson, { learner, addressBar, required });
       const caption = [html("b", {}, "Your turn. "), withCode(lesson.slide.text)];
       this.#draw(caption, this.#task.content, this.#task.buttons);
     } else {

@@ -1,4 +1,4 @@
-// The menu. It opens beside the stage, over the logs, so that it never covers a server.
+// The menu. It opens beside the stage and above the logs, so that it covers neither.
 
 import { button, find } from "#page/widgets.js";
 import { classes, html } from "#viewer/dom.js";
@@ -11,8 +11,8 @@ const FOCUS_STEPS = { ArrowDown: 1, ArrowUp: -1, ArrowRight: 1, ArrowLeft: -1 };
  * @property {string} label
  * @property {() => void} action Is called just before the menu closes.
  * @property {string} [about] A sentence that explains the action.
- * @property {string} [group] The heading of the row in which the action is a small button. Without
- *   a group, it is a large button at the top.
+ * @property {string} [group] The heading of its group. Only a menu without groups has large
+ *   buttons, with room for the explanations.
  * @property {string | false} [look] A CSS class of the button.
  * @property {() => void} [onPress] Is called when the mouse button goes down, before `action`.
  */
@@ -63,12 +63,15 @@ export function closeMenu() {
 }
 
 /**
- * Returns the large buttons, and then a row of small buttons for each group.
+ * Returns the buttons without a group, and then those of each group.
  * @param {MenuAction[]} actions
  */
 function actionButtons(actions) {
-  const buttonsOf = (group) => actions.filter((action) => action.group === group).map(actionButton);
   const groups = new Set(actions.flatMap((action) => action.group ?? []));
+  const buttonsOf = (group) =>
+    actions
+      .filter((action) => action.group === group)
+      .map((action) => actionButton(action, { hasRoom: groups.size === 0 }));
   const rows = [...groups].map((group) =>
     html(
       "div",
@@ -77,17 +80,22 @@ function actionButtons(actions) {
       html("div", { class: "tools" }, buttonsOf(group)),
     ),
   );
-  return [html("div", { class: "large" }, buttonsOf(undefined)), rows];
+  if (groups.size === 0) return html("div", { class: "large" }, buttonsOf(undefined));
+  return html(
+    "div",
+    { class: "groups" },
+    html("div", { class: "tools" }, buttonsOf(undefined)),
+    rows,
+  );
 }
 
 /** @param {MenuAction} action */
-function actionButton({ label, about, group, look, action, onPress }) {
+function actionButton({ label, about, look, action, onPress }, { hasRoom }) {
   const choose = () => {
     action();
     closeMenu();
   };
-  // Only a large button has room for its explanation.
-  const isExplained = Boolean(about) && !group;
+  const isExplained = Boolean(about) && hasRoom;
   const content = isExplained ? [html("strong", {}, label), html("small", {}, about)] : label;
   return button(content, choose, {
     class: classes(look),

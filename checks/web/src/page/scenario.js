@@ -16,6 +16,11 @@ export function newCluster(size, rest = "wait 3s") {
   return `up ${size} ${TEACHING_FLAGS.join(" ")}\n${rest}\n`;
 }
 
+/** Returns the number of servers with which a scenario starts. */
+export function clusterSize(text) {
+  return Number(/^up\s+(\d+)/m.exec(text)?.[1]);
+}
+
 /** Returns the same scenario with another number of servers at its start. */
 export function resizedCluster(text, size) {
   return text.replace(/^up\s+\d+/m, `up ${size}`);
@@ -115,6 +120,11 @@ export function extended(run, us) {
   return `${[...earlierRows, longerWait].join("\n")}\n`;
 }
 
+/** Returns the servers that a scenario has removed, so that no later line can name them. */
+export function removedServers(text) {
+  return text.match(/(?<=^\s*remove\s+)n\d+/gm) ?? [];
+}
+
 /** Returns the name of the disabled rule, if there is one. */
 export function disabledRule(text) {
   return /^up\b.*--without[ =](\S+)/m.exec(text)?.[1];
@@ -144,6 +154,13 @@ export function writeLine(run, server) {
 export function readLine(run, server) {
   const number = clientActions(run).filter((action) => action === "get").length + 1;
   return `get x${server ? ` to ${server}` : ""} as r${number}`;
+}
+
+/**
+ * Returns a request that does not wait for a leader, or `null` if the line is none that does.
+ */
+export function withoutWaiting(line) {
+  return /^(put|get) .* to leader /.test(line) ? line.replace(" to leader", "") : null;
 }
 
 /** @param {Run} run */

@@ -64,6 +64,7 @@ export class Screen {
     };
     const demo = mount(find("#demo"), stream, {
       isEmbedded: true,
+      isBrief: true,
       hasNoKeys: true,
       onServerClick: () => onClick(demo.time),
       onMore: () => {

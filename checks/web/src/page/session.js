@@ -18,6 +18,7 @@ import {
   lastActionTime,
   seedOf,
   upTo,
+  withoutWaiting,
 } from "#page/scenario.js";
 
 /** Simulated time that playback adds to the scenario at once, in microseconds. */
@@ -214,12 +215,23 @@ export class Session {
    */
   async addLine(line) {
     const { actionTime, textSoFar } = this;
-    const run = await this.#simulateInstead(this.#withLine(line));
+    const run = await this.#simulateLine(line);
 
     // A refusal among the earlier lines belongs to the scenario, and stays in it.
     const earlierLines = textSoFar.split("\n").length;
     if (run.refusal?.line > earlierLines) throw new Refusal(run.refusal.error, run.refusal.line);
     this.#adopt(run, actionTime);
+  }
+
+  /** If a request has waited for a leader in vain, it is sent all the same, and is seen to fail. */
+  async #simulateLine(line) {
+    try {
+      return await this.#simulateInstead(this.#withLine(line));
+    } catch (error) {
+      const request = withoutWaiting(line);
+      if (!request || !(error instanceof Refusal)) throw error;
+      return this.#simulateInstead(this.#withLine(request));
+    }
   }
 
   /** Replaces the scenario, with `time` in the new address. If that fails, nothing changes. */

@@ -6,7 +6,7 @@
 /** @import { Session } from "#page/session.js" */
 /** @import { Viewer } from "#viewer/main.js" */
 import { address } from "#page/address.js";
-import { resizedCluster } from "#page/scenario.js";
+import { clusterSize, resizedCluster } from "#page/scenario.js";
 import { button } from "#page/widgets.js";
 import { html, withCode } from "#viewer/dom.js";
 
@@ -15,7 +15,7 @@ const OBSTACLES = {
   rules: "An attempt counts only with the same rules as the lesson. Enable the rule again.",
   seed: "This cluster was made for another name, so it does not count for you. Press “Start over”.",
 };
-const CLOCK_NOTE = "The clock has stopped. Take the next step, or press play to let time pass.";
+const CLOCK_NOTE = "The cluster is waiting for your next step.";
 
 /**
  * Returns the form that asks for the learner's name, in place of the first task.
@@ -45,32 +45,38 @@ export class TaskView {
   buttons;
 
   #lesson;
+  #learner;
   #addressBar;
+  #required;
   #wasSolvedBefore;
   #goalItems;
   #response = html("p", { id: "response" });
-  #hintButton = button("Hint", () => this.#request("hint"));
+  #hintButton = button("Hint", () => this.#showHint());
 
   /** What the stage shows. `openGoal` is the index of the first open goal, or -1. */
-  #status = { openGoal: 0, obstacle: null, hasClockStopped: false };
-  /** @type {"hint" | "sizes" | null} What the learner has asked for, until the next goal. */
-  #requested = null;
+  #status = { openGoal: 0, obstacle: null, advice: null, hasActed: false, hasClockStopped: false };
+  /** Number of servers with which the present attempt has started. */
+  #size = 0;
+  /** True from a click on "Hint" until the next goal. */
+  #wantsHint = false;
   /** Describes the response that is shown. Screen readers announce every change of it. */
   #shownResponse = "";
 
   /**
    * @param {Lesson} lesson
-   * @param {{ learner: Learner, addressBar: AddressBar }} surroundings
+   * @param {{ learner: Learner, addressBar: AddressBar, required: string[] }} surroundings
    */
-  constructor(lesson, { learner, addressBar }) {
+  constructor(lesson, { learner, addressBar, required }) {
     this.#lesson = lesson;
+    this.#learner = learner;
     this.#addressBar = addressBar;
+    this.#required = required;
     this.#wasSolvedBefore = Boolean(learner.solved[lesson.source]);
     this.#goalItems = lesson.goals.map((goal) => html("li", {}, goal.text));
 
     const goals = html("ol", { class: "goals", "aria-label": "Goals" }, this.#goalItems);
     this.content = [goals, this.#response];
-    this.buttons = [this.#hintButton, button("Start over", () => this.#request("sizes"))];
+    this.buttons = [this.#hintButton, button("Start over", () => this.#startOver(this.#size))];
   }
 
   get isSolved() {
@@ -90,20 +96,20 @@ export class TaskView {
     }
 
     const openGoal = areReached.indexOf(false);
-    if (openGoal !== this.#status.openGoal) this.#requested = null;
+    if (openGoal !== this.#status.openGoal) this.#wantsHint = false;
+    const advice = run.advised.findLast(({ position }) => position < viewer.moment)?.text;
     const hasActed = run.lines.length > this.#lesson.slide.scenario.split("\n").length;
     const hasClockStopped = hasActed && viewer.isAtEnd && !viewer.isPlaying;
-    this.#status = { openGoal, obstacle, hasClockStopped };
+    this.#status = { openGoal, obstacle, advice, hasActed, hasClockStopped };
+    this.#size = clusterSize(run.text);
 
-    this.#hintButton.disabled = !this.#lesson.goals[openGoal]?.hint;
+    this.#hintButton.disabled = !advice && !this.#lesson.goals[openGoal]?.hint;
     this.#drawResponse();
   }
 
-  /** @param {"hint" | "sizes"} request */
-  #request(request) {
-    this.#requested = request;
+  #showHint() {
+    this.#wantsHint = true;
     this.#drawResponse();
-    this.#response.querySelector("button")?.focus({ preventScroll: true });
   }
 
   #drawResponse() {
@@ -115,20 +121,30 @@ export class TaskView {
   }
 
   #responseParts() {
-    const { openGoal, obstacle, hasClockStopped } = this.#status;
-    if (this.#requested === "sizes") return ["Start over with ", ...this.#sizeButtons()];
+    const { openGoal, obstacle, advice, hasActed, hasClockStopped } = this.#status;
     if (obstacle) return [OBSTACLES[obstacle]];
     if (this.isSolved) {
-      return [html("b", { class: "right" }, "Solved."), ...this.#handInLink("main")];
+      return [html("b", { class: "right" }, this.#solvedText), ...this.#handInLink("main")];
     }
 
-    if (this.#requested === "hint") {
-      return [html("b", {}, "Hint: "), ...withCode(this.#lesson.goals[openGoal].hint)];
+    // Advice for this very situation comes unasked, but only once the cluster has settled.
+    const hint = advice ?? this.#lesson.goals[openGoal].hint;
+    if (this.#wantsHint || (advice && hasClockStopped)) {
+      return [html("b", {}, "Hint: "), ...withCode(hint)];
     }
     if (hasClockStopped) return [CLOCK_NOTE];
-    return this.#wasSolvedBefore
+
+    const history = this.#wasSolvedBefore
       ? ["You have solved this task before.", ...this.#handInLink()]
       : [];
+    return hasActed ? history : [...history, ...this.#otherSizeButtons()];
+  }
+
+  get #solvedText() {
+    const { solved } = this.#learner;
+    const isRequired = this.#required.includes(this.#lesson.source);
+    const isComplete = isRequired && this.#required.every((name) => solved[name]);
+    return isComplete ? "Solved. All required tasks are done." : "Solved.";
   }
 
   /** Returns the link to this task's place in the hand-in, if it has one. */
@@ -139,15 +155,18 @@ export class TaskView {
     return [" ", html("a", { class: look, href }, "Explain it in your hand-in")];
   }
 
-  #sizeButtons() {
+  #otherSizeButtons() {
+    const others = this.#lesson.sizes.filter((size) => size !== this.#size);
+    return others.map((size) =>
+      button(`Use ${size} servers instead`, () => this.#startOver(size), { class: "aside" }),
+    );
+  }
+
+  /** Opens the task on a new cluster of this size, or of the lesson's own if it offers no such. */
+  #startOver(size) {
     const { sizes, source, slide, number } = this.#lesson;
-    const startOver = (size) => {
-      this.#requested = null;
-      this.#drawResponse();
-      const resized = resizedCluster(slide.scenario, size);
-      const scenario = resized === slide.scenario ? undefined : resized;
-      this.#addressBar.visit({ lesson: source, scenario, slide: number });
-    };
-    return sizes.map((size) => button(`A new cluster of ${size}`, () => startOver(size)));
+    const isResized = sizes.includes(size) && size !== clusterSize(slide.scenario);
+    const scenario = isResized ? resizedCluster(slide.scenario, size) : undefined;
+    this.#addressBar.visit({ lesson: source, scenario, slide: number });
   }
 }

@@ -1,6 +1,7 @@
 // Small parts that the whole page uses: buttons, the notice, panels and downloads.
 
 import { isAbandoned, noticeOf } from "#page/engine.js";
+import { readingTime } from "#page/reading.js";
 import { html, withCode } from "#viewer/dom.js";
 
 /**
@@ -39,6 +40,16 @@ export function notifyQuietly(text, ...buttons) {
   placeNotice();
   const dismiss = button("×", () => notify(null), { "aria-label": "Dismiss" });
   notice.replaceChildren(html("span", {}, withCode(text)), ...buttons, dismiss);
+}
+
+/** Removes the present notice after the time that it takes to read it, unless another one comes. */
+export function expireNotice() {
+  const text = find("#notice span");
+  if (!text) return;
+  const remove = () => {
+    if (text.isConnected) notify(null);
+  };
+  setTimeout(remove, readingTime(text.textContent, 1));
 }
 
 /**

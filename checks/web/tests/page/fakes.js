@@ -82,8 +82,9 @@ function seededLesson(name = "") {
 }
 
 /**
- * Returns the run of a scenario, with one event for each line. n1 leads until it is killed, the
- * only goal is to kill n2, and the second slide plays only its first own event.
+ * Returns the run of a scenario, with one event for each line. n1 leads until it is killed, no
+ * leader is found without n3, the only goal is to kill n2, and the second slide plays only its
+ * first own event.
  */
 export function play(text) {
   const lines = [];
@@ -91,7 +92,7 @@ export function play(text) {
   for (const [index, row] of text.split("\n").entries()) {
     const [kind, ...words] = row.replace(/#.*/, "").trim().split(" ");
     if (!kind || kind === "say") continue;
-    if (kind === "nonsense") throw new Refusal("nonsense is not a command", index + 1, "No.");
+    refuseIfImpossible(text, row, index + 1);
 
     const start = time;
     if (kind === "wait" || kind === "expect") {
@@ -120,6 +121,11 @@ export function play(text) {
     reached: [text.includes("kill n2") ? {} : null],
     scenes: [null, text === LESSON.slides[1].scenario ? { from: 2, to: 3 } : null, null],
   };
+}
+
+function refuseIfImpossible(text, row, line) {
+  if (row.startsWith("nonsense")) throw new Refusal("nonsense is not a command", line, "No.");
+  if (row.includes("to leader") && text.includes("kill n3")) throw new Refusal("no leader", line);
 }
 
 /** Follows a link, and returns the session with its surroundings. Set `stage.time` to seek. */

@@ -288,3 +288,15 @@ test("a delayed save reaches the address, unless it is cancelled", async (contex
   timers.runAll();
   assert.equal(addressBar.parts.at, "500");
 });
+
+test("a request waits for a leader, and is sent all the same if none comes", async () => {
+  for (const [fault, request] of [
+    ["kill n1", "put x 1 to leader as w1"],
+    ["kill n3", "put x 1 as w1"],
+  ]) {
+    const { session, stage } = await openSession({ scenario: `up 3\n${fault}\nwait 1s` });
+    stage.time = 1000;
+    await session.addLine("put x 1 to leader as w1");
+    assert.ok(session.run.text.includes(request), session.run.text);
+  }
+});

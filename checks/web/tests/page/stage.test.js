@@ -3,12 +3,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { serverChoices } from "#page/choices.js";
+import { canHeal, serverChoices } from "#page/choices.js";
 import { PartitionPlan } from "#page/partition.js";
+import { removedServers } from "#page/scenario.js";
 import { Introduced } from "#viewer/introduced.js";
-import { membersText } from "#viewer/members.js";
 import { Timeline } from "#viewer/timeline.js";
-import { roleName } from "#viewer/words.js";
+import { failureText, mainReason, membersText, plainText, roleName } from "#viewer/words.js";
 
 const NAMES = ["n1", "n2", "n3", "n4", "n5"];
 const FOLLOWER = {
@@ -113,4 +113,46 @@ test("a partition ends the one before it, unless that would also repair a disk",
   const slowDisk = { repair: "heal" };
   assert.match(new PartitionPlan(NAMES, "n1", [cut]).lines, /^heal\npartition/);
   assert.match(new PartitionPlan(NAMES, "n1", [cut, slowDisk]).lines, /^partition/);
+});
+
+test("of a new action, only the choice that matters is marked", () => {
+  const names = ["members", "slow-disk"];
+  const menu = menuOf({ ...FOLLOWER, learners: ["n2"] }, { introduced: names, introduces: names });
+  assert.deepEqual(labelsOf(menu.filter(({ look }) => look)), ["Promote", "Very slow (2.5 s)"]);
+});
+
+test("healing is not offered for a server that is down", () => {
+  assert.ok(!canHeal([{ repair: "start n1" }]));
+  assert.ok(canHeal([{ repair: "heal" }]));
+});
+
+test("a lesson gives one reason for an event, and cites nothing", () => {
+  const reasons = [
+    "n1 moves to term 2, because n2 is in that newer term (§5.1)",
+    "n1 deletes its log from index 2 on, because it conflicts (§5.3)",
+    "n1 commits, because it counts 3 of 5 disks with index 9 (D 10.2.1)",
+  ];
+  assert.equal(mainReason(reasons), "n1 deletes its log from index 2 on, because it conflicts");
+  assert.equal(
+    mainReason(reasons.slice(2)),
+    "n1 commits, because so far it has heard from 3 of 5 servers with index 9",
+  );
+});
+
+test("a configuration in a sentence is put into words", () => {
+  assert.equal(plainText("n1 uses {n1 n2 | n3}"), "n1 uses (voters n1 n2, learner n3)");
+  assert.equal(plainText("3@1={n1 n2}"), "entry 3 of term 1 (voters n1 n2)");
+});
+
+test("a request that has not succeeded says why, in words that the learner has met", () => {
+  const refused = { answer: "failed", label: "failed: the server is not the leader" };
+  const everything = new Introduced();
+  assert.equal(failureText({ ...refused, server: "n2" }, everything), "not the leader");
+  assert.equal(failureText(refused, everything), "found no leader");
+  assert.equal(failureText({ answer: "unknown" }, everything), "no answer");
+  assert.equal(failureText(refused, new Introduced({ introduced: [] })), "not confirmed");
+});
+
+test("a server is out of a scenario after `remove`, but not after a mere proposal", () => {
+  assert.deepEqual(removedServers("up 5\nremove n2\npropose remove n3"), ["n2"]);
 });

@@ -3,24 +3,20 @@
 
 /** @import { LogEntry, ServerState } from "#viewer/stream.js" */
 import { html, textWidth } from "#viewer/dom.js";
-import { membersText } from "#viewer/members.js";
+import { membersText } from "#viewer/words.js";
 
 /** Maximum number of characters of a command that is shown on one line, in a large font. */
 const SHORT_COMMAND = 6;
 
 /** Font sizes of a label at which it must still fit into its cell. */
-const FONT_SIZES = { command: 1, change: 0.9, preparation: 0.7, other: 0.7 };
+const FONT_SIZES = { command: 1, change: 0.9, other: 0.8 };
 /** Maximum width of a label. A longer one is cut off. */
 const LABEL_WIDTH_MAX = 8;
 /** Width of each digit of a term. */
 const DIGIT_WIDTH = 1.3;
 
-/** Labels for the entries with which a leader prepares a change of the members. */
-const PREPARATIONS = {
-  "address-of": (server) => ["address", `of ${server}`],
-  probe: (server) => [server, "ready?"],
-  retire: (server) => [server, "leaves"],
-};
+/** The entries with which a leader prepares a change of the members. */
+const PREPARATION = /^(address-of|probe|retire)-n\d+$/;
 
 /**
  * Returns the lines of an entry's label, and its style, which is also a CSS class.
@@ -30,14 +26,13 @@ const PREPARATIONS = {
 export function entryLabel({ kind, value, change }) {
   if (change) return { lines: [change.text, change.detail], style: "change" };
   if (kind === "no-op") return { lines: ["no-op"], style: "other" };
-  if (kind === "session") return { lines: ["new", "client"], style: "other" };
+  if (kind === "session") return { lines: ["client"], style: "other" };
   if (kind === "command") {
     if (value.length <= SHORT_COMMAND) return { lines: [value], style: "command" };
     return { lines: value.replace("=", "=\n").split("\n"), style: "other" };
   }
 
-  const [, purpose, server] = /^(address-of|probe|retire)-(n\d+)$/.exec(value) ?? [];
-  if (purpose) return { lines: PREPARATIONS[purpose](server), style: "preparation" };
+  if (PREPARATION.test(value)) return { lines: ["setup"], style: "other" };
 
   // The keys of a measurement mean nothing to the reader.
   if (value.startsWith("measure/")) return { lines: ["write"], style: "other" };
@@ -64,7 +59,9 @@ export function entryContent(entry, { showsTerm }) {
  */
 export function entryWidth(entry, { isStacked }) {
   const { lines, style } = entryLabel(entry);
-  const [first, ...others] = lines;
+  const [first, ...rest] = lines;
+  // Below a term, a change has no room for its second line.
+  const others = isStacked && style === "change" ? [] : rest;
   const isBold = style === "command" || style === "change";
   const widths = [
     emWidth(first, FONT_SIZES[style], isBold ? 700 : 400),

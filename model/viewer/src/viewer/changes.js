@@ -1,9 +1,8 @@
 // Sentences about the difference between two states of a server.
 
 /** @import { ServerState } from "#viewer/stream.js" */
-import { membersText } from "#viewer/members.js";
 import { contains, deletedEntries, hasGrantedVote, statusOf } from "#viewer/raft.js";
-import { contentText, counted, writeText } from "#viewer/words.js";
+import { contentText, counted, membersText, writeText } from "#viewer/words.js";
 
 const NEW_STATUS = { down: "goes down", paused: "is paused", running: "is running" };
 const NEW_ROLE = {

@@ -1,22 +1,31 @@
 // The client on the stage, and the list of its last requests.
 
+/** @import { Introduced } from "#viewer/introduced.js" */
 /** @import { Timeline } from "#viewer/timeline.js" */
 import { html, icon, svg } from "#viewer/dom.js";
-import { Path } from "#viewer/geometry.js";
+import { Path, RADIUS } from "#viewer/geometry.js";
+import { failureText } from "#viewer/words.js";
 
 const POSITION = { x: 34, y: 30 };
 /** Height at which the list of requests begins. */
 const LIST_TOP = 60;
 const REQUESTS_SHOWN = 3;
+/** Distances from the list of requests at which an arrow may bend, in the order of preference. */
+const BENDS = [50, 100, 150, 200, 250];
 
 export class Client {
   layer = svg("g");
   list = html("ul", { class: "rv-requests", "aria-label": "Requests of clients" });
   #timeline;
+  #introduced;
 
-  /** @param {Timeline} timeline */
-  constructor(timeline) {
+  /**
+   * @param {Timeline} timeline
+   * @param {Introduced} introduced
+   */
+  constructor(timeline, introduced) {
     this.#timeline = timeline;
+    this.#introduced = introduced;
   }
 
   /**
@@ -29,7 +38,8 @@ export class Client {
       .filter((request) => request.from <= moment)
       .slice(-REQUESTS_SHOWN)
       .reverse();
-    this.list.replaceChildren(...requests.map((request) => listItem(request, moment, positions)));
+    const items = requests.map((request) => listItem(request, moment, positions, this.#introduced));
+    this.list.replaceChildren(...items);
 
     // An arrow points to the server while a request is open, and back when it is answered.
     const arrows = [];
@@ -37,7 +47,9 @@ export class Client {
       const target = this.#target(request, moment, positions);
       const wasAnsweredEarlier = request.to < moment;
       if (!target || wasAnsweredEarlier) continue;
-      arrows.push(requestArrow(target, listWidth, { isAnswer: request.to === moment }));
+      const others = [...positions.values()].filter((position) => position !== target);
+      const bend = bendOf(target, others, listWidth);
+      arrows.push(requestArrow(target, bend, { isAnswer: request.to === moment }));
     }
 
     const figure = svg("g", { transform: "translate(18 8)" }, icon("client", 32));
@@ -60,37 +72,60 @@ export class Client {
   }
 }
 
-/** Draws an arrow between the client and a server. It bends if the list of requests is in its way. */
-function requestArrow(server, listWidth, { isAnswer }) {
+/**
+ * Returns the control point of the curve from the client to a server. The curve bends as far as it
+ * must to pass the list of requests and, if possible, the `others` among the servers.
+ */
+function bendOf(server, others, listWidth) {
   const slope = (server.y - POSITION.y) / (server.x - POSITION.x);
   const crossesList = listWidth > 0 && POSITION.y + slope * (listWidth - POSITION.x) > LIST_TOP;
-  const bend = crossesList
-    ? { x: listWidth + 50, y: POSITION.y }
-    : new Path(POSITION, server).at(0.5);
+  const bends = BENDS.map((distance) => ({ x: listWidth + distance, y: POSITION.y }));
+  if (!crossesList) bends.unshift(new Path(POSITION, server).at(0.5));
 
+  const isClear = ({ x, y }) =>
+    others.every((other) => Math.hypot(other.x - x, other.y - y) > RADIUS);
+  return bends.find((bend) => curvePoints(bend, server).every(isClear)) ?? bends[0];
+}
+
+/** Returns some points on the quadratic curve from the client to a server. */
+function curvePoints(bend, server) {
+  return Array.from({ length: 20 }, (_, step) => {
+    const part = step / 20;
+    const mix = (start, middle, end) =>
+      (1 - part) ** 2 * start + 2 * part * (1 - part) * middle + part ** 2 * end;
+    return { x: mix(POSITION.x, bend.x, server.x), y: mix(POSITION.y, bend.y, server.y) };
+  });
+}
+
+/** Draws an arrow between the client and a server. */
+function requestArrow(server, bend, { isAnswer }) {
   const ends = [new Path(POSITION, bend).at(0), new Path(server, bend).at(0)];
   const [tail, head] = isAnswer ? ends.reverse() : ends;
   const d = `M${tail.x} ${tail.y}Q${bend.x} ${bend.y} ${head.x} ${head.y}`;
   return svg("path", { class: "rv-trace rv-asks", d, "marker-end": "url(#rv-head)" });
 }
 
-function listItem(request, moment, positions) {
+function listItem(request, moment, positions, introduced) {
   const isAnswered = request.to <= moment;
-  const { look, text } = isAnswered ? outcome(request) : { look: "rv-waiting", text: "waiting …" };
+  const { look, text, duration } = isAnswered
+    ? outcome(request, introduced)
+    : { look: "rv-waiting", text: "waiting …", duration: null };
   const server = positions.has(request.server) && html("span", {}, ` → ${request.server}`);
   return html(
     "li",
     { class: look, title: isAnswered && request.label },
     request.text,
     server,
-    html("b", {}, text),
+    html("b", {}, text, duration && html("small", {}, ` · ${duration}`)),
   );
 }
 
-function outcome({ answer, violation, isDone, tookUs }) {
+function outcome(request, introduced) {
+  const { answer, violation, isDone, tookUs } = request;
   if (violation) return { look: "rv-stale", text: `stale: ${answer}` };
-  if (!isDone) return { look: "rv-unconfirmed", text: answer };
+  if (!isDone) return { look: "rv-unconfirmed", text: failureText(request, introduced) };
 
   const milliseconds = (tookUs / 1000).toFixed(tookUs < 10_000 ? 1 : 0);
-  return { look: "rv-done", text: `${answer} · ${milliseconds} ms` };
+  const text = answer === "done" ? "confirmed" : answer;
+  return { look: "rv-done", text, duration: `${milliseconds} ms` };
 }

@@ -2,7 +2,7 @@
 
 /** @import { Timeline } from "#viewer/timeline.js" */
 import { html, icon, withCode } from "#viewer/dom.js";
-import { plainText, violationText } from "#viewer/words.js";
+import { mainReason, plainText, violationText } from "#viewer/words.js";
 
 /** Minimum distance of the current event from the edges of the list, in pixels. */
 const MARGIN = 30;
@@ -89,12 +89,29 @@ export function describeEvent(timeline, moment) {
   const reasons = (event.because ?? []).map((reason) =>
     html("p", { class: "rv-because" }, withCode(`${plainText(reason)}.`)),
   );
-  const violation =
-    event.violation &&
-    html("p", { class: "rv-violated" }, withCode(violationText(event.violation)));
 
   return [
     html("span", { class: `rv-time rv-in-${timeline.unit}` }, time, mark),
-    html("div", {}, label, effects, reasons, violation),
+    html("div", {}, label, effects, reasons, violationLine(event)),
   ];
+}
+
+/**
+ * Like `describeEvent`, but with only one sentence for what has happened, and one for why.
+ * @param {Timeline} timeline
+ */
+export function summarizeEvent(timeline, moment) {
+  const event = timeline.event(moment);
+  if (event.violation) return [violationLine(event)];
+
+  // The label of a delivery names the kind of message, which says less than its effect.
+  const [effect = event.label] = timeline.delivered(moment) ? timeline.effects(moment) : [];
+  const reason = mainReason(event.because ?? []);
+  const lines = [html("p", { class: "rv-effect" }, effect)];
+  if (reason) lines.push(html("p", { class: "rv-because" }, withCode(`${reason}.`)));
+  return lines;
+}
+
+function violationLine({ violation = null }) {
+  return violation && html("p", { class: "rv-violated" }, withCode(violationText(violation)));
 }

@@ -7,10 +7,9 @@
 import { entryContent, entryLabel, entryWidth, snapshotBox, termClass } from "#viewer/cells.js";
 import { classes, html } from "#viewer/dom.js";
 import { legend } from "#viewer/legend.js";
-import { membersText } from "#viewer/members.js";
 import { contains, entryAt, isRetired, lastIndex, quorum } from "#viewer/raft.js";
 import { serverLook } from "#viewer/server.js";
-import { contentText, counted, roleName, voteText } from "#viewer/words.js";
+import { contentText, counted, membersText, roleName, voteText, writeText } from "#viewer/words.js";
 
 /** Minimum number of columns, so that the cells do not change their width with each new entry. */
 const COLUMNS_MIN = 6;
@@ -221,7 +220,7 @@ export class Grid {
 
   /** @param {ServerState} state */
   #rowHeading(name, state) {
-    const facts = this.#rowFacts(state).filter(Boolean);
+    const facts = this.#rowFacts(name, state).filter(Boolean);
     const summary = html(
       "span",
       {},
@@ -230,18 +229,35 @@ export class Grid {
     const title = [roleName(state, name), state.members && membersText(state.members)]
       .filter(Boolean)
       .join(" · ");
-    return html("div", { role: "rowheader", title }, html("b", {}, name), summary);
+    const stateMachine = this.#stateMachine(state);
+    return html("div", { role: "rowheader", title }, html("b", {}, name), summary, stateMachine);
+  }
+
+  /**
+   * Returns the last write that a server has applied. Once the logs show terms, it gives them its
+   * room.
+   * @param {ServerState} state
+   */
+  #stateMachine({ log, applied }) {
+    if (!this.#introduced.has("apply") || this.#introduced.has("term")) return null;
+    const write = log.findLast((entry) => entry.index <= applied && writeText(entry));
+    const text = write ? writeText(write).replace("=", " is ") : "empty";
+    return html("div", { class: "rv-applied" }, html("small", {}, "state machine"), text);
   }
 
   /**
    * Returns the lines beside a server's name. A line that has not been introduced is `false`.
    * @param {ServerState} state
    */
-  #rowFacts(state) {
+  #rowFacts(name, state) {
     if (isRetired(state)) return ["removed"];
 
     const introduced = this.#introduced;
-    const commit = introduced.has("commit") && introduced.has("no-op") && `commit ${state.commit}`;
+    // After a restart, commitIndex is 0, which would look as if entries were no longer committed.
+    const hasRestarted = this.#timeline.hasForgottenCommit(name, this.#moment);
+    const forgotten = state.status === "down" ? "down" : "restarted";
+    const commit =
+      introduced.has("commit") && (hasRestarted ? forgotten : `commit ${state.commit}`);
     const hasOtherVoters = state.voters && String(state.voters) !== String(this.#voters);
     if (hasOtherVoters && introduced.has("quorum")) {
       return [commit, html("em", {}, counted(state.voters.length, "voter"))];
@@ -254,10 +270,10 @@ export class Grid {
     const deletion = this.#timeline.deletionAt(name, this.#moment);
     const deleted = deletion && entryAt(deletion.entries, index);
     const isGone = deleted && deletion.done <= this.#moment;
-    const remains = isGone && remainsOf(deleted);
 
     const entry = entryAt(state.log, index);
     const isShown = entry && (entry.kind === "command" || this.#introduced.has("no-op"));
+    const remains = isGone && remainsOf(deleted, { isReplaced: isShown });
     if (isShown) return [this.#entryBox(entry, state, { isDoomed: deleted && !isGone }), remains];
     if (remains) return remains;
     return index <= lastIndex(state) && html("span", { title: "Older entries are not shown" }, "…");
@@ -269,21 +285,20 @@ export class Grid {
     const look = classes(
       "rv-entry",
       termClass(showsTerm ? entry.term : 1),
-      entryState && `rv-${entryState}`,
+      `rv-${entryState}`,
       isDoomed && "rv-doomed",
     );
 
     const description = `index ${entry.index}, term ${entry.term}${contentText(entry)}`;
-    const title = entryState ? `${description}, ${ENTRY_STATES[entryState]}` : description;
+    const title = this.#introduced.has("commit") && `${description}, ${ENTRY_STATES[entryState]}`;
     const style = `--width: ${entryWidth(entry, { isStacked: false })}`;
     return html("div", { class: look, title, style }, entryContent(entry, { showsTerm }));
   }
 
-  /** @returns {keyof ENTRY_STATES | null} `null` if the state has not been introduced. */
+  /** @returns {keyof ENTRY_STATES} */
   #entryState(entry, state) {
     if (!entry.durable && this.#introduced.has("disk")) return "unsynced";
-    if (!this.#introduced.has("commit")) return null;
-    if (entry.index <= state.commit) return "committed";
+    if (entry.index <= state.commit && this.#introduced.has("commit")) return "committed";
     return this.#timeline.isCommitted(entry, this.#moment) ? "elsewhere" : "uncommitted";
   }
 }
@@ -292,9 +307,11 @@ function headingRow(corner, headings) {
   return html("div", { role: "row" }, html("div", { role: "rowheader" }, corner), headings);
 }
 
-function remainsOf(entry) {
+/** Names a deleted entry. On top of its successor, that is worth it only if it had any content. */
+function remainsOf(entry, { isReplaced }) {
+  if (isReplaced && entry.kind === "no-op") return null;
   const [label] = entryLabel(entry).lines;
-  return html("del", { title: "This entry was deleted" }, `✗ ${label}`);
+  return html("del", { title: "This entry was deleted" }, `${isReplaced ? "was" : "✗"} ${label}`);
 }
 
 /**

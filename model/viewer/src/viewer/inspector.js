@@ -3,8 +3,7 @@
 /** @import { ServerState } from "#viewer/stream.js" */
 /** @import { Timeline } from "#viewer/timeline.js" */
 import { buttonRole, html } from "#viewer/dom.js";
-import { membersText } from "#viewer/members.js";
-import { roleName } from "#viewer/words.js";
+import { membersText, roleName, withPlainMembers } from "#viewer/words.js";
 
 export class Inspector {
   element = html("div", { class: "rv-panel", hidden: true });
@@ -39,7 +38,8 @@ export class Inspector {
 
     const rows = this.#factsAt(moment).map(([label, value]) => {
       const button = buttonRole(() => this.#seek(this.#whenSet(label, value, moment)));
-      const link = html("span", { title: "Show the event that set this", ...button }, value);
+      const attributes = { title: "Show the event that set this", ...button };
+      const link = html("span", attributes, withPlainMembers(value));
       return [html("dt", {}, label), html("dd", {}, link)];
     });
     const onclick = () => this.toggle(name, this.#moment);

@@ -2,8 +2,8 @@
 // picture leaves out all others.
 
 /**
- * @typedef {"role" | "term" | "timer" | "vote" | "heartbeat" | "commit" | "disk" | "progress" |
- *   "quorum" | "no-op" | "reasons"} SymbolName
+ * @typedef {"role" | "term" | "timer" | "vote" | "heartbeat" | "commit" | "apply" | "disk" |
+ *   "progress" | "quorum" | "no-op" | "reasons"} SymbolName
  * @typedef {"write" | "read" | "crash" | "isolate" | "partition" | "through" | "timeout" | "pause" |
  *   "members" | "slow-disk" | "clock" | "settings" | "links" | "messages" | "load" | "tools"
  *   } ActionName

@@ -11,7 +11,6 @@ import { html } from "#viewer/dom.js";
 const SAMPLES = [
   { symbol: "role", look: "rv-key-leader", meaning: "leader", isOnStage: true },
   { symbol: "timer", look: "rv-key-timer", meaning: "time until an election", isOnStage: true },
-  { symbol: "vote", look: "rv-key-vote", meaning: "vote", isOnStage: true },
   { symbol: "heartbeat", look: "rv-key-heartbeat", meaning: "heartbeat", isOnStage: true },
   { symbol: "term", look: "rv-key-term", text: "1", meaning: "term" },
   { symbol: "commit", look: "rv-entry rv-uncommitted", meaning: "uncommitted" },
@@ -28,6 +27,12 @@ const SAMPLES = [
   { symbol: "progress", look: "rv-next-index", meaning: "nextIndex" },
 ];
 
+/** What the look of an entry means to a learner who knows nothing of Raft yet. */
+const FIRST_SAMPLES = [
+  { look: "rv-entry rv-committed", meaning: "confirmed" },
+  { look: "rv-entry rv-uncommitted", meaning: "not confirmed" },
+];
+
 /** @param {Introduced} introduced */
 export function legend(introduced) {
   const shown = SAMPLES.filter(({ symbol, isOnStage }) =>
@@ -37,6 +42,11 @@ export function legend(introduced) {
     const sample = html("i", { class: `${look} rv-term-0` }, text);
     return html("span", { class: introduced.look(symbol) }, sample, meaning);
   });
+  if (!introduced.has("role")) {
+    for (const { look, meaning } of FIRST_SAMPLES) {
+      items.push(html("span", {}, html("i", { class: `${look} rv-term-0` }), meaning));
+    }
+  }
   if (introduced.isNew("no-op")) {
     const meaning = " the empty entry with which a leader starts";
     items.push(html("span", { class: "rv-new" }, html("b", {}, "no-op:"), meaning));

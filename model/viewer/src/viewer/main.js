@@ -4,7 +4,7 @@
 /** @import { Message, Stream, StreamEvent } from "#viewer/stream.js" */
 import { Curves } from "#viewer/curves.js";
 import { classes, html } from "#viewer/dom.js";
-import { EventList, describeEvent } from "#viewer/events.js";
+import { EventList, describeEvent, summarizeEvent } from "#viewer/events.js";
 import { Grid } from "#viewer/grid.js";
 import { Inspector } from "#viewer/inspector.js";
 import { Introduced } from "#viewer/introduced.js";
@@ -31,6 +31,8 @@ import { Timeline } from "#viewer/timeline.js";
  * @property {(event?: StreamEvent) => Node[]} [explain] Returns elements to show after the
  *   description of an event.
  * @property {Introduced} [introduced] The symbols to show. Without it, all are shown.
+ * @property {boolean} [isBrief] True if the page has captions of its own. An event then gets only
+ *   one line, and the slider has no marks.
  * @property {Element} [tools] An element to show beside the player.
  * @property {boolean} [hasNoKeys] True if the arrow keys and the space key keep their usual
  *   meaning.
@@ -98,7 +100,8 @@ export class Viewer {
     this.#events = new EventList(timeline, seek);
     this.#curves = new Curves(timeline);
     this.#lanes = new Lanes(timeline, seek, (axis) => this.#curves.resize(axis));
-    this.#player = new Player(timeline, introduced, {
+    this.#player = new Player(timeline, {
+      hasMarks: !options.isBrief,
       show: (moment) => this.#draw(moment),
       travel: (part) => this.#stage.travel(part),
       onMore: options.onMore,
@@ -378,8 +381,9 @@ export class Viewer {
     if (event && event === this.#captioned) return;
     this.#captioned = event;
 
+    const describe = this.#options.isBrief ? summarizeEvent : describeEvent;
     const description = event
-      ? describeEvent(timeline, moment)
+      ? describe(timeline, moment)
       : [html("p", { class: "rv-effect" }, "Nothing has happened yet.")];
     const explanation = this.#options.explain?.(event) ?? [];
     this.#caption.replaceChildren(...description, ...explanation);

@@ -2,6 +2,7 @@
 // difference: "add n4", "promote n4", "remove n2".
 
 /** @import { LogEntry, MemberChange, ServerState } from "#viewer/stream.js" */
+import { parseMembers } from "#viewer/raft.js";
 import { counted } from "#viewer/words.js";
 
 /** The configuration entries of a stream, each with what it changes. */
@@ -43,16 +44,6 @@ export class MemberChanges {
   }
 }
 
-/** Describes a configuration such as `{n1 n2 | n3}` as "voters n1 n2, learner n3". */
-export function membersText(configuration) {
-  const { voters, learners } = parse(configuration);
-  const list = (noun, names) => `${noun}${names.length === 1 ? "" : "s"} ${names.join(" ")}`;
-
-  const parts = [voters.length > 0 ? list("voter", voters) : "no voters"];
-  if (learners.length > 0) parts.push(list("learner", learners));
-  return parts.join(", ");
-}
-
 /**
  * Returns the difference between two configurations. The earlier one may be unknown.
  * @returns {MemberChange}
@@ -60,8 +51,8 @@ export function membersText(configuration) {
 function memberChange(previous, configuration) {
   if (!configuration.startsWith("{")) return namedChange(configuration);
 
-  const before = parse(previous ?? configuration);
-  const after = parse(configuration);
+  const before = parseMembers(previous ?? configuration);
+  const after = parseMembers(configuration);
   const added = after.all.filter((name) => !before.all.includes(name));
   const removed = before.all.filter((name) => !after.all.includes(name));
   const serversByVerb = {
@@ -97,11 +88,4 @@ function namedChange(text) {
 function effectOnVoters(before, after) {
   if (String(before.voters) === String(after.voters)) return "learner";
   return `${before.voters.length} → ${counted(after.voters.length, "voter")}`;
-}
-
-function parse(configuration) {
-  const [voters, learners = []] = configuration
-    .split("|")
-    .map((part) => part.match(/[^{}\s]+/g) ?? []);
-  return { voters, learners, all: [...voters, ...learners] };
 }

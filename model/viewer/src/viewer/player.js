@@ -1,6 +1,5 @@
 // The player: its slider, buttons and keys, and the loop that plays the film.
 
-/** @import { Introduced } from "#viewer/introduced.js" */
 /** @import { Timeline } from "#viewer/timeline.js" */
 import { html, icon } from "#viewer/dom.js";
 import { clamp } from "#viewer/numbers.js";
@@ -35,7 +34,6 @@ export class Player {
   isHeld = false;
 
   #timeline;
-  #introduced;
   #hooks;
   #places = [];
   /** Position in the film, in milliseconds. */
@@ -55,18 +53,19 @@ export class Player {
 
   /**
    * @param {Timeline} timeline
-   * @param {Introduced} introduced
-   * @param {object} hooks
-   * @param {(moment: number) => void} hooks.show Draws a moment.
-   * @param {(part: number) => void} hooks.travel Moves the messages towards the next moment.
-   * @param {() => void} [hooks.onMore] See the options of the viewer.
-   * @param {() => number} [hooks.onResume] See the options of the viewer.
+   * @param {object} options
+   * @param {boolean} options.hasMarks True if important events are marked on the slider.
+   * @param {(moment: number) => void} options.show Draws a moment.
+   * @param {(part: number) => void} options.travel Moves the messages towards the next moment.
+   * @param {() => void} [options.onMore] See the options of the viewer.
+   * @param {() => number} [options.onResume] See the options of the viewer.
    */
-  constructor(timeline, introduced, hooks) {
+  constructor(timeline, { hasMarks, ...hooks }) {
     this.#timeline = timeline;
-    this.#introduced = introduced;
     this.#hooks = hooks;
 
+    this.#marksAbove.hidden = !hasMarks;
+    this.#marksBelow.hidden = !hasMarks;
     this.#playButton.classList.add("rv-play");
     this.#slider.addEventListener("input", () =>
       this.seek(timeline.momentAtPlace(Number(this.#slider.value))),
@@ -110,10 +109,9 @@ export class Player {
     this.#slider.max = length;
     this.#slider.value = this.#places[this.moment];
 
-    const kindsAbove = ["violation", "deletion"];
-    if (this.#introduced.has("role")) kindsAbove.push("election");
+    const kindsAbove = ["violation", "deletion", "election"];
     const hasFewCommits = this.#momentsMarked("commit").length <= COMMIT_MARKS_MAX;
-    if (this.#introduced.has("commit") && hasFewCommits) kindsAbove.push("commit");
+    if (hasFewCommits) kindsAbove.push("commit");
     this.#marksAbove.replaceChildren(...this.#marks(kindsAbove));
     this.#marksBelow.replaceChildren(...this.#marks(["fault"]));
 

@@ -23,6 +23,14 @@ export function isRetired({ isRemoved = false, role, status }) {
   return isRemoved && (role === "follower" || status === "down");
 }
 
+/** Returns the servers of a configuration such as `{n1 n2 | n3}`. */
+export function parseMembers(configuration) {
+  const [voters, learners = []] = configuration
+    .split("|")
+    .map((part) => part.match(/[^{}\s]+/g) ?? []);
+  return { voters, learners, all: [...voters, ...learners] };
+}
+
 /** @param {LogEntry[]} log */
 export function entryAt(log, index) {
   return log.find((entry) => entry.index === index);

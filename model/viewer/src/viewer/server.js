@@ -13,9 +13,8 @@ import { roleName } from "#viewer/words.js";
 const TERM_TOP = 6;
 /** Position of the words about what is wrong with a server. */
 export const WARNING_POSITION = { x: 0, y: -RADIUS - 3 };
-/** Height of the row of a candidate's votes, and the room that each of them takes. */
-export const BALLOTS_Y = RADIUS + 4;
-export const BALLOT_SIZE = 14;
+/** Position of the number of a candidate's votes. */
+export const VOTES_POSITION = { x: 0, y: RADIUS + 3 };
 
 /**
  * Returns the CSS classes for a server's role and status, on the stage and beside its log.
@@ -74,24 +73,6 @@ function termPlate(term) {
     number,
   );
   return svg("g", { class: `rv-plate ${termClass(term)}` }, svg("path", { d: outline }), text);
-}
-
-/**
- * Draws a dot for each voter below a candidate. It is filled if the candidate has that vote.
- * @param {ServerState} state
- */
-export function ballots({ votes, voters = [], status }) {
-  if (!votes || status === "down") return [];
-  const middle = (voters.length - 1) / 2;
-  return voters.map((voter, index) => {
-    const look = classes("rv-ballot", votes.includes(voter) && "rv-granted");
-    return svg("circle", {
-      class: look,
-      cx: (index - middle) * BALLOT_SIZE,
-      cy: BALLOTS_Y,
-      r: 5.5,
-    });
-  });
 }
 
 /**

@@ -24,11 +24,11 @@ export function tagSize(text) {
 }
 
 /** Draws a few words on a colored plate, with its middle at a point. */
-export function tag(text, { x, y }) {
+export function tag(text, { x, y }, look = "rv-tag") {
   const { width, height } = tagSize(text);
   const plate = svg("rect", { x: x - width / 2, y: y - height / 2, width, height, rx: height / 2 });
   const label = svg("text", { x, y: y + 4, "font-size": 11, "text-anchor": "middle" }, text);
-  return svg("g", { class: "rv-tag" }, plate, label);
+  return svg("g", { class: look }, plate, label);
 }
 
 export function tooltip(text) {

@@ -9,17 +9,15 @@ import { linkKey } from "#viewer/network.js";
 import { clamp } from "#viewer/numbers.js";
 import { isRetired, quorum } from "#viewer/raft.js";
 import {
-  BALLOTS_Y,
-  BALLOT_SIZE,
+  VOTES_POSITION,
   WARNING_POSITION,
-  ballots,
   serverDisc,
   serverLook,
   serverWarning,
 } from "#viewer/server.js";
 import { tag, tagSize, tooltip } from "#viewer/shapes.js";
 import { Traffic } from "#viewer/traffic.js";
-import { counted, serverText } from "#viewer/words.js";
+import { counted, serverText, voteText } from "#viewer/words.js";
 
 /** Width of the client's column, in the stage's own units. */
 const CLIENT_WIDTH = 135;
@@ -58,6 +56,8 @@ export class Stage {
   #picture;
   #partitionLayer = svg("g");
   #linkLayer = svg("g");
+  /** The labels of links, which are drawn over the arrows. */
+  #labelLayer = svg("g", { "pointer-events": "none" });
   #voterCount = html("b");
   #quorumLine = html("p", { class: "rv-quorum" }, this.#voterCount);
   /** The element of each server. It is never replaced, so that it keeps the focus. */
@@ -71,7 +71,7 @@ export class Stage {
     this.#timeline = timeline;
     this.#introduced = introduced;
     this.#onLinkClick = onLinkClick;
-    this.#client = new Client(timeline);
+    this.#client = new Client(timeline, introduced);
     this.#traffic = new Traffic(timeline, introduced, onMessageClick);
     this.#quorumLine.hidden = !introduced.has("quorum");
     this.#voterCount.classList.toggle("rv-new", introduced.isNew("quorum"));
@@ -88,6 +88,7 @@ export class Stage {
       this.#linkLayer,
       this.#client.layer,
       this.#traffic.arrowLayer,
+      this.#labelLayer,
       this.#traffic.pillLayer,
       ...this.#serverElements.values(),
     ];
@@ -202,9 +203,11 @@ export class Stage {
     if (groups.length < 2) return;
 
     for (const [index, group] of groups.entries()) {
-      const { hasQuorum, text } = strengths[index];
+      const { running, hasQuorum, text } = strengths[index];
       const look = this.#introduced.has("quorum") && (hasQuorum ? "rv-majority" : "rv-minority");
-      this.#quorumLine.append(html("span", { class: look }, `${group.join(" ")}: ${text}`));
+      if (running.length > 0) {
+        this.#quorumLine.append(html("span", { class: look }, `${running.join(" ")}: ${text}`));
+      }
 
       // A very thick line through the servers looks like an island around them.
       const corners = group.map((name) => this.#positions.get(name)).map(({ x, y }) => `${x},${y}`);
@@ -213,27 +216,44 @@ export class Stage {
     }
   }
 
-  /** Draws the links inside each group. */
+  /** Draws the links inside each group, and the cuts between the groups. */
   #drawLinks(groups, faults, cutLinks) {
-    const lines = [];
-    const labels = [];
+    const { lines, labels } = this.#cutsBetween(groups);
     for (const [from, to] of groups.flatMap(pairs)) {
       const path = new Path(this.#positions.get(from), this.#positions.get(to));
       const fault = linkFault(from, to, faults, cutLinks);
-      lines.push(this.#link(from, to, path, fault));
+      lines.push(...this.#link(from, to, path, fault));
       if (fault) labels.push(this.#linkLabel(path, fault.text));
     }
 
+    this.#labelLayer.replaceChildren(...labels.filter(Boolean));
+
     // If nothing has changed, the old links stay, so that they keep the focus.
-    const layer = svg("g", {}, lines, labels);
+    const layer = svg("g", {}, lines);
     if (!layer.isEqualNode(this.#linkLayer)) this.#linkLayer.replaceChildren(...layer.children);
+  }
+
+  /** Draws the links between different groups as broken lines, and says "cut" on the outer ones. */
+  #cutsBetween(groups) {
+    const areApart = ([from, to]) =>
+      !groups.some((group) => group.includes(from) && group.includes(to));
+    const seats = [...this.#positions.keys()].filter((name) => groups.flat().includes(name));
+    const areNeighbors = (from, to) =>
+      [1, seats.length - 1].includes(seats.indexOf(to) - seats.indexOf(from));
+
+    const lines = [];
+    const labels = [];
+    for (const [from, to] of pairs(seats).filter(areApart)) {
+      const path = new Path(this.#positions.get(from), this.#positions.get(to));
+      lines.push(svg("line", { class: "rv-link rv-severed", ...lineEnds(path) }));
+      if (areNeighbors(from, to)) labels.push(this.#linkLabel(path, "cut"));
+    }
+    return { lines, labels };
   }
 
   /** Draws the line of a link. If links can be clicked, a wider, invisible line catches clicks. */
   #link(from, to, path, fault) {
-    const start = path.at(0);
-    const end = path.at(1);
-    const ends = { x1: start.x, y1: start.y, x2: end.x, y2: end.y };
+    const ends = lineEnds(path);
     const line = svg("line", { class: classes("rv-link", fault?.look), ...ends });
     if (!this.#onLinkClick) return [line];
 
@@ -265,12 +285,10 @@ export class Stage {
       const { x, y } = this.#positions.get(name);
       element.style.cssText = `transform: translate(${x}px, ${y}px)`;
 
-      const isActive = event?.server === name && !this.#timeline.isQuiet(this.moment);
       const isInViolation = event?.violation?.servers?.includes(name);
       const look = classes(
         "rv-server",
         serverLook(state, this.#introduced),
-        isActive && "rv-active",
         isInViolation && "rv-wrong",
       );
       element.setAttribute("class", look);
@@ -278,32 +296,22 @@ export class Stage {
 
       // A fault may be the cause of the violation, so its name comes first.
       const warning = serverWarning(name, state, event, faults) ?? (isInViolation && "violation");
+      const showsVotes = state.votes && state.status !== "down" && this.#introduced.has("vote");
       const parts = [
         this.#timerRing(name, state),
         ...serverDisc(name, state, this.#introduced),
-        ...this.#ballots(name, state),
-        this.#warningTag(name, warning),
+        showsVotes && this.#tagAt(name, voteText(state), VOTES_POSITION, "rv-tag rv-votes"),
+        warning && this.#tagAt(name, warning, WARNING_POSITION),
       ];
       element.replaceChildren(...parts.filter(Boolean));
     }
   }
 
-  /** Draws the votes of a candidate below it, and keeps labels away from them. */
-  #ballots(name, state) {
-    const dots = this.#introduced.has("vote") ? ballots(state) : [];
-    if (dots.length === 0) return [];
+  /** Draws a few words at an offset from the middle of a server, and keeps labels away from them. */
+  #tagAt(name, text, offset, look) {
     const { x, y } = this.#positions.get(name);
-    const size = { width: dots.length * BALLOT_SIZE, height: BALLOT_SIZE };
-    this.#obstacles.push({ x, y: y + BALLOTS_Y, ...size });
-    return dots;
-  }
-
-  /** Draws a warning above a server, if there is one, and keeps labels away from it. */
-  #warningTag(name, warning) {
-    if (!warning) return null;
-    const { x, y } = this.#positions.get(name);
-    this.#obstacles.push({ x, y: y + WARNING_POSITION.y, ...tagSize(warning) });
-    return tag(warning, WARNING_POSITION);
+    this.#obstacles.push({ x: x + offset.x, y: y + offset.y, ...tagSize(text) });
+    return tag(text, offset, look);
   }
 
   /** Draws the time that remains until an election as a ring, if it is known. */
@@ -323,6 +331,13 @@ export class Stage {
     this.#rings.push({ ring, timer });
     return ring;
   }
+}
+
+/** Returns the attributes of a line along a path. */
+function lineEnds(path) {
+  const start = path.at(0);
+  const end = path.at(1);
+  return { x1: start.x, y1: start.y, x2: end.x, y2: end.y };
 }
 
 /** Shortens a ring to the part of its timer that remains at a time. */

@@ -282,10 +282,16 @@ export class Timeline {
     const running = group.filter(
       (name) => voters.includes(name) && this.states[moment][name].status !== "down",
     );
-    const needed = quorum(voters);
-    const hasQuorum = running.length >= needed;
-    const count = `${running.length} of ${voters.length}`;
-    return { hasQuorum, text: `${count}, ${hasQuorum ? "has" : "lacks"} quorum ${needed}` };
+    const hasQuorum = running.length >= quorum(voters);
+    const text = `${running.length} of ${voters.length}, ${hasQuorum ? "a quorum" : "no quorum"}`;
+    return { running, hasQuorum, text };
+  }
+
+  /** Returns whether a server has restarted, and has not yet learned again what is committed. */
+  hasForgottenCommit(name, moment) {
+    const { commit, snapshot = 0 } = this.states[moment][name];
+    if (!this.hasClock || commit > snapshot) return false;
+    return this.states.slice(0, moment).some((states) => states[name].commit > commit);
   }
 
   /** Returns the faults that are in effect. */

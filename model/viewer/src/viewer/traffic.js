@@ -51,7 +51,10 @@ export class Traffic {
     this.#scene = scene;
     this.#pills = this.#layOut(scene.moment);
     this.#nextPills = null;
-    this.pillLayer.replaceChildren(...[...this.#pills.values()].map((pill) => pill.element));
+
+    // Dots come first, so that they pass behind the labels.
+    const pills = [...this.#pills.values()].sort((a, b) => a.hasLabel - b.hasLabel);
+    this.pillLayer.replaceChildren(...pills.map((pill) => pill.element));
 
     this.arrowLayer.replaceChildren();
     const arrived = this.#shownArrival(scene.moment);
@@ -89,7 +92,9 @@ export class Traffic {
     if (!message || !this.#isOnStage(message)) return null;
 
     const isTooFast = this.#scene.isPlaying && this.#timeline.hasClock;
-    return isTooFast || this.#timeline.network.isRoutine(message) ? null : message;
+    const isDull =
+      this.#timeline.network.isRoutine(message) && !this.#introduced.isNew("heartbeat");
+    return isTooFast || isDull ? null : message;
   }
 
   #isOnStage(message) {
@@ -99,10 +104,12 @@ export class Traffic {
     return this.#introduced.has("heartbeat") || !this.#timeline.network.isRoutine(message);
   }
 
-  /** Returns the label of a message. It names no index while the logs do not show any. */
+  /** Returns the label of a message. An index gets a "#", or is left out while the logs show none. */
   #label({ label }) {
-    if (this.#introduced.has("no-op")) return label;
-    return label.replace(/^append .*/, "copy").replace(/^has .*/, "got it");
+    const showsIndex = this.#introduced.has("no-op");
+    return label
+      .replace(/^append (.*)/, showsIndex ? "copy #$1" : "copy")
+      .replace(/^has (.*)/, showsIndex ? "got #$1" : "got it");
   }
 
   #path({ from, to }) {
@@ -134,7 +141,7 @@ export class Traffic {
         taken.push({ ...shape.spot, ...shape.size });
       }
       const element = this.#pill(message, fate, shape);
-      pills.set(message.id, { spot: shape.spot, path, fate, element });
+      pills.set(message.id, { ...shape, path, fate, element });
     }
     return pills;
   }

@@ -1,7 +1,8 @@
 // Words for servers, log entries, messages and times.
 
+/** @import { Introduced } from "#viewer/introduced.js" */
 /** @import { LogEntry, Message, ServerState } from "#viewer/stream.js" */
-import { isRetired } from "#viewer/raft.js";
+import { isRetired, parseMembers } from "#viewer/raft.js";
 
 const ROLES = {
   follower: "Follower",
@@ -38,6 +39,16 @@ export function voteText(state) {
   return state.vote ? `voted ${state.vote}` : "no vote";
 }
 
+/** Describes a configuration such as `{n1 n2 | n3}` as "voters n1 n2, learner n3". */
+export function membersText(configuration) {
+  const { voters, learners } = parseMembers(configuration);
+  const list = (noun, names) => `${noun}${names.length === 1 ? "" : "s"} ${names.join(" ")}`;
+
+  const parts = [voters.length > 0 ? list("voter", voters) : "no voters"];
+  if (learners.length > 0) parts.push(list("learner", learners));
+  return parts.join(", ");
+}
+
 /** Returns a time with its unit: "1.250 s" or "step 7". */
 export function timeText(time, unit) {
   if (unit === "step") return `step ${time}`;
@@ -72,8 +83,8 @@ export function contentText({ kind, value, change }) {
 }
 
 /**
- * Replaces the notation of traces by words: `2@1` is entry 2 of term 1, and `D 9.6` is a section of
- * Ongaro's dissertation.
+ * Replaces the notation of traces by words: `2@1` is entry 2 of term 1, `{n1 n2 | n3}` is a
+ * configuration, and `D 9.6` is a section of Ongaro's dissertation.
  */
 export function plainText(text) {
   const list = /\[\d+@[^\]]*\]/g;
@@ -83,11 +94,38 @@ export function plainText(text) {
   const inWords = (_, index, term, value) =>
     `entry ${index} of term ${term}${value ? ` (${value})` : ""}`;
 
-  return text
+  return withPlainMembers(text)
     .replace(list, withCommas)
     .replaceAll("0@0", "empty log")
     .replace(entry, inWords)
     .replace(/\bD (?=\d)/g, "dissertation ");
+}
+
+/** Replaces each configuration in a text by words. */
+export function withPlainMembers(text) {
+  const configuration = /=?\{n\d+(?: \|? ?n\d+)*\}/g;
+  return text.replace(configuration, (found) => {
+    const words = `(${membersText(found.replace("=", ""))})`;
+    return found.startsWith("=") ? ` ${words}` : words;
+  });
+}
+
+/**
+ * Returns the reason that matters most among those of an event, without its reference to the
+ * literature. General remarks, which have no "because", are left out.
+ * @param {string[]} reasons
+ */
+export function mainReason(reasons) {
+  const causal = reasons.filter((reason) => reason.includes(", because "));
+  const isDecisive = (reason) => /deletes|steps down|wins|vote/.test(reason.split(", because ")[0]);
+  const reason = causal.find(isDecisive) ?? causal[0];
+  if (!reason) return "";
+
+  // The logs show all copies of an entry, while a leader counts only those that it has heard of.
+  return plainText(reason.replace(/ \((§|D |dissertation )[^)]*\)/g, "")).replace(
+    /it counts (only )?(\d+ of \d+) disks with/,
+    "so far it has heard from $1$2 servers with",
+  );
 }
 
 /** Describes a violation in one sentence. */
@@ -114,4 +152,19 @@ export function serverText(name, state) {
     `committed up to ${state.commit}`,
   ];
   return `${name}: ${parts.join(", ")}`;
+}
+
+/**
+ * Says why a request has not succeeded.
+ * @param {{ answer: string, label?: string, server?: string }} request
+ * @param {Introduced} introduced
+ */
+export function failureText({ answer, label, server }, introduced) {
+  if (!introduced.has("role")) return "not confirmed";
+  if (answer === "unknown") return "no answer";
+
+  const reason = /failed: the server (is not the leader|is down)$/.exec(label)?.[1];
+  if (!reason) return answer;
+  if (!server) return "found no leader";
+  return reason === "is down" ? "server is down" : "not the leader";
 }

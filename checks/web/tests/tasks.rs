@@ -276,6 +276,11 @@ fn a_write_fails_in_the_minority_only_at_its_leader_or_for_want_of_one() {
         (SPLIT, "wait 4s; put x 1 to {follower-1}", false),
         (without_leader, "put x 1 to {follower-1}", true),
         (without_leader, "put x 1 to {follower-3}", false),
+        (
+            "partition {follower-1} | {follower-2},{follower-3},{follower-4}",
+            "wait 2s; put x 1 to {follower-1}",
+            false,
+        ),
     ] {
         let open = Task::new("minority", 0).open_goals(&format!("{partition}; {write}; wait 4s"));
         assert_eq!(open == 1, counts, "{partition}; {write}");

@@ -28,10 +28,11 @@ pub fn write_is_applied_everywhere(now: &Moment<'_>) -> Option<String> {
         let state = now.after.get(voter);
         state.is_some_and(|state| state.applied >= entry.index && contains(state, entry))
     };
-    newest.voters.iter().all(has_applied).then(|| {
+    let members = || newest.voters.iter().chain(&newest.learners);
+    members().all(has_applied).then(|| {
         format!(
             "all {} servers have applied {} at index {}",
-            newest.voters.len(),
+            members().count(),
             entry.value,
             entry.index
         )
@@ -174,7 +175,9 @@ pub fn majority_confirms_write_meanwhile(now: &Moment<'_>) -> Option<String> {
     events().find_map(|event| {
         let request = event.request.as_ref()?;
         let was_sent_since = event.at.saturating_sub(request.took_us) >= since;
-        (request.is_write && request.is_done && was_sent_since).then(|| {
+        let mut confirmed = now.observed.confirmed.iter();
+        let is_confirmed = request.is_done && confirmed.any(|write| write.at == event.at);
+        (is_confirmed && was_sent_since).then(|| {
             format!(
                 "during the same partition, the majority confirms “{}”",
                 request.text
@@ -221,10 +224,17 @@ fn side_lacks_leader(now: &Moment<'_>, name: &String, at: u64) -> bool {
     !has_had_leader && now.partition_start().is_some_and(|start| start <= since)
 }
 
-/// Counts the voters from which no cut link separates a server, whether or not they are running.
+/// Counts the voters that links connect with a server, directly or through others, whether or not they are running. A
+/// server whose neighbour reaches the majority is not in a minority: it may follow that neighbour.
 fn voters_on_side_of(now: &Moment<'_>, name: &String, state: &ServerState) -> usize {
-    let voters = state.voters.iter();
-    voters.filter(|voter| !now.is_cut(name, voter)).count()
+    let mut side = vec![name];
+    let is_next = |side: &[&String], voter: &String| {
+        !side.contains(&voter) && side.iter().any(|member| !now.is_cut(member, voter))
+    };
+    while let Some(voter) = state.voters.iter().find(|voter| is_next(&side, voter)) {
+        side.push(voter);
+    }
+    side.len()
 }
 
 // The cluster grows from 3 to 5
@@ -237,8 +247,14 @@ pub fn cluster_grows_to_5(now: &Moment<'_>) -> Option<String> {
     growth_to(now, 5)
 }
 
-/// Describes the last committed change of the voters, if it has added one voter, which made them `size`.
+/// Describes the last committed change of the voters, if it has added one voter, which made them `size`. The cluster must
+/// have begun with three.
 fn growth_to(now: &Moment<'_>, size: usize) -> Option<String> {
+    let founders = &now.observed.configurations.first()?.members.voters;
+    if founders.len() != VOTERS_MIN {
+        return None;
+    }
+
     let mut committed = now
         .observed
         .configurations

@@ -51,7 +51,7 @@ fn the_example_is_a_hand_in_that_solves_every_task() {
         dir,
         "assignment example.html --check --require elections",
         2,
-        "did you mean election",
+        "did you mean `election`",
     );
 
     // A forgotten --check must not overwrite a hand-in.

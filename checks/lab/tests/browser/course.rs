@@ -1,74 +1,200 @@
 //! The course, as a learner and a teacher use it.
 
-use std::fs;
+use std::collections::BTreeSet;
 
-use base64::prelude::{BASE64_STANDARD, Engine};
-use raftlab_web::lesson::{COURSE, Lesson, SlideKind};
+use raftlab_web::lesson::{BASIC_LESSONS, COURSE, Lesson, SlideKind};
 use serde_json::json;
 
-use crate::at_width;
-use crate::page::{END, ENTER, Lab, Page, TAB};
+use crate::in_window;
+use crate::page::{END, ENTER, LAPTOP, LEFT, Lab, PHONE, Page, TAB};
 
-/// For each lesson, clicks that come close to a solution, and clicks that solve the task. `Leader > Crash` uses the menu of
-/// the first server in that role, and `Pre-vote = off` changes a setting.
-#[rustfmt::skip]
-const ATTEMPTS: [(&str, &str); COURSE.len()] = [
-    ("Write", "n1 > Crash, Write, n2 > Crash, Write"),
-    ("Write, Follower > Crash, Down > Start again", "Follower > Crash, Write, Down > Start again"),
-    ("Leader > Crash, Down > Start again", "Leader > Isolate, Heal all"),
-    ("n2 > Isolate, n2 > Write through it", "n2 > Isolate, n2 > Write through it, Heal all"),
-    ("Write, Leader > Crash", "Follower > Isolate, Write, Heal all"),
-    ("Partition > Split the network, Write, Heal all", "Partition > Split the network, n4 > Write through it, Write, Heal all"),
-    ("n5 > Crash, n4 > Crash, Write", "n5 > Crash, n4 > Crash, n3 > Crash, Write, Down > Start again"),
-    ("n5 > Crash, n4 > Crash, n3 > Crash, Write, n3 > Start again",
-     "n5 > Crash, n4 > Crash, n3 > Crash, Write, n1 > Crash, n1 > Start again, n3 > Start again"),
-    ("Add a server, Follower > Remove, Write", "Add a server, Learner > Promote, Follower > Remove, Write"),
-    ("Leader > Slow disk, Leader > Isolate", "Leader > Very slow disk, Write"),
-    ("Heal all, Write", "Election timeout = 5 s, Write, n1 > Move to a fast disk, n2 > Move to a fast disk, \
-      n3 > Move to a fast disk, Write"),
-    ("Follower > Crash, Write, Write, Write, Down > Start again", "Follower > Crash, Add a server, Write, Write, Down > Start again"),
-    ("Follower > Isolate, Heal all", "Pre-vote = off, Follower > Isolate, Heal all"),
-    ("Read, Read mode = log, Read", "n1 > Slow disk, n2 > Slow disk, n3 > Slow disk, Read, Read mode = log, Read"),
-    ("n1 > Isolate, Write, n1 > Read through it", "n1 > Slow clock, n1 > Isolate, Write, n1 > Read through it"),
-    ("Partition > Split the network, n1 > Write through it",
-     "Add a server, Learner > Promote, Add a server, Learner > Promote, Partition > Split the network, n1 > Write through it"),
+/// Name of the learner. It is as long as a name may be, and must be escaped in HTML.
+pub const NAME: &str = "Augusta Ada King, Countess of <Lovelace>";
+
+/// Two attempts at the task of a lesson, as actions that are separated by commas.
+///
+/// `Follower > Crash` uses the menu of the first server in that role, `Pre-vote = on` changes a setting, and
+/// `Split off n1 n2` makes a partition. `Old` is the server that leads at the start, and `New` is any other leader.
+struct Attempts {
+    lesson: &'static str,
+    near_miss: &'static str,
+    solution: &'static str,
+}
+
+const ATTEMPTS: [Attempts; COURSE.len()] = [
+    Attempts {
+        lesson: "why",
+        near_miss: "Write",
+        solution: "n1 > Crash, Write, n2 > Crash, Write",
+    },
+    Attempts {
+        lesson: "write",
+        near_miss: "Follower > Crash, Write",
+        solution: "Write",
+    },
+    Attempts {
+        lesson: "election",
+        near_miss: "Leader > Crash",
+        solution: "Leader > Crash, Down > Restart",
+    },
+    Attempts {
+        lesson: "truncated",
+        near_miss: "Old > Isolate, Old > Write to it, Heal",
+        solution: "Old > Isolate, Old > Write to it, Old > Crash, Old > Restart, Heal",
+    },
+    Attempts {
+        lesson: "survives",
+        near_miss: "Write, Leader > Isolate",
+        solution: "Write, Leader > Crash",
+    },
+    Attempts {
+        lesson: "minority",
+        near_miss: "Partition > Split the network, New > Write to it",
+        solution: "Partition > Split the network, Old > Write to it, New > Write to it",
+    },
+    Attempts {
+        lesson: "commit-index",
+        near_miss: "Follower > Crash, Follower > Crash, Write",
+        solution: "Follower > Crash, Follower > Crash, Follower > Crash, Write, Down > Restart",
+    },
+    Attempts {
+        lesson: "figure-8",
+        near_miss: "Follower > Crash, Follower > Crash, Follower > Crash, Write, Down > Restart",
+        solution: "Follower > Crash, Follower > Crash, Follower > Crash, Write, Old > Crash, Old > Restart, \
+                   Down > Restart",
+    },
+    Attempts {
+        lesson: "membership",
+        near_miss: "Add a server, Add a server",
+        solution: "Add a server, Learner > Promote, Add a server, Learner > Promote",
+    },
+    Attempts {
+        lesson: "slow-disk",
+        near_miss: "Leader > Slow (0.2 s), Write",
+        solution: "Leader > Very slow (2.5 s), Write",
+    },
+    Attempts {
+        lesson: "flapping",
+        near_miss: "Election timeout = 5 s, Write",
+        solution: "Election timeout = 5 s, Leader > Very slow (2.5 s), Write, Leader > Move to a fast disk, \
+                   Election timeout = 1 s, Write",
+    },
+    Attempts {
+        lesson: "snapshot",
+        near_miss: "Follower > Crash, Write, Write, Write, Down > Restart",
+        solution: "Follower > Crash, Add a server, Write, Write, Down > Restart",
+    },
+    Attempts {
+        lesson: "pre-vote",
+        near_miss: "Follower > Isolate, Heal",
+        solution: "Follower > Isolate, Heal, Pre-vote = on, Follower > Isolate, Heal",
+    },
+    Attempts {
+        lesson: "reads",
+        near_miss: "Measure reads, Read mode = ReadIndex, Read",
+        solution: "Measure reads, Read mode = ReadIndex, Measure reads, Read mode = lease, Measure reads",
+    },
+    Attempts {
+        lesson: "lease",
+        near_miss: "Old > Isolate, Write, Old > Read from it",
+        solution: "Old > Slow clock, Old > Isolate, Write, Old > Read from it",
+    },
+    Attempts {
+        lesson: "bypassed",
+        near_miss: "Partition > Split the network, Old > Write to it",
+        solution: "Add a server, Learner > Promote, Add a server, Learner > Promote, \
+                   Split off Old Follower, Old > Write to it",
+    },
 ];
+
+/// How a test goes through the lessons.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Pace {
+    /// Skips to the end of each slide, and looks at it in one window.
+    Quick,
+    /// Watches each slide until it stops, and looks at it in windows of all sizes.
+    Thorough,
+}
+
+impl Pace {
+    fn check(self, page: &Page) {
+        match self {
+            Pace::Quick => page.check_screen(),
+            Pace::Thorough => page.check_screens(),
+        }
+    }
+}
 
 const IS_PAUSED: &str = "document.querySelector('[aria-label=\"Play (space)\"]')";
 
-/// Clicks, watches each action to its end, and has the session checked.
-fn attempt(page: &Page, clicks: &str) {
-    for action in clicks.split(", ") {
+/// Carries out actions that are written as in [`Attempts`], and skips to the end of each.
+fn attempt(page: &Page, actions: &str) {
+    let old_leader = page.leader(&[]);
+    for action in actions.split(", ") {
         if let Some((setting, value)) = action.split_once(" = ") {
             page.click("Settings");
             page.choose(setting, value);
             page.click("Restart with these");
+        } else if let Some(names) = action.strip_prefix("Split off ") {
+            let servers = names
+                .split(' ')
+                .map(|name| clickable(page, name, &old_leader));
+            split_off(page, &servers.collect());
         } else {
             for name in action.split(" > ") {
-                let server = page
-                    .servers()
-                    .into_iter()
-                    .find(|label| label.contains(&format!(": {name},")));
-                page.click(server.as_ref().map_or(name, |label| &label[..2]));
+                page.click(&clickable(page, name, &old_leader));
             }
         }
-        page.until("document.body.ariaBusy === 'false'");
-        page.press(END);
+        skip_to_end(page);
     }
-    page.click("Check");
 }
 
-fn start_over(page: &Page, cluster: &str) {
-    page.click("Start over");
-    page.evaluate("document.querySelector('#response').textContent = 'old'");
-    page.click(cluster);
-    page.until(&format!(
-        "!document.querySelector('#response').textContent && {IS_PAUSED}"
-    ));
+/// Returns the name of the server that `name` describes. Any other name is that of a button, and stays as it is.
+fn clickable(page: &Page, name: &str, old_leader: &str) -> String {
+    match name {
+        "Old" => old_leader.into(),
+        "New" => page.leader(&[old_leader]),
+        "Leader" | "Follower" | "Learner" | "Down" => page.wait(name, || {
+            let labels = page.servers();
+            let mut servers = labels.iter().filter_map(|label| label.split_once(": "));
+            let (server, _) = servers.find(|(_, state)| state.starts_with(name))?;
+            Some(server.into())
+        }),
+        _ => name.into(),
+    }
 }
 
-/// Plays the lessons from the first one on, answers their questions, and solves their tasks at the second attempt.
-fn learn(page: &Page, count: usize) {
+/// Makes a partition with these servers on one side, whichever sides the page suggests.
+fn split_off(page: &Page, servers: &BTreeSet<String>) {
+    page.click("Partition");
+    page.see("Split the network");
+    let first_side = page.evaluate(
+        "[...document.querySelectorAll('.sides > :first-child button')].map((button) => button.value)",
+    );
+    let suggested = serde_json::from_value(first_side).expect("names of servers");
+
+    for server in servers.symmetric_difference(&suggested) {
+        page.click(server);
+    }
+    page.click("Split the network");
+}
+
+/// Waits until the last action is simulated, and skips its playback.
+fn skip_to_end(page: &Page) {
+    page.until("document.body.ariaBusy === 'false'");
+    page.press(END);
+}
+
+/// Answers the question that precedes a learner's first task.
+fn give_name(page: &Page) {
+    page.see("what is your name?");
+    page.fill("Your name", NAME);
+    page.click("Start the task");
+    page.see("Your turn");
+}
+
+/// Takes the first `count` lessons, and solves their tasks at the second attempt.
+pub fn take_lessons(page: &Page, count: usize, pace: Pace) {
     page.click("Start the course");
     page.see("1 of");
     // The first slide shows nothing that has not been introduced.
@@ -76,174 +202,175 @@ fn learn(page: &Page, count: usize) {
         assert!(!page.text().contains(word), "{word}: {}", page.text());
     }
     page.choose("Speed", "fastest");
-    for ((name, _), (wrong, right)) in COURSE.iter().zip(ATTEMPTS).take(count) {
-        for slide in Lesson::open(name).expect(name).slides {
-            page.see(&slide.text);
-            page.until(IS_PAUSED);
-            for answer in &slide.answers {
-                page.click(&answer.text);
-                page.see(if answer.is_right { "Right." } else { "No." });
-            }
-            page.check_screens();
-            if slide.kind != SlideKind::Task {
-                page.click("Next");
-            }
-        }
 
-        // The task.
-        attempt(page, wrong);
-        page.see("Not yet.");
-        page.check_screens();
-        start_over(page, "The lesson's cluster");
-        attempt(page, right);
+    for (index, attempts) in ATTEMPTS[..count].iter().enumerate() {
+        let lesson = Lesson::open(attempts.lesson).expect(attempts.lesson);
+        watch_slides(page, &lesson, pace);
+        if index == 0 {
+            give_name(page);
+        }
+        page.see(&lesson.slides.last().expect("a task").text);
+        pace.check(page);
+
+        attempt(page, attempts.near_miss);
+        page.click("Hint");
+        page.see("Hint:");
+        assert!(!page.text().contains("Solved."), "{}", page.text());
+        pace.check(page);
+
+        // A new cluster has no action that could be undone.
+        page.click("Start over");
+        page.until("document.querySelector('[data-do=undo]').disabled");
+        attempt(page, attempts.solution);
         page.see("Solved.");
-        page.check_screens();
-        page.press(ENTER);
+        pace.check(page);
+
+        let is_last = index + 1 == COURSE.len();
+        page.click(if is_last { "Finish" } else { "Next lesson" });
     }
 }
 
-#[test]
-fn a_learner_takes_the_course_and_hands_in_one_page() {
-    at_width(1280, &Lab::file(), |lab, page| {
-        learn(page, COURSE.len());
-        assert_eq!(
-            page.evaluate(
-                "performance.getEntriesByType('resource').filter(({ name }) => /^(http|file)/.test(name))"
-            ),
-            json!([])
-        );
-
-        page.visit(&lab.url);
-        page.click("Hand-in");
-        page.fill("Your name", "Ada <Lovelace>");
-        let words =
-            "Any two majorities share one server, which remembers what was committed. ".repeat(3);
-        for (name, _) in COURSE {
-            page.fill(&Lesson::open(name).expect(name).title, &words);
+/// Plays the slides that precede the task, and tries every answer to their questions.
+fn watch_slides(page: &Page, lesson: &Lesson, pace: Pace) {
+    let slides = lesson.slides.iter();
+    for slide in slides.filter(|slide| slide.kind != SlideKind::Task) {
+        page.see(&slide.text);
+        if pace == Pace::Quick {
+            page.press(END);
         }
-        page.click("Save the hand-in");
-
-        let saved = lab.saved(page, "hand-in.html");
-        let file = lab.dir.path().join("hand-in.html");
-        fs::write(
-            concat!(env!("CARGO_TARGET_TMPDIR"), "/hand-in.html"),
-            &saved,
-        )
-        .expect("a copy to look at");
-        page.visit(&format!("file://{}", file.display()));
-        page.see("Ada <Lovelace>");
-        assert_eq!(page.text().matches(&words[..200]).count(), COURSE.len());
-        assert_eq!(saved.matches("not shown").count(), 0);
-
-        // A4 and Letter, in inches.
-        for (width, height) in [(8.27, 11.69), (8.5, 11.0)] {
-            let pdf = page.devtools(
-                "Page.printToPDF",
-                &json!({ "paperWidth": width, "paperHeight": height }),
-            );
-            let pdf = BASE64_STANDARD
-                .decode(pdf["data"].as_str().expect("a PDF"))
-                .expect("base64");
-            assert_eq!(
-                String::from_utf8_lossy(&pdf).matches("/MediaBox").count(),
-                1,
-                "pages"
-            );
+        page.until(IS_PAUSED);
+        for answer in &slide.answers {
+            page.click(&answer.text);
+            page.see(if answer.is_right { "Right." } else { "No." });
         }
+        pace.check(page);
+        page.click("Next");
+    }
+}
 
-        // The check ignores a changed name, but notices a changed session.
-        for (from, to, exit, said) in [
-            ("Ada", "Grace", 0, "15 of the course's 15"),
-            (
-                "skew n1 2%",
-                "skew n1 99%",
-                20,
-                "not shown: a read is stale",
-            ),
-            ("\"scenario\":", "", 65, "damaged"),
-        ] {
-            fs::write(&file, saved.replace(from, to)).expect("a file");
-            let (code, output) = lab.run(&["assignment", "hand-in.html", "--check"]);
-            assert!(code == Some(exit) && output.contains(said), "{output}");
-        }
-    });
+/// Goes straight to the task of each advanced lesson, and solves it.
+pub fn solve_advanced_tasks(page: &Page) {
+    for attempts in &ATTEMPTS[BASIC_LESSONS..] {
+        open_task(page, attempts.lesson);
+        attempt(page, attempts.solution);
+        page.see("Solved.");
+        page.check_screen();
+    }
+}
+
+/// Follows a link to the task of a lesson, for a learner who has given their name.
+fn open_task(page: &Page, name: &str) {
+    let slides = Lesson::open(name).expect(name).slides;
+    page.link(&json!({ "lesson": name, "slide": slides.len() }));
+    page.see(&slides.last().expect("a task").text);
 }
 
 #[test]
 fn the_grid_shows_the_leaders_progress_and_a_deleted_entry() {
-    at_width(1280, &Lab::file(), |_, page| {
-        page.link(&json!({ "lesson": "figure-8" }));
+    in_window(LAPTOP, &Lab::file(), |_, page| {
+        page.link(&json!({ "lesson": "membership" }));
         page.click("Text");
         let text = "# Mine\nsay Watch.\nup 3\nisolate leader\nput x 1 to leader\nwait 5s\nheal\nwait 300ms";
         page.fill("Scenario", text);
         page.click("Run this text");
         page.see("Watch.");
-        page.until("document.querySelector('.rv-table .rv-doomed, .rv-table del')");
-        page.until(IS_PAUSED);
+        page.press(END);
         for marker in ["matchIndex 2", "nextIndex 3"] {
             page.until(&format!(
                 "document.querySelectorAll('.rv-table [title^=\"{marker}\"]').length >= 2"
             ));
         }
+
+        page.wait("a deleted entry", || {
+            page.press(LEFT);
+            let deleted =
+                page.evaluate("document.querySelector('.rv-table .rv-doomed, .rv-table del')");
+            deleted.is_object().then_some(())
+        });
     });
 }
 
 #[test]
 fn the_course_starts_on_a_phone() {
-    at_width(400, &Lab::file(), |_, page| learn(page, 2));
+    in_window(PHONE, &Lab::file(), |_, page| {
+        take_lessons(page, 2, Pace::Thorough);
+    });
 }
 
 #[test]
 #[ignore = "slow"]
 fn the_whole_course_works_on_a_phone() {
-    at_width(400, &Lab::file(), |_, page| learn(page, COURSE.len()));
+    in_window(PHONE, &Lab::file(), |_, page| {
+        take_lessons(page, COURSE.len(), Pace::Thorough);
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_whole_course_fits_into_windows_of_three_sizes() {
+    in_window(LAPTOP, &Lab::file(), |_, page| {
+        take_lessons(page, COURSE.len(), Pace::Thorough);
+        page.see("You have solved all required tasks.");
+    });
 }
 
 #[test]
 fn a_task_is_solved_with_five_servers_and_the_keyboard_alone() {
-    at_width(1280, &Lab::file(), |_, page| {
-        let enter = |name: &str| {
-            let is_focused = format!(
+    in_window(LAPTOP, &Lab::file(), |_, page| {
+        let has_focus = |name: &str| {
+            let has_name = format!(
                 "((element) => element.tabIndex >= 0 && (element.ariaLabel || element.textContent).includes('{name}'))\
                  (document.activeElement)"
             );
+            page.evaluate(&has_name) == true
+        };
+        let enter = |name: &str| {
             page.wait(name, || {
-                let is_there = page.evaluate(&is_focused) == true;
+                let is_there = has_focus(name);
                 page.press(if is_there { ENTER } else { TAB });
                 is_there.then_some(())
             });
         };
 
-        enter("Start the course");
-        for slide in 1..7 {
-            page.see(&format!("{slide} of 7"));
+        enter("A replicated write");
+        let slides = Lesson::open("write").expect("a lesson").slides.len();
+        for slide in 1..slides {
+            page.see(&format!("{slide} of {slides}"));
+            if has_focus("Play now") {
+                page.press(ENTER);
+            }
             enter("Next");
         }
 
-        enter("Start over");
-        enter("A new cluster of 5");
+        page.see("what is your name?");
+        for key in ["A", "d", "a", ENTER] {
+            page.press(key);
+        }
+        page.see("Your turn");
+        enter("Use 5 servers instead");
         page.see("5 voters");
+
         for action in [
             &[": Follower", "Crash"][..],
             &["Write"],
-            &[": Down", "Start again"],
-            &["Check"],
+            &[": Down", "Restart"],
         ] {
             for name in action {
                 enter(name);
             }
-            page.until("document.body.ariaBusy === 'false'");
-            page.press(END);
+            skip_to_end(page);
         }
         page.see("Solved.");
+        enter("Explain it in your hand-in");
+        page.see("Required tasks solved 1 of 7");
     });
 }
 
 #[test]
 fn a_teacher_shares_a_lesson_and_a_session_survives_damaged_links() {
-    at_width(1280, &Lab::file(), |_, page| {
+    in_window(LAPTOP, &Lab::file(), |_, page| {
         let text = "# Mine\nsay <b>Watch</b>.\nup 3\ntask Crash one.\ngoal a server is down";
-        page.link(&json!({ "lesson": "figure-8" }));
+        page.link(&json!({ "lesson": "membership" }));
         page.click("Text");
         page.fill("Scenario", &text.replace("down", "dwn"));
         page.click("Run this text");
@@ -264,15 +391,16 @@ fn a_teacher_shares_a_lesson_and_a_session_survives_damaged_links() {
         page.visit(&link);
         page.see("<b>Watch</b>.");
         page.click("Next");
-        page.see("Your turn");
+        give_name(page);
         attempt(page, "n2 > Crash");
+        page.see("Solved.");
 
         // A link with a mistake is explained, and leaves the session as it was.
         for (parts, sentence) in [
             (json!({ "lesson": "figure8" }), "did you mean figure-8"),
             (
                 json!({ "lesson": "write", "slide": "x" }),
-                "has the slides 1 to 7",
+                "has the slides 1 to 10",
             ),
             (
                 json!({ "lesson": "up 3\nask Why?", "slide": 1 }),
@@ -294,24 +422,23 @@ fn a_teacher_shares_a_lesson_and_a_session_survives_damaged_links() {
             assert!(page.servers()[1].starts_with("n2: Down"));
         }
 
-        page.evaluate("location.reload()");
-        page.click("Check");
+        page.reload();
+        page.see("Your turn");
+        page.press(END);
         page.see("Solved.");
     });
 }
 
 #[test]
 fn a_refused_change_is_explained_and_a_new_partition_replaces_the_old_one() {
-    at_width(1280, &Lab::file(), |_, page| {
-        page.link(&json!({ "lesson": "minority", "slide": 7 }));
-        page.see("Your turn");
-        attempt(page, "Partition > Split the network");
-        page.click("Partition");
-        page.see("n1 n2: 2 of 5, lacks quorum 3");
-        page.click("n2");
-        page.click("n4");
-        attempt(page, "Split the network");
-        page.see("n2 n3 n5: 3 of 5, has quorum 3");
+    in_window(LAPTOP, &Lab::file(), |_, page| {
+        page.link(&json!({ "lesson": "minority", "slide": 10 }));
+        give_name(page);
+        attempt(page, "Split off n1 n2");
+        page.see("n1 n2: 2 of 5, no quorum");
+        attempt(page, "Split off n1 n4");
+        page.see("n2 n3 n5: 3 of 5, a quorum");
+
         page.link(&json!({ "scenario": "up 3 --check-quorum false\nmove-leader n1\nisolate n1\npropose remove n2\nwait 200ms", "at": 9_000_000 }));
         page.see("A simulated cluster");
 

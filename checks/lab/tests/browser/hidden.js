@@ -2,6 +2,9 @@
 // the window, too flat to read, or on top of the part above them.
 (async () => {
   await new Promise((done) => requestAnimationFrame(() => setTimeout(done)));
+  // Servers glide to their new places while a partition is planned. What counts is where they arrive.
+  for (const animation of document.getAnimations()) if (animation instanceof CSSTransition) animation.finish();
+
   const shown = (selector) => [...document.querySelectorAll(selector)].filter((part) => part.checkVisibility());
   const inLab = (selector) => shown(`#lab :is(${selector})`);
   const box = (part) => part.getBoundingClientRect();

@@ -1,18 +1,19 @@
 //! Typical use of the web lab in Chromium, at the width of a laptop and of a phone. The tests open the single file from
 //! disk, unless they are about what `raftlab serve` adds.
 
+mod assignment;
 mod course;
 mod page;
 
 use std::fs;
 
-use page::{END, HOME, LEFT, Lab, Page};
+use page::{END, HOME, LAPTOP, LEFT, Lab, PHONE, PROJECTOR, Page, Window};
 use raftlab_scenario::plan::Plan;
 use serde_json::{Value, json};
 
-/// Runs a test in a window of this width, and then checks the browser's console for errors.
-fn at_width(width: u64, lab: &Lab, test: fn(&Lab, &Page)) {
-    let page = Page::open(lab, width);
+/// Runs a test in a window of this size, and then checks the browser's console for errors.
+fn in_window(window: Window, lab: &Lab, test: fn(&Lab, &Page)) {
+    let page = Page::open(lab, window);
     test(lab, &page);
     page.close();
 }
@@ -23,13 +24,13 @@ macro_rules! at_both_widths {
         mod $name {
             #[test]
             fn laptop() {
-                super::at_width(1280, &super::Lab::file(), super::$name);
+                super::in_window(super::LAPTOP, &super::Lab::file(), super::$name);
             }
 
             #[test]
             $(#[$phone])*
             fn phone() {
-                super::at_width(400, &super::Lab::file(), super::$name);
+                super::in_window(super::PHONE, &super::Lab::file(), super::$name);
             }
         }
     )*};
@@ -54,15 +55,15 @@ at_both_widths! {
 
 #[test]
 fn a_server_has_the_same_page_and_recorded_runs() {
-    at_width(1280, &Lab::serve(), |lab, page| {
+    in_window(LAPTOP, &Lab::serve(), |lab, page| {
         a_recorded_run_opens_even_if_its_journals_were_deleted(lab, page);
         // A link on another site.
         page.visit(&format!(
-            "data:text/html,<a href='{}%23lesson=write'>lesson</a>",
+            "data:text/html,<a href='{}%23lesson=membership'>lesson</a>",
             lab.url
         ));
         page.click("lesson");
-        page.see("1. A replicated write");
+        page.see("9. From 3 to 5 members");
         page.click("What else can happen next?");
         page.see("stateright’s Explorer");
         page.visit(&lab.url);
@@ -73,7 +74,7 @@ fn a_server_has_the_same_page_and_recorded_runs() {
 /// WebAssembly has 32 bits, and cannot unwind a panic.
 #[test]
 fn a_session_is_the_same_run_in_the_browser_as_with_raftlab_run() {
-    at_width(1280, &Lab::file(), |lab, page| {
+    in_window(LAPTOP, &Lab::file(), |lab, page| {
         let stream = |page: &str| -> Value {
             let data = page
                 .split_once("id=\"data\">")
@@ -121,20 +122,33 @@ fn a_session_is_the_same_run_in_the_browser_as_with_raftlab_run() {
 
 #[test]
 fn every_counterexample_opens_with_its_conclusion_in_sight() {
-    at_width(1280, &Lab::file(), |_, page| {
-        page.see("Start the course");
-        for entry in raftlab_checker::gallery::all() {
-            page.link(&json!({ "counterexample": entry.name, "at": 1000 }));
-            page.see(&entry.title.replace('`', ""));
-            page.see(&format!("“{}” is violated", entry.property));
-            page.check_screens();
-        }
+    in_window(PROJECTOR, &Lab::file(), |_, page| {
+        open_counterexamples(page, Page::check_screen)
     });
 }
 
 #[test]
+#[ignore = "slow"]
+fn every_counterexample_fits_into_windows_of_three_sizes() {
+    in_window(LAPTOP, &Lab::file(), |_, page| {
+        open_counterexamples(page, Page::check_screens)
+    });
+}
+
+/// Opens each counterexample at its conclusion, and has `check` look at it.
+fn open_counterexamples(page: &Page, check: fn(&Page)) {
+    page.see("Start the course");
+    for entry in raftlab_checker::gallery::all() {
+        page.link(&json!({ "counterexample": entry.name, "at": 1000 }));
+        page.see(&entry.title.replace('`', ""));
+        page.see(&format!("“{}” is violated", entry.property));
+        check(page);
+    }
+}
+
+#[test]
 fn an_execution_that_ends_in_a_loop_plays_it_again() {
-    at_width(1280, &Lab::file(), |lab, page| {
+    in_window(LAPTOP, &Lab::file(), |lab, page| {
         let trace = concat!(
             env!("CARGO_MANIFEST_DIR"),
             "/../../counterexamples/persist-vote.trace"
@@ -159,8 +173,8 @@ fn an_execution_that_ends_in_a_loop_plays_it_again() {
 
 fn seven_servers_fit_on_one_screen(_: &Lab, page: &Page) {
     page.click("7");
-    let leader = page.leader(&[]);
     page.see("Click a server, a link or a message");
+    let leader = page.leader(&[]);
     page.check_screens();
     page.click(&leader);
     page.see("Show its state");
@@ -169,13 +183,13 @@ fn seven_servers_fit_on_one_screen(_: &Lab, page: &Page) {
 
     // The suggestion has the leader on the smaller side.
     page.click("Partition");
-    page.see("3 of 7, lacks quorum 4");
+    page.see("3 of 7, no quorum");
     page.click(&leader);
-    page.see("5 of 7, has quorum 4");
+    page.see("5 of 7, a quorum");
     page.check_screens();
     page.click("Split the network");
     page.until("!document.querySelector('[data-do=heal]').disabled");
-    page.see("2 of 7, lacks quorum 4");
+    page.see("2 of 7, no quorum");
     page.see("7 voters · quorum 4 · tolerates 3 failures");
     page.check_screens();
 }
@@ -272,9 +286,9 @@ fn a_write_through_an_isolated_leader_is_not_confirmed(_: &Lab, page: &Page) {
     let leader = start_cluster(page);
     page.click(&leader);
     page.click("Isolate");
-    page.see("lacks quorum");
+    page.see("1 of 3, no quorum");
     page.click(&leader);
-    page.click("Write through it");
+    page.click("Write to it");
     page.leader(&[&leader]);
     assert_eq!(page.outcome("write x = 1"), "unconfirmed");
     // The majority still confirms writes.
@@ -357,7 +371,7 @@ fn a_mistake_in_a_scenario_is_shown_with_its_line(_: &Lab, page: &Page) {
 
 fn a_recorded_run_opens_even_if_its_journals_were_deleted(lab: &Lab, page: &Page) {
     assert_eq!(lab.run(&["run", "survives"]).0, Some(0));
-    page.evaluate("location.reload()");
+    page.reload();
     page.click("Recorded runs");
     page.click("survives");
     page.see("← Course");
@@ -367,7 +381,7 @@ fn a_recorded_run_opens_even_if_its_journals_were_deleted(lab: &Lab, page: &Page
     let trimmed =
         fs::read_to_string(&record).expect("a record") + "{\"at_us\":0,\"fact\":\"trimmed\"}\n";
     fs::write(record, trimmed).expect("a record");
-    page.evaluate("location.reload()");
+    page.reload();
     page.wait("the saved page", || {
         page.evaluate("location.pathname")
             .as_str()?

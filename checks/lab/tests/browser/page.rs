@@ -9,6 +9,7 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -20,11 +21,30 @@ pub const TAB: &str = "\u{e004}";
 pub const ENTER: &str = "\u{e007}";
 const SELECT_ALL: &str = "\u{e009}a\u{e000}";
 
+/// Size of a browser's window, in CSS pixels.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Window {
+    width: u64,
+    height: u64,
+}
+
+pub const PHONE: Window = Window::new(400, 800);
+pub const LAPTOP: Window = Window::new(1280, 800);
+/// What a browser leaves of a screen of 1366 × 768 pixels. No other window has less room for the lab.
+pub const PROJECTOR: Window = Window::new(1366, 657);
+const DESKTOP: Window = Window::new(1920, 1080);
+
+impl Window {
+    const fn new(width: u64, height: u64) -> Window {
+        Window { width, height }
+    }
+}
+
 /// Timeout of each wait.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Flags of Chromium: no window, and no requests of its own.
-const FLAGS: [&str; 7] = [
+const FLAGS: [&str; 8] = [
     "--headless",
     "--disable-gpu",
     "--disable-quic",
@@ -32,6 +52,8 @@ const FLAGS: [&str; 7] = [
     "--disable-background-networking",
     "--disable-component-update",
     "--disable-sync",
+    // The address bar and the toolbar would be web pages of their own, which take a second to start.
+    "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,WebUIReloadButton",
 ];
 
 /// A child process that is killed when this value is dropped.
@@ -132,14 +154,14 @@ pub struct Page {
     /// Port of the driver, and the path of the session there.
     port: u16,
     session: String,
-    width: u64,
+    window: Window,
     _driver: Process,
     _profile: TempDir,
 }
 
 impl Page {
-    /// Opens the first page of the lab in a window of this width.
-    pub fn open(lab: &Lab, width: u64) -> Page {
+    /// Opens the first page of the lab in a window of this size.
+    pub fn open(lab: &Lab, window: Window) -> Page {
         let profile = TempDir::new().expect("a temporary directory");
         let mut flags = FLAGS.map(String::from).to_vec();
         flags.push(format!("--user-data-dir={}", profile.path().display()));
@@ -148,8 +170,8 @@ impl Page {
             flags.push("--no-sandbox".into());
         }
 
-        let is_phone = width < 500;
-        let screen = json!({ "width": width, "height": 800, "pixelRatio": 1, "touch": is_phone, "mobile": is_phone });
+        let is_phone = window == PHONE;
+        let screen = json!({ "width": window.width, "height": window.height, "pixelRatio": 1, "touch": is_phone, "mobile": is_phone });
         let capabilities = json!({
             "goog:chromeOptions": {
                 "args": flags,
@@ -167,7 +189,7 @@ impl Page {
         let mut page = Page {
             port,
             session: "/session".into(),
-            width,
+            window,
             _driver: driver,
             _profile: profile,
         };
@@ -190,6 +212,11 @@ impl Page {
     pub fn visit(&self, url: &str) {
         self.post("/url", &json!({ "url": url }))
             .expect("the page opens");
+    }
+
+    /// Loads the page again, and waits for that.
+    pub fn reload(&self) {
+        self.post("/refresh", &json!({})).expect("the page opens");
     }
 
     /// Follows a link into the lab, with these parts after the `#`.
@@ -215,24 +242,42 @@ impl Page {
         });
     }
 
-    /// Checks that caption, stage, logs and controls are inside the windows of three laptops, and do not overlap.
-    /// Also checks, on a phone too, that no menu or notice covers a server.
+    /// Checks that no menu or notice covers a server. Except on a phone, also checks that caption, stage, logs and
+    /// controls are inside the window, and do not overlap.
+    pub fn check_screen(&self) {
+        self.check_layout(self.window);
+        self.check_width();
+    }
+
+    /// Like [`Page::check_screen`], but a window that is not a phone's is also tried in two other sizes.
     pub fn check_screens(&self) {
-        let hidden = || self.evaluate(&format!("({})", include_str!("hidden.js")));
-        if self.width < 500 {
-            assert_eq!(hidden(), json!([]), "on a phone: {}", self.text());
-            return self.check_width();
+        if self.window != PHONE {
+            for window in [DESKTOP, PROJECTOR] {
+                self.resize(window);
+                self.check_layout(window);
+            }
+            self.resize(self.window);
         }
-        for (width, height) in [(1920, 1080), (1366, 657), (self.width, 800)] {
-            let metrics = json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": false });
-            self.devtools("Emulation.setDeviceMetricsOverride", &metrics);
-            assert_eq!(
-                hidden(),
-                json!([]),
-                "at {width} × {height}: {}",
-                self.text()
-            );
-        }
+        self.check_screen();
+    }
+
+    fn resize(&self, Window { width, height }: Window) {
+        let metrics =
+            json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": false });
+        self.devtools("Emulation.setDeviceMetricsOverride", &metrics);
+    }
+
+    fn check_layout(&self, window: Window) {
+        let hidden = self.evaluate(&format!("({})", include_str!("hidden.js")));
+        assert_eq!(hidden, json!([]), "in {window:?}: {}", self.text());
+    }
+
+    /// Prints the page on paper whose size is given in inches, and returns the PDF file.
+    pub fn print(&self, width: f64, height: f64) -> Vec<u8> {
+        let paper = json!({ "paperWidth": width, "paperHeight": height });
+        let printed = self.devtools("Page.printToPDF", &paper);
+        let encoded = printed["data"].as_str().expect("a PDF file");
+        BASE64_STANDARD.decode(encoded).expect("base64")
     }
 
     /// Sends a command of the session to the driver, and returns its value or its error.
@@ -302,19 +347,51 @@ impl Page {
     /// Waits until an element with this text or label can be clicked, and clicks it. A server's label starts with its
     /// name.
     pub fn click(&self, name: &str) {
+        self.click_in("", name);
+    }
+
+    /// Like [`Page::click`], but only inside the element that the `XPath` `container` finds.
+    pub fn click_in(&self, container: &str, name: &str) {
         let clickable = "self::a or self::button or self::summary or @role='button'";
         let label = format!("@aria-label={name:?} or starts-with(@aria-label, \"{name}: \")");
         let text = format!("normalize-space()={name:?} or strong={name:?}");
-        self.on(&format!("//*[{clickable}][{label} or {text}]"), None);
+        self.on(
+            &format!("{container}//*[{clickable}][{label} or {text}]"),
+            None,
+        );
         self.check_width();
     }
 
     /// Replaces the text of the field with this label.
     pub fn fill(&self, label: &str, text: &str) {
         self.on(
-            &format!("//*[@aria-label='{label}']"),
+            &format!("//*[@aria-label={label:?}]"),
             Some(&format!("{SELECT_ALL}{text}")),
         );
+    }
+
+    /// Like [`Page::fill`], but enters the whole text at once, which is much faster than a key for each character.
+    pub fn paste(&self, label: &str, text: &str) {
+        self.fill(label, "");
+        self.devtools("Input.insertText", &json!({ "text": text }));
+    }
+
+    /// Clicks a button that asks for a file, and chooses this one.
+    pub fn upload(&self, button: &str, file: &Path) {
+        // The driver cannot use the browser's dialog. So keep that closed, and fill in the field that has asked for it.
+        self.evaluate(
+            "addEventListener('click', (event) => {
+                if (event.target.type !== 'file') return;
+                event.preventDefault();
+                window.fileField = event.target;
+            })",
+        );
+        self.click(button);
+        self.until("window.fileField");
+
+        let field = element(&self.evaluate("window.fileField"));
+        self.post(&format!("{field}/value"), &json!({ "text": file }))
+            .expect("the file is chosen");
     }
 
     /// Chooses an option of the list with this label.
@@ -420,9 +497,9 @@ impl Page {
             .as_u64()
             .expect("a width");
         assert!(
-            wide <= self.width,
+            wide <= self.window.width,
             "the page is {wide} pixels wide, not {}\n{}",
-            self.width,
+            self.window.width,
             self.text()
         );
     }

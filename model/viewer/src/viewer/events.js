@@ -104,9 +104,12 @@ export function summarizeEvent(timeline, moment) {
   const event = timeline.event(moment);
   if (event.violation) return [violationLine(event)];
 
-  // The label of a delivery names the kind of message, which says less than its effect.
-  const [effect = event.label] = timeline.delivered(moment) ? timeline.effects(moment) : [];
-  const reason = mainReason(event.because ?? []);
+  // The label of a delivery or of a disk's work says less than its effect. And why a server has
+  // waited for its disk is a detail, unless that decides an election or a commit.
+  const isOfDisk = event.kind === "disk";
+  const prefersEffect = isOfDisk || timeline.delivered(moment);
+  const [effect = event.label] = prefersEffect ? timeline.effects(moment) : [];
+  const reason = isOfDisk && !event.mark ? "" : mainReason(event.because ?? []);
   const lines = [html("p", { class: "rv-effect" }, effect)];
   if (reason) lines.push(html("p", { class: "rv-because" }, withCode(`${reason}.`)));
   return lines;

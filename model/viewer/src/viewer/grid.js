@@ -262,7 +262,8 @@ export class Grid {
     if (hasOtherVoters && introduced.has("quorum")) {
       return [commit, html("em", {}, counted(state.voters.length, "voter"))];
     }
-    return [commit, introduced.has("vote") && voteText(state)];
+    const hasVoted = Boolean(state.vote || state.votes);
+    return [commit, introduced.has("vote") && hasVoted && voteText(state)];
   }
 
   /** Returns a server's entry at an index, and the one that it has just deleted there. */
@@ -337,10 +338,10 @@ function progressMarkers(leader, follower, index) {
   const { matched, next } = progress;
 
   const markers = [];
-  // Index 0 has no column, so its marker is at the left edge of column 1.
-  if (index === Math.max(matched, 1)) {
+  // A leader that knows of no entry has matchIndex 0, which has no column, and so no marker.
+  if (index === matched) {
     const title = `matchIndex ${matched}: ${leader.name} knows that ${follower} matches up to here`;
-    markers.push(html("i", { class: "rv-match", style: matched === 0 && "left: 0", title }));
+    markers.push(html("i", { class: "rv-match", title }));
   }
   if (index === next) {
     const title = `nextIndex ${next}: the next entry that ${leader.name} sends to ${follower}`;

@@ -12,7 +12,7 @@ const SAMPLES = [
   { symbol: "role", look: "rv-key-leader", meaning: "leader", isOnStage: true },
   { symbol: "timer", look: "rv-key-timer", meaning: "time until an election", isOnStage: true },
   { symbol: "heartbeat", look: "rv-key-heartbeat", meaning: "heartbeat", isOnStage: true },
-  { symbol: "term", look: "rv-key-term", text: "1", meaning: "term" },
+  { symbol: "term", look: "rv-key-term", text: "1", meaning: "term of the entry" },
   { symbol: "commit", look: "rv-entry rv-uncommitted", meaning: "uncommitted" },
   { symbol: "commit", look: "rv-entry rv-committed", meaning: "committed" },
   {
@@ -21,7 +21,7 @@ const SAMPLES = [
     text: "✓",
     meaning: "and the server knows it",
   },
-  { symbol: "commit", look: "rv-lit", meaning: "on a majority" },
+  { symbol: "commit", look: "rv-lit", text: "2/3", meaning: "on a majority" },
   { symbol: "disk", look: "rv-entry rv-unsynced", meaning: "not on disk" },
   { symbol: "progress", look: "rv-match", meaning: "matchIndex" },
   { symbol: "progress", look: "rv-next-index", meaning: "nextIndex" },

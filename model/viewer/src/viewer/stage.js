@@ -136,7 +136,8 @@ export class Stage {
     // A removed server keeps its seat, but belongs to no group, and so has no links.
     const retired = names.filter((name) => isRetired(states.get(name)));
     const members = names.filter((name) => !retired.includes(name));
-    const groups = this.#previewedGroups(members) ?? connectedGroups(members, cutLinks);
+    const connected = connectedGroups(members, cutLinks);
+    const groups = this.#previewedGroups(members) ?? connected;
 
     const positions = onEllipse(seatingOrder(names, groups), this.#area);
     this.#positions = positions;
@@ -144,7 +145,8 @@ export class Stage {
 
     this.#drawServers(states, faults);
     this.#drawQuorum(groups);
-    this.#drawLinks(groups, faults, this.#preview ? new Set() : cutLinks);
+    // A preview leaves the links as they are, so that nobody takes it for a partition.
+    this.#drawLinks(connected, faults, cutLinks);
     if (this.#timeline.hasClock) this.#client.draw(moment, positions, this.#area.left);
     this.#traffic.draw({ moment, isPlaying, positions, obstacles: this.#obstacles });
     if (this.#selection) this.select(this.#selection);
@@ -197,6 +199,7 @@ export class Stage {
     this.#voterCount.textContent = isSplitBrain
       ? "The groups disagree about the voters"
       : quorumText(voters);
+    if (this.#preview) this.#voterCount.textContent = "Preview: this partition is not made yet";
 
     for (const label of this.#quorumLine.querySelectorAll("span")) label.remove();
     this.#partitionLayer.replaceChildren();

@@ -1,7 +1,7 @@
 //! A model solution of each task that belongs in a hand-in.
 //!
 //! A file in `example/` begins with a comment, which is a learner's explanation. Then it has one paragraph for each goal:
-//! the lines that a learner adds by following that goal's hint.
+//! the lines that a learner adds by following that goal's hint. A last goal that needs no lines has none.
 //!
 //! The seed decides which server leads. So the lines say `{first-leader}` for the server that leads when the task
 //! begins, and `{follower-1}`, `{follower-2}` and so on for the others. As in any scenario, `leader` is the server that

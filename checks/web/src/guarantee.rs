@@ -3,6 +3,8 @@
 use raftlab_units::suggest::unknown;
 use serde::{Deserialize, Serialize};
 
+use crate::lesson::COURSE;
+
 /// An idea that explains a behaviour of Raft.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -47,16 +49,26 @@ impl Guarantee {
         }
     }
 
-    /// Returns the guarantee in one sentence, with its section in the Raft paper.
+    /// Returns the number of the lesson that teaches the guarantee, from 1.
+    pub fn lesson_number(self) -> usize {
+        let is_taught_in = |text: &str| {
+            let mut captions = text.lines().filter(|line| line.starts_with("say "));
+            captions.any(|caption| caption.contains(self.name()))
+        };
+        let earlier = COURSE.iter().take_while(|(_, text)| !is_taught_in(text));
+        earlier.count() + 1
+    }
+
+    /// Returns the guarantee in one sentence.
     pub fn meaning(self) -> &'static str {
         match self {
-            Guarantee::QuorumOverlap => "Any two majorities share a server (§5.2).",
+            Guarantee::QuorumOverlap => "Any two majorities share a server.",
             Guarantee::LogMatching => {
-                "If two logs have an entry with the same index and term, they are equal up to there (§5.3)."
+                "Logs that share an entry (same index and term) also share all earlier ones."
             }
-            Guarantee::LeaderCompleteness => "Every later leader has every committed entry (§5.4).",
+            Guarantee::LeaderCompleteness => "Every later leader has every committed entry.",
             Guarantee::CurrentTermCommit => {
-                "A leader commits by counting copies only for entries of its own term (§5.4.2)."
+                "A leader commits by counting copies only for entries of its own term."
             }
             Guarantee::CpTradeOff => {
                 "Without a timely majority, Raft stops answering rather than risk a wrong answer."

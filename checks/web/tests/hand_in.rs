@@ -81,6 +81,17 @@ fn the_transcript_has_quorum_and_tolerated_failures_for_each_step() {
 }
 
 #[test]
+fn the_pictures_show_each_moment_once_and_a_committed_promotion_as_solid() {
+    let mut sections = FILE.split("<section>");
+    let minority = sections.find(|section| section.starts_with("\n<h3>E. "));
+    assert_eq!(minority.expect("run E").matches("<figure>").count(), 2);
+
+    let (_, growth) = FILE.split_once("<h2>Part 3").expect("the part");
+    assert!(growth.contains("</b> promote n5") && !growth.contains("class=\"open"));
+    assert!(growth.contains("“setup”") && !FILE.contains("“other”"));
+}
+
+#[test]
 fn every_edit_of_the_printed_file_is_reported() {
     let row = FILE
         .lines()

@@ -130,9 +130,10 @@ fn each_step_of_an_example_follows_the_hint_of_its_goal_and_reaches_that_goal() 
     for Example { lesson, steps, .. } in solutions() {
         let task = Task::new(lesson, 0);
         let goals = &task.lesson.goals;
-        assert_eq!(steps.len(), goals.len(), "{lesson}");
+        assert!(steps.len() <= goals.len(), "{lesson}");
 
-        for (index, goal) in goals.iter().enumerate() {
+        // The last step may reach several goals at once.
+        for (index, goal) in goals.iter().enumerate().take(steps.len()) {
             let quoted: Vec<_> = BUTTONS
                 .iter()
                 .filter(|button| button.is_quoted_in(&goal.hint))
@@ -283,8 +284,23 @@ fn a_write_fails_in_the_minority_only_at_its_leader_or_for_want_of_one() {
         ),
     ] {
         let open = Task::new("minority", 0).open_goals(&format!("{partition}; {write}; wait 4s"));
-        assert_eq!(open == 1, counts, "{partition}; {write}");
+        assert_eq!(open == 2, counts, "{partition}; {write}");
     }
+}
+
+#[test]
+fn the_two_sides_can_get_their_writes_in_either_order_but_only_in_one_partition() {
+    let task = Task::new("minority", 0);
+    let majority = format!("{SPLIT}; wait 4s; put x 1 to leader; wait 1s");
+    assert_eq!(task.open_goals(&majority), 2);
+
+    let both = task.attempt(&format!("{majority}; put x 2 to {{first-leader}}; wait 4s"));
+    let reached = task.lesson.reached(&both).into_iter();
+    let times: Vec<_> = reached.map(|goal| goal.expect("a goal").at).collect();
+    assert!(times[1] < times[0] && times[0] == times[2], "{times:?}");
+
+    let apart = "heal; wait 2s; isolate leader; put x 2 to leader; wait 4s";
+    assert_eq!(task.open_goals(&format!("{majority}; {apart}")), 1);
 }
 
 #[test]
@@ -327,7 +343,7 @@ const DEAD_ENDS: &[(&str, &str, Option<&str>)] = &[
     ("figure-8", "SPLIT; put x 1 to {first-leader}; wait 4s; heal", Some("Start over")),
     ("figure-8", "kill {follower-1}; kill {follower-2}; kill {follower-3}; put x 1 to {first-leader}", None),
     ("figure-8", "kill {follower-1}; kill {follower-2}; kill {follower-3}; put x 1 to {first-leader}; wait 1s; kill {first-leader}", Some("old leader")),
-    ("membership", "propose add n4", Some("“Promote”")),
+    ("membership", "propose add n4", None),
     ("membership", "propose add n4; wait 1s; propose promote n4", None),
     ("slow-disk", "slow-disk {first-leader} 200ms; put x 1", Some("slow enough")),
 ];

@@ -4,10 +4,11 @@
 //! rely on elections, truncations and the answers to clients wherever they can.
 
 use raftlab_units::{duration, micros};
-use raftlab_viewer::stream::{Event, LogEntry, Mark, Role, ServerState};
+use raftlab_viewer::stream::{Event, LogEntry, Mark, Request, Role, ServerState};
 
 use super::milestones::{Election, LeaderCrash};
 use super::moment::{Actor, Moment, contains, writes};
+use crate::observed::Configuration;
 
 /// The smallest cluster that tolerates a failure.
 const VOTERS_MIN: usize = 3;
@@ -164,26 +165,37 @@ pub fn minority_cannot_confirm_write(now: &Moment<'_>) -> Option<String> {
     failure_in_minority(now, now.event)
 }
 
-pub fn majority_confirms_write_meanwhile(now: &Moment<'_>) -> Option<String> {
+pub fn majority_confirms_write(now: &Moment<'_>) -> Option<String> {
+    let write = confirmation_in_partition(now, now.event)?;
+    let mut servers = now.after.iter();
+    let has_minority =
+        servers.any(|(name, state)| voters_on_side_of(now, name, state) <= state.voters.len() / 2);
+    has_minority.then(|| format!("the majority confirms “{}”", write.text))
+}
+
+pub fn partition_has_both_writes(now: &Moment<'_>) -> Option<String> {
     let since = now.partition_start()?;
     let events = || {
         let so_far = now.observed.stream.events[..=now.position].iter();
         so_far.rev().take_while(|event| event.at >= since)
     };
 
-    events().find_map(|event| failure_in_minority(now, event))?;
-    events().find_map(|event| {
-        let request = event.request.as_ref()?;
-        let was_sent_since = event.at.saturating_sub(request.took_us) >= since;
-        let mut confirmed = now.observed.confirmed.iter();
-        let is_confirmed = request.is_done && confirmed.any(|write| write.at == event.at);
-        (is_confirmed && was_sent_since).then(|| {
-            format!(
-                "during the same partition, the majority confirms “{}”",
-                request.text
-            )
-        })
-    })
+    let failure = events().find(|event| failure_in_minority(now, event).is_some())?;
+    let failed = failure.request.as_ref()?;
+    let confirmed = events().find_map(|event| confirmation_in_partition(now, event))?;
+    Some(format!(
+        "“{}” and “{}” were sent during the same partition",
+        failed.text, confirmed.text
+    ))
+}
+
+/// Returns the write that `event` confirms, if it was sent during the present partition.
+fn confirmation_in_partition<'e>(now: &Moment<'_>, event: &'e Event) -> Option<&'e Request> {
+    let request = event.request.as_ref()?;
+    let sent_at = event.at.saturating_sub(request.took_us);
+    let mut confirmed = now.observed.confirmed.iter();
+    let is_confirmed = request.is_done && confirmed.any(|write| write.at == event.at);
+    (is_confirmed && sent_at >= now.partition_start()?).then_some(request)
 }
 
 /// Describes `event` if it ends a write that has failed because it was sent to the minority of the present partition.
@@ -255,15 +267,23 @@ fn growth_to(now: &Moment<'_>, size: usize) -> Option<String> {
         return None;
     }
 
-    let mut committed = now
-        .observed
-        .configurations
-        .iter()
-        .filter(|configuration| {
-            configuration
-                .committed_at
-                .is_some_and(|at| at <= now.event.at)
-        })
+    // Several events can have the time of a commit, so the index decides in which of them it happens.
+    let commits = now.after.values().map(|state| state.commit);
+    let commit = commits.fold(now.commit, u64::max);
+    let is_committed = |configuration: &&Configuration| {
+        let is_due = configuration
+            .committed_at
+            .is_some_and(|at| at <= now.event.at);
+        is_due
+            && configuration
+                .members
+                .since
+                .is_none_or(|index| index <= commit)
+    };
+
+    let configurations = now.observed.configurations.iter();
+    let mut committed = configurations
+        .filter(is_committed)
         .map(|configuration| &configuration.members);
     let new = committed.next_back()?;
     let old = committed.rfind(|members| members.voters != new.voters)?;

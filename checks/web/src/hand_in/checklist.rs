@@ -41,7 +41,7 @@ pub struct TaskItem {
     pub recorded_on: Option<String>,
     /// Name of the built-in scenario that shows the behaviour, if there is one.
     pub scenario: Option<String>,
-    /// A line for each goal.
+    /// A line for each moment at which goals were reached.
     pub evidence: Vec<String>,
     /// Guarantees that explain the behaviour.
     pub accepted: Vec<Guarantee>,

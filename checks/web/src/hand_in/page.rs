@@ -254,8 +254,20 @@ fn missing(checklist: &Checklist) -> String {
 // The evidence for behaviours
 
 fn behaviours(rows: &[Row<'_>]) -> String {
-    let is_behaviour = |row: &&Row<'_>| is_basic(row.task) && row.task.name != Some(GROWTH);
-    rows.iter().filter(is_behaviour).map(recording).collect()
+    let section = |row: &Row<'_>| {
+        if row.task.name == Some(GROWTH) {
+            format!(
+                "<h3>{}</h3>\n<p class=\"origin\">See Part 3.</p>\n",
+                row.title()
+            )
+        } else {
+            recording(row)
+        }
+    };
+    rows.iter()
+        .filter(|row| is_basic(row.task))
+        .map(section)
+        .collect()
 }
 
 fn further_tasks(rows: &[Row<'_>]) -> String {
@@ -301,11 +313,14 @@ fn recording(row: &Row<'_>) -> String {
         html += &figure(&caption, observed.stream.events.len() - 1);
     } else {
         html += "<div class=\"moments\">\n";
-        for (goal, line) in zip(&evidence.goals, evidence.lines()) {
-            html += &figure(&escape(&line), goal.position);
+        for (position, line) in evidence.moments() {
+            // A command such as “x = 3” stays on one line.
+            let caption = escape(&line).replace(" = ", "\u{a0}=\u{a0}");
+            html += &figure(&caption, position);
         }
         html += "</div>\n";
     }
+    html += &pictures::glossary(&html);
     html + "</section>\n"
 }
 
@@ -360,14 +375,12 @@ fn findings_table(rows: &[Row<'_>]) -> String {
 }
 
 fn charts(rows: &[Row<'_>]) -> String {
-    let sizes = shown(rows).map(|(_, evidence)| evidence.observed.stream.servers.len() as u64);
-    let mut html = format!(
+    let mut html = String::from(
         "<h3>Term, commitIndex and matchIndex over time</h3>\n\
          <p class=\"origin\">On the left is the term of each server, with a gap while it is down. On the right is what the \
          leader knows, with a gap while there is no leader: its commitIndex, the last entry that it has committed, and for \
          each follower matchIndex, the last entry that it knows to be there. The wide line rises only when a majority, \
-         counting the leader, has the entry.</p>\n<p class=\"origin\"><span class=\"key commit\">commitIndex</span> {}</p>\n",
-        pictures::chart_legend(sizes.max().unwrap_or(0))
+         counting the leader, has the entry.</p>\n",
     );
     for (row, evidence) in shown(rows) {
         let observed = &evidence.observed;
@@ -377,6 +390,7 @@ fn charts(rows: &[Row<'_>]) -> String {
             }
             Finding::Holds(_) | Finding::Violated(_) => pictures::commit_chart(observed),
         };
+        let legend = pictures::chart_legend(observed.stream.servers.len() as u64);
         let is_loaded = observed.is_loaded;
         let remark = if is_loaded {
             " <small>(under load, only some steps are drawn)</small>"
@@ -385,7 +399,7 @@ fn charts(rows: &[Row<'_>]) -> String {
         };
         let _ = writeln!(
             html,
-            "<figure class=\"charts\">\n<figcaption>{}{remark}</figcaption>\n{}{indexes}</figure>",
+            "<figure class=\"charts\">\n<figcaption>{}{remark} {legend}</figcaption>\n{}{indexes}</figure>",
             row.title(),
             pictures::term_chart(observed)
         );

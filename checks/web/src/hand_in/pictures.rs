@@ -26,6 +26,15 @@ const BOTTOM: u64 = 24;
 /// Distance between the lines of two servers that have the same value.
 const LINE_DISTANCE: f64 = 1.5;
 
+/// The labels of entries that need an explanation, each with that explanation.
+const GLOSSARY: [(&str, &str); 2] = [
+    ("setup", "is bookkeeping before a change of members"),
+    ("other", "stands for the traffic of other clients"),
+];
+
+/// For each term, the highest index at which an entry of that term is committed.
+type Committed = BTreeMap<u64, u64>;
+
 /// Returns the logs of all servers after the event at `position`, with the faults that are in effect.
 pub fn logs(observed: &Observed, position: usize) -> String {
     let mut states = observed.states_after(position);
@@ -38,6 +47,7 @@ pub fn logs(observed: &Observed, position: usize) -> String {
     let last = last_indexes.flatten().max().unwrap_or(1);
     let indexes = last.saturating_sub(COLUMNS_MAX - 1).max(1)..=last;
 
+    let committed = committed_after(observed, position);
     let mut html = String::from("<table class=\"logs\">\n<tr><th><th>");
     for index in indexes.clone() {
         let _ = write!(html, "<th>{index}");
@@ -48,11 +58,39 @@ pub fn logs(observed: &Observed, position: usize) -> String {
             Some(last) if last.index < *indexes.start() => {
                 let _ = write!(html, "<td colspan=\"3\">ends at index {}", last.index);
             }
-            _ => html.extend(indexes.clone().map(|index| cell(observed, state, index))),
+            _ => html.extend(
+                indexes
+                    .clone()
+                    .map(|index| cell(observed, &committed, state, index)),
+            ),
         }
     }
     html += "\n</table>\n";
     html + &faults(observed, position, &states)
+}
+
+/// Returns what any server has committed up to the event at `position`, even if it has forgotten that in a crash.
+fn committed_after(observed: &Observed, position: usize) -> Committed {
+    let events = &observed.stream.events[..=position];
+    let mut committed = Committed::new();
+    for state in events.iter().flat_map(|event| event.after.values()) {
+        for entry in state.log.iter().filter(|entry| entry.index <= state.commit) {
+            let highest = committed.entry(entry.term).or_default();
+            *highest = entry.index.max(*highest);
+        }
+    }
+    committed
+}
+
+/// Explains those labels of the [`GLOSSARY`] that occur in pictures of the [`logs`].
+pub fn glossary(pictures: &str) -> String {
+    let mut html = String::new();
+    for (label, meaning) in GLOSSARY {
+        if pictures.contains(&format!("</b> {label}")) {
+            let _ = writeln!(html, "<p class=\"origin\">“{label}” {meaning}.</p>");
+        }
+    }
+    html
 }
 
 /// Describes the role and term of a server.
@@ -65,7 +103,7 @@ fn standing(state: &ServerState) -> String {
     format!("{role}, term {}", state.term)
 }
 
-fn cell(observed: &Observed, state: &ServerState, index: u64) -> String {
+fn cell(observed: &Observed, committed: &Committed, state: &ServerState, index: u64) -> String {
     let Some(entry) = state.log.iter().find(|entry| entry.index == index) else {
         let first_shown = state.log.first().map(|entry| entry.index);
         return match state.snapshot {
@@ -75,7 +113,10 @@ fn cell(observed: &Observed, state: &ServerState, index: u64) -> String {
         };
     };
 
-    let commitment = if index <= state.commit {
+    let is_committed_elsewhere = committed
+        .get(&entry.term)
+        .is_some_and(|highest| index <= *highest);
+    let commitment = if index <= state.commit || is_committed_elsewhere {
         "committed"
     } else {
         "open"
@@ -93,8 +134,8 @@ pub fn content(observed: &Observed, entry: &LogEntry) -> String {
     match entry.kind {
         EntryKind::NoOp => "no-op".into(),
         EntryKind::Command => entry.value.clone(),
-        // The bookkeeping for a new member has no value, and a name that says what it is: `address-of-n4`.
-        EntryKind::Routine if !entry.value.contains('=') => entry.value.replace('-', " "),
+        // The bookkeeping for a new member has only a name, such as `address-of-n4`. The lab calls it “setup”, too.
+        EntryKind::Routine if !entry.value.contains('=') => "setup".into(),
         EntryKind::Session | EntryKind::Routine => "other".into(),
         EntryKind::Configuration => {
             let mut steps = Growth::of(observed).steps.into_iter();
@@ -235,12 +276,15 @@ fn chart(
     svg + "</svg>\n"
 }
 
-/// Returns the key to the colours of the first `count` servers in a chart.
+/// Returns the key to the colours of a chart with `count` servers.
 pub fn chart_legend(count: u64) -> String {
     let items: Vec<_> = (0..count.min(COLOURS))
         .map(|number| format!("<span class=\"key server-{number}\">n{}</span>", number + 1))
         .collect();
-    items.join(" ")
+    format!(
+        "<small class=\"legend\">{} <span class=\"key commit\">commitIndex</span></small>",
+        items.join(" ")
+    )
 }
 
 /// The ranges of a chart. Both begin at zero.

@@ -55,7 +55,7 @@ pub enum Status {
 pub struct Evidence<'a> {
     /// What was observed.
     pub observed: Cow<'a, Observed>,
-    /// The moment at which each goal was reached.
+    /// The moment at which each goal was reached, in the order of time.
     pub goals: Vec<Reached>,
     /// What the run says about each of [`Invariant::ALL`].
     pub(super) findings: [Finding; 3],
@@ -186,6 +186,7 @@ impl<'a> Evidence<'a> {
             let sentence = goal.text.trim_end_matches('.');
             goals.push(reached.ok_or_else(|| format!("it does not reach the goal “{sentence}”"))?);
         }
+        goals.sort_by_key(|goal| goal.position);
 
         check_assumptions(&observed)?;
         let findings = Invariant::ALL.map(|invariant| invariant.examine(&observed));
@@ -201,12 +202,19 @@ impl<'a> Evidence<'a> {
         })
     }
 
-    /// Returns a line for each goal, with its time.
+    /// Returns the position of each event that reaches goals, and a line with its time and their evidence.
+    pub fn moments(&self) -> impl Iterator<Item = (usize, String)> {
+        let by_event = self.goals.chunk_by(|a, b| a.position == b.position);
+        by_event.map(|goals| {
+            let evidence: Vec<_> = goals.iter().map(|goal| goal.evidence.as_str()).collect();
+            let line = format!("{}: {}", seconds(goals[0].at), evidence.join("; "));
+            (goals[0].position, line)
+        })
+    }
+
+    /// Returns the lines of the [moments](Evidence::moments).
     pub fn lines(&self) -> Vec<String> {
-        let goals = self.goals.iter();
-        goals
-            .map(|goal| format!("{}: {}", seconds(goal.at), goal.evidence))
-            .collect()
+        self.moments().map(|(_, line)| line).collect()
     }
 }
 

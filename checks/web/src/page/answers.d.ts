@@ -104,7 +104,7 @@ export interface TaskItem {
 }
 
 export interface Catalogue {
-  guarantees: [guarantee: string, name: string, meaning: string][];
+  guarantees: [guarantee: string, name: string, meaning: string, lessonNumber: number][];
   course: CourseEntry[];
   syntax: [heading: string, forms: [usage: string, help: string][]][];
   stories: { name: string; title: string; scenario: string }[];

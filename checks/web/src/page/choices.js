@@ -90,7 +90,7 @@ function downOffers(name) {
 function runningOffers(name, state, run, faults) {
   const promote = choice("Promote", `propose promote ${name}`, "The learner becomes a voter.");
   const crash = choice("Crash", `kill ${name}`, "The server stops at once.");
-  const isolate = choice("Isolate", `isolate ${name}`, "No message gets in or out.");
+  const isolate = choice("Isolate", `isolate ${name}`, "Only clients can still reach it.");
   const write = choice("Write to it", writeLine(run, name), "Only a leader accepts that.");
   const read = choice("Read from it", readLine(run, name), "Only a leader answers.");
   const timeout = choice("Election timeout", `timeout ${name}`, "Its election timer fires now.");

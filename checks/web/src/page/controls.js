@@ -181,13 +181,22 @@ function offerChoices(lab, event, content) {
     const onClose = () => {
       viewer.select(null);
       if (menu.usesStage) viewer.previewPartition(null);
+      blockOtherTools(false);
       if (resumesOnClose) viewer.play();
     };
 
     const notes = [note, choices.length > 0 && pastWarning(lab)].filter(Boolean);
     openMenu({ ...menu, note: notes.join(" "), actions: [...actions, ...extras], onClose });
     viewer.select(selection);
+    blockOtherTools(Boolean(menu.usesStage));
   });
+}
+
+/** While a partition is only planned, no other button may act as if it had been made. */
+function blockOtherTools(isBlocked) {
+  for (const tool of document.querySelectorAll("#tools button:not([data-do=partition])")) {
+    tool.toggleAttribute("inert", isBlocked);
+  }
 }
 
 /** @param {Lab} lab */

@@ -5,7 +5,7 @@
 /** @import { Engine } from "#page/engine.js" */
 /** @import { Learner } from "#page/learner.js" */
 import { address } from "#page/address.js";
-import { button, download, find, notify, showError } from "#page/widgets.js";
+import { button, download, find, notify, notifySuccess, showError } from "#page/widgets.js";
 import { html } from "#viewer/dom.js";
 
 /** Maximum length of an explanation, so that all of them fit on one printed page. */
@@ -134,16 +134,26 @@ export class HandInPage {
     return entry?.title ?? behaviour;
   }
 
+  /** Returns the number of a task's lesson, or 0 if that is not of the course. */
+  #lessonNumber({ lesson }) {
+    return this.#catalogue.course.findIndex(({ name }) => name === lesson) + 1;
+  }
+
   // The tasks
 
   /** @param {TaskItem} task */
   #card(task) {
     const { status, lesson, behaviour } = task;
-    const card = html("li", { "data-lesson": lesson, tabindex: -1 }, html("h3", {}, behaviour));
+    const number = this.#lessonNumber(task);
+    const heading = [
+      number > 0 && html("small", {}, `Lesson ${number}: ${this.#shortTitle(task)}`),
+      html("h3", {}, behaviour),
+    ];
+    const card = html("li", { "data-lesson": lesson, tabindex: -1 }, heading);
     const link = (text) => html("a", { href: address(taskAddress(task)) }, text);
 
     if (status.kind === "missing") {
-      card.append(html("p", {}, "Not shown yet. ", link("Go to the task")));
+      card.append(html("p", {}, "Not solved yet. ", link("Go to the task")));
     } else if (status.kind === "rejected") {
       const problem = html("b", { class: "wrong" }, "Your run does not count: ");
       card.append(html("p", {}, problem, `${status.why}. `, link("Solve the task again")));
@@ -161,14 +171,14 @@ export class HandInPage {
    */
   #writeUp(task) {
     const response = html("p", { role: "status" });
-    const buttons = this.#catalogue.guarantees.map(([guarantee, name, meaning]) => {
+    const buttons = this.#catalogue.guarantees.map(([guarantee, name]) => {
       const choose = () => {
         task.guarantee = guarantee;
         this.#learner.choose(task.lesson, guarantee, task.accepted.includes(guarantee));
         showChoice();
         this.#drawChecklist();
       };
-      return button(name, choose, { title: meaning, value: guarantee });
+      return button(name, choose, { value: guarantee });
     });
 
     const showChoice = () => {
@@ -188,13 +198,31 @@ export class HandInPage {
     showChoice();
 
     const question = "Which guarantee explains this best?";
-    const group = { class: "tools", role: "group", "aria-label": `${task.behaviour}: ${question}` };
+    const group = {
+      class: "choices",
+      role: "group",
+      "aria-label": `${task.behaviour}: ${question}`,
+    };
+    const meanings = this.#meanings(task);
+    const rows = buttons.flatMap((element, index) => [element, meanings[index]]);
     return [
-      html("p", {}, html("b", {}, question)),
-      html("div", group, buttons),
+      html("p", {}, html("b", {}, question), " Your teacher also sees what you tried first."),
+      html("div", group, rows),
       response,
       ...this.#explanationBox(task),
     ];
+  }
+
+  /**
+   * Returns the meaning of each guarantee. Those that are taught after a task's lesson say so.
+   * @param {TaskItem} task
+   */
+  #meanings(task) {
+    const number = this.#lessonNumber(task) || Infinity;
+    return this.#catalogue.guarantees.map(([, , meaning, taughtIn]) => {
+      const remark = taughtIn > number && html("small", {}, ` Comes later, in lesson ${taughtIn}.`);
+      return html("span", {}, meaning, remark);
+    });
   }
 
   /** @param {TaskItem} task */
@@ -224,10 +252,9 @@ export class HandInPage {
   }
 
   /** Returns the address of the lesson after that of a task, or else of the first page. */
-  #addressAfter({ lesson }) {
-    const names = this.#catalogue.course.map(({ name }) => name);
-    const position = names.indexOf(lesson);
-    return position < 0 ? {} : { lesson: names[position + 1] };
+  #addressAfter(task) {
+    const number = this.#lessonNumber(task);
+    return number === 0 ? {} : { lesson: this.#catalogue.course[number]?.name };
   }
 
   #drawGuarantees() {
@@ -265,7 +292,7 @@ export class HandInPage {
 
     if (this.#checklist.tasks.some((task) => task.status.kind === "rejected") && earlier) {
       const undo = button("Undo", () => this.#rename(earlier).then(() => notify(null), showError));
-      notify("Your clusters are made from your name, so your earlier runs no longer count.", undo);
+      notify("Each run belongs to a name, so your earlier runs no longer count.", undo);
     }
   }
 
@@ -275,7 +302,9 @@ export class HandInPage {
     const state = this.#missingSteps().length
       ? "It is not complete yet."
       : "Give it to your teacher.";
-    notify(`Saved as \`hand-in.html\`, among your downloads. ${state} To print it, open it.`);
+    notifySuccess(
+      `Saved as \`hand-in.html\`, among your downloads. ${state} To print it, open it.`,
+    );
   }
 
   /** Adds the runs of the file that the learner has chosen. */
@@ -291,7 +320,7 @@ export class HandInPage {
     }
     this.#learner.merge(saved);
     await this.draw();
-    notify(`The file is opened. Its runs are now in your hand-in.`);
+    notifySuccess(`The file is opened. Its runs are now in your hand-in.`);
   }
 }
 

@@ -448,6 +448,7 @@ export class Lab {
       });
     }
 
+    this.#tools.classList.toggle("used", !isScripted);
     find("[data-do=undo]").disabled = !this.addressBar.canUndo;
     this.editor.show(isScripted ? lesson.text : run.text, lesson?.source);
     const disabled = isScripted ? undefined : disabledRule(run.text);

@@ -10,8 +10,7 @@ import { button, find } from "#page/widgets.js";
 import { html, withCode } from "#viewer/dom.js";
 
 const NAME_QUESTION = "Before your first task: what is your name?";
-const NAME_REASON =
-  "Your clusters are made from it, and it goes on your hand-in, but it stays in this browser.";
+const NAME_REASON = "It goes on the file that you hand in, and is not sent anywhere.";
 
 export class SlideView {
   #session;

@@ -24,7 +24,8 @@ const FOCUS_STEPS = { ArrowDown: 1, ArrowUp: -1, ArrowRight: 1, ArrowLeft: -1 };
  * @param {string} [content.note] A sentence below the title.
  * @param {Element} [content.form] Fields, above the buttons.
  * @param {MenuAction[]} content.actions
- * @param {boolean} [content.usesStage] True if the menu stays open after a click on the stage.
+ * @param {boolean} [content.usesStage] True if the menu stays open after a click on the stage,
+ *   or on the buttons below it.
  * @param {() => void} [content.onClose] Is called whether or not an action was chosen.
  */
 export function openMenu({ title, note, form, actions, usesStage = false, onClose }) {
@@ -41,7 +42,7 @@ export function openMenu({ title, note, form, actions, usesStage = false, onClos
   );
 
   const closeIfOutside = ({ target }) => {
-    if (!target.closest(usesStage ? ".menu, .rv-cluster" : ".menu")) closeMenu();
+    if (!target.closest(usesStage ? ".menu, .rv-cluster, #tools" : ".menu")) closeMenu();
   };
   document.addEventListener("click", closeIfOutside, { capture: true });
   menu.addEventListener("close", () => {

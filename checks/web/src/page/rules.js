@@ -27,15 +27,15 @@ export function openRules(rules, query, onDisable) {
   openPanel("#rules");
 }
 
-/** Returns whether each word of a query occurs in a rule, outside of its source code. */
+/**
+ * Returns whether each word of a query occurs in a rule, outside of its source code. Hyphens may
+ * stand for spaces, and the word "rule" fits all, so that "current-term commit rule" is found.
+ */
 function matches(rule, query) {
-  const text = Object.values({ ...rule, code: "" })
-    .join(" ")
-    .toLowerCase();
-  return query
-    .toLowerCase()
-    .split(/\s+/)
-    .every((word) => text.includes(word));
+  const fields = Object.values({ ...rule, code: "" });
+  const text = `rule ${fields.join(" ")}`.toLowerCase();
+  const words = query.toLowerCase().split(/\s+/);
+  return words.every((word) => text.includes(word) || text.includes(word.replaceAll("-", " ")));
 }
 
 /** @param {Rule} rule */

@@ -172,14 +172,14 @@ export class Session {
   }
 
   /**
-   * Goes on with a run. If it is the first to solve the task, the learner keeps it at once: they
-   * may leave before playback gets to the last goal.
+   * Goes on with a run. If it solves the task, the learner keeps it at once: they may leave before
+   * playback gets to the last goal. A solution is not replaced by one that only waits longer.
    * @param {Run} run
    */
-  #setRun(run) {
-    const wasSolution = this.#isSolution;
+  #setRun(run, { isExtension = false } = {}) {
+    const addsOnlyIdleTime = isExtension && this.#isSolution;
     this.#run = untilRest(run, this.#lesson);
-    if (this.#isSolution && !wasSolution) this.#learner.solve(this.#lesson, this.#run);
+    if (this.#isSolution && !addsOnlyIdleTime) this.#learner.solve(this.#lesson, this.#run);
 
     // A lesson waits for the learner, but not in the middle of an election that their task has
     // caused. Any other cluster keeps running for a while.
@@ -326,7 +326,7 @@ export class Session {
     try {
       const longer = await simulate(this.#engine, extended(run, EXTENSION_US), this.#lesson);
       if (this.#run !== run) return false;
-      this.#setRun(longer);
+      this.#setRun(longer, { isExtension: true });
       return true;
     } catch (error) {
       if (isAbandoned(error) || this.#run !== run) return false;

@@ -30,9 +30,16 @@ export function notify(text, ...buttons) {
   if (text) find("#notice").scrollIntoView({ block: "nearest" });
 }
 
+/** Like `notify`, for news that is no warning. */
+export function notifySuccess(text) {
+  notify(text);
+  find("#notice").classList.add("success");
+}
+
 /** Like `notify`, but never scrolls the page. */
 export function notifyQuietly(text, ...buttons) {
   const notice = find("#notice");
+  notice.classList.remove("success");
   if (!text) {
     notice.replaceChildren();
     return;

@@ -181,7 +181,7 @@ test("a task waits for a name, and then gets the cluster of that name", async ()
   assert.match(session.run.text, /seed 5/);
 });
 
-test("a solution is kept before playback gets to it, and only once", async () => {
+test("a solution is kept before playback gets to it, with later actions but no idle time", async () => {
   const { session, solutions, stage } = await openSession({ lesson: "two", slide: 3 });
   await session.addLine("kill n3");
   assert.deepEqual(solutions, []);
@@ -191,7 +191,9 @@ test("a solution is kept before playback gets to it, and only once", async () =>
   const solution = session.run.text;
   stage.time = 2000;
   await session.addLine("heal");
-  assert.deepEqual(solutions, [solution]);
+  const healed = session.run.text;
+  await session.extend();
+  assert.deepEqual(solutions, [solution, healed]);
 });
 
 test("neither another learner's session nor one on an earlier slide is a solution", async () => {

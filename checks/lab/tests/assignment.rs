@@ -61,6 +61,22 @@ fn the_example_is_a_hand_in_that_solves_every_task() {
 }
 
 #[test]
+fn the_built_in_scenarios_solve_their_tasks_with_the_seed_that_the_guide_names() {
+    let dir = TempDir::new().unwrap();
+    let dir = dir.path();
+    expect(dir, "assignment example.html --on sim", 0, "example.html");
+    expect(
+        dir,
+        "assignment example.html --check",
+        0,
+        "6 recorded and not replayed",
+    );
+
+    let guide = fs::read_to_string(crate::repository().join("checks/web/README.md")).unwrap();
+    assert!(guide.contains(&format!("--seed {}", hand_in::seed(example::NAME))));
+}
+
+#[test]
 fn a_run_is_imported_and_its_evidence_is_recomputed_from_the_record() {
     let dir = TempDir::new().unwrap();
     let dir = dir.path();

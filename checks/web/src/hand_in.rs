@@ -19,14 +19,14 @@ pub mod page;
 mod pictures;
 pub mod review;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hasher;
 
 use raftlab_judge::journals::Options;
 use raftlab_runner::report::replay;
 use raftlab_runner::{Journals, Record, Report};
 use raftlab_units::suggest::unknown;
-use raftlab_viewer::stream::{Event, Kind, Stream};
+use raftlab_viewer::stream::{Event, Kind, ServerState, Stream};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use siphasher::sip::SipHasher13;
@@ -293,7 +293,7 @@ fn too_long() -> Refused {
     )
 }
 
-/// Returns the states, requests, faults and verdict of a stream, without its messages and explanations.
+/// Returns the states, requests and faults of a stream, without its messages and explanations.
 fn without_prose(stream: Stream) -> Stream {
     let events = stream
         .events
@@ -307,7 +307,7 @@ fn without_prose(stream: Stream) -> Stream {
             kind: event.kind,
             server: event.server,
             request: event.request,
-            after: event.after,
+            after: without_notation(event.after),
             mark: event.mark,
             violation: event.violation,
             ..Event::default()
@@ -316,14 +316,22 @@ fn without_prose(stream: Stream) -> Stream {
 
     Stream {
         schema: stream.schema,
-        verdict: stream.verdict,
         unit: stream.unit,
         servers: stream.servers,
-        initial: stream.initial,
+        initial: without_notation(stream.initial),
         events,
         faults: stream.faults,
         ..Stream::default()
     }
+}
+
+/// Removes from states the texts that list the entries on a disk. Under load, they are long.
+fn without_notation(mut states: BTreeMap<String, ServerState>) -> BTreeMap<String, ServerState> {
+    for state in states.values_mut() {
+        state.disk.log.clear();
+        state.unsynced.clear();
+    }
+    states
 }
 
 /// Returns the names and lessons of the course whose tasks can be handed in, in the order of the course.

@@ -268,7 +268,7 @@ fn open_task(page: &Page, name: &str) {
 #[test]
 fn the_grid_shows_the_leaders_progress_and_a_deleted_entry() {
     in_window(LAPTOP, &Lab::file(), |_, page| {
-        page.link(&json!({ "lesson": "membership" }));
+        page.link(&json!({ "lesson": "flapping" }));
         page.click("Text");
         let text = "# Mine\nsay Watch.\nup 3\nisolate leader\nput x 1 to leader\nwait 5s\nheal\nwait 300ms";
         page.fill("Scenario", text);
@@ -370,7 +370,7 @@ fn a_task_is_solved_with_five_servers_and_the_keyboard_alone() {
 fn a_teacher_shares_a_lesson_and_a_session_survives_damaged_links() {
     in_window(LAPTOP, &Lab::file(), |_, page| {
         let text = "# Mine\nsay <b>Watch</b>.\nup 3\ntask Crash one.\ngoal a server is down";
-        page.link(&json!({ "lesson": "membership" }));
+        page.link(&json!({ "lesson": "flapping" }));
         page.click("Text");
         page.fill("Scenario", &text.replace("down", "dwn"));
         page.click("Run this text");

@@ -111,7 +111,7 @@ fn commits_have_majority(observed: &Observed) -> Finding {
 
     match &observed.system {
         _ if !figures.commits.is_empty() => {
-            Finding::Holds(format!("in all {} advances", grouped(figures.advances)))
+            Finding::Holds(format!("advances checked: {}", grouped(figures.advances)))
         }
         Some(system) => Finding::Missing(format!("{system} does not report matchIndex")),
         None => Finding::Missing("nothing was committed".into()),

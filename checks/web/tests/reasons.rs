@@ -100,12 +100,12 @@ const OTHERS: [Clause; 6] = [
 
 /// Splits a sentence into its clause, without names and numbers, and its cause. `None` for a general remark.
 fn split(sentence: &str) -> Option<(String, &str)> {
-    let (clause, cause) = sentence.split_once(", because ")?;
+    let (clause, reason) = sentence.split_once(", because ")?;
     let words: Vec<_> = clause
         .split(' ')
         .filter(|word| !word.contains(char::is_numeric))
         .collect();
-    Some((words.join(" "), cause))
+    Some((words.join(" "), reason))
 }
 
 /// Returns what is wrong with the reasons of an event at the server `name`.

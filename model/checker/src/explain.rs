@@ -146,23 +146,23 @@ fn request(
 }
 
 impl Reason {
-    /// Creates the sentence "`clause`, because `cause`", which cites a section.
-    pub fn citing(section: &'static str, clause: impl Display, cause: impl Display) -> Reason {
+    /// Creates the sentence "`effect`, because `cause`", which cites a section.
+    pub fn citing(section: &'static str, effect: impl Display, cause: impl Display) -> Reason {
         Reason {
             section: Some(section),
-            ..Reason::remark(format!("{clause}, because {cause} ({section})"))
+            ..Reason::remark(format!("{effect}, because {cause} ({section})"))
         }
     }
 
-    /// Creates the sentence "`clause`, because `cause`", which cites nothing.
-    pub fn plain(clause: impl Display, cause: impl Display) -> Reason {
-        Reason::remark(format!("{clause}, because {cause}"))
+    /// Creates the sentence "`effect`, because `cause`", which cites nothing.
+    pub fn plain(effect: impl Display, cause: impl Display) -> Reason {
+        Reason::remark(format!("{effect}, because {cause}"))
     }
 
-    fn against(section: &'static str, clause: impl Display, cause: impl Display) -> Reason {
+    fn against(section: &'static str, effect: impl Display, cause: impl Display) -> Reason {
         Reason {
             section: Some(section),
-            ..Reason::remark(format!("{clause}, because {cause}, against {section}"))
+            ..Reason::remark(format!("{effect}, because {cause}, against {section}"))
         }
     }
 

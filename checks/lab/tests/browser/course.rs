@@ -348,7 +348,7 @@ fn a_task_is_solved_with_five_servers_and_the_keyboard_alone() {
         }
         page.see("Your turn");
         enter("Use 5 servers instead");
-        page.see("5 voters");
+        page.wait("five servers", || (page.servers().len() == 5).then_some(()));
 
         for action in [
             &[": Follower", "Crash"][..],

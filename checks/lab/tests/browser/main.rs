@@ -59,11 +59,11 @@ fn a_server_has_the_same_page_and_recorded_runs() {
         a_recorded_run_opens_even_if_its_journals_were_deleted(lab, page);
         // A link on another site.
         page.visit(&format!(
-            "data:text/html,<a href='{}%23lesson=membership'>lesson</a>",
+            "data:text/html,<a href='{}%23lesson=flapping'>lesson</a>",
             lab.url
         ));
         page.click("lesson");
-        page.see("9. From 3 to 5 members");
+        page.see("11. Flapping, and two remedies");
         page.click("What else can happen next?");
         page.see("stateright’s Explorer");
         page.visit(&lab.url);

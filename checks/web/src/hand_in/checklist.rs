@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::invariants::{Finding, Invariant};
-use super::review::{Review, Status, Task};
+use super::review::{Evidence, Review, Status, Task};
 use crate::guarantee::Guarantee;
 
 /// Maximum length of a behaviour, in characters. A lesson that is not of the course may have one of any length.
@@ -158,11 +158,7 @@ impl TaskItem {
                 .name
                 .and_then(super::built_in_scenario)
                 .map(String::from),
-            evidence: task
-                .evidence
-                .iter()
-                .flat_map(|evidence| evidence.lines())
-                .collect(),
+            evidence: task.evidence.iter().flat_map(Evidence::lines).collect(),
             accepted: lesson.guarantees.clone(),
             hint: lesson.guarantee_hint.clone(),
             guarantee,
@@ -196,7 +192,7 @@ impl InvariantItem {
             match finding {
                 Finding::Holds(_) => item.runs += 1,
                 Finding::Missing(why) if !item.lacking.contains(why) => {
-                    item.lacking.push(why.clone())
+                    item.lacking.push(why.clone());
                 }
                 Finding::Missing(_) | Finding::Violated(_) => {}
             }

@@ -59,8 +59,8 @@ impl Invariant {
 fn terms_grow(observed: &Observed) -> Finding {
     let mut highest = 0;
     for (server, terms) in saved_terms(observed) {
-        if let Some(pair) = terms.windows(2).find(|pair| pair[0] > pair[1]) {
-            let how = format!("{server} goes back from term {} to {}", pair[0], pair[1]);
+        if let Some([earlier, later]) = terms.windows(2).find(|pair| pair[0] > pair[1]) {
+            let how = format!("{server} goes back from term {earlier} to {later}");
             return Finding::Violated(how);
         }
         highest = highest.max(terms.last().copied().unwrap_or(0));

@@ -397,9 +397,12 @@ impl Delivery<'_> {
     }
 
     /// Returns how many of these votes are those of voters, and how many a candidate needs.
-    fn tally(self, votes: &BTreeSet<NodeId>) -> (usize, usize) {
+    fn tally(self, granted: &BTreeSet<NodeId>) -> (usize, usize) {
         let voters = self.is.membership().voters();
-        let count = voters.iter().filter(|voter| votes.contains(voter)).count();
+        let count = voters
+            .iter()
+            .filter(|voter| granted.contains(voter))
+            .count();
         (count, voters.majority())
     }
 

@@ -191,8 +191,11 @@ fn a_long_page_omits_its_first_steps_and_says_so() {
         "{}",
         whole.len()
     );
-    let short = page_within(nasty(&execution), 210_000);
-    assert!(short.len() < 210_000, "{}", short.len());
+
+    // Leave some room beside the viewer's own code.
+    let bytes_max = page(&Stream::default()).len() + 60_000;
+    let short = page_within(nasty(&execution), bytes_max);
+    assert!(short.len() < bytes_max, "{}", short.len());
     let stream = data(&short);
     let first = usize::try_from(stream.events[0].at).expect("it is a small number") - 1;
     assert_follows(&stream, &execution, first);

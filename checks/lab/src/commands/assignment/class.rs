@@ -396,7 +396,8 @@ fn table(rows: &[Row]) -> String {
         let remarks = [row.remarks(), row.identical.clone()].concat();
         if !remarks.is_empty() {
             let line = one_line(&format!("{}: {}", row.file, remarks.join("; ")));
-            text += &format!("\n· {}", wrap_words(&line, 2));
+            text += "\n· ";
+            text += &wrap_words(&line, 2);
         }
     }
     text + "\n"

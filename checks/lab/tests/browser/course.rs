@@ -174,6 +174,8 @@ fn split_off(page: &Page, servers: &BTreeSet<String>) {
     let suggested = serde_json::from_value(first_side).expect("names of servers");
 
     for server in servers.symmetric_difference(&suggested) {
+        // The servers glide to their sides, and a click could miss one that is moving.
+        page.until("!document.getAnimations().some((motion) => motion instanceof CSSTransition)");
         page.click(server);
     }
     page.click("Split the network");

@@ -16,6 +16,7 @@ pub mod live;
 mod report;
 mod run;
 pub mod start;
+mod test;
 
 use std::hash::{BuildHasher, RandomState};
 use std::io::{Write, stdout};
@@ -62,6 +63,9 @@ enum Command {
     /// Check hand-ins, import a run into one, or write a complete example
     #[command(after_help = assignment::EXAMPLES)]
     Assignment(assignment::AssignmentArgs),
+    /// Test your solution of MIT's Raft lab in Go, in virtual time
+    #[command(after_help = test::EXAMPLES)]
+    Test(test::TestArgs),
     /// Start a cluster of real processes
     Up(live::UpArgs),
     /// Inject a fault, start a load, or add or remove a server
@@ -126,6 +130,7 @@ pub fn main() -> Result<u8, Failure> {
         }
         Command::Compare(args) => compare::compare(&args, common, console),
         Command::Assignment(args) => assignment::assignment(&args, common, console),
+        Command::Test(args) => test::test(&args, common, console),
         Command::Up(args) => live::up(&args, common, console),
         Command::Do { line } | Command::Other(line) => live::execute(&line, common, console),
         Command::Status => live::send(raftlab_live::control::STATUS, common, console),

@@ -10,7 +10,10 @@ use crate::scenario::{Syntax, library, syntax};
 
 /// Headings of the help text with their commands, the most used first.
 const GROUPS: [(&str, &[&str]); 4] = [
-    ("Learn", &["serve", "run", "demo", "compare", "assignment"]),
+    (
+        "Learn",
+        &["serve", "run", "demo", "compare", "assignment", "test"],
+    ),
     ("Live cluster", &["up", "do", "status", "down", "client"]),
     ("Incidents", &["diagnose", "drill"]),
     ("Check", &["check", "random", "report", "clean"]),

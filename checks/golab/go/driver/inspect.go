@@ -1,0 +1,131 @@
+//go:build go1.22
+
+package raftlabdriver
+
+// The code in this file looks into the solution's own structures, and has to guess what they mean.
+// What it finds is only shown, never judged. It calls no code of the solution, so it changes no run.
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+)
+
+// Structures are followed to this depth, which also ends cycles.
+const depthMax = 4
+
+// internals is what an instance holds besides its term and role.
+type internals struct {
+	commands   []int
+	nextIndex  []int
+	matchIndex []int
+}
+
+// inspect records the internals of an instance, if the record is detailed and they have changed.
+func (c *cluster) inspect(in *instance) {
+	if !c.plan.IsDetailed || !in.isRunning() {
+		return
+	}
+	state := reflect.ValueOf(in.raft)
+	found := internals{commandsIn(state), indexesIn(state, "nextindex"), indexesIn(state, "matchindex")}
+	if reflect.DeepEqual(found, in.internals) {
+		return
+	}
+
+	in.internals = found
+	record("inspected", fields{
+		"server":      in.server,
+		"commands":    found.commands,
+		"next_index":  found.nextIndex,
+		"match_index": found.matchIndex,
+	})
+}
+
+// walk visits a value and all that it contains, each with the name of its field. It stays within the
+// solution's own types, and leaves out messages for the service, which are no part of the log.
+func walk(value reflect.Value, visit func(name string, value reflect.Value)) {
+	for value.Kind() == reflect.Pointer && !value.IsNil() {
+		value = value.Elem()
+	}
+	if value.Kind() != reflect.Struct {
+		return
+	}
+	root := value.Type()
+
+	var descend func(name string, value reflect.Value, depth int)
+	descend = func(name string, value reflect.Value, depth int) {
+		visit(name, value)
+		switch value.Kind() {
+		case reflect.Pointer:
+			if !value.IsNil() && value.Type().Elem() != root {
+				descend(name, value.Elem(), depth)
+			}
+		case reflect.Slice:
+			for i := 0; i < value.Len() && value.Type().Elem().Kind() != reflect.Uint8; i++ {
+				descend("", value.Index(i), depth)
+			}
+		case reflect.Struct:
+			isOwn := value.Type().PkgPath() == root.PkgPath() && value.Type().Name() != "ApplyMsg"
+			for i := 0; i < value.NumField() && isOwn && depth < depthMax; i++ {
+				descend(value.Type().Field(i).Name, value.Field(i), depth+1)
+			}
+		}
+	}
+	descend("", value, 0)
+}
+
+// commandsIn returns the commands in a server or a message. They are the integers that are stored as interface{}.
+func commandsIn(container reflect.Value) []int {
+	commands := []int{}
+	walk(container, func(_ string, value reflect.Value) {
+		if value.Kind() == reflect.Interface && value.Elem().Kind() == reflect.Int {
+			if command := int(value.Elem().Int()); command >= firstCommand && !slices.Contains(commands, command) {
+				commands = append(commands, command)
+			}
+		}
+	})
+	return commands
+}
+
+// indexesIn returns the integers in the slice whose name starts with this prefix, in whatever case.
+func indexesIn(server reflect.Value, prefix string) []int {
+	indexes := []int{}
+	walk(server, func(name string, value reflect.Value) {
+		if len(indexes) > 0 || value.Kind() != reflect.Slice || !strings.HasPrefix(strings.ToLower(name), prefix) {
+			return
+		}
+		for i := 0; i < value.Len() && value.Index(i).CanInt(); i++ {
+			indexes = append(indexes, int(value.Index(i).Int()))
+		}
+	})
+	return indexes
+}
+
+// describe returns the fields of a message, such as "Term=2 Success=true". Of a slice, it gives only the length.
+func describe(message reflect.Value) string {
+	for message.Kind() == reflect.Pointer {
+		message = message.Elem()
+	}
+	if message.Kind() != reflect.Struct {
+		return ""
+	}
+
+	var parts []string
+	for i := range message.NumField() {
+		name := message.Type().Field(i).Name
+		switch field := message.Field(i); {
+		case field.CanInt():
+			parts = append(parts, fmt.Sprintf("%s=%d", name, field.Int()))
+		case field.CanUint():
+			parts = append(parts, fmt.Sprintf("%s=%d", name, field.Uint()))
+		case field.Kind() == reflect.Bool:
+			parts = append(parts, fmt.Sprintf("%s=%t", name, field.Bool()))
+		case field.Kind() == reflect.Slice:
+			parts = append(parts, fmt.Sprintf("len(%s)=%d", name, field.Len()))
+		case field.Kind() == reflect.Struct:
+			parts = append(parts, fmt.Sprintf("%s={%s}", name, describe(field)))
+		}
+	}
+	return strings.Join(parts, " ")
+}

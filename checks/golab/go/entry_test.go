@@ -1,0 +1,12 @@
+// This file joins the solution's tests.
+
+package raft
+
+import (
+	raftlabDriver "lab/raftlabdriver"
+	raftlabTesting "testing"
+)
+
+func TestRaftlabDriver(*raftlabTesting.T) {
+	raftlabDriver.Run(Make)
+}

@@ -1,0 +1,33 @@
+//! Tests an unchanged solution of MIT's Raft lab in Go, deterministically and in virtual time.
+//!
+//! | module | job |
+//! |---|---|
+//! | `checkout` | finds the lab in a directory, and tells its year's rules from its tester |
+//! | `overlay` | the files that the build sees differently: ours from `go/`, and edits of Go and of the lab |
+//! | `solution` | builds the test program, and runs it with a seed |
+//! | `plan` | translates a scenario for the driver in `go/driver` |
+//! | `record` | what a run wrote: the driver's entries, the solution's output, and stacks |
+//! | `judge` | finds the first problem in a record |
+//! | `stage` | finds out how much of the lab a solution has |
+//! | `random` | makes a scenario from a seed |
+//! | `search` | runs tests and scenarios with many seeds, on all cores |
+//! | `shrink` | makes a failing scenario short |
+//! | `trace` | turns a record into the steps that matter |
+//! | [`report`] | the words and the page |
+
+mod checkout;
+mod judge;
+mod overlay;
+mod plan;
+mod random;
+mod record;
+pub mod report;
+mod search;
+mod shrink;
+mod solution;
+mod stage;
+mod trace;
+
+pub use self::checkout::Checkout;
+pub use self::search::{Finding, Limit, Options, Replay, Results, search};
+pub use self::solution::Solution;

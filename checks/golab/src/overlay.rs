@@ -1,0 +1,242 @@
+//! The files that the build sees differently from what is on disk.
+//!
+//! Go's flag `-overlay` replaces and adds files for one build. We add our own, and make small edits to copies of the
+//! user's. No edit adds a line, so compiler errors and stacks name the right ones.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use fs_err as fs;
+use raftlab_units::Failure;
+
+use crate::checkout::{Checkout, go_files};
+
+/// The only version of Go that [`EDITS`] are made for.
+pub const GO_VERSION: &str = "1.26.3";
+
+/// A change at an anchor, which is a text that occurs exactly once in its file.
+#[derive(Clone, Copy)]
+enum Edit {
+    Before(&'static str, &'static str),
+    After(&'static str, &'static str),
+    Replace(&'static str, &'static str),
+    /// Inserts statements into the function whose declaration starts with the anchor.
+    Begin(&'static str, &'static str),
+}
+
+use Edit::{After, Before, Begin, Replace};
+
+/// Edits of Go's library. The functions whose names start with `lab` are in `go/runtime/raftlab.go`.
+#[rustfmt::skip]
+const EDITS: &[(&str, Edit)] = &[
+    // There is one thread, and nothing interrupts it.
+    ("runtime/proc.go", Replace("const haveSysmon = GOARCH != \"wasm\"", "const haveSysmon = false")),
+    ("runtime/proc.go", Begin("func dolockOSThread(", "return;")),
+    ("runtime/debug.go", Begin("func GOMAXPROCS(", "n = 0;")),
+    ("os/signal/signal.go", Begin("func Notify(", "return;")),
+    // The seed chooses the next goroutine.
+    ("runtime/runtime2.go", After("\tvalgrindStackID uintptr", "; labIsScheduled bool; labInstance uint16; labPolls uint32")),
+    ("runtime/proc.go", After("\tgoenvs()", "; labInit()")),
+    ("runtime/proc.go", After("newg.runningCleanups.Store(false)", "; labAdopt(newg, callergp)")),
+    ("runtime/proc.go", Begin("func runqput(", "if labEnqueue(gp) { return };")),
+    ("runtime/proc.go", Begin("func globrunqput(", "if labEnqueue(gp) { return };")),
+    ("runtime/proc.go", Before("if netpollinited() && netpollAnyWaiters() && sched.lastpoll.Load() != 0 && sched.pollingNet", "if gp := labNext(pp); gp != nil { return gp, false, false };")),
+    ("runtime/time.go", After("\twhen := now + ns", " + labOversleep(ns)")),
+    ("sync/mutex.go", After("\npackage sync", "; import \"internal/runtime/sys\"")),
+    ("sync/mutex.go", Begin("func (m *Mutex) Lock(", "labBeforeLock(sys.GetCallerPC());")),
+    ("sync/rwmutex.go", After("\npackage sync", "; import \"internal/runtime/sys\"")),
+    ("sync/rwmutex.go", Begin("func (rw *RWMutex) Lock(", "labBeforeLock(sys.GetCallerPC());")),
+    ("sync/rwmutex.go", Begin("func (rw *RWMutex) RLock(", "labBeforeLock(sys.GetCallerPC());")),
+    // The seed makes all other choices: hashes, the order of maps and of select, and random numbers.
+    ("runtime/rand.go", Before("globalRand.state.Init(*seed)", "clear(seed[:]);")),
+    ("runtime/rand.go", Begin("func rand(", "return labMix(lab.seed + lab.steps);")),
+    ("runtime/select.go", Replace("cheaprandn(uint32(norder + 1))", "lab.scheduling.below(int64(norder + 1))")),
+    ("math/rand/rand.go", Replace("runtime_rand runtime.rand", "runtime_rand runtime.labRandom")),
+    ("math/rand/v2/rand.go", Replace("runtime_rand runtime.rand", "runtime_rand runtime.labRandom")),
+    ("crypto/rand/rand.go", Replace("var Reader io.Reader = rand.Reader", "var Reader io.Reader = labReader{}")),
+    // The program cannot tell when garbage is collected.
+    ("runtime/mgc.go", Begin("func GC(", "lab.collector.set(getg()); defer func() { lab.collector = 0 }();")),
+    ("runtime/mgc.go", Replace("go bgscavenge(c)", "c <- 1")),
+    ("sync/pool.go", Begin("func poolCleanup(", "return;")),
+    // Time passes in a busy loop. A loop that cannot be interrupted ends the run.
+    ("runtime/proc.go", Begin("func gopark(", "labBlock(reason);")),
+    ("runtime/proc.go", Begin("func Gosched(", "lab.poll();")),
+    ("runtime/select.go", Begin("func selectgo(", "labPoll();")),
+    ("runtime/chan.go", Begin("func selectnbrecv(", "labPoll();")),
+    ("runtime/time.go", Begin("func timeSleep(", "if ns <= 0 { labPoll() };")),
+    ("runtime/time.go", Begin("func time_runtimeNow(", "labPoll();")),
+    ("runtime/time.go", Begin("func time_runtimeNano(", "labPoll();")),
+    ("runtime/signal_unix.go", Begin("func sighandler(", "if sig == _SIGVTALRM { if !labIsHung() { return }; sig = _SIGQUIT };")),
+    // Output says when it was written, and by which server.
+    ("runtime/time_fake.go", Replace("tu := uint64(t)", "tu := labStamp()")),
+    ("runtime/proc.go", Begin("func os_beforeExit(", "labBeforeExit();")),
+];
+
+/// Files that join Go's library.
+#[rustfmt::skip]
+const LIBRARY_FILES: [(&str, &str); 3] = [
+    ("runtime/raftlab.go", include_str!("../go/runtime/raftlab.go")),
+    ("sync/raftlab.go", include_str!("../go/sync/raftlab.go")),
+    ("crypto/rand/raftlab.go", include_str!("../go/rand/raftlab.go")),
+];
+
+/// Files that join the lab. In their imports, `lab/` stands for the checkout's own prefix.
+#[rustfmt::skip]
+const LAB_FILES: [(&str, &str); 8] = [
+    ("labrpc/raftlab.go", include_str!("../go/labrpc/raftlab.go")),
+    ("raftlabdriver/client.go", include_str!("../go/driver/client.go")),
+    ("raftlabdriver/cluster.go", include_str!("../go/driver/cluster.go")),
+    ("raftlabdriver/driver.go", include_str!("../go/driver/driver.go")),
+    ("raftlabdriver/inspect.go", include_str!("../go/driver/inspect.go")),
+    ("raftlabdriver/network.go", include_str!("../go/driver/network.go")),
+    ("raftlabdriver/pauses.go", include_str!("../go/driver/pauses.go")),
+    ("raftlabdriver/script.go", include_str!("../go/driver/script.go")),
+];
+
+/// Files that join the solution's package.
+const PACKAGE_FILES: [(&str, &str); 2] = [
+    ("raftlab.go", include_str!("../go/entry.go")),
+    ("raftlab_test.go", include_str!("../go/entry_test.go")),
+];
+
+/// The one library that the course's tester imports, and our stand-in for it.
+const PORCUPINE: &str = "github.com/anishathalye/porcupine";
+const PORCUPINE_SOURCE: &str = include_str!("../go/porcupine/porcupine.go");
+
+/// Texts of files, by the paths at which the build sees them.
+#[derive(Default)]
+pub struct Overlay(BTreeMap<PathBuf, String>);
+
+impl Edit {
+    /// Returns the edited text, or else the anchor, if that does not occur exactly once.
+    fn apply(self, text: &str) -> Result<String, &'static str> {
+        let (Before(anchor, new) | After(anchor, new) | Replace(anchor, new) | Begin(anchor, new)) =
+            self;
+        let [(start, _)] = text.match_indices(anchor).collect::<Vec<_>>()[..] else {
+            return Err(anchor);
+        };
+        let end = start + anchor.len();
+
+        let replaced = match self {
+            Before(..) => start..start,
+            After(..) => end..end,
+            Replace(..) => start..end,
+            Begin(..) => {
+                let body = end + text[end..].find(" {").ok_or(anchor)? + " {".len();
+                body..body
+            }
+        };
+        Ok([&text[..replaced.start], new, &text[replaced.end..]].concat())
+    }
+}
+
+impl Overlay {
+    /// Creates the overlay for a checkout, and for the Go that is installed in `goroot`.
+    pub fn new(checkout: &Checkout, goroot: &Path) -> Result<Overlay, Failure> {
+        let mut overlay = Overlay::default();
+        let library = goroot.join("src");
+        let advice = format!("install an unchanged Go {GO_VERSION}");
+        for (file, edit) in EDITS {
+            overlay.edit(library.join(file), *edit, &advice)?;
+        }
+        for (file, text) in LIBRARY_FILES {
+            overlay.0.insert(library.join(file), text.to_string());
+        }
+
+        overlay.add_driver(checkout)?;
+        if checkout.is_module() {
+            overlay.complete_module(checkout)?;
+        }
+        Ok(overlay)
+    }
+
+    fn edit(&mut self, path: PathBuf, edit: Edit, advice: &str) -> Result<(), Failure> {
+        let text = match self.0.remove(&path) {
+            Some(text) => text,
+            None => fs::read_to_string(&path)?,
+        };
+        let edited = edit.apply(&text).map_err(|anchor| {
+            let (file, anchor) = (path.display(), anchor.trim());
+            Failure::data(format!(
+                "{file} must contain `{anchor}` exactly once: {advice}"
+            ))
+        })?;
+        self.0.insert(path, edited);
+        Ok(())
+    }
+
+    fn add_driver(&mut self, checkout: &Checkout) -> Result<(), Failure> {
+        let imports = format!("\"{}", checkout.import_prefix);
+        let clause = format!("\npackage {}\n", checkout.package_name);
+        let adapt = |text: &str| {
+            text.replace("\"lab/", &imports)
+                .replace("\npackage raft\n", &clause)
+        };
+        for (file, text) in LAB_FILES {
+            self.0.insert(checkout.root.join(file), adapt(text));
+        }
+        for (file, text) in PACKAGE_FILES {
+            self.0.insert(checkout.package.join(file), adapt(text));
+        }
+
+        let rename = Replace("*ClientEnd) Call(", "*ClientEnd) courseCall(");
+        let labrpc = checkout.root.join("labrpc/labrpc.go");
+        self.edit(labrpc, rename, "restore the course's version of this file")?;
+
+        // A solution need not have this method.
+        for (path, text) in go_files(&checkout.package)? {
+            if let Ok(edited) = Begin("*Raft) killed(", "raftlabPoll();").apply(&text) {
+                self.0.insert(path, edited);
+            }
+        }
+        Ok(())
+    }
+
+    /// Supplies a `go.mod` if there is none, and replaces the library that would have to be downloaded.
+    fn complete_module(&mut self, checkout: &Checkout) -> Result<(), Failure> {
+        let mut candidates = checkout.root.ancestors().map(|dir| dir.join("go.mod"));
+        let (path, text) = if let Some(path) = candidates.find(|path| path.exists()) {
+            let text = fs::read_to_string(&path)?;
+            (path, text)
+        } else {
+            // The meaning of loop variables changed in Go 1.22, which the course requires since it has `raft1`.
+            let language = if checkout.package.ends_with("raft1") {
+                "1.22"
+            } else {
+                "1.21"
+            };
+            let name = checkout.import_prefix.trim_end_matches('/');
+            let text = format!("module {name}\ngo {language}\nrequire {PORCUPINE} v1.0.0\n");
+            (checkout.root.join("go.mod"), text)
+        };
+
+        let has_own_copy = path.with_file_name("vendor").is_dir() || text.contains("porcupine =>");
+        if text.contains(PORCUPINE) && !has_own_copy {
+            let stand_in = path.with_file_name("raftlabporcupine");
+            self.0
+                .insert(stand_in.join("go.mod"), format!("module {PORCUPINE}\n"));
+            self.0
+                .insert(stand_in.join("porcupine.go"), PORCUPINE_SOURCE.to_string());
+            self.0.insert(
+                path,
+                format!("{text}\nreplace {PORCUPINE} => ./raftlabporcupine\n"),
+            );
+        }
+        Ok(())
+    }
+
+    /// Writes the files into a directory, and returns the path of the list that Go reads.
+    pub fn write(&self, dir: &Path) -> Result<PathBuf, Failure> {
+        let mut copies = BTreeMap::new();
+        for (path, text) in &self.0 {
+            let copy = dir.join(path.strip_prefix("/").unwrap_or(path));
+            fs::create_dir_all(copy.parent().unwrap_or(dir))?;
+            fs::write(&copy, text)?;
+            copies.insert(path.to_string_lossy(), copy.to_string_lossy().into_owned());
+        }
+
+        let list = dir.join("overlay.json");
+        fs::write(&list, serde_json::json!({ "Replace": copies }).to_string())?;
+        Ok(list)
+    }
+}

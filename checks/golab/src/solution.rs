@@ -1,0 +1,188 @@
+//! A solution that is built for virtual time. Each run is a process of its own.
+
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use fs_err as fs;
+use raftlab_scenario::Scenario;
+use raftlab_units::Failure;
+use tempfile::TempDir;
+
+use crate::checkout::Checkout;
+use crate::overlay::{GO_VERSION, Overlay};
+use crate::plan::{Detail, Plan};
+use crate::record::Record;
+
+/// Name of the test that starts the driver.
+const DRIVER: &str = "TestRaftlabDriver";
+
+/// A solution and its test program.
+#[derive(Debug)]
+pub struct Solution {
+    checkout: Checkout,
+    /// Directory with the program, the overlay, and a directory for each run.
+    work: TempDir,
+}
+
+impl Solution {
+    /// Builds the test program with `go`, or else with the Go from the `PATH`.
+    ///
+    /// # Errors
+    ///
+    /// If Go is missing or has another version, or if the solution does not compile.
+    pub fn build(checkout: Checkout, go: Option<&Path>) -> Result<Solution, Failure> {
+        let goroot = find_go(go)?;
+        let work = tempfile::Builder::new().prefix("raftlab-").tempdir()?;
+        let solution = Solution { checkout, work };
+        let checkout = &solution.checkout;
+        let copies = solution.work.path().join("overlay");
+        let overlay = Overlay::new(checkout, &goroot)?.write(&copies)?;
+
+        let mut build = go_command(&goroot.join("bin/go"));
+        build.args(["test", "-c", "-vet=off", "-tags=faketime", "-ldflags=-s -w"]);
+        build
+            .arg("-overlay")
+            .arg(overlay)
+            .arg("-o")
+            .arg(solution.program());
+        build
+            .current_dir(&checkout.package)
+            .env("PWD", &checkout.package);
+        build.env(
+            "GO111MODULE",
+            if checkout.is_module() { "on" } else { "off" },
+        );
+        if !checkout.is_module() {
+            // Plain imports need the lab inside the GOPATH, and relative ones need it outside.
+            let around_lab = checkout
+                .root
+                .parent()
+                .filter(|_| checkout.import_prefix.is_empty());
+            build.env("GOPATH", around_lab.unwrap_or(&copies.join("nothing")));
+        }
+
+        let output = build.output()?;
+        if !output.status.success() {
+            let errors = String::from_utf8_lossy(&output.stderr);
+            let errors = errors.replace(&*copies.to_string_lossy(), "");
+            let package = checkout.package.display();
+            return Err(Failure::data(format!(
+                "{package} does not compile:\n{}",
+                errors.trim_end()
+            )));
+        }
+        Ok(solution)
+    }
+
+    /// Returns the checkout from which the solution was built.
+    pub fn checkout(&self) -> &Checkout {
+        &self.checkout
+    }
+
+    fn program(&self) -> PathBuf {
+        self.work.path().join("raft.test")
+    }
+
+    /// Returns the names of the tests in the solution's package.
+    pub(crate) fn tests(&self) -> Result<Vec<String>, Failure> {
+        let record = self.run(&["-test.list=^Test"], 0, "")?;
+        let names = record.output().map(String::from);
+        Ok(names
+            .filter(|name| name.starts_with("Test") && name != DRIVER)
+            .collect())
+    }
+
+    /// Runs one of those tests. The course allows it 120 seconds, so one that takes 300 is stuck.
+    pub(crate) fn test(&self, name: &str, seed: u64) -> Result<Record, Failure> {
+        self.run(
+            &[&format!("-test.run=^{name}$"), "-test.timeout=300s"],
+            seed,
+            "",
+        )
+    }
+
+    /// Plays a scenario with its own seed.
+    pub(crate) fn play(&self, scenario: &Scenario, detail: Detail) -> Result<Record, Failure> {
+        let plan = Plan::new(scenario, self.checkout.edition, detail)?;
+        let input = serde_json::to_string(&plan).expect("plain data is JSON");
+        self.run(&[&format!("-test.run=^{DRIVER}$")], plan.seed, &input)
+    }
+
+    fn run(&self, arguments: &[&str], seed: u64, input: &str) -> Result<Record, Failure> {
+        // Some solutions write log files, so each run gets an empty directory.
+        let dir = tempfile::tempdir_in(self.work.path())?;
+        let input_path = dir.path().join("raftlab-input");
+        let output_path = dir.path().join("raftlab-output");
+        fs::write(&input_path, input)?;
+        let output = File::create(&output_path)?;
+
+        let status = Command::new(self.program())
+            .args(arguments)
+            .current_dir(dir.path())
+            .env("TMPDIR", dir.path())
+            .env("RAFTLAB_SEED", seed.to_string())
+            .envs([("GOMAXPROCS", "1"), ("GOGC", "off"), ("GOMEMLIMIT", "off")])
+            .envs([
+                ("GODEBUG", ""),
+                ("GOTRACEBACK", "single"),
+                ("VIS_ENABLE", "never"),
+            ])
+            .stdin(File::open(&input_path)?)
+            .stderr(output.try_clone()?)
+            .stdout(output)
+            .status()?;
+
+        let Some(exit) = status.code() else {
+            return Err(Failure::io(format!(
+                "the run with seed {seed} was ended from outside ({status}); it may have used up the memory"
+            )));
+        };
+        Record::parse(&fs::read(&output_path)?, exit, &self.checkout.root)
+    }
+}
+
+/// Returns a command for Go that the user's settings do not change.
+fn go_command(program: &Path) -> Command {
+    let mut go = Command::new(program);
+    go.env_remove("GOROOT");
+    go.envs([
+        ("GOTOOLCHAIN", "local"),
+        ("GOWORK", "off"),
+        ("CGO_ENABLED", "0"),
+    ]);
+    go.envs([("GOFLAGS", "-buildvcs=false"), ("GOEXPERIMENT", "")]);
+    go
+}
+
+/// Returns the directory in which the right version of Go is installed.
+fn find_go(chosen: Option<&Path>) -> Result<PathBuf, Failure> {
+    let wanted = format!("go{GO_VERSION}");
+    let candidates = match chosen {
+        Some(program) => vec![program],
+        None => vec![Path::new(&wanted), Path::new("go")],
+    };
+
+    let mut found = "Go was not found".to_string();
+    for program in candidates {
+        let Ok(output) = go_command(program)
+            .args(["env", "GOVERSION", "GOROOT"])
+            .output()
+        else {
+            continue;
+        };
+        match String::from_utf8_lossy(&output.stdout)
+            .lines()
+            .collect::<Vec<_>>()[..]
+        {
+            [version, goroot] if version == wanted => return Ok(fs::canonicalize(goroot)?),
+            [version, _] => found = format!("`{}` is {version}", program.display()),
+            _ => {}
+        }
+    }
+    Err(Failure::usage(format!(
+        "{found}, but this command needs exactly Go {GO_VERSION}, because it changes Go's scheduler for the build. \
+         These commands install it beside your own Go:\n    go install golang.org/dl/{wanted}@latest\n    \
+         ~/go/bin/{wanted} download\nThen add `--go ~/go/bin/{wanted}`."
+    )))
+}

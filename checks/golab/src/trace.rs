@@ -1,0 +1,520 @@
+//! Turns a record into the steps that matter.
+//!
+//! A step is what one server does in one go: it gets a message or a call, changes, prints and sends. Steps that change
+//! nothing, such as idle heartbeats, are left out.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use raftlab_scenario::Scenario;
+use raftlab_viewer::stream::{
+    EntryKind, Kind, LogEntry, Message, Progress, Role, ServerState, Status,
+};
+
+use crate::judge::Problem;
+use crate::record::{Entry, Place, Record, Server};
+
+/// What a server does within so many microseconds belongs to one step.
+const STEP_WINDOW: u64 = 500;
+
+/// A message that takes so many microseconds is late.
+const LATE: u64 = 100_000;
+
+/// The steps that lead to a problem.
+pub struct Trace {
+    pub steps: Vec<Step>,
+    /// All messages by id, each with the time at which it was sent.
+    pub messages: BTreeMap<u64, (u64, Message)>,
+    /// Time at which the problem shows.
+    pub end: u64,
+}
+
+#[derive(Default)]
+pub struct Step {
+    pub time: u64,
+    /// The server that acts, or 0 for a fault of the network.
+    pub server: Server,
+    pub cause: Cause,
+    pub changes: Vec<(Server, Change)>,
+    /// States of the servers after the step.
+    pub after: BTreeMap<Server, ServerState>,
+    pub output: Vec<(Server, String)>,
+    pub sent: Vec<u64>,
+    /// Pauses that ended since the server's previous step, with their durations.
+    pub pauses: Vec<(Place, u64)>,
+}
+
+#[derive(Default, PartialEq)]
+pub enum Cause {
+    /// A timer, or a goroutine that runs only now.
+    #[default]
+    Itself,
+    Message(u64),
+    /// Calls of `Start`.
+    Commands,
+    Crash,
+    Start,
+    /// A line of the scenario that changed links of these servers, and all links that are cut after it.
+    Links {
+        statement: usize,
+        servers: Vec<Server>,
+        cut: Vec<(Server, Server)>,
+    },
+}
+
+#[derive(PartialEq)]
+pub enum Change {
+    Role(Role, u64),
+    Stores(Vec<u64>),
+    Deletes(Vec<u64>),
+    Applies {
+        index: i64,
+        command: String,
+    },
+    TakesSnapshot(u64),
+    InstallsSnapshot(i64),
+    /// A late message changes nextIndex or matchIndex.
+    Progress {
+        follower: String,
+        progress: Progress,
+    },
+}
+
+#[derive(Default)]
+struct Builder {
+    steps: Vec<Step>,
+    messages: BTreeMap<u64, (u64, Message)>,
+    states: BTreeMap<Server, ServerState>,
+    /// Position of each server's latest step, and the time of its last entry.
+    latest: BTreeMap<Server, (usize, u64)>,
+    /// Index and term that `Start` returned for each command.
+    accepted: BTreeMap<u64, (u64, u64)>,
+    /// Commands that each server holds.
+    held: BTreeMap<Server, Vec<u64>>,
+}
+
+pub fn name(server: Server) -> String {
+    format!("n{server}")
+}
+
+impl Trace {
+    /// Creates the trace of the first `length` entries of a record.
+    pub fn new(record: &Record, length: usize, problem: &Problem, scenario: &Scenario) -> Trace {
+        // What follows a deadlock only shows that the others go on.
+        let mut entries = &record.entries[..length];
+        if let Problem::Stuck { since, .. } = problem {
+            entries = &entries[..entries.partition_point(|(time, _)| *time <= since + STEP_WINDOW)];
+        }
+
+        let mut builder = Builder::default();
+        for (_, entry) in &record.entries {
+            if let Entry::Accepted {
+                command,
+                index,
+                term,
+                ..
+            } = *entry
+            {
+                builder.accepted.insert(command, (index, term));
+            }
+        }
+        for (time, entry) in entries {
+            builder.add(*time, entry);
+        }
+
+        let (servers, _) = scenario.founding();
+        Trace {
+            steps: condense(builder.steps, servers),
+            messages: builder.messages,
+            end: entries.last().map_or(0, |(time, _)| *time),
+        }
+    }
+}
+
+impl Builder {
+    fn add(&mut self, time: u64, entry: &Entry) {
+        match entry {
+            Entry::Started { server, snapshot } => {
+                self.begin(time, *server, Cause::Start);
+                self.change(time, *server, None, |state| {
+                    state.status = Status::Running;
+                    state.applied = *snapshot;
+                    state.snapshot = (*snapshot > 0).then_some(*snapshot);
+                });
+            }
+            Entry::Killed { server } => {
+                self.begin(time, *server, Cause::Crash);
+                self.change(time, *server, None, |state| {
+                    state.status = Status::Down;
+                    state.role = Role::Follower;
+                });
+            }
+            Entry::Links {
+                statement,
+                servers,
+                cut,
+            } => {
+                self.begin(
+                    time,
+                    0,
+                    Cause::Links {
+                        statement: *statement,
+                        servers: servers.clone(),
+                        cut: cut.clone(),
+                    },
+                );
+            }
+            Entry::Submitted { server, .. } => self.begin(time, *server, Cause::Commands),
+            Entry::Delivered { id, server } => self.begin(time, *server, Cause::Message(*id)),
+            Entry::Accepted {
+                server, command, ..
+            } => {
+                let mut commands = self.held.get(server).cloned().unwrap_or_default();
+                commands.push(*command);
+                self.hold(time, *server, &commands);
+            }
+            Entry::State {
+                server,
+                term,
+                is_leader,
+            } => self.set_role(time, *server, term.unsigned_abs(), *is_leader),
+            Entry::Applied {
+                server,
+                index,
+                command,
+            } => {
+                let change = Change::Applies {
+                    index: *index,
+                    command: command.clone(),
+                };
+                self.change(time, *server, Some(change), |state| {
+                    state.applied = index.unsigned_abs()
+                });
+            }
+            Entry::Snapshot { server, index } => {
+                self.change(
+                    time,
+                    *server,
+                    Some(Change::TakesSnapshot(*index)),
+                    |state| {
+                        state.snapshot = state.snapshot.max(Some(*index));
+                    },
+                );
+            }
+            Entry::Installed { server, index, .. } => {
+                self.change(
+                    time,
+                    *server,
+                    Some(Change::InstallsSnapshot(*index)),
+                    |state| {
+                        state.applied = index.unsigned_abs();
+                        state.snapshot = Some(state.applied);
+                    },
+                );
+            }
+            Entry::Inspected {
+                server,
+                commands,
+                next_index,
+                match_index,
+            } => {
+                self.hold(time, *server, commands);
+                self.set_progress(time, *server, next_index, match_index);
+            }
+            Entry::Sent {
+                id,
+                server,
+                to,
+                name: kind,
+                text,
+                commands,
+            } => {
+                let message = Message {
+                    id: *id,
+                    from: name(*server),
+                    to: name(*to),
+                    kind: kind.clone(),
+                    term: self.states[server].term,
+                    label: kind.chars().filter(char::is_ascii_uppercase).collect(),
+                    text: if commands.is_empty() {
+                        text.clone()
+                    } else {
+                        format!("{text} {commands:?}")
+                    },
+                    is_heartbeat: false,
+                };
+                self.messages.insert(*id, (time, message));
+                self.current(time, *server).sent.push(*id);
+            }
+            Entry::Printed {
+                server: server @ 1..,
+                line,
+            } => self
+                .current(time, *server)
+                .output
+                .push((*server, line.clone())),
+            Entry::Paused {
+                server,
+                place,
+                duration,
+            } if *duration > STEP_WINDOW => {
+                self.current(time, *server)
+                    .pauses
+                    .push((place.clone(), *duration));
+            }
+            _ => {}
+        }
+    }
+
+    fn begin(&mut self, time: u64, server: Server, cause: Cause) {
+        self.latest.insert(server, (self.steps.len(), time));
+        self.steps.push(Step {
+            time,
+            server,
+            cause,
+            ..Step::default()
+        });
+    }
+
+    /// Returns the step that a server is taking. It begins one if its last step is over.
+    fn current(&mut self, time: u64, server: Server) -> &mut Step {
+        if self
+            .latest
+            .get(&server)
+            .is_none_or(|(_, last)| time > last + STEP_WINDOW)
+        {
+            self.begin(time, server, Cause::Itself);
+        }
+        let (position, _) = self.latest[&server];
+        self.latest.insert(server, (position, time));
+        &mut self.steps[position]
+    }
+
+    fn change(
+        &mut self,
+        time: u64,
+        server: Server,
+        change: Option<Change>,
+        update: impl FnOnce(&mut ServerState),
+    ) {
+        let state = self.states.entry(server).or_default();
+        update(state);
+        state.commit = state.applied;
+
+        let mut shown = state.clone();
+        shown.log.retain(|entry| Some(entry.index) > state.snapshot);
+        let step = self.current(time, server);
+        step.after.insert(server, shown);
+        step.changes.extend(change.map(|change| (server, change)));
+    }
+
+    /// Notes a new answer of `GetState`, which does not say who is a candidate. That is a server whose term rises
+    /// without a message.
+    fn set_role(&mut self, time: u64, server: Server, term: u64, is_leader: bool) {
+        let has_new_term = term > self.states[&server].term;
+        let role = if is_leader {
+            Role::Leader
+        } else if has_new_term && self.current(time, server).cause == Cause::Itself {
+            Role::Candidate
+        } else {
+            Role::Follower
+        };
+        self.change(time, server, Some(Change::Role(role, term)), |state| {
+            state.role = role;
+            state.term = term;
+            state.progress.clear();
+        });
+    }
+
+    /// Notes the commands that a server holds. Their indexes and terms are those that `Start` returned.
+    fn hold(&mut self, time: u64, server: Server, commands: &[u64]) {
+        let is_known = |command: &u64| self.accepted.contains_key(command);
+        let now: BTreeSet<_> = commands.iter().copied().filter(is_known).collect();
+        let before = self.held.insert(server, now.iter().copied().collect());
+        let before: BTreeSet<_> = before.into_iter().flatten().collect();
+
+        let mut log = BTreeMap::new();
+        for command in &now {
+            let (index, term) = self.accepted[command];
+            let value = command.to_string();
+            log.insert(
+                index,
+                LogEntry {
+                    index,
+                    term,
+                    kind: EntryKind::Command,
+                    value,
+                    durable: true,
+                },
+            );
+        }
+        let snapshot = self.states[&server].snapshot;
+        let is_not_compacted = |command: &u64| Some(self.accepted[command].0) > snapshot;
+        let deleted: Vec<_> = before
+            .difference(&now)
+            .copied()
+            .filter(is_not_compacted)
+            .collect();
+        let stored: Vec<_> = now.difference(&before).copied().collect();
+
+        self.change(time, server, None, |state| {
+            state.log = log.into_values().collect()
+        });
+        if !deleted.is_empty() {
+            self.change(time, server, Some(Change::Deletes(deleted)), |_| {});
+        }
+        if !stored.is_empty() {
+            self.change(time, server, Some(Change::Stores(stored)), |state| {
+                if state.role == Role::Candidate {
+                    state.role = Role::Follower;
+                }
+            });
+        }
+    }
+
+    fn set_progress(&mut self, time: u64, server: Server, next_index: &[i64], match_index: &[i64]) {
+        if self.states[&server].role != Role::Leader {
+            return;
+        }
+        let late_sender = match self.current(time, server).delivered() {
+            Some(id) if time > self.messages[&id].0 + LATE => {
+                Some(self.messages[&id].1.from.clone())
+            }
+            _ => None,
+        };
+
+        for (follower, (next, matched)) in (1..).zip(next_index.iter().zip(match_index)) {
+            let progress =
+                Progress::new(matched.max(&0).unsigned_abs(), next.max(&0).unsigned_abs());
+            if follower == server
+                || self.states[&server].progress.get(&name(follower)) == Some(&progress)
+            {
+                continue;
+            }
+            let follower = name(follower);
+            let is_late = late_sender.as_ref() == Some(&follower);
+            let change = is_late.then(|| Change::Progress {
+                follower: follower.clone(),
+                progress,
+            });
+            self.change(time, server, change, |state| {
+                state.progress.insert(follower, progress);
+            });
+        }
+    }
+}
+
+/// Leaves out the steps that change nothing, and joins those that belong together.
+fn condense(steps: Vec<Step>, servers: u64) -> Vec<Step> {
+    let needed: BTreeSet<_> = steps
+        .iter()
+        .filter(|step| step.matters())
+        .filter_map(Step::delivered)
+        .collect();
+    let last_active = steps.iter().rposition(|step| step.server > 0);
+    let last_change = steps.iter().rposition(Step::matters);
+
+    let mut kept: Vec<Step> = Vec::new();
+    let mut pauses = BTreeMap::<Server, Vec<(u64, Place, u64)>>::new();
+    for (position, mut step) in steps.into_iter().enumerate() {
+        // A pause is shown where it may have mattered: at the server's steps while it lasts, and just after it.
+        let recent = pauses.entry(step.server).or_default();
+        recent.extend(
+            step.pauses
+                .drain(..)
+                .map(|(place, duration)| (step.time + duration, place, duration)),
+        );
+        recent.retain(|(end, ..)| end + 2 * STEP_WINDOW > step.time);
+        step.sent.retain(|id| needed.contains(id));
+
+        let is_first_start =
+            step.cause == Cause::Start && (position as u64) < 2 * servers && step.time < LATE;
+        let is_initial = is_first_start && kept.is_empty();
+        if is_initial || !(step.matters() || Some(position) == last_active) {
+            // The messages of such a step are shown as sent by the server's previous one, in the same state.
+            if let Some(previous) = kept
+                .iter_mut()
+                .rfind(|previous| previous.server == step.server)
+            {
+                previous.sent.append(&mut step.sent);
+            }
+            continue;
+        }
+        step.pauses = recent
+            .drain(..)
+            .map(|(_, place, duration)| (place, duration))
+            .collect();
+
+        // Of several elections in a row that no other server notices, only the last one is shown.
+        let own_previous = kept
+            .iter()
+            .rposition(|previous| previous.server == step.server);
+        if let Some(previous) = own_previous
+            && step.is_timeout()
+            && kept[previous].is_timeout()
+            && kept[previous].sent.is_empty()
+        {
+            kept.remove(previous);
+        }
+
+        match kept.last_mut() {
+            Some(previous) if Some(position) < last_change && step.continues(previous) => {
+                previous.absorb(step)
+            }
+            _ => kept.push(step),
+        }
+    }
+    kept
+}
+
+impl Step {
+    pub fn delivered(&self) -> Option<u64> {
+        match self.cause {
+            Cause::Message(id) => Some(id),
+            _ => None,
+        }
+    }
+
+    pub fn kind(&self) -> Kind {
+        match self.cause {
+            Cause::Itself if self.is_timeout() => Kind::Timeout,
+            Cause::Itself => Kind::Other,
+            Cause::Message(_) => Kind::Deliver,
+            Cause::Commands => Kind::Client,
+            Cause::Crash => Kind::Crash,
+            Cause::Start => Kind::Restart,
+            Cause::Links { .. } => Kind::Fault,
+        }
+    }
+
+    fn matters(&self) -> bool {
+        !self.changes.is_empty()
+            || matches!(
+                self.cause,
+                Cause::Crash | Cause::Start | Cause::Links { .. }
+            )
+    }
+
+    fn is_timeout(&self) -> bool {
+        matches!(self.changes[..], [(_, Change::Role(Role::Candidate, _))])
+    }
+
+    /// Returns whether the step is a further call of `Start`, or only hands the service what is already committed.
+    fn continues(&self, previous: &Step) -> bool {
+        if self.cause == Cause::Commands {
+            return previous.cause == Cause::Commands && previous.server == self.server;
+        }
+        let is_routine = |(_, change): &(_, Change)| {
+            matches!(change, Change::Applies { .. } | Change::TakesSnapshot(_))
+        };
+        let only_applies =
+            |step: &Step| !step.changes.is_empty() && step.changes.iter().all(is_routine);
+        only_applies(self) && previous.changes.iter().any(is_routine) && self.sent.is_empty()
+    }
+
+    fn absorb(&mut self, next: Step) {
+        self.changes.extend(next.changes);
+        self.after.extend(next.after);
+        self.output.extend(next.output);
+        self.sent.extend(next.sent);
+    }
+}

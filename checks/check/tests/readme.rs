@@ -6,7 +6,8 @@ use std::path::PathBuf;
 use crate::repository;
 
 /// Documents whose console blocks and links are checked.
-const DOCUMENTS: [&str; 15] = [
+const DOCUMENTS: [&str; 16] = [
+    "checks/golab/README.md",
     "GLOSSARY.md",
     "RESULTS.md",
     "model/spec/OBLIGATIONS.md",

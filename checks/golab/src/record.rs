@@ -242,8 +242,8 @@ impl Place {
     fn parse(text: &str, root: &Path) -> Option<Place> {
         let (path, rest) = text.strip_prefix('\t')?.rsplit_once(':')?;
         let relative = Path::new(path).strip_prefix(root).ok()?;
-        let is_foreign =
-            ["raftlab", "labrpc", "labgob"].map(|name| relative.to_string_lossy().contains(name));
+        let is_foreign = ["raftlab", "labrpc", "labgob", "annotation.go"]
+            .map(|name| relative.to_string_lossy().contains(name));
         if is_foreign.contains(&true) {
             return None;
         }

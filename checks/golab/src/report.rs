@@ -87,21 +87,19 @@ fn row_lines(row: &Row) -> String {
             let title = title(problem);
             let _ = writeln!(
                 text,
-                "  ✘ {}: {title} in {count} of {} runs, first with seed {seed}",
+                "  ✘  {}: {title} in {count} of {} runs, first with seed {seed}",
                 row.name, row.runs
             );
         }
     }
     if row.unfinished > 0 {
         let reason = match row.part {
-            Part::Scenarios => {
-                "another leader was elected than the scenario needs, or they took too many steps"
-            }
+            Part::Scenarios => "the leader that it needs was not elected, or they took too long",
             _ => "they took more than 10 million steps",
         };
         let _ = writeln!(
             text,
-            "  ? {}: {} of {} runs were given up: {reason}",
+            "  ?  {}: {} of {} runs were given up: {reason}",
             row.name, row.unfinished, row.runs
         );
     }
@@ -283,7 +281,7 @@ fn sentence(step: &Step, trace: &Trace, scenario: &Scenario) -> String {
     let server = name(step.server);
     let cause = match &step.cause {
         Cause::Itself if step.changes.is_empty() => Some(format!("{server} runs")),
-        Cause::Itself => None,
+        Cause::Itself | Cause::Crash | Cause::Start => None,
         Cause::Message(id) => {
             let (sent, message) = &trace.messages[id];
             let age = step.time - sent;
@@ -298,8 +296,6 @@ fn sentence(step: &Step, trace: &Trace, scenario: &Scenario) -> String {
             ))
         }
         Cause::Commands => Some(format!("Start is called on {server}")),
-        Cause::Crash => Some(format!("{server} crashes")),
-        Cause::Start => Some(format!("{server} restarts")),
         Cause::Links {
             statement, servers, ..
         } => {
@@ -330,6 +326,8 @@ fn change_text(server: Server, change: &Change) -> String {
             .join(", ")
     };
     let what = match change {
+        Change::Crashes => "crashes".to_string(),
+        Change::Restarts => "restarts".to_string(),
         Change::Role(Role::Leader, term) => format!("leads term {term}"),
         Change::Role(Role::Candidate, term) => format!("starts an election in term {term}"),
         Change::Role(_, term) => format!("is in term {term}"),

@@ -342,7 +342,7 @@ impl Search<'_> {
             )));
         };
         let replay = scenario.map(|scenario| Replay {
-            trace: Trace::new(&record, length, &problem, &scenario),
+            trace: Trace::new(&record, length, &problem),
             scenario,
         });
         Ok(Finding {

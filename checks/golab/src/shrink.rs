@@ -119,7 +119,7 @@ fn steps_to_failure(
     let record = solution.play(scenario, detail).ok()?;
     match judge::scenario(&record, scenario, solution.checkout().edition).ok()? {
         Outcome::Failed(found, length) if found.is_like(problem) => {
-            Some(Trace::new(&record, length, &found, scenario).steps.len())
+            Some(Trace::new(&record, length, &found).steps.len())
         }
         _ => None,
     }

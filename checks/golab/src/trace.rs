@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftlab_scenario::Scenario;
 use raftlab_viewer::stream::{
     EntryKind, Kind, LogEntry, Message, Progress, Role, ServerState, Status,
 };
@@ -63,6 +62,8 @@ pub enum Cause {
 
 #[derive(PartialEq)]
 pub enum Change {
+    Crashes,
+    Restarts,
     Role(Role, u64),
     Stores(Vec<u64>),
     Deletes(Vec<u64>),
@@ -98,7 +99,7 @@ pub fn name(server: Server) -> String {
 
 impl Trace {
     /// Creates the trace of the first `length` entries of a record.
-    pub fn new(record: &Record, length: usize, problem: &Problem, scenario: &Scenario) -> Trace {
+    pub fn new(record: &Record, length: usize, problem: &Problem) -> Trace {
         // What follows a deadlock only shows that the others go on.
         let mut entries = &record.entries[..length];
         if let Problem::Stuck { since, .. } = problem {
@@ -121,9 +122,8 @@ impl Trace {
             builder.add(*time, entry);
         }
 
-        let (servers, _) = scenario.founding();
         Trace {
-            steps: condense(builder.steps, servers),
+            steps: condense(builder.steps),
             messages: builder.messages,
             end: entries.last().map_or(0, |(time, _)| *time),
         }
@@ -135,7 +135,7 @@ impl Builder {
         match entry {
             Entry::Started { server, snapshot } => {
                 self.begin(time, *server, Cause::Start);
-                self.change(time, *server, None, |state| {
+                self.change(time, *server, Some(Change::Restarts), |state| {
                     state.status = Status::Running;
                     state.applied = *snapshot;
                     state.snapshot = (*snapshot > 0).then_some(*snapshot);
@@ -143,7 +143,7 @@ impl Builder {
             }
             Entry::Killed { server } => {
                 self.begin(time, *server, Cause::Crash);
-                self.change(time, *server, None, |state| {
+                self.change(time, *server, Some(Change::Crashes), |state| {
                     state.status = Status::Down;
                     state.role = Role::Follower;
                 });
@@ -404,7 +404,7 @@ impl Builder {
 }
 
 /// Leaves out the steps that change nothing, and joins those that belong together.
-fn condense(steps: Vec<Step>, servers: u64) -> Vec<Step> {
+fn condense(steps: Vec<Step>) -> Vec<Step> {
     let needed: BTreeSet<_> = steps
         .iter()
         .filter(|step| step.matters())
@@ -413,6 +413,7 @@ fn condense(steps: Vec<Step>, servers: u64) -> Vec<Step> {
     let last_active = steps.iter().rposition(|step| step.server > 0);
     let last_change = steps.iter().rposition(Step::matters);
 
+    let mut started = BTreeSet::new();
     let mut kept: Vec<Step> = Vec::new();
     let mut pauses = BTreeMap::<Server, Vec<(u64, Place, u64)>>::new();
     for (position, mut step) in steps.into_iter().enumerate() {
@@ -426,9 +427,7 @@ fn condense(steps: Vec<Step>, servers: u64) -> Vec<Step> {
         recent.retain(|(end, ..)| end + 2 * STEP_WINDOW > step.time);
         step.sent.retain(|id| needed.contains(id));
 
-        let is_first_start =
-            step.cause == Cause::Start && (position as u64) < 2 * servers && step.time < LATE;
-        let is_initial = is_first_start && kept.is_empty();
+        let is_initial = step.cause == Cause::Start && started.insert(step.server);
         if is_initial || !(step.matters() || Some(position) == last_active) {
             // The messages of such a step are shown as sent by the server's previous one, in the same state.
             if let Some(previous) = kept
@@ -487,19 +486,19 @@ impl Step {
     }
 
     fn matters(&self) -> bool {
-        !self.changes.is_empty()
-            || matches!(
-                self.cause,
-                Cause::Crash | Cause::Start | Cause::Links { .. }
-            )
+        !self.changes.is_empty() || matches!(self.cause, Cause::Links { .. })
     }
 
     fn is_timeout(&self) -> bool {
         matches!(self.changes[..], [(_, Change::Role(Role::Candidate, _))])
     }
 
-    /// Returns whether the step is a further call of `Start`, or only hands the service what is already committed.
+    /// Returns whether the step is a further crash, restart or call of `Start`, or only hands the service what is
+    /// already committed.
     fn continues(&self, previous: &Step) -> bool {
+        if matches!(self.cause, Cause::Crash | Cause::Start) {
+            return previous.cause == self.cause && self.time < previous.time + STEP_WINDOW;
+        }
         if self.cause == Cause::Commands {
             return previous.cause == Cause::Commands && previous.server == self.server;
         }

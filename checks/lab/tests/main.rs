@@ -4,6 +4,7 @@ mod assignment;
 mod clean;
 mod control;
 mod diagnose;
+mod golab;
 mod hostile;
 mod journals;
 mod random;

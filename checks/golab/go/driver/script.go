@@ -116,11 +116,13 @@ func (c *cluster) resolve(names []string) []int {
 	return servers
 }
 
-// changeLinks gives the step's fault to all links between two sides.
+// changeLinks gives the step's fault to all links between two sides. Only healing ends a cut.
 func (c *cluster) changeLinks(s step, side, otherSide []int) {
 	hasChanged := false
 	change := func(from, to int) {
-		if link := c.network.link(from, to); from != to && link.fault != s.Fault {
+		link := c.network.link(from, to)
+		staysCut := link.fault.IsCut && s.Fault != linkFault{}
+		if from != to && link.fault != s.Fault && !staysCut {
 			link.fault = s.Fault
 			hasChanged = true
 		}

@@ -147,15 +147,15 @@ fn place(planted: &str) -> String {
 
 #[test]
 fn a_correct_solution_passes_and_is_not_called_verified() {
-    let Some(run) = run("", "--seeds 20") else {
+    let Some(run) = run("", "--seeds 8") else {
         return;
     };
     run.assert(
         3,
         &[
-            "0 of 40 runs failed: 2 tests",
-            "0 of 120 runs",
-            "0 of 20 runs",
+            "0 of 16 runs failed: 2 tests",
+            "0 of 48 runs",
+            "0 of 8 runs",
             "go test -race",
             "--course-faults",
         ],

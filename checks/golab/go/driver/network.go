@@ -50,7 +50,7 @@ type network struct {
 	// A call to an unreachable server fails after at most this time.
 	timeoutMax time.Duration
 
-	// If this is not 0, all requests to this server are lost, so it starts elections until it wins.
+	// If this is not 0, no leader reaches this server, so it starts elections until it wins.
 	favorite int
 
 	messageCount int
@@ -110,7 +110,7 @@ func (n *network) call(end *labrpc.ClientEnd, name string, args, reply any) bool
 	outward := n.link(caller.server, route.to)
 	caller.touch()
 
-	if route.to == n.favorite {
+	if route.to == n.favorite && caller.isLeader {
 		time.Sleep(outward.upTo(courseRequestDelayMax))
 		return false
 	}
@@ -219,9 +219,12 @@ func newCopier() *copier {
 	return &copier{gob.NewEncoder(&buffer), gob.NewDecoder(&buffer)}
 }
 
-// copy leaves the destination as it is if gob refuses the value. The course's own tests report that.
+// copy panics if gob refuses the value, as the course's network does.
 func (c *copier) copy(source, destination any) {
-	if c.encoder.Encode(source) != nil || c.decoder.Decode(destination) != nil {
-		*c = *newCopier()
+	if err := c.encoder.Encode(source); err != nil {
+		panic(err)
+	}
+	if err := c.decoder.Decode(destination); err != nil {
+		panic(err)
 	}
 }

@@ -160,8 +160,8 @@ func (c *cluster) isHealthy() bool {
 	return len(faulty) == 0 && len(c.running()) == len(c.servers)
 }
 
-// moveLeader makes a server the leader. The lab has no leadership transfer, so the network loses all
-// requests to this server until it has won an election.
+// moveLeader makes a server the leader. The lab has no leadership transfer, so the network loses what
+// other leaders send to this server until it has won an election.
 func (c *cluster) moveLeader(server int) bool {
 	c.network.favorite = server
 	defer func() { c.network.favorite = 0 }()

@@ -103,7 +103,7 @@ func labInit() {
 	lab.poll = labPoll
 
 	caller := sys.GetCallerPC()
-	file, _ := funcline(findfunc(caller), caller)
+	file, _ := funcline(findfunc(caller), caller-1)
 	lab.library = stringslite.TrimSuffix(file, "runtime/proc.go")
 
 	// This timer counts the CPU time of the process, so a busy machine does not set it off.

@@ -92,7 +92,7 @@ impl Plan {
         let [name, value] = flag else { return None };
         match name.as_str() {
             SNAPSHOTS if edition > Edition::Until2020 => {
-                self.snapshot_count = value.parse().ok()?
+                self.snapshot_count = value.parse().ok()?;
             }
             PAUSES => self.pauses_until = nanos(duration(value).ok()?),
             LATE_REQUESTS => self.delays_requests = value.parse().ok()?,

@@ -131,6 +131,7 @@ impl Trace {
 }
 
 impl Builder {
+    /// Adds an entry that begins a step, and passes on all others.
     fn add(&mut self, time: u64, entry: &Entry) {
         match entry {
             Entry::Started { server, snapshot } => {
@@ -165,6 +166,13 @@ impl Builder {
             }
             Entry::Submitted { server, .. } => self.begin(time, *server, Cause::Commands),
             Entry::Delivered { id, server } => self.begin(time, *server, Cause::Message(*id)),
+            _ => self.add_effect(time, entry),
+        }
+    }
+
+    /// Adds an entry to the step that its server is taking.
+    fn add_effect(&mut self, time: u64, entry: &Entry) {
+        match entry {
             Entry::Accepted {
                 server, command, ..
             } => {
@@ -187,7 +195,7 @@ impl Builder {
                     command: command.clone(),
                 };
                 self.change(time, *server, Some(change), |state| {
-                    state.applied = index.unsigned_abs()
+                    state.applied = index.unsigned_abs();
                 });
             }
             Entry::Snapshot { server, index } => {
@@ -357,7 +365,7 @@ impl Builder {
         let stored: Vec<_> = now.difference(&before).copied().collect();
 
         self.change(time, server, None, |state| {
-            state.log = log.into_values().collect()
+            state.log = log.into_values().collect();
         });
         if !deleted.is_empty() {
             self.change(time, server, Some(Change::Deletes(deleted)), |_| {});
@@ -457,7 +465,7 @@ fn condense(steps: Vec<Step>) -> Vec<Step> {
 
         match kept.last_mut() {
             Some(previous) if Some(position) < last_change && step.continues(previous) => {
-                previous.absorb(step)
+                previous.absorb(step);
             }
             _ => kept.push(step),
         }

@@ -38,7 +38,7 @@ fn tools() -> Option<PathBuf> {
         let message = "this test needs Go: see checks/golab/tests/install.sh";
         assert!(std::env::var("CI").as_deref() != Ok("true"), "{message}");
         // Unlike `eprintln`, this is shown for a test that passes.
-        writeln!(std::io::stderr(), "skipped: {message}").unwrap();
+        let _ = writeln!(std::io::stderr(), "skipped: {message}");
     }
     tools
 }

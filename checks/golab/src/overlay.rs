@@ -54,7 +54,7 @@ const EDITS: &[(&str, Edit)] = &[
     ("math/rand/rand.go", Replace("runtime_rand runtime.rand", "runtime_rand runtime.labRandom")),
     ("math/rand/v2/rand.go", Replace("runtime_rand runtime.rand", "runtime_rand runtime.labRandom")),
     ("crypto/rand/rand.go", Replace("var Reader io.Reader = rand.Reader", "var Reader io.Reader = labReader{}")),
-    // The program cannot tell when garbage is collected.
+    // Garbage is collected only when the scheduler says so, and nothing else runs meanwhile.
     ("runtime/mgc.go", Begin("func GC(", "lab.collector.set(getg()); defer func() { lab.collector = 0 }();")),
     ("runtime/mgc.go", Replace("go bgscavenge(c)", "c <- 1")),
     ("sync/pool.go", Begin("func poolCleanup(", "return;")),

@@ -25,6 +25,8 @@ const (
 	labStepsMax         = 10_000_000
 	labExitTooManySteps = 3
 
+	labStepsPerCollection = 20_000
+
 	// A goroutine that polls this often without blocking is in a busy loop.
 	labPollsMax = 1000
 
@@ -37,8 +39,9 @@ var lab struct {
 	start int64
 	steps uint64
 
-	// Number of steps when the watchdog last looked.
-	stepsAtAlarm uint64
+	// Number of steps when the watchdog last looked, and at the last garbage collection.
+	stepsAtAlarm      uint64
+	stepsAtCollection uint64
 
 	runnable      [1 << 20]guintptr
 	runnableCount int
@@ -201,8 +204,10 @@ func labBeforeLock(pc uintptr) {
 	}
 	goyield()
 
-	// Right after a step, no timer is due. So a collection here changes nothing that the program sees.
-	if gcController.heapLive.Load() > 2*gcController.heapMarked+8<<20 {
+	// A collection can shift the rest of a run. So its time depends on the steps alone, and not on the
+	// heap, which grows with every line of output.
+	if lab.steps > lab.stepsAtCollection+labStepsPerCollection {
+		lab.stepsAtCollection = lab.steps
 		GC()
 	}
 }

@@ -279,6 +279,9 @@ type OfViews<N> = fn(&[&<N as Node>::View]) -> bool;
 /// Condition on an input.
 type OfInput<N> = Arc<dyn Fn(&<N as Node>::Input) -> bool + Send + Sync>;
 
+/// Change to the list of properties.
+type Revision<N> = Box<dyn Fn(&mut Vec<Property<Nodes<N>>>) + Send + Sync>;
+
 /// A cluster of nodes to explore: what can happen, how often, and what must hold.
 ///
 /// By default, messages can be delayed and reordered, but neither lost nor duplicated. For `always` properties, that
@@ -289,6 +292,7 @@ pub struct Nodes<N: Node> {
     restarts: u32,
     symmetries: Vec<Permutation>,
     properties: Vec<(Expectation, &'static str, OfViews<N>)>,
+    revisions: Vec<Revision<N>>,
     /// Imports of a regression test, and the function that starts a node.
     test: Option<(String, String)>,
     /// Number of random executions in the audit before an exploration.
@@ -315,6 +319,7 @@ impl<N: Node> Nodes<N> {
             model: ActorModel::new((), ()).actors(actors),
             restarts: 0,
             properties: Vec::new(),
+            revisions: Vec::new(),
             test: None,
             audit_executions: audit::EXECUTIONS,
             term: |_| None,
@@ -425,6 +430,20 @@ impl<N: Node> Nodes<N> {
         self
     }
 
+    /// Lets `revise` change the finished list of properties. It can remove one that is known to be violated, or add one
+    /// with any form of [`Reads`].
+    ///
+    /// Unlike [`Nodes::always`], this does not rule out term order, so an added property must meet its
+    /// [premises](crate::Terms#premises-that-the-system-must-argue).
+    #[must_use]
+    pub fn revise_properties(
+        mut self,
+        revise: impl Fn(&mut Vec<Property<Self>>) + Send + Sync + 'static,
+    ) -> Self {
+        self.revisions.push(Box::new(revise));
+        self
+    }
+
     /// Lets [`Explorer::check`](crate::Explorer::check) also save each violation as a test that repeats the path to it.
     /// The test fails while the last step still panics, or still leads to the same views. It also fails if the first
     /// view of any node has changed: explore again to renew it. The test cannot notice a new field in a later view. After
@@ -498,6 +517,10 @@ impl<N: Node> System for Nodes<N> {
                 name: RESTART,
                 reads: Reads::One(Box::new(move |id, state| actor.restart_matters(id, state))),
             });
+        }
+
+        for revise in &self.revisions {
+            revise(&mut properties);
         }
         properties
     }

@@ -22,7 +22,7 @@ const NETWORKS: Choices<Network> = &[
     (
         "ordered",
         Network::OrderedLossy,
-        "Messages can be lost and delayed",
+        "Messages can be lost and delayed, as with TCP connections that can break",
     ),
 ];
 
@@ -33,25 +33,29 @@ pub struct NodeArgs {
     /// Program that runs a node, and its arguments
     #[arg(last = true, required = true)]
     pub program: Vec<String>,
-    /// Number of servers
-    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=15))]
-    pub servers: u64,
-    /// Limit how often something happens in the whole cluster, such as restart=1,heartbeat=2. NAME is `restart`, or the
-    /// first word of an input [default: timeout=3, propose=1, and 0 for all others]
+    /// Number of servers [default: 3, and also 4 and 5 in random walks]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=15))]
+    pub servers: Option<u64>,
+    /// Search exactly these bounds, such as restart=1,heartbeat=2, and take no random walks. NAME is `restart`, or the
+    /// first word of an input, and N counts it in the whole cluster. Bounds that you leave out are timeout=3, propose=1,
+    /// and 0 for all others [default: raise the bounds in stages]
     #[arg(long, value_name = "NAME=N", value_delimiter = ',', value_parser = limit)]
     pub max: Vec<(String, u32)>,
     /// What the network can do to messages
     #[arg(long, value_name = "KIND", value_parser = one_of(NETWORKS), default_value = "set")]
     pub network: Network,
-    /// Visit fewer states by searching one term after another, if the program allows it [default: on with --network set]
+    /// Visit fewer states by searching one term after another, if the program allows it [default: on with --max and --network set]
     #[arg(long, value_name = "WHEN", value_parser = one_of(SWITCH))]
     pub term_order: Option<bool>,
     /// Number of random executions that test, before the search, whether the view that the program reports covers its whole state
     #[arg(long, value_name = "N", default_value_t = 200)]
     pub audit: u64,
-    /// Stop the search after this time, such as 90s or 10m. The audit, other tests and repeated searches take extra time
+    /// Stop after this time, such as 90s or 10m. With --max, the tests that follow a finished search take extra time
     #[arg(long, value_name = "TIME", value_parser = duration_or_seconds, default_value = "2m")]
     pub timeout: Duration,
+    /// After a violation, go on until no other property has been violated for this long
+    #[arg(long, value_name = "TIME", value_parser = duration_or_seconds, default_value = "15s")]
+    pub keep_going: Duration,
     /// Time within which the program must answer each request
     #[arg(long, value_name = "TIME", value_parser = duration_or_seconds, default_value = "10s")]
     pub answer_timeout: Duration,

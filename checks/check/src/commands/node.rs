@@ -1,210 +1,182 @@
 //! `check node`: explores a Raft that runs in another process. `NODE.md` specifies what that process reads and writes.
+//!
+//! | modules | purpose |
+//! |---|---|
+//! | `protocol`, `process`, `program` | talk to the process, and remember its answers |
+//! | `properties` | what must hold, and what should be reached |
+//! | `remote`, `search` | exhaustive searches by the explorer |
+//! | `execution`, `archive`, `walks` | guided random walks |
+//! | `findings`, `summary` | the results of both |
 
+mod archive;
+mod execution;
+mod findings;
 mod process;
+mod program;
+mod properties;
 mod protocol;
 mod remote;
+mod search;
+mod summary;
+mod walks;
 
-use std::collections::BTreeMap;
 use std::io::IsTerminal;
+use std::path::Path;
 use std::sync::Arc;
-use std::time::Instant;
 
-use raftlab_checker::search::INTERRUPTED;
 use raftlab_cli::WriteOut;
 use raftlab_cli::console::{fit, open_in_browser};
 use raftlab_cli::rundir::RunDir;
-use raftlab_explorer::{Discovery, Error, Nodes, Reductions, Report, explore};
-use raftlab_units::format::grouped;
+use raftlab_explorer::Discovery;
 use raftlab_units::{Failure, Verdict};
-use serde_json::json;
+use raftlab_viewer::stream::Stream;
+use serde_json::{Value, json};
 
-use self::remote::{Program, Remote};
+use self::findings::{Finding, Findings};
+use self::process::Fault;
+use self::program::{Identity, Program};
+use self::remote::{Cluster, Setup};
+use self::search::{Bounds, Searcher};
+use self::summary::Summary;
 use super::Context;
 use crate::cli::NodeArgs;
 use crate::report::{mark, paint};
 
-type Cluster = Nodes<Remote>;
+/// Number of servers without `--servers`.
+const SERVERS: u64 = 3;
+/// Share of the walks in the cluster that is also searched.
+const USUAL_SHARE: usize = 12;
+/// Sizes of the other clusters without `--servers`, and their shares of the walks. Three servers hide some mistakes in
+/// counting: their number is odd, and a single answer makes a majority.
+const LARGER_CLUSTERS: [(u64, usize); 2] = [(4, 1), (5, 3)];
 
 /// Explores the program, and prints the result.
 pub(super) fn node(args: &NodeArgs, context: &Context) -> Result<u8, Failure> {
     let dir = RunDir::create(context.common.out.as_deref(), "node")?;
-    let began = Instant::now();
-    let mut limits = BTreeMap::from([("timeout", 3), ("propose", 1), ("restart", 0)]);
-    limits.extend(args.max.iter().map(|(name, max)| (name.as_str(), *max)));
+    let findings = Arc::new(Findings::new(args));
+    let program = Program::new(args, args.servers.unwrap_or(SERVERS), Identity::View);
+    search::audit(&program).map_err(Failure::data)?;
+    let summary = explore(args, &program, &findings, context);
 
-    let program = Program::new(args);
-    let nodes = cluster(args, &limits, Arc::clone(&program));
-    let report = search(args, &nodes, &program, context)?;
-
-    // A limit for an input that the program never offers is probably a typo.
-    let offered = program.inputs();
-    let is_unused = |name: &str| name != "restart" && limits[name] > 0 && !offered.contains(name);
-    let unused = args.max.iter().find(|(name, _)| is_unused(name));
-    let (verdict, why) = conclude(&report, unused.map(|(name, _)| name));
-
-    // The line of bounds also lists the inputs that the program offers, but that were never allowed to happen.
-    for name in &offered {
-        limits.entry(name).or_insert(0);
-    }
-    let mut lines = vec![bounds_line(args, &limits), search_line(&report, began)];
-    let mut json = json!({
-        "schema": "raftlab-node/1",
-        "states": report.progress.states,
-        "reductions": report.reductions,
-    });
-
-    if let Some(violation) = report.violations().next() {
-        let headline = format!("{} {why}\n\n", mark(verdict, &context.console));
-        context.print(WriteOut::Table, &fit(&headline));
-        show(violation, &nodes, &dir, args, context)?;
-
-        // A violation has a message if the program has crashed.
-        let steps = violation.path.len();
-        if let Some(crash) = &violation.message {
-            return Err(Failure::data(format!("in step {steps}, {crash}")));
+    // An error may well follow from a violation, so it does not hide one.
+    let violations = show_all(&findings, &dir, args, context)?;
+    let failure = findings.failure.get();
+    let mut lines = summary.lines();
+    let mut json = summary.json();
+    let (verdict, sentences) = match violations.first() {
+        None => {
+            if let Some(why) = failure {
+                return Err(Failure::data(why));
+            }
+            lines.extend(summary.caveats());
+            summary.conclude()
         }
-        json["violation"] = json!({"property": violation.property, "steps": steps});
-    } else {
-        lines.extend(caveats(&report));
-    }
+        Some(crash) if crash.message.is_some() => return Err(Failure::data(describe(crash))),
+        Some(gravest) => {
+            lines.extend(failure.map(|why| format!("note    the check has ended early: {why}")));
+            json["violation"] = violation_json(gravest);
+            json["violations"] = violations.iter().map(violation_json).collect();
+            (Verdict::Violated, violations.iter().map(describe).collect())
+        }
+    };
 
     let painted = paint(verdict, &context.console);
-    lines.push(format!("VERDICT {painted}  {why}\n"));
+    lines.push(format!(
+        "VERDICT {painted}  {}\n",
+        sentences.join("\n        ")
+    ));
     if context.common.write_out != WriteOut::Json {
         context.console.print(&fit(&lines.join("\n")));
     }
     context.finish(&dir, json, verdict)
 }
 
-fn bounds_line(args: &NodeArgs, limits: &BTreeMap<&str, u32>) -> String {
-    let limits: Vec<_> = limits
-        .iter()
-        .map(|(name, max)| format!("{name}={max}"))
-        .collect();
-    format!("bounds  {} servers · {}", args.servers, limits.join(" "))
-}
-
-fn search_line(report: &Report<Cluster>, began: Instant) -> String {
-    let states = grouped(report.progress.states);
-    let seconds = began.elapsed().as_secs_f64();
-    let order = if report.reductions.term_order {
-        " · in term order"
-    } else {
-        ""
-    };
-    format!("search  {states} states · {seconds:.1} s{order}")
-}
-
-/// Returns lines about a search without a violation: why it may not have ended, or what its verdict leaves out.
-fn caveats(report: &Report<Cluster>) -> Vec<String> {
-    let mut lines = Vec::new();
-    if report.is_complete() {
-        for name in &report.unchecked {
-            lines.push(format!("note    not checked, for lack of data: {name}"));
-        }
-        for assumption in &report.assumptions {
-            lines.push(format!("assumes {assumption}"));
-        }
-    } else {
-        for field in &report.growing {
-            lines.push(format!("note    {field}"));
-        }
-    }
-    lines
-}
-
-/// Returns a cluster of the program's nodes. Inputs without a limit never happen.
-fn cluster(args: &NodeArgs, limits: &BTreeMap<&str, u32>, program: Arc<Program>) -> Cluster {
-    let mut nodes = Nodes::new(args.servers, move |id| program.start(id))
-        .raft()
-        .restarts(limits["restart"]);
-    for (&name, max) in limits {
-        let name = name.to_string();
-        nodes = nodes.limit(*max, move |input| input.name() == name);
-    }
-    nodes
-        .limit(0, |_| true)
-        .network(args.network)
-        .audit_executions(args.audit)
-}
-
-/// Searches in term order if the program meets all premises, and otherwise without it.
-fn search(
-    args: &NodeArgs,
-    nodes: &Cluster,
-    program: &Program,
+/// Searches the bounds of `--max`. Without them, searches in stages, and takes random walks at the same time.
+fn explore<'a>(
+    args: &'a NodeArgs,
+    program: &Arc<Program>,
+    findings: &Arc<Findings>,
     context: &Context,
-) -> Result<Report<Cluster>, Failure> {
+) -> Summary<'a> {
     let console = &context.console;
-    // The outer error is a fatal fault of the program. The inner result is the explorer's, and a second search may
-    // get past its error.
-    let run = |reductions| {
-        // More threads would only wait for the same processes.
-        let explorer = explore(nodes)
-            .threads(1)
-            .timeout(args.timeout)
-            .reductions(reductions)
-            .interrupt(&INTERRUPTED);
-        let result = explorer
-            .on_progress(|now| console.progress(|| format!("{} states", grouped(now.states))))
-            .run();
-        match program.failure.get() {
-            Some(why) => Err(Failure::data(why)),
-            None => Ok(result),
+    let mut searcher = Searcher::new(program, findings, console);
+    let (search, walked) = if args.max.is_empty() {
+        let mut clusters = vec![(Arc::clone(program), USUAL_SHARE)];
+        if args.servers.is_none() {
+            for (servers, share) in LARGER_CLUSTERS {
+                clusters.push((Program::new(args, servers, Identity::View), share));
+            }
         }
-    };
 
-    let term_order = args.term_order != Some(false);
-    let mut result = run(Reductions {
-        term_order,
-        all_premises: true,
-        ..Reductions::ALL
-    })?;
-    if let Err(Error::NotOrdered(why) | Error::Unconfirmed(why) | Error::Panicked(why)) = &result {
-        let summary = why.split(['\n', '(']).next().unwrap_or_default().trim_end();
-        console.note(&format!(
-            "note    searching again without term order (see NODE.md): {summary}"
-        ));
-        result = run(Reductions::REPLIES)?;
-    }
-
-    result.map_err(|error| match error {
-        Error::View(example) => {
-            Failure::data(format!("the view lacks a variable that matters: {example}"))
-        }
-        other => Failure::data(other.to_string()),
-    })
-}
-
-/// Returns the verdict and its reason. `unused` is a name from `--max` that no input has.
-fn conclude(report: &Report<Cluster>, unused: Option<&String>) -> (Verdict, String) {
-    let why = if let Some(Discovery { property, path, .. }) = report.violations().next() {
-        format!("“{property}” is violated in step {}", path.len())
-    } else if let Some(limit) = report.limit {
-        format!("no violation before a limit ({limit:?}). Lower --max, or raise --timeout")
-    } else if let Some(name) = unused {
-        return (
-            Verdict::Vacuous,
-            format!("no view offers the input `{name}` of --max"),
-        );
-    } else if let Some(vacuity) = report.vacuities().first() {
-        format!("{vacuity}. Try other limits with --max")
+        // The walks have a thread of their own, so that neither they nor the stages can starve the other.
+        let seed = context.seed;
+        std::thread::scope(|scope| {
+            let walker = scope.spawn(|| walks::run(&clusters, seed, findings, console));
+            let search = searcher.stages();
+            (search, Some(walker.join().expect("walks do not panic")))
+        })
     } else {
-        "no execution within these bounds violates a property".to_string()
+        (searcher.exhaust(Bounds::with(&args.max), None), None)
     };
-    (report.verdict(), why)
+
+    Summary {
+        args,
+        servers: program.servers,
+        search,
+        walked,
+        offered: program.inputs(),
+    }
 }
 
-/// Prints the steps to a violation, and writes and opens the page that plays them.
-fn show(
-    violation: &Discovery<Cluster>,
-    nodes: &Cluster,
+/// Confirms and prints all findings, the gravest first, and opens the page of that one.
+fn show_all(
+    findings: &Findings,
     dir: &RunDir,
     args: &NodeArgs,
     context: &Context,
-) -> Result<(), Failure> {
-    let stream = violation.stream(nodes);
-    let mut lines = Vec::new();
+) -> Result<Vec<Discovery<Cluster>>, Failure> {
+    let mut violations = Vec::new();
+    for (number, finding) in (1..).zip(findings.gravest_first()) {
+        let (violation, stream) = confirm(&finding, args)?;
+        let file = match number {
+            1 => "counterexample.html".to_string(),
+            _ => format!("counterexample-{number}.html"),
+        };
+        let page = dir.write(&file, &raftlab_viewer::page(&stream))?;
+        show(&violation, &stream, &page, context);
+
+        if number == 1 && !args.no_open && std::io::stdout().is_terminal() {
+            open_in_browser(page);
+        }
+        violations.push(violation);
+    }
+    Ok(violations)
+}
+
+/// Repeats a finding in new processes, without relying on views. Returns the violation, and its events.
+fn confirm(finding: &Finding, args: &NodeArgs) -> Result<(Discovery<Cluster>, Stream), Failure> {
+    let program = Program::new(args, finding.servers, Identity::Past);
+    match execution::confirm(finding, &program) {
+        Ok(Some(violation)) => {
+            let stream = violation.stream(&Setup::new(&program).cluster().restarts(1));
+            Ok((violation, stream))
+        }
+        Ok(None) => Err(Failure::data(format!(
+            "a violation of “{}” did not happen again when its steps were repeated. Either the view lacks a variable \
+             that matters, or the program is not deterministic. Raise --audit to find out where",
+            finding.property
+        ))),
+        Err(Fault::Exit(why) | Fault::Fatal(why)) => Err(Failure::data(why)),
+    }
+}
+
+/// Prints the steps to a violation, and the path of the page that plays them.
+fn show(violation: &Discovery<Cluster>, stream: &Stream, page: &Path, context: &Context) {
+    let mark = mark(Verdict::Violated, &context.console);
+    let description = describe(violation);
+    let headline = description.lines().next().unwrap_or_default();
+    let mut lines = vec![format!("{mark} {headline}\n")];
+
     for event in &stream.events {
         lines.push(format!("{:4}  {}", event.at, event.label));
         for (name, state) in &event.after {
@@ -222,12 +194,25 @@ fn show(
             ));
         }
     }
-    context.print(WriteOut::Table, &(fit(&lines.join("\n")) + "\n\n"));
 
-    let page = dir.write("counterexample.html", &raftlab_viewer::page(&stream))?;
-    context.print(WriteOut::Table, &format!("page    {}\n", page.display()));
-    if !args.no_open && std::io::stdout().is_terminal() {
-        open_in_browser(page);
+    let steps = fit(&lines.join("\n"));
+    let servers = stream.servers.len();
+    let text = format!(
+        "{steps}\n\ncluster {servers} servers\npage    {}\n\n",
+        page.display()
+    );
+    context.print(WriteOut::Table, &text);
+}
+
+/// Returns a sentence about a violation. For a crash, the last lines that the program has printed follow it.
+fn describe(violation: &Discovery<Cluster>) -> String {
+    let steps = violation.path.len();
+    match &violation.message {
+        Some(crash) => format!("in step {steps}, {crash}"),
+        None => format!("“{}” is violated in step {steps}", violation.property),
     }
-    Ok(())
+}
+
+fn violation_json(violation: &Discovery<Cluster>) -> Value {
+    json!({"property": violation.property, "steps": violation.path.len()})
 }

@@ -81,6 +81,22 @@ pub struct Discovery<S: Explorable> {
     pub message: Option<String>,
 }
 
+impl<S: Explorable> Discovery<S> {
+    /// Returns a violation that the caller has found by itself, so that it can be [shown](Discovery::stream). `path`
+    /// must be possible from the first initial state.
+    pub fn violation(property: &'static str, path: Vec<S::Action>) -> Discovery<S> {
+        Discovery {
+            property,
+            is_violation: true,
+            initial: 0,
+            path,
+            is_shortest: false,
+            ending: Ending::Open,
+            message: None,
+        }
+    }
+}
+
 /// The way in which an execution continues after the path to a [`Discovery`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Ending {

@@ -27,6 +27,16 @@ pub struct WithText<T> {
     text: Arc<str>,
 }
 
+impl<T: Debug> WithText<T> {
+    /// Returns a value with its `Debug` text.
+    pub fn new(value: T) -> WithText<T> {
+        WithText {
+            text: format!("{value:?}").into(),
+            value,
+        }
+    }
+}
+
 impl<T> WithText<T> {
     /// Returns the first word of the text, which is the type of a message.
     pub(super) fn first_word(&self) -> &str {
@@ -99,13 +109,6 @@ pub(super) fn message<N: Node>(value: N::Message) -> MessageOf<N> {
     }
 }
 
-fn input<N: Node>(value: N::Input) -> InputOf<N> {
-    WithText {
-        text: format!("{value:?}").into(),
-        value,
-    }
-}
-
 /// Returns the hash that stands for a view.
 pub(super) fn view_key(view: &impl Debug) -> u128 {
     content_hash(Domain::View, &format!("{view:?}"))
@@ -126,7 +129,7 @@ fn place_of(id: u64) -> Option<usize> {
 
 /// Returns an input with all nodes renamed.
 fn renamed_input<N: Node>(original: &InputOf<N>, by: &Permutation) -> InputOf<N> {
-    input::<N>(N::rename_input(&original.value, &|id| new_id(id, by)))
+    WithText::new(N::rename_input(&original.value, &|id| new_id(id, by)))
 }
 
 /// Returns a message with all nodes renamed.
@@ -342,7 +345,7 @@ impl<N: Node> Replay<N> {
             limit > 0
         };
 
-        let mut inputs: Vec<_> = node.inputs().into_iter().map(input::<N>).collect();
+        let mut inputs: Vec<_> = node.inputs().into_iter().map(WithText::new).collect();
         inputs.retain(is_allowed);
         sort_short(&mut inputs, Ord::cmp);
         inputs.dedup();

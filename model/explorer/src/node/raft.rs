@@ -6,7 +6,10 @@ use raftlab_viewer::stream::{EntryKind, LogEntry, ServerState};
 pub use raftlab_viewer::stream::{Progress, Role};
 
 use super::Node;
-pub use super::raft_properties::{log_matching, state_machine_safety};
+pub use super::raft_properties::{
+    ELECTION_SAFETY, LEADER_COMPLETENESS, LOG_MATCHING, NEXT_ABOVE_MATCH, STATE_MACHINE_SAFETY,
+    Seen, log_matching, state_machine_safety, violations,
+};
 
 /// A node that runs Raft.
 ///
@@ -101,15 +104,15 @@ pub struct Entry {
 
 /// History of a node since its first start. The node itself may have forgotten parts of it in a crash.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct Record {
+pub struct Record {
     /// Term of each election that the node won.
-    pub led: Vec<u64>,
+    pub(super) led: Vec<u64>,
     /// Entries that the node considered committed, from index 1. `None` if it had them only in a snapshot.
-    pub committed: Vec<Option<Entry>>,
+    pub(super) committed: Vec<Option<Entry>>,
     /// Term of the node when it last advanced commitIndex.
-    pub committed_in: u64,
+    pub(super) committed_in: u64,
     /// Entries that the node has truncated or lost.
-    pub discarded: BTreeSet<Placed<String>>,
+    pub(super) discarded: BTreeSet<Placed<String>>,
 }
 
 /// An entry, and its place in a log.
@@ -126,7 +129,8 @@ pub struct Placed<V> {
 }
 
 impl RaftState {
-    pub(super) fn entry(&self, index: u64) -> Option<&Entry> {
+    /// Returns the entry at this index, unless the log ends before it, or it is only in the snapshot.
+    pub fn entry(&self, index: u64) -> Option<&Entry> {
         let place = index.checked_sub(self.snapshot + 1)?;
         self.log.get(usize::try_from(place).ok()?)
     }
@@ -224,6 +228,7 @@ impl Record {
     }
 
     /// Returns the record after a step of the node from the state `before` to the state `now`.
+    #[must_use]
     pub fn after(&self, before: &RaftState, now: &RaftState) -> Record {
         let mut record = self.clone();
 

@@ -12,17 +12,55 @@ use super::{Node, NodeState, Nodes};
 use crate::api::system::{Property, Reads};
 
 /// A node's Raft state, and the record of its past.
-#[derive(Clone, Copy)]
-struct Seen<'a> {
-    raft: &'a RaftState,
-    record: &'a Record,
+#[derive(Clone, Copy, Debug)]
+pub struct Seen<'a> {
+    /// Present state.
+    pub raft: &'a RaftState,
+    /// Record of all states up to the present one.
+    pub record: &'a Record,
 }
 
-const ELECTION_SAFETY: &str = "Election Safety";
-const LOG_MATCHING: &str = "Log Matching";
-const LEADER_COMPLETENESS: &str = "Leader Completeness";
-const STATE_MACHINE_SAFETY: &str = "State Machine Safety";
-const NEXT_ABOVE_MATCH: &str = "nextIndex above matchIndex";
+/// Name of the property that a term has at most one election with a winner.
+pub const ELECTION_SAFETY: &str = "Election Safety";
+/// Name of the property that index and term determine an entry, and all entries before it.
+pub const LOG_MATCHING: &str = "Log Matching";
+/// Name of the property that a leader has all committed entries.
+pub const LEADER_COMPLETENESS: &str = "Leader Completeness";
+/// Name of the property that different entries are never committed at the same index.
+pub const STATE_MACHINE_SAFETY: &str = "State Machine Safety";
+/// Name of the property that a leader does not send again what it knows a follower to have.
+pub const NEXT_ABOVE_MATCH: &str = "nextIndex above matchIndex";
+
+/// A property that compares each node with every other node, and with its own past.
+#[derive(Clone, Copy)]
+struct Comparison {
+    name: &'static str,
+    with_other: fn(Seen, Seen) -> bool,
+    with_itself: fn(Seen) -> bool,
+}
+
+const COMPARISONS: [Comparison; 4] = [
+    Comparison {
+        name: ELECTION_SAFETY,
+        with_other: election_safety,
+        with_itself: wins_each_term_once,
+    },
+    Comparison {
+        name: LOG_MATCHING,
+        with_other: logs_match,
+        with_itself: |node| logs_match(node, node),
+    },
+    Comparison {
+        name: LEADER_COMPLETENESS,
+        with_other: leader_completeness,
+        with_itself: |node| has_committed(node.raft, node.record),
+    },
+    Comparison {
+        name: STATE_MACHINE_SAFETY,
+        with_other: commits_match,
+        with_itself: |node| commits_match(node, node),
+    },
+];
 
 fn is_leader(node: Seen) -> bool {
     node.raft.role == Role::Leader
@@ -116,10 +154,33 @@ fn next_above_match(node: Seen) -> bool {
     !is_leader(node) || followers.all(|progress| progress.next > progress.matched)
 }
 
+/// Returns the names of the properties of [`Raft`](super::raft::Raft) that `node` violates, by itself or together with
+/// one of the `others`. This is for a caller that runs the nodes without the explorer.
+pub fn violations(node: Seen, others: &[Seen]) -> Vec<&'static str> {
+    let mut violated = Vec::new();
+    for comparison in COMPARISONS {
+        let agree = comparison.with_other;
+        let agrees_with = |other: &Seen| agree(node, *other) && agree(*other, node);
+        if !(comparison.with_itself)(node) || !others.iter().all(agrees_with) {
+            violated.push(comparison.name);
+        }
+    }
+
+    if !next_above_match(node) {
+        violated.push(NEXT_ABOVE_MATCH);
+    }
+    violated
+}
+
 /// Returns the properties that [`Raft`](super::raft::Raft) lists, for a cluster of `count` nodes.
 pub(super) fn all<N: Node>(count: usize) -> Vec<Property<Nodes<N>>> {
-    // Builds a property that compares each node with every other node, and with its own past.
-    let compared = |name, with_other: fn(Seen, Seen) -> bool, with_itself: fn(Seen) -> bool| {
+    let compared = |comparison: Comparison| {
+        let Comparison {
+            name,
+            with_other,
+            with_itself,
+        } = comparison;
+
         // A cluster of one node has no pairs, so the node is only compared with its own past.
         if count == 1 {
             return of_one(Expectation::Always, name, with_itself);
@@ -135,21 +196,15 @@ pub(super) fn all<N: Node>(count: usize) -> Vec<Property<Nodes<N>>> {
         }
     };
 
-    vec![
-        compared(ELECTION_SAFETY, election_safety, wins_each_term_once),
-        compared(LOG_MATCHING, logs_match, |node| logs_match(node, node)),
-        compared(LEADER_COMPLETENESS, leader_completeness, |node| {
-            has_committed(node.raft, node.record)
-        }),
-        compared(STATE_MACHINE_SAFETY, commits_match, |node| {
-            commits_match(node, node)
-        }),
+    let mut properties = Vec::from(COMPARISONS.map(compared));
+    properties.extend([
         of_one(Expectation::Always, NEXT_ABOVE_MATCH, next_above_match),
         of_one(Expectation::Sometimes, "a leader is elected", is_leader),
         of_one(Expectation::Sometimes, "an entry is committed", |node| {
             node.raft.commit > 0
         }),
-    ]
+    ]);
+    properties
 }
 
 /// Returns the [preconditions](crate::System::preconditions) of these properties.

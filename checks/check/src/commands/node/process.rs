@@ -1,17 +1,25 @@
 //! A child process that answers lines with lines, and that may exit or hang at any time.
+//!
+//! A pipe cannot be read with a timeout, and a thread that passed the answers on would slow down every one of them. So
+//! the caller reads the pipe itself, and a watchdog kills a process that takes too long, which closes the pipe.
 
 use std::collections::VecDeque;
-use std::io::{self, BufRead, BufReader, Read, Write};
-use std::process::{Child, Command, Stdio};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
+use std::io::{self, BufRead, BufReader, Write};
+use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::sync::{Arc, Weak};
+use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 /// Number of lines of debug output that an error shows.
 const PRINTED_LINES_MAX: usize = 20;
-/// Number of lines that are read ahead.
-const QUEUED_LINES_MAX: usize = 1024;
+/// Time between two looks of the watchdog.
+const WATCH_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Failure of the program, with a text that continues "the program".
+/// Failure of the program.
+#[derive(Clone)]
 pub enum Fault {
     /// The program has ended. The search goes on with a new process, to find a short path to that step.
     Exit(String),
@@ -19,28 +27,22 @@ pub enum Fault {
     Fatal(String),
 }
 
-/// A line that the program has printed.
-enum Line {
-    Answer(String),
-    Debug(String),
-}
-
-impl Line {
-    /// Classifies a line of stdout. It is an answer if it starts like a JSON object.
-    fn from_stdout(line: String) -> Line {
-        match line.trim_start().strip_prefix('{') {
-            Some(rest) if rest.trim_start().starts_with(['"', '}']) => Line::Answer(line),
-            _ => Line::Debug(line),
-        }
-    }
-}
-
 /// A running program. It is killed when this value is dropped.
 pub struct Process {
-    child: Child,
-    lines: Receiver<Line>,
+    stdin: ChildStdin,
+    stdout: BufReader<ChildStdout>,
+    stderr_reader: JoinHandle<()>,
+    shared: Arc<Shared>,
+}
+
+/// The parts of a [`Process`] that its watchdog and the reader of its stderr use, too.
+struct Shared {
+    child: Mutex<Child>,
     /// The last lines of debug output since the last requests were sent.
-    printed: VecDeque<String>,
+    printed: Mutex<VecDeque<String>>,
+    /// Time at which the awaited answer is overdue.
+    deadline: Mutex<Option<Instant>>,
+    has_hung: AtomicBool,
 }
 
 impl Process {
@@ -57,75 +59,124 @@ impl Process {
         std::os::unix::process::CommandExt::process_group(&mut command, 0);
         let mut child = command.spawn()?;
 
-        let (sender, lines) = sync_channel(QUEUED_LINES_MAX);
-        let stderr = child.stderr.take().expect("a pipe");
-        let stdout = child.stdout.take().expect("a pipe");
-        forward(stderr, sender.clone(), Line::Debug);
-        forward(stdout, sender, Line::from_stdout);
+        let stdin = child.stdin.take().expect("a pipe");
+        let stdout = BufReader::new(child.stdout.take().expect("a pipe"));
+        let stderr = BufReader::new(child.stderr.take().expect("a pipe"));
+        let shared = Arc::new(Shared {
+            child: Mutex::new(child),
+            printed: Mutex::default(),
+            deadline: Mutex::default(),
+            has_hung: AtomicBool::new(false),
+        });
+
+        let watched = Arc::downgrade(&shared);
+        thread::spawn(move || watch(&watched));
+        let log = Arc::clone(&shared);
+        let stderr_reader = thread::spawn(move || {
+            for line in stderr.split(b'\n').map_while(Result::ok) {
+                log.keep(&String::from_utf8_lossy(&line));
+            }
+        });
 
         Ok(Process {
-            child,
-            lines,
-            printed: VecDeque::new(),
+            stdin,
+            stdout,
+            stderr_reader,
+            shared,
         })
     }
 
     /// Sends requests. If the program has ended, [`Process::answer`] reports it.
     pub fn send(&mut self, lines: &str) {
-        self.printed.clear();
-        let stdin = self.child.stdin.as_mut().expect("a pipe");
-        let _ = stdin.write_all(lines.as_bytes());
+        self.shared.printed.lock().clear();
+        let _ = self.stdin.write_all(lines.as_bytes());
     }
 
-    /// Returns the next answer.
+    /// Returns the next answer. The text of a fault continues "the program".
     pub fn answer(&mut self, timeout: Duration) -> Result<String, Fault> {
-        let began = Instant::now();
-        while let Some(remaining) = timeout.checked_sub(began.elapsed()) {
-            match self.lines.recv_timeout(remaining) {
-                Ok(Line::Answer(line)) => return Ok(line),
-                Ok(Line::Debug(line)) => self.printed.push_back(format!("\n  | {line}")),
-                Err(RecvTimeoutError::Timeout) => {}
-                // The pipes close a moment before the exit status is known, so poll until it is.
-                Err(RecvTimeoutError::Disconnected) => match self.child.try_wait() {
-                    Ok(Some(status)) => {
-                        return Err(Fault::Exit(format!("ended ({status}){}", self.printed())));
-                    }
-                    _ => std::thread::sleep(Duration::from_millis(1)),
-                },
+        *self.shared.deadline.lock() = Instant::now().checked_add(timeout);
+        let answer = self.read_answer().ok_or_else(|| self.fault(timeout));
+        *self.shared.deadline.lock() = None;
+        answer
+    }
+
+    /// Reads stdout up to the next answer. Returns `None` if it ends first.
+    fn read_answer(&mut self) -> Option<String> {
+        for bytes in (&mut self.stdout).split(b'\n').map_while(Result::ok) {
+            let line = String::from_utf8_lossy(&bytes);
+            if is_answer(&line) {
+                return Some(line.into_owned());
             }
-            if self.printed.len() > PRINTED_LINES_MAX {
-                self.printed.pop_front();
+            self.shared.keep(&line);
+        }
+        None
+    }
+
+    /// Returns the reason why stdout has ended.
+    fn fault(&self, timeout: Duration) -> Fault {
+        // The pipe closes a moment before the exit status and the last lines of stderr are known, so poll until they are.
+        while !self.shared.has_hung.load(SeqCst) {
+            let status = self.shared.child.lock().try_wait();
+            if let Ok(Some(status)) = status
+                && self.stderr_reader.is_finished()
+            {
+                return Fault::Exit(format!("ended ({status}){}", self.printed()));
             }
+            thread::sleep(Duration::from_millis(1));
         }
 
-        // The time is up. Kill the whole process group, because the code that hangs may run in a child of the program,
-        // as with `go run`.
-        let _ = Command::new("kill")
-            .args(["-KILL", "--", &format!("-{}", self.child.id())])
-            .output();
         let advice = "Answer with a JSON object on one line, and flush it. If it is only slow, raise --answer-timeout";
-        Err(Fault::Fatal(format!(
+        Fault::Fatal(format!(
             "did not answer within {timeout:?}. {advice}.{}",
             self.printed()
-        )))
+        ))
     }
 
-    fn printed(&mut self) -> String {
-        self.printed.drain(..).collect()
+    fn printed(&self) -> String {
+        self.shared.printed.lock().drain(..).collect()
     }
 }
 
 impl Drop for Process {
     fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        let mut child = self.shared.child.lock();
+        let _ = child.kill();
+        let _ = child.wait();
     }
 }
 
-/// Reads lines in another thread, because a pipe cannot be read with a timeout.
-fn forward(pipe: impl Read + Send + 'static, to: SyncSender<Line>, classify: fn(String) -> Line) {
-    let mut lines = BufReader::new(pipe).split(b'\n').map_while(Result::ok);
-    std::thread::spawn(move || {
-        lines.try_for_each(|line| to.send(classify(String::from_utf8_lossy(&line).into())))
-    });
+impl Shared {
+    /// Keeps a line of debug output, in case an error follows.
+    fn keep(&self, line: &str) {
+        let mut printed = self.printed.lock();
+        printed.push_back(format!("\n  | {line}"));
+        if printed.len() > PRINTED_LINES_MAX {
+            printed.pop_front();
+        }
+    }
+}
+
+/// Returns whether a line of stdout is an answer, which starts like a JSON object. Other lines are debug output.
+fn is_answer(line: &str) -> bool {
+    let rest = line.trim_start().strip_prefix('{');
+    rest.is_some_and(|rest| rest.trim_start().starts_with(['"', '}']))
+}
+
+/// Kills the process when an answer is overdue. Returns then, or when the process is gone.
+fn watch(process: &Weak<Shared>) {
+    while let Some(shared) = process.upgrade() {
+        let deadline = *shared.deadline.lock();
+        if deadline.is_some_and(|deadline| deadline < Instant::now()) {
+            shared.has_hung.store(true, SeqCst);
+
+            // Kill the whole process group, because the code that hangs may run in a child of the program, as with
+            // `go run`.
+            let mut child = shared.child.lock();
+            let group = format!("-{}", child.id());
+            let _ = Command::new("kill").args(["-KILL", "--", &group]).output();
+            let _ = child.kill();
+            return;
+        }
+        thread::sleep(WATCH_INTERVAL);
+    }
 }

@@ -1,7 +1,8 @@
 //! The requests and answers that `NODE.md` specifies.
 
 use std::collections::BTreeMap;
-use std::fmt::{self, Debug, Formatter};
+use std::fmt::{self, Debug, Formatter, Write as _};
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use raftlab_explorer::raft::{Entry, Progress, RaftState, Role};
@@ -35,15 +36,27 @@ pub struct Message {
 pub struct Input(String);
 
 /// Answer to every request but `view`.
-#[derive(PartialEq, Deserialize)]
+#[derive(Deserialize)]
 pub struct Sent {
     /// Messages, each with its receiver.
     pub send: Vec<(u64, Arc<Message>)>,
+    /// The answer as the program has printed it.
+    #[serde(skip)]
+    pub line: String,
 }
 
 /// Answer to `view`.
-#[derive(PartialEq, Eq, Deserialize)]
 pub struct View {
+    /// The fields that the properties read.
+    pub raft: RaftState,
+    pub inputs: Vec<Input>,
+    /// All fields of the answer, also the program's own ones. Each line has a name, a tab and a value.
+    fields: String,
+}
+
+/// The fields of a view that have a meaning for the checker.
+#[derive(Deserialize)]
+struct KnownFields {
     role: Role,
     term: u32,
     vote: Option<u64>,
@@ -55,10 +68,7 @@ pub struct View {
     log: Vec<(u64, Value)>,
     #[serde(default)]
     progress: BTreeMap<u64, Progress>,
-    pub inputs: Vec<Input>,
-    /// Name and text of each field of the answer, also of the program's own ones.
-    #[serde(skip)]
-    fields: Vec<(String, String)>,
+    inputs: Vec<Input>,
 }
 
 impl Input {
@@ -72,6 +82,8 @@ impl Sent {
     /// Parses an answer in a cluster of `count` nodes.
     pub fn parse(line: &str, count: u64) -> Result<Sent, String> {
         let mut sent: Sent = serde_json::from_str(line).map_err(|error| error.to_string())?;
+        sent.line = line.to_string();
+
         // A program that loops over a hash map of peers sends in a random order. No receiver can notice that, so sort
         // the messages by receiver to make such answers equal.
         sent.send.sort_by_key(|(to, _)| *to);
@@ -85,19 +97,41 @@ impl Sent {
 impl View {
     /// Parses an answer. The order of its fields does not matter.
     pub fn parse(line: &str) -> serde_json::Result<View> {
-        let fields: BTreeMap<String, Value> = serde_json::from_str(line)?;
-        let fields = fields
-            .into_iter()
-            .map(|(name, value)| (name, value.to_string()))
-            .collect();
+        let mut fields = String::new();
+        for (name, value) in serde_json::from_str::<BTreeMap<String, Value>>(line)? {
+            let _ = writeln!(fields, "{name}\t{value}");
+        }
+
+        let known: KnownFields = serde_json::from_str(line)?;
         Ok(View {
+            raft: known.raft(),
+            inputs: known.inputs,
             fields,
-            ..serde_json::from_str(line)?
         })
     }
 
-    /// Returns the fields that the properties read.
-    pub fn raft(&self) -> RaftState {
+    /// Returns the name and the text of each field.
+    pub fn fields(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.fields.lines().filter_map(|line| line.split_once('\t'))
+    }
+}
+
+impl PartialEq for View {
+    fn eq(&self, other: &View) -> bool {
+        self.fields == other.fields
+    }
+}
+
+impl Eq for View {}
+
+impl Hash for View {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.fields.hash(state);
+    }
+}
+
+impl KnownFields {
+    fn raft(&self) -> RaftState {
         let text = |value: &Value| {
             value
                 .as_str()
@@ -139,14 +173,10 @@ impl Debug for Input {
     }
 }
 
-#[expect(
-    clippy::missing_fields_in_debug,
-    reason = "`fields` has all others as text"
-)]
 impl Debug for View {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let mut view = f.debug_struct("View");
-        for (name, text) in &self.fields {
+        for (name, text) in self.fields() {
             view.field(name, &format_args!("{text}"));
         }
         view.finish()

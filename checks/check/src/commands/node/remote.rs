@@ -1,315 +1,171 @@
-//! A [`Node`] whose code runs in another process.
-//!
-//! The explorer restores a node by repeating its past, and asks for the messages after each event. A round trip for
-//! each of them would be slow. So all answers are kept in a tree of [`Transition`]s, and only a new step reaches the process,
-//! in one batch with the steps before it. Their answers must be the same as the first time.
-//!
-//! Steps are looked up by their whole past, and never by a view. Otherwise the audit could not test the view.
+//! The user's program as a cluster of [`Node`]s, which the explorer can search.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::fmt::Write as _;
-use std::sync::{Arc, OnceLock};
+use std::collections::BTreeMap;
+use std::fmt::{self, Debug, Formatter};
+use std::sync::Arc;
 
-use parking_lot::Mutex;
-use raftlab_explorer::Node;
 use raftlab_explorer::raft::{Raft, RaftState};
+use raftlab_explorer::{Node, NodeState, Nodes, Property, Reads};
+use stateright::Expectation;
+use stateright::actor::Id;
 
-use super::process::{Fault, Process};
-use super::protocol::{Input, Message, Request, Sent, View};
-use crate::cli::NodeArgs;
+use super::process::Fault;
+use super::program::{Program, Transition};
+use super::properties::{self, CONFLICT, MATCH_IS_TRUE, STEP_PROPERTIES, STEP_WITNESSES};
+use super::protocol::{Input, Message, Request, View};
 
-/// Number of requests that are sent at once. They must fit into a pipe, or a program that hangs would block the sender.
-const BATCH_MAX: usize = 32;
+pub type Cluster = Nodes<Remote>;
 
-/// The user's program, with one process for each node.
-pub struct Program {
-    args: NodeArgs,
-    sessions: Vec<Mutex<Session>>,
-    /// Text of the first [`Fault::Fatal`]. After it, every new step panics, and no result counts.
-    pub failure: OnceLock<String>,
-}
-
-/// The process of one node, and all that it has answered.
-#[derive(Default)]
-struct Session {
-    /// The process, and the number of the step that it has taken last.
-    running: Option<(Process, usize)>,
-    /// Steps by the number of their parent and by their request. An error has the text of a fault.
-    steps: HashMap<(Option<usize>, Request), Result<Arc<Transition>, String>>,
-    /// Views by their line. Many steps lead to the same one.
-    views: HashMap<String, Arc<View>>,
-}
-
-/// A request that changes a node, and its result.
-struct Transition {
-    number: usize,
-    parent: Option<Arc<Transition>>,
-    request: String,
-    answer: String,
-    sent: Sent,
-    view: Arc<View>,
+/// The setting that all nodes of one search share.
+pub struct Setup {
+    pub program: Arc<Program>,
+    /// Properties that are not checked, because they are known to be violated.
+    pub skipped: Vec<&'static str>,
+    /// Returns true if the search has to end. The explorer cannot be interrupted while it tests its reductions, so from
+    /// then on, every step panics.
+    pub is_abandoned: Box<dyn Fn() -> bool + Send + Sync>,
 }
 
 /// A node after some steps.
 pub struct Remote {
-    program: Arc<Program>,
+    setup: Arc<Setup>,
     id: u64,
-    last: Arc<Transition>,
+    last: Transition,
+    violated: Vec<&'static str>,
 }
 
-impl Program {
-    /// Prepares the program of `args`. Processes start when they are needed.
-    pub fn new(args: &NodeArgs) -> Arc<Program> {
-        let sessions = (0..args.servers).map(|_| Mutex::default()).collect();
-        Arc::new(Program {
-            args: args.clone(),
-            sessions,
-            failure: OnceLock::new(),
-        })
+/// The state of a node for the explorer.
+#[derive(Clone, PartialEq)]
+pub struct Observation {
+    view: Arc<View>,
+    /// The [`STEP_PROPERTIES`] that the node has violated. A property of the explorer cannot see whether a step is a
+    /// restart, so the node tests them itself.
+    violated: Vec<&'static str>,
+}
+
+impl Setup {
+    /// Returns the setting in which all properties are checked, for as long as it takes.
+    pub fn new(program: &Arc<Program>) -> Setup {
+        Setup {
+            program: Arc::clone(program),
+            skipped: Vec::new(),
+            is_abandoned: Box::new(|| false),
+        }
     }
 
-    /// Starts the node with this id.
-    pub fn start(self: &Arc<Self>, id: u64) -> Remote {
-        let nodes = (1..=self.args.servers).collect();
-        Remote {
-            program: Arc::clone(self),
+    /// Returns a cluster with all properties and witnesses, and without limits on inputs.
+    pub fn cluster(self) -> Cluster {
+        let program = Arc::clone(&self.program);
+        let skipped = self.skipped.clone();
+        let setup = Arc::new(self);
+        let start = move |id| Remote {
+            setup: Arc::clone(&setup),
             id,
-            last: self.step(id, None, Request::Start { id, nodes }),
-        }
-    }
-
-    /// Returns the names of all inputs that a view has offered.
-    pub fn inputs(&self) -> BTreeSet<String> {
-        let mut names = BTreeSet::new();
-        for session in self.sessions.iter().map(Mutex::lock) {
-            for input in session.views.values().flat_map(|view| &view.inputs) {
-                names.insert(input.name().to_string());
-            }
-        }
-        names
-    }
-
-    /// Returns the step that follows `parent`. A fault becomes a silent panic, which the explorer catches.
-    fn step(&self, id: u64, parent: Option<&Arc<Transition>>, request: Request) -> Arc<Transition> {
-        let mut session = self.sessions[usize::try_from(id - 1).expect("at most 15")].lock();
-        let key = (parent.map(|parent| parent.number), request);
-
-        let step = if let Some(known) = session.steps.get(&key) {
-            known.clone()
-        } else if let Some(failure) = self.failure.get() {
-            Err(failure.clone())
-        } else {
-            let step = self.take_new_step(id, parent, &key.1, &mut session);
-            session.steps.insert(key, step.clone());
-            step
-        };
-        step.unwrap_or_else(|why| std::panic::resume_unwind(Box::new(why)))
-    }
-
-    /// Asks the process for a step that is not known yet. An error has the text of a fault.
-    fn take_new_step(
-        &self,
-        id: u64,
-        parent: Option<&Arc<Transition>>,
-        request: &Request,
-        session: &mut Session,
-    ) -> Result<Arc<Transition>, String> {
-        let mut past: Vec<_> = std::iter::successors(parent, |step| step.parent.as_ref()).collect();
-        past.reverse();
-        let mut exchange = Exchange {
-            args: &self.args,
-            past,
-            request: line(request),
-            current: 0,
+            last: or_panic(setup.program.start(id)),
+            violated: Vec::new(),
         };
 
-        match exchange.run(session) {
-            Ok(step) => Ok(step),
-            // An exit in the new step is a finding, which the explorer reports with the path to it. An exit at the
-            // start, or in a step that has worked before, is fatal and ends the search.
-            Err(Fault::Exit(why))
-                if parent.is_some() && exchange.current == exchange.past.len() =>
-            {
-                Err(format!("the program {why}"))
-            }
-            Err(Fault::Exit(why) | Fault::Fatal(why)) => {
-                let first_failure = self.failure.get_or_init(|| exchange.explain(id, &why));
-                Err(first_failure.clone())
-            }
-        }
+        Nodes::new(program.servers, start)
+            .raft()
+            .network(program.args.network)
+            .audit_executions(program.args.audit)
+            .revise_properties(move |properties| {
+                properties.extend(added_properties());
+                properties.retain(|property| !skipped.contains(&property.name));
+            })
     }
 }
 
-/// The requests and answers for one new step.
-struct Exchange<'a> {
-    args: &'a NodeArgs,
-    /// Earlier steps of the node, oldest first.
-    past: Vec<&'a Arc<Transition>>,
-    request: String,
-    /// Index of the step whose answer is being read. The new one follows those of `past`.
-    current: usize,
-}
-
-impl Exchange<'_> {
-    /// Takes the step. If the view changes, takes it twice and compares the results.
-    fn run(&mut self, session: &mut Session) -> Result<Arc<Transition>, Fault> {
-        let step = self.run_once(session)?;
-        let parent_view = step.parent.as_ref().map(|parent| &parent.view);
-        if parent_view != Some(&step.view) {
-            let again = self.run_once(session)?;
-            self.compare(&step, &again.answer)?;
-            if again.view != step.view {
-                return Err(differs(
-                    &format!("{:?}", step.view),
-                    &format!("{:?}", again.view),
-                ));
-            }
-        }
-        Ok(Arc::new(step))
+/// Returns the contents of [`properties`] in the form that the explorer takes.
+fn added_properties() -> Vec<Property<Cluster>> {
+    type State = NodeState<Remote>;
+    fn raft(state: &State) -> &RaftState {
+        &state.view.view.raft
     }
 
-    /// Runs the new step in the process. Returns the step, with the process's answer and its view afterwards.
-    fn run_once(&mut self, session: &mut Session) -> Result<Transition, Fault> {
-        let args = self.args;
-        let parent = self.past.last().copied();
+    let mut added = Vec::new();
+    let mut add = |expectation, name, reads| {
+        added.push(Property {
+            expectation,
+            name,
+            reads,
+        });
+    };
 
-        // If the last step of the process was the parent of the new step, the process can go on from there. Otherwise
-        // it has to repeat the whole past, from step 0.
-        let (mut process, first) = match session.running.take() {
-            Some((process, last)) if parent.is_some_and(|step| step.number == last) => {
-                (process, self.past.len())
-            }
-            Some((process, _)) => (process, 0),
-            None => (spawn(&args.program)?, 0),
-        };
-
-        let answer = self.send_from(first, &mut process)?;
-        let sent =
-            Sent::parse(&answer, args.servers).map_err(|why| invalid("answer", &answer, why))?;
-        let view = session.view(process.answer(args.answer_timeout)?)?;
-
-        let number = session.steps.len();
-        session.running = Some((process, number));
-        Ok(Transition {
-            number,
-            parent: parent.cloned(),
-            request: self.request.clone(),
-            answer,
-            sent,
-            view,
-        })
+    for (name, _) in STEP_PROPERTIES {
+        let holds = move |_, state: &State| !state.view.violated.contains(&name);
+        add(Expectation::Always, name, Reads::One(Box::new(holds)));
     }
+    let is_true = |(_, leader): (Id, &State), (id, follower): (Id, &State)| {
+        properties::match_is_true(raft(leader), server_of(id), raft(follower))
+    };
+    add(
+        Expectation::Always,
+        MATCH_IS_TRUE,
+        Reads::Pair(Box::new(is_true)),
+    );
 
-    /// Repeats the past from step `first` on, then sends the new request and asks for the view. Returns the answer to
-    /// the new request, and leaves the view to be read.
-    fn send_from(&mut self, first: usize, process: &mut Process) -> Result<String, Fault> {
-        let new = self.request.clone() + &line(&Request::View);
-        let mut requests: Vec<&str> = self.past.iter().map(|step| &*step.request).collect();
-        requests.push(&new);
-
-        let mut answer = String::new();
-        for index in first..requests.len() {
-            self.current = index;
-            // Requests are sent in batches, but their answers are read one by one.
-            if (index - first).is_multiple_of(BATCH_MAX) {
-                let end = requests.len().min(index + BATCH_MAX);
-                process.send(&requests[index..end].concat());
-            }
-
-            answer = process.answer(self.args.answer_timeout)?;
-            if let Some(step) = self.past.get(index) {
-                self.compare(step, &answer)?;
-            }
-        }
-        Ok(answer)
+    for (name, is_reached) in STEP_WITNESSES {
+        let holds = move |_, before: &State, after: &State| is_reached(raft(before), raft(after));
+        add(Expectation::Sometimes, name, Reads::Step(Box::new(holds)));
     }
-
-    /// Fails if an answer has other messages than the step had the first time.
-    fn compare(&self, step: &Transition, answer: &str) -> Result<(), Fault> {
-        let is_same = answer == step.answer
-            || Sent::parse(answer, self.args.servers).as_ref() == Ok(&step.sent);
-        if is_same {
-            Ok(())
-        } else {
-            Err(differs(&step.answer, answer))
-        }
-    }
-
-    /// Returns the error for a fault in the current step.
-    fn explain(&self, id: u64, why: &str) -> String {
-        let mut text = format!(
-            "in step {} of n{id}, the program {why}\nThe requests to n{id} were:",
-            self.current + 1
-        );
-        let requests = self
-            .past
-            .iter()
-            .map(|step| &step.request)
-            .chain([&self.request]);
-        for (number, request) in (1..=self.current + 1).zip(requests) {
-            let _ = write!(text, "\n{number:4}  {}", request.trim_end());
-        }
-        text
-    }
+    let conflict = |(_, server): (Id, &State), (_, other): (Id, &State)| {
+        properties::logs_conflict(raft(server), raft(other))
+    };
+    add(
+        Expectation::Sometimes,
+        CONFLICT,
+        Reads::Pair(Box::new(conflict)),
+    );
+    added
 }
 
-impl Session {
-    /// Parses the answer to `view`, unless the same line was seen before.
-    fn view(&mut self, text: String) -> Result<Arc<View>, Fault> {
-        if let Some(known) = self.views.get(&text) {
-            return Ok(Arc::clone(known));
-        }
-        let view = Arc::new(View::parse(&text).map_err(|why| invalid("view", &text, why))?);
-        self.views.insert(text, Arc::clone(&view));
-        Ok(view)
-    }
+/// Returns the id of a server. The explorer counts them from 0.
+pub fn server_of(actor: Id) -> u64 {
+    usize::from(actor) as u64 + 1
 }
 
-fn spawn(program: &[String]) -> Result<Process, Fault> {
-    Process::spawn(program)
-        .map_err(|error| Fault::Fatal(format!("`{}` cannot be started: {error}", program[0])))
-}
-
-fn line(request: &Request) -> String {
-    serde_json::to_string(request).expect("keys are strings") + "\n"
-}
-
-fn invalid(what: &str, line: &str, why: impl std::fmt::Display) -> Fault {
-    Fault::Fatal(format!(
-        "gave an invalid {what}: {why}\n  {line}\nSee checks/check/NODE.md for the format."
-    ))
-}
-
-fn differs(first: &str, second: &str) -> Fault {
-    let advice = "Use no clock and no random numbers, sort sets, and let `start` reset everything.";
-    Fault::Fatal(format!(
-        "answered differently the second time:\n  {first}\n  {second}\n{advice}"
-    ))
+/// Turns a fault into a silent panic, which the explorer catches.
+pub fn or_panic<T>(result: Result<T, Fault>) -> T {
+    result.unwrap_or_else(|(Fault::Exit(why) | Fault::Fatal(why))| {
+        std::panic::resume_unwind(Box::new(why))
+    })
 }
 
 impl Remote {
-    fn ask(&mut self, request: Request) {
-        self.last = self.program.step(self.id, Some(&self.last), request);
+    fn ask(&mut self, request: &Request) {
+        let setup = &self.setup;
+        if (setup.is_abandoned)() {
+            std::panic::resume_unwind(Box::new("the time is up"));
+        }
+
+        let next = or_panic(setup.program.step(self.id, &self.last, request.clone()));
+        for name in properties::violated_by(request, &self.last.view.raft, &next.view.raft) {
+            if !setup.skipped.contains(&name) && !self.violated.contains(&name) {
+                self.violated.push(name);
+            }
+        }
+        self.last = next;
     }
 }
 
 impl Node for Remote {
     type Message = Arc<Message>;
     type Input = Input;
-    type View = Arc<View>;
+    type View = Observation;
 
     fn deliver(&mut self, from: u64, message: Arc<Message>) {
-        self.ask(Request::Deliver { from, message });
+        self.ask(&Request::Deliver { from, message });
     }
 
     fn input(&mut self, input: &Input) {
-        self.ask(Request::Input {
+        self.ask(&Request::Input {
             input: input.clone(),
         });
     }
 
     fn restart(mut self) -> Remote {
-        self.ask(Request::Restart);
+        self.ask(&Request::Restart);
         self
     }
 
@@ -321,14 +177,17 @@ impl Node for Remote {
         self.last.sent.send.clone()
     }
 
-    fn view(&self) -> Arc<View> {
-        Arc::clone(&self.last.view)
+    fn view(&self) -> Observation {
+        Observation {
+            view: Arc::clone(&self.last.view),
+            violated: self.violated.clone(),
+        }
     }
 }
 
 impl Raft for Remote {
-    fn raft(view: &Arc<View>) -> RaftState {
-        view.raft()
+    fn raft(observation: &Observation) -> RaftState {
+        observation.view.raft.clone()
     }
 
     fn term(message: &Arc<Message>) -> Option<u64> {
@@ -341,5 +200,18 @@ impl Raft for Remote {
             term: Some(term),
             fields: BTreeMap::new(),
         }))
+    }
+}
+
+impl Debug for Observation {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let mut view = f.debug_struct("View");
+        for (name, text) in self.view.fields() {
+            view.field(name, &format_args!("{text}"));
+        }
+        if !self.violated.is_empty() {
+            view.field("violated", &self.violated);
+        }
+        view.finish()
     }
 }

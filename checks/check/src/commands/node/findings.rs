@@ -1,0 +1,101 @@
+//! The violations that searches and walks have found, and the time that they have left.
+
+use std::sync::OnceLock;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use raftlab_checker::search::INTERRUPTED;
+use raftlab_cli::console::Console;
+use raftlab_explorer::PANIC;
+
+use super::execution::Path;
+use super::properties::GRAVEST_FIRST;
+use crate::cli::NodeArgs;
+
+/// An execution that violates a property.
+#[derive(Clone)]
+pub struct Finding {
+    /// Name of the property, or [`PANIC`] if the program crashes in the last step.
+    pub property: &'static str,
+    pub servers: u64,
+    pub path: Path,
+    /// True if no execution within the bounds of its search is shorter.
+    pub is_shortest: bool,
+}
+
+/// The shortest known violation of each property. Searches and walks share this.
+pub struct Findings {
+    began: Instant,
+    timeout: Duration,
+    keep_going: Duration,
+    /// Time from the beginning to the end. A violation brings the end forward.
+    allowed: Mutex<Duration>,
+    list: Mutex<Vec<Finding>>,
+    /// Text of the error that has ended the check, if any.
+    pub failure: OnceLock<String>,
+}
+
+impl Findings {
+    /// Starts the clock.
+    pub fn new(args: &NodeArgs) -> Findings {
+        Findings {
+            began: Instant::now(),
+            timeout: args.timeout,
+            keep_going: args.keep_going,
+            allowed: Mutex::new(args.timeout),
+            list: Mutex::default(),
+            failure: OnceLock::new(),
+        }
+    }
+
+    /// Adds a finding, unless a shorter one of its property is known. The first one of a property is announced at once.
+    pub fn add(&self, finding: Finding, console: &Console) {
+        let property = finding.property;
+        let mut list = self.list.lock();
+        if let Some(known) = list.iter_mut().find(|known| known.property == property) {
+            if finding.path.len() <= known.path.len() {
+                *known = finding;
+            }
+            return;
+        }
+        list.push(finding);
+
+        let elapsed = self.elapsed();
+        *self.allowed.lock() = self.timeout.min(elapsed.saturating_add(self.keep_going));
+        let what = match property {
+            PANIC => "a crash".to_string(),
+            _ => format!("a violation of “{property}”"),
+        };
+        let seconds = elapsed.as_secs_f64();
+        console.note(&format!("found   {what} after {seconds:.1} s"));
+    }
+
+    /// Ends the check with an error. Only the first one counts.
+    pub fn fail(&self, why: String) {
+        let _ = self.failure.set(why);
+    }
+
+    /// Returns all findings, the gravest first.
+    pub fn gravest_first(&self) -> Vec<Finding> {
+        let list = self.list.lock();
+        let of_property = |name| list.iter().find(|found| found.property == name).cloned();
+        GRAVEST_FIRST.into_iter().filter_map(of_property).collect()
+    }
+
+    pub fn elapsed(&self) -> Duration {
+        self.began.elapsed()
+    }
+
+    /// Returns the time that is left. There is none after an error, or after Ctrl-C.
+    pub fn remaining(&self) -> Duration {
+        if self.failure.get().is_some() || INTERRUPTED.load(Relaxed) {
+            return Duration::ZERO;
+        }
+        self.allowed.lock().saturating_sub(self.elapsed())
+    }
+
+    pub fn is_over(&self) -> bool {
+        self.remaining().is_zero()
+    }
+}

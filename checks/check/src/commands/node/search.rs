@@ -1,0 +1,304 @@
+//! Exhaustive searches: one within given bounds, or one after another with growing bounds.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use raftlab_cli::console::Console;
+use raftlab_explorer::{Error, PANIC, Reductions, Report, System, Vacuity, explore};
+use raftlab_units::format::grouped;
+
+use super::execution::Step;
+use super::findings::{Finding, Findings};
+use super::program::{Identity, Program};
+use super::properties::{self, RESTART};
+use super::remote::{Cluster, Setup};
+
+/// Time that a stage has to end by itself after its time is up. It can then still tell which fields keep growing.
+const GRACE: Duration = Duration::from_millis(500);
+/// A stage may take this fraction of the remaining time, so that other bounds can be raised if it does not finish.
+const STAGE_SHARE: u32 = 3;
+/// Limit in the audit before the stages, for all inputs but `timeout` and `propose` together.
+const AUDIT_LIMIT: u32 = 2;
+
+/// Limits on how often something happens in one execution, by `restart` or by the name of an input.
+#[derive(Clone)]
+pub struct Bounds(pub BTreeMap<String, u32>);
+
+/// The result of a search.
+pub struct Search {
+    pub bounds: Bounds,
+    pub report: Report<Cluster>,
+    pub duration: Duration,
+}
+
+/// Runs the searches of one check.
+pub struct Searcher<'a> {
+    program: &'a Arc<Program>,
+    findings: &'a Arc<Findings>,
+    console: &'a Console,
+    /// Properties that a search has violated. Those that only a walk has violated are still checked, because a search
+    /// may find a shorter path.
+    skipped: Vec<&'static str>,
+    term_order: bool,
+}
+
+impl Bounds {
+    /// Returns the bounds of `--max`, with the usual limits for the names that it leaves out.
+    pub fn with(max: &[(String, u32)]) -> Bounds {
+        let mut bounds = Bounds::of([("timeout", 3), ("propose", 1), ("restart", 0)]);
+        bounds.0.extend(max.iter().cloned());
+        bounds
+    }
+
+    fn of(limits: [(&str, u32); 3]) -> Bounds {
+        Bounds(limits.map(|(name, max)| (name.to_string(), max)).into())
+    }
+
+    /// Limits a cluster to these bounds. All inputs that they do not name share the limit `others`.
+    fn apply(&self, cluster: Cluster, others: u32) -> Cluster {
+        let mut cluster = cluster.restarts(self.0["restart"]);
+        for (name, max) in self.0.clone() {
+            cluster = cluster.limit(max, move |input| input.name() == name);
+        }
+        cluster.limit(others, |_| true)
+    }
+}
+
+impl Search {
+    /// Returns the witnesses that the search has not reached.
+    pub fn unreached(&self) -> Vec<&'static str> {
+        let has_idle_restarts = self.report.vacuities().contains(&Vacuity::IdleRestarts);
+        let is_reached = |witness| match witness {
+            RESTART => self.bounds.0["restart"] > 0 && !has_idle_restarts,
+            _ => self.report.discovery(witness).is_some(),
+        };
+
+        let mut witnesses = properties::witnesses();
+        witnesses.retain(|witness| !is_reached(*witness));
+        witnesses
+    }
+
+    /// Returns the reason why the search shows next to nothing, if it does: for example, no entry was committed.
+    pub fn vacuity(&self) -> Option<Vacuity> {
+        let optional = properties::witnesses();
+        let is_optional = |vacuity: &Vacuity| matches!(vacuity, Vacuity::Unreached(name) if optional.contains(name));
+        let mut vacuities = self.report.vacuities().into_iter();
+        vacuities.find(|vacuity| !is_optional(vacuity))
+    }
+}
+
+/// Tests in random executions that servers with equal views behave alike. All searches and walks rely on that.
+pub fn audit(program: &Program) -> Result<(), String> {
+    let args = &program.args;
+    let distrusted = Program::new(args, program.servers, Identity::Past);
+    let cluster = Setup::new(&distrusted).cluster();
+    let cluster = if args.max.is_empty() {
+        Bounds::of([("timeout", 3), ("propose", 2), ("restart", 1)]).apply(cluster, AUDIT_LIMIT)
+    } else {
+        Bounds::with(&args.max).apply(cluster, 0)
+    };
+
+    // A server that cannot start makes the audit panic. That fault is fatal, so the program has recorded it.
+    let result = raftlab_explorer::catch_panic(|| System::audit(&cluster));
+    if let Some(why) = distrusted.failure.get() {
+        return Err(why.clone());
+    }
+    let result = result.map_err(|panic| raftlab_explorer::panic_message(&*panic))?;
+    result.map_err(explain)
+}
+
+impl<'a> Searcher<'a> {
+    pub fn new(
+        program: &'a Arc<Program>,
+        findings: &'a Arc<Findings>,
+        console: &'a Console,
+    ) -> Searcher<'a> {
+        // Testing the premises of term order takes many steps of the process, which only a large search makes up for.
+        let args = &program.args;
+        Searcher {
+            program,
+            findings,
+            console,
+            skipped: Vec::new(),
+            term_order: args.term_order.unwrap_or(!args.max.is_empty()),
+        }
+    }
+
+    /// Raises one bound after another by 1, and gives up on a bound when its stage does not finish. Returns the last stage
+    /// that has finished, which includes all earlier ones. If none has, returns the first.
+    pub fn stages(&mut self) -> Option<Search> {
+        let first = Bounds::of([("timeout", 1), ("propose", 1), ("restart", 0)]);
+        let mut finished = self.exhaust(first, Some(Duration::MAX))?;
+        if !finished.report.is_complete() {
+            return Some(finished);
+        }
+
+        let mut names = self.names_to_raise(&finished);
+        while let Some(name) = names.pop_front() {
+            if self.findings.is_over() || self.skipped.contains(&PANIC) {
+                break;
+            }
+
+            let mut bounds = finished.bounds.clone();
+            *bounds.0.entry(name.clone()).or_insert(0) += 1;
+            let share = if names.is_empty() { 1 } else { STAGE_SHARE };
+            let stage = self.exhaust(bounds, Some(self.findings.remaining() / share));
+            if let Some(stage) = stage.filter(|stage| stage.report.is_complete()) {
+                finished = stage;
+                names.push_back(name);
+            }
+        }
+        Some(finished)
+    }
+
+    /// Returns the names of all bounds, in the order in which they are raised after the `first` stage.
+    fn names_to_raise(&self, first: &Search) -> VecDeque<String> {
+        let mut offered = self.program.inputs();
+        let usual = ["timeout", "propose"].map(|name| offered.take(name));
+        let usual = usual.into_iter().flatten().chain(["restart".to_string()]);
+
+        // If the first stage has committed nothing, the program needs its other inputs for that, such as heartbeats.
+        if first.vacuity().is_some() {
+            offered.into_iter().chain(usual).collect()
+        } else {
+            usual.chain(offered).collect()
+        }
+    }
+
+    /// Searches the bounds, and after each violation searches them again without that property. A stage has a `time` of
+    /// its own. Returns the last search, or `None` if it was abandoned or has failed.
+    pub fn exhaust(&mut self, bounds: Bounds, time: Option<Duration>) -> Option<Search> {
+        let began = Instant::now();
+        loop {
+            let time = time.map(|time| time.saturating_sub(began.elapsed()));
+            let report = self.search(&bounds, time)?;
+            for violation in report.violations() {
+                self.skipped.push(violation.property);
+                let finding = Finding {
+                    property: violation.property,
+                    servers: self.program.servers,
+                    path: violation.path.iter().filter_map(Step::of).collect(),
+                    is_shortest: violation.is_shortest,
+                };
+                self.findings.add(finding, self.console);
+            }
+
+            // No search gets past a crash of the program.
+            let goes_on = report.violations().next().is_some() && !self.skipped.contains(&PANIC);
+            if !goes_on || self.findings.is_over() {
+                return Some(Search {
+                    bounds,
+                    report,
+                    duration: began.elapsed(),
+                });
+            }
+        }
+    }
+
+    /// Searches in term order if that is wanted and the program meets all premises, and otherwise without it.
+    fn search(&mut self, bounds: &Bounds, time: Option<Duration>) -> Option<Report<Cluster>> {
+        match self.explore(bounds, time)? {
+            Ok(report) => Some(report),
+            Err(Error::NotOrdered(why) | Error::Unconfirmed(why) | Error::Panicked(why))
+                if self.term_order =>
+            {
+                let summary = why.split(['\n', '(']).next().unwrap_or_default().trim_end();
+                self.console.note(&format!(
+                    "note    searching again without term order (see NODE.md): {summary}"
+                ));
+                self.term_order = false;
+                self.search(bounds, time)
+            }
+            Err(error) => {
+                self.findings.fail(explain(error));
+                None
+            }
+        }
+    }
+
+    /// Runs the explorer once. Returns `None` if its result does not count, because steps were made to panic.
+    fn explore(
+        &self,
+        bounds: &Bounds,
+        time: Option<Duration>,
+    ) -> Option<Result<Report<Cluster>, Error>> {
+        let timer = Arc::new(Timer {
+            findings: Arc::clone(self.findings),
+            began: Instant::now(),
+            stage_time: time,
+            expired_at: OnceLock::new(),
+            interrupt: AtomicBool::new(false),
+        });
+        let shared = Arc::clone(&timer);
+        let setup = Setup {
+            program: Arc::clone(self.program),
+            skipped: self.skipped.clone(),
+            is_abandoned: Box::new(move || shared.is_abandoned()),
+        };
+        let cluster = bounds.apply(setup.cluster(), 0);
+
+        // More threads would only wait for the same processes.
+        let result = explore(&cluster)
+            .threads(1)
+            .reductions(Reductions {
+                term_order: self.term_order,
+                all_premises: self.term_order,
+                ..Reductions::ALL
+            })
+            .interrupt(&timer.interrupt)
+            .on_progress(|now| {
+                timer.poll();
+                // During the stages, the walks show the progress.
+                if time.is_none() {
+                    self.console
+                        .progress(|| format!("{} states", grouped(now.states)));
+                }
+            })
+            .run();
+
+        if let Some(why) = self.program.failure.get() {
+            self.findings.fail(why.clone());
+            return None;
+        }
+        (!timer.is_abandoned()).then_some(result)
+    }
+}
+
+/// Ends one search when its time is up.
+struct Timer {
+    findings: Arc<Findings>,
+    began: Instant,
+    /// Time that the search may take, if it is a stage.
+    stage_time: Option<Duration>,
+    expired_at: OnceLock<Instant>,
+    interrupt: AtomicBool,
+}
+
+impl Timer {
+    /// Interrupts the search if its time is up.
+    fn poll(&self) {
+        let is_late = self
+            .stage_time
+            .is_some_and(|time| self.began.elapsed() > time);
+        if is_late || self.findings.is_over() {
+            self.expired_at.get_or_init(Instant::now);
+            self.interrupt.store(true, Relaxed);
+        }
+    }
+
+    /// Returns whether this is a stage that has not ended soon after it was interrupted.
+    fn is_abandoned(&self) -> bool {
+        self.poll();
+        let is_overdue = self.expired_at.get().is_some_and(|at| at.elapsed() > GRACE);
+        is_overdue && self.stage_time.is_some()
+    }
+}
+
+fn explain(error: Error) -> String {
+    match error {
+        Error::View(example) => format!("the view lacks a variable that matters: {example}"),
+        other => other.to_string(),
+    }
+}

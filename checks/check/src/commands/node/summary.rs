@@ -1,0 +1,197 @@
+//! The verdict of a check, and the lines above it that say what was tried.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::Ordering::Relaxed;
+
+use raftlab_checker::search::INTERRUPTED;
+use raftlab_explorer::Limit;
+use raftlab_explorer::raft::NEXT_ABOVE_MATCH;
+use raftlab_units::Verdict;
+use raftlab_units::format::grouped;
+use serde_json::{Value, json};
+
+use super::properties::{MATCH_GROWS, MATCH_IS_TRUE};
+use super::search::Search;
+use super::walks::Walked;
+use crate::cli::NodeArgs;
+
+/// All that a check has tried.
+pub struct Summary<'a> {
+    pub args: &'a NodeArgs,
+    /// Number of servers in the search.
+    pub servers: u64,
+    /// The search of `--max`, or the last stage that has finished.
+    pub search: Option<Search>,
+    /// The walks, unless `--max` rules them out.
+    pub walked: Option<Walked>,
+    /// Names of the inputs that the program has offered.
+    pub offered: BTreeSet<String>,
+}
+
+impl Summary<'_> {
+    /// Returns the lines about the search and the walks.
+    pub fn lines(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        if let Some(search) = &self.search {
+            lines.push(format!(
+                "bounds  {} servers · {}",
+                self.servers,
+                self.limits(search)
+            ));
+
+            let states = grouped(search.report.progress.states);
+            let seconds = search.duration.as_secs_f64();
+            let mut line = format!("search  {states} states · {seconds:.1} s");
+            if search.report.reductions.term_order {
+                line += " · in term order";
+            }
+            if !search.report.is_complete() {
+                line += " · not finished";
+            }
+            lines.push(line);
+        }
+
+        if let Some(walked) = &self.walked {
+            let sizes: Vec<_> = walked.servers.iter().map(u64::to_string).collect();
+            lines.push(format!(
+                "walks   {} random walks · {} steps · {} servers",
+                grouped(walked.walks),
+                grouped(walked.steps),
+                sizes.join(", ")
+            ));
+            lines.push(format!(
+                "        all inputs and restarts, up to term {} and logs of {} entries",
+                walked.highest_term, walked.longest_log
+            ));
+        }
+        lines
+    }
+
+    /// Returns the limits of a search. They include the inputs that the program offers, but that could never happen.
+    fn limits(&self, search: &Search) -> String {
+        let mut limits = search.bounds.0.clone();
+        for name in &self.offered {
+            limits.entry(name.clone()).or_insert(0);
+        }
+        let limits: Vec<_> = limits
+            .iter()
+            .map(|(name, max)| format!("{name}={max}"))
+            .collect();
+        limits.join(" ")
+    }
+
+    /// Returns lines about a check without a violation: why its search may not have ended, or what its verdict leaves out.
+    pub fn caveats(&self) -> Vec<String> {
+        let Some(Search { report, .. }) = &self.search else {
+            return Vec::new();
+        };
+        if !report.is_complete() {
+            let growing = report.growing.iter();
+            return growing.map(|field| format!("note    {field}")).collect();
+        }
+
+        // All three properties of a leader's progress need the same data.
+        let mut unchecked: BTreeSet<_> = report.unchecked.iter().copied().collect();
+        if unchecked.contains(NEXT_ABOVE_MATCH) {
+            unchecked.extend([MATCH_GROWS, MATCH_IS_TRUE]);
+        }
+
+        let mut lines = Vec::new();
+        for name in unchecked {
+            lines.push(format!("note    not checked, for lack of data: {name}"));
+        }
+        for assumption in &report.assumptions {
+            lines.push(format!("assumes {assumption}"));
+        }
+        lines
+    }
+
+    /// Returns the verdict of a check without a violation, and the sentences that explain it.
+    pub fn conclude(&self) -> (Verdict, Vec<String>) {
+        let only = |verdict, why: &str| (verdict, vec![why.to_string()]);
+        if INTERRUPTED.load(Relaxed) {
+            return only(Verdict::Incomplete, "no violation before the interrupt");
+        }
+        let Some(search) = self.finished() else {
+            return only(Verdict::Incomplete, self.why_unfinished());
+        };
+        if let Some(why) = self.why_vacuous(search) {
+            return only(Verdict::Vacuous, &why);
+        }
+
+        let limits = self.limits(search);
+        let mut sentences = vec![format!(
+            "no execution of {} servers within {limits} violates a property",
+            self.servers
+        )];
+        let unreached = search.unreached();
+        if !unreached.is_empty() {
+            sentences.push(format!(
+                "never reached within these bounds: {}",
+                unreached.join("; ")
+            ));
+        }
+        if let Some(walked) = &self.walked {
+            sentences.push(format!(
+                "beyond these bounds, {} random walks found no violation, which proves nothing",
+                grouped(walked.walks)
+            ));
+        }
+        (Verdict::Verified, sentences)
+    }
+
+    fn finished(&self) -> Option<&Search> {
+        self.search
+            .as_ref()
+            .filter(|search| search.report.is_complete())
+    }
+
+    fn why_unfinished(&self) -> &'static str {
+        let limit = self.search.as_ref().and_then(|search| search.report.limit);
+        if self.walked.is_some() {
+            "no violation, but not even the smallest search has finished. Keep counters and message ids out of views \
+             and messages (see NODE.md), or raise --timeout"
+        } else if limit == Some(Limit::Interrupt) {
+            "no violation before the time was up. Lower --max, or raise --timeout"
+        } else {
+            "no violation before the memory was full. Lower --max"
+        }
+    }
+
+    /// Returns the reason why a finished search shows less than it should, if it does.
+    fn why_vacuous(&self, search: &Search) -> Option<String> {
+        // A limit for an input that the program never offers is probably a typo.
+        for (name, max) in &self.args.max {
+            if name != "restart" && *max > 0 && !self.offered.contains(name) {
+                return Some(format!("no view offers the input `{name}` of --max"));
+            }
+        }
+        if let Some(vacuity) = search.vacuity() {
+            return Some(format!("{vacuity}. Try other limits with --max"));
+        }
+
+        // A whole Raft with three servers can reach every witness. If not even the walks do, a part of it does not work.
+        let walked = self.walked.as_ref().filter(|_| self.servers >= 3)?;
+        let mut unreached = search.unreached();
+        unreached.retain(|witness| walked.unreached.contains(witness));
+        (!unreached.is_empty()).then(|| {
+            format!(
+                "never reached, not even by a walk: {}. Look for the part of Raft that is missing, or raise --timeout",
+                unreached.join("; ")
+            )
+        })
+    }
+
+    pub fn json(&self) -> Value {
+        let mut json = json!({"schema": "raftlab-node/1", "walks": self.walked});
+        if let Some(search) = &self.search {
+            json["servers"] = json!(self.servers);
+            json["bounds"] = json!(search.bounds.0);
+            json["finished"] = json!(search.report.is_complete());
+            json["states"] = json!(search.report.progress.states);
+            json["reductions"] = json!(search.report.reductions);
+            json["unreached"] = json!(search.unreached());
+        }
+        json
+    }
+}

@@ -71,9 +71,10 @@ fn assert_result(edits: &[(&str, &str)], flags: &str, exit: i32, phrases: &[&str
 fn the_example_has_the_bug_that_the_specification_shows() {
     let verdict = "“Election Safety” is violated in step 7";
     assert!(EXAMPLE.lines().count() <= 100 && include_str!("../NODE.md").contains(verdict));
-    assert_result(&[], "", 12, &[verdict, "Vote term=1 granted=true"]);
+    let flags = "--max timeout=3,propose=0";
+    assert_result(&[], flags, 12, &[verdict, "Vote term=1 granted=true"]);
     // So short an audit sees no stale vote.
-    assert_result(&[], "--audit 1", 12, &[verdict]);
+    assert_result(&[], &format!("{flags} --audit 1"), 12, &[verdict]);
 }
 
 #[test]
@@ -84,7 +85,11 @@ fn the_fixed_example_is_verified_in_term_order_despite_debug_output() {
         &[FIX, (WINS, &prints)],
         SMALL,
         0,
-        &["838 states", "in term order"],
+        &[
+            "838 states",
+            "in term order",
+            "never reached within these bounds: two logs conflict; a restart",
+        ],
     );
 }
 
@@ -105,7 +110,7 @@ fn a_broken_premise_of_term_order_leads_to_a_search_without_it() {
     let loses_term = ("self.commit = 0", "self.commit = self.term = 0");
     assert_result(
         &[FIX, loses_term],
-        "--max restart=1",
+        "--max restart=1,propose=0,timeout=2",
         12,
         &["without term order", "Election Safety"],
     );
@@ -159,7 +164,7 @@ fn a_counter_in_the_view_is_named() {
 fn a_crash_names_the_step_and_shows_the_last_output() {
     assert_result(
         &[(WINS, "1 / 0")],
-        "",
+        "--max timeout=1",
         65,
         &["in step 3, the program ended", "ZeroDivisionError", "page"],
     );
@@ -223,6 +228,101 @@ fn another_answer_the_second_time_names_the_step() {
             &["in step 3 of n", "answered differently"],
         );
     }
+}
+
+#[test]
+fn each_property_is_reported_once_and_the_gravest_first() {
+    let verdict = "VERDICT VIOLATED “Election Safety” is violated in step 2 “nextIndex above matchIndex” is violated in step 3";
+    let elects_itself = (
+        "self.become(\"candidate\")",
+        "self.become(\"candidate\" if self.me == 1 else \"leader\")",
+    );
+    let resends = (r#""next": len(self.log) + 1"#, r#""next": 0"#);
+    assert_result(
+        &[FIX, elects_itself, resends],
+        "--max timeout=2,propose=0 --term-order off",
+        12,
+        &[verdict],
+    );
+}
+
+#[test]
+#[ignore = "takes half a minute"]
+fn without_flags_the_fixed_example_is_verified_within_the_finished_bounds() {
+    let phrases = [
+        "no execution of 3 servers within heartbeat=",
+        "random walks found no violation",
+    ];
+    assert_result(&[FIX], "--timeout 30s", 0, &phrases);
+}
+
+/// Plants a bug in the fixed example, and checks that it is found without bounds.
+#[track_caller]
+fn assert_found(bug: &[(&str, &str)]) {
+    let edits = [&[FIX], bug].concat();
+    assert_result(&edits, "--seed 1 --keep-going 1ms", 12, &["random walks"]);
+}
+
+#[test]
+fn finds_a_vote_that_is_not_saved() {
+    assert_found(&[("self.commit = 0", "self.commit = 0; self.vote = None")]);
+}
+
+#[test]
+fn finds_a_majority_that_is_wrong_for_four_servers() {
+    assert_found(&[("len(nodes) // 2 + 1", "(len(nodes) + 1) // 2")]);
+}
+
+#[test]
+#[ignore = "takes several seconds"]
+fn finds_a_log_that_is_not_saved() {
+    assert_found(&[("self.commit = 0", "self.commit = 0; self.log = []")]);
+}
+
+#[test]
+#[ignore = "takes several seconds"]
+fn finds_figure_8() {
+    assert_found(&[(r#" and self.term_at(m["last"]) == self.term"#, "")]);
+}
+
+#[test]
+#[ignore = "takes several seconds"]
+fn finds_a_missing_check_of_the_previous_term() {
+    assert_found(&[(r#" or self.term_at(m["prev"]) != m["prev_term"]"#, "")]);
+}
+
+#[test]
+#[ignore = "takes several seconds"]
+fn finds_truncation_without_a_conflict() {
+    assert_found(&[(
+        "index > len(self.log) or self.term_at(index) != entry[0]",
+        "True",
+    )]);
+}
+
+#[test]
+#[ignore = "takes several seconds"]
+fn finds_a_vote_restriction_by_length_only() {
+    let restriction = r#"m["last"] >= [self.term_at(len(self.log)), len(self.log)]"#;
+    assert_found(&[(restriction, r#"m["last"][1] >= len(self.log)"#)]);
+}
+
+#[test]
+#[ignore = "takes several seconds"]
+fn finds_a_commit_beyond_the_last_new_entry() {
+    // The bug only shows if a message can end before the leader's log does.
+    let sends_one_entry = ("self.log[prev:]", "self.log[prev:prev + 1]");
+    let limit = r#"min(m["commit"], m["prev"] + len(m["entries"]))"#;
+    assert_found(&[
+        sends_one_entry,
+        (limit, r#"min(m["commit"], len(self.log))"#),
+    ]);
+}
+
+#[test]
+#[ignore = "takes several seconds"]
+fn finds_an_acknowledgement_from_an_old_term() {
+    assert_found(&[(r#""leader" and m["term"] == self.term"#, r#""leader""#)]);
 }
 
 #[test]

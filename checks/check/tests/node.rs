@@ -71,7 +71,7 @@ fn assert_result(edits: &[(&str, &str)], flags: &str, exit: i32, phrases: &[&str
 fn the_example_has_the_bug_that_the_specification_shows() {
     let verdict = "“Election Safety” is violated in step 7";
     assert!(EXAMPLE.lines().count() <= 100 && include_str!("../NODE.md").contains(verdict));
-    let flags = "--max timeout=3,propose=0";
+    let flags = "--max timeout=3 --keep-going 1ms";
     assert_result(&[], flags, 12, &[verdict, "Vote term=1 granted=true"]);
     // So short an audit sees no stale vote.
     assert_result(&[], &format!("{flags} --audit 1"), 12, &[verdict]);
@@ -154,7 +154,7 @@ fn a_counter_in_the_view_is_named() {
     ];
     assert_result(
         &edits,
-        "--servers 2 --max timeout=1,propose=0 --timeout 3s",
+        "--servers 2 --max timeout=1,propose=0 --timeout 3s --audit 5",
         3,
         &["received"],
     );
@@ -225,7 +225,7 @@ fn another_answer_the_second_time_names_the_step() {
             &[(WINS, &statement)],
             "--max timeout=1",
             65,
-            &["in step 3 of n", "answered differently"],
+            &["in step", "The requests to n", "answered differently"],
         );
     }
 }

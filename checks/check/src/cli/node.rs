@@ -50,7 +50,7 @@ pub struct NodeArgs {
     /// Number of random executions that test, before the search, whether the view that the program reports covers its whole state
     #[arg(long, value_name = "N", default_value_t = 200)]
     pub audit: u64,
-    /// Stop after this time, such as 90s or 10m. With --max, the tests that follow a finished search take extra time
+    /// Stop after this time, such as 90s or 10m. The audit takes extra time, and with --max, so do the tests after the search
     #[arg(long, value_name = "TIME", value_parser = duration_or_seconds, default_value = "2m")]
     pub timeout: Duration,
     /// After a violation, go on until no other property has been violated for this long

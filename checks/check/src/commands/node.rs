@@ -53,9 +53,9 @@ const LARGER_CLUSTERS: [(u64, usize); 2] = [(4, 1), (5, 3)];
 /// Explores the program, and prints the result.
 pub(super) fn node(args: &NodeArgs, context: &Context) -> Result<u8, Failure> {
     let dir = RunDir::create(context.common.out.as_deref(), "node")?;
-    let findings = Arc::new(Findings::new(args));
     let program = Program::new(args, args.servers.unwrap_or(SERVERS), Identity::View);
     search::audit(&program).map_err(Failure::data)?;
+    let findings = Arc::new(Findings::new(args));
     let summary = explore(args, &program, &findings, context);
 
     // An error may well follow from a violation, so it does not hide one.

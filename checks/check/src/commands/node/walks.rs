@@ -22,8 +22,12 @@ use super::protocol::{Input, Request};
 
 /// Number of steps that a walk tries.
 const STEPS_PER_WALK: usize = 32;
-/// Number of entries, and of terms, that a walk may add. Beyond that, few steps are known, and most would be slow.
-const GROWTH_MAX: u8 = 2;
+/// Number of entries that the first walks may create. Small limits keep walks among known steps, which are fast.
+const FIRST_ENTRIES_MAX: u32 = 2;
+/// Highest term that the first walks may reach.
+const FIRST_TERM_MAX: u32 = 4;
+/// Number of walks after which both limits rise by 1. They rise again whenever the number of walks has tripled.
+const FIRST_WALKS: u64 = 1000;
 /// Average number of steps for which a partition is held.
 const PARTITION_STEPS: usize = 24;
 /// Weight of delivering a recent message. It is high, because otherwise elections would rarely succeed.
@@ -106,7 +110,6 @@ impl Walker<'_> {
     /// Takes one walk from an execution of the archive, and adds to it what is new.
     fn walk(&mut self, archive: &mut Archive) -> Result<(), Fault> {
         let mut execution = archive.pick(&mut self.rng);
-        let first = Abstract::of(&execution);
         let mut swarm = Swarm::random(execution.servers.len(), &mut self.rng);
 
         for _ in 0..STEPS_PER_WALK {
@@ -117,7 +120,8 @@ impl Walker<'_> {
                 break;
             };
 
-            let before = execution.server(step.server).clone();
+            let previous = execution.clone();
+            let before = previous.server(step.server);
             self.walked.steps += 1;
             match execution.take(&step) {
                 Ok(_) => {}
@@ -131,16 +135,23 @@ impl Walker<'_> {
                 continue;
             }
 
-            self.observe(&execution, &step, &before);
+            self.observe(&execution, &step, before);
             let state = Abstract::of(&execution);
-            let has_outgrown = state.entries > first.entries + usize::from(GROWTH_MAX)
-                || state.term > first.term + u64::from(GROWTH_MAX);
-            archive.offer(&execution, &state, &mut self.rng);
-            if has_outgrown {
-                break;
+            if self.is_within_limits(&state) {
+                archive.offer(&execution, &state, &mut self.rng);
+            } else {
+                execution = previous;
             }
         }
         Ok(())
+    }
+
+    /// Returns whether walks may go on from this state yet.
+    fn is_within_limits(&self, state: &Abstract) -> bool {
+        let rounds = (self.walked.walks / FIRST_WALKS).checked_ilog(3);
+        let rise = rounds.map_or(0, |rounds| rounds + 1);
+        state.entries <= (FIRST_ENTRIES_MAX + rise) as usize
+            && state.term <= u64::from(FIRST_TERM_MAX + rise)
     }
 
     /// Shrinks and reports a violation, unless a walk has violated this property before.
@@ -193,7 +204,7 @@ impl Swarm {
             connected: partition(servers, rng),
             recent_steps: rng.one_of(&[4, 8, 32]),
             keeps_order: rng.one_of(&[false, true]),
-            late_weight: rng.one_of(&[0, 2, 8, 32]),
+            late_weight: rng.one_of(&[0, 0, 2, 16]),
             restart_weight: rng.one_of(&[0, 0, 1, 3]),
             input_seed: rng.below(1 << 30),
         }

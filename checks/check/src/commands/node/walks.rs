@@ -25,13 +25,13 @@ const STEPS_PER_WALK: usize = 32;
 /// Number of entries that the first walks may create. Small limits keep walks among known steps, which are fast.
 const FIRST_ENTRIES_MAX: u32 = 2;
 /// Highest term that the first walks may reach.
-const FIRST_TERM_MAX: u32 = 4;
+const FIRST_TERM_MAX: u32 = 6;
 /// Number of walks after which both limits rise by 1. They rise again whenever the number of walks has tripled.
-const FIRST_WALKS: u64 = 1000;
+const FIRST_WALKS: u64 = 3000;
 /// Average number of steps for which a partition is held.
 const PARTITION_STEPS: usize = 24;
 /// Weight of delivering a recent message. It is high, because otherwise elections would rarely succeed.
-const RECENT_WEIGHT: usize = 48;
+const RECENT_WEIGHT: usize = 128;
 
 /// Statistics of all walks.
 #[derive(Default, Serialize)]

@@ -45,7 +45,7 @@ use crate::report::{mark, paint};
 /// Number of servers without `--servers`.
 const SERVERS: u64 = 3;
 /// Share of the walks in the cluster that is also searched.
-const USUAL_SHARE: usize = 12;
+const USUAL_SHARE: usize = 36;
 /// Sizes of the other clusters without `--servers`, and their shares of the walks. Three servers hide some mistakes in
 /// counting: their number is odd, and a single answer makes a majority.
 const LARGER_CLUSTERS: [(u64, usize); 2] = [(4, 1), (5, 3)];

@@ -23,7 +23,7 @@ use super::protocol::{Input, Request};
 /// Number of steps that a walk tries.
 const STEPS_PER_WALK: usize = 32;
 /// Number of entries that the first walks may create. Small limits keep walks among known steps, which are fast.
-const FIRST_ENTRIES_MAX: u32 = 2;
+const FIRST_ENTRIES_MAX: u32 = 3;
 /// Highest term that the first walks may reach.
 const FIRST_TERM_MAX: u32 = 6;
 /// Number of walks after which both limits rise by 1. They rise again whenever the number of walks has tripled.

@@ -311,10 +311,11 @@ fn finds_a_vote_restriction_by_length_only() {
 #[ignore = "takes several seconds"]
 fn finds_a_commit_beyond_the_last_new_entry() {
     // The bug only shows if a message can end before the leader's log does.
-    let sends_one_entry = ("self.log[prev:]", "self.log[prev:prev + 1]");
+    let entries = r#"[] if request.get("input") == "heartbeat" else self.log[prev:]"#;
+    let empty_heartbeats = ("self.log[prev:]", entries);
     let limit = r#"min(m["commit"], m["prev"] + len(m["entries"]))"#;
     assert_found(&[
-        sends_one_entry,
+        empty_heartbeats,
         (limit, r#"min(m["commit"], len(self.log))"#),
     ]);
 }

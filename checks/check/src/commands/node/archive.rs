@@ -10,7 +10,7 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use raftlab_explorer::raft::Role;
 use raftlab_explorer::walk::Rng;
 
-use super::execution::Execution;
+use super::execution::{Execution, Server};
 
 /// Share of the walks that start with 0, 1, 2 and more different entries in the logs. There are far more states with many
 /// entries, but most bugs need only a few.
@@ -73,7 +73,7 @@ impl Abstract {
 
         // The different entries, as pairs of a term and an index. An entry's position here stands for it.
         let mut entries = Vec::new();
-        for raft in servers.iter().map(|server| server.raft()) {
+        for raft in servers.iter().map(Server::raft) {
             let terms = raft.log.iter().map(|entry| entry.term);
             entries.extend(terms.zip(raft.snapshot + 1..));
         }
@@ -92,7 +92,7 @@ impl Abstract {
         };
 
         // The hashes of the servers are added up, so that their order does not matter.
-        let states = servers.iter().map(|server| server.raft());
+        let states = servers.iter().map(Server::raft);
         let leaders = states.filter(|raft| raft.role == Role::Leader);
         let leader = leaders.max_by_key(|raft| raft.term);
         for (id, server) in (1..).zip(servers) {

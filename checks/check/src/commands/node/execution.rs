@@ -275,8 +275,8 @@ pub fn confirm(finding: &Finding, program: &Program) -> Result<Option<Discovery<
         }
 
         for position in execution.overtaken_by(step) {
-            let lost = execution.flights[position].delivery.action();
-            if let ActorModelAction::Deliver { src, dst, msg } = lost {
+            let delivery = execution.flights[position].delivery.action();
+            if let ActorModelAction::Deliver { src, dst, msg } = delivery {
                 let loss = ActorModelAction::Drop(Envelope { src, dst, msg });
                 violation.path.push(loss);
             }

@@ -143,6 +143,16 @@ impl Overlay {
             overlay.0.insert(library.join(file), text.to_string());
         }
 
+        // The scheduler recognizes library code by its path. Go's build cache ignores where Go is installed, so it would
+        // reuse these files with the paths of another installation, unless their texts differ.
+        let remark = format!(
+            "\n// Built for {}\n",
+            library.display().to_string().escape_debug()
+        );
+        for text in overlay.0.values_mut() {
+            text.push_str(&remark);
+        }
+
         overlay.add_driver(checkout)?;
         if checkout.is_module() {
             overlay.complete_module(checkout)?;

@@ -1,4 +1,4 @@
-// This file joins Go's runtime, and makes a program a function of its seed. src/edits.rs lists the
+// This file joins Go's runtime, and makes a program a function of its seed. src/overlay.rs lists the
 // places from which the runtime calls it.
 //
 // The program has one thread. A goroutine runs until it blocks or is about to take a lock. Then the

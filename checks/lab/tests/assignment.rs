@@ -140,6 +140,31 @@ fn a_run_is_imported_and_its_evidence_is_recomputed_from_the_record() {
     );
 }
 
+#[test]
+fn a_recording_with_a_huge_text_is_refused() {
+    let mut observed = raftlab_web::session::play("up 1", &Cancel::default())
+        .unwrap()
+        .observed;
+    observed.stream = raftlab_viewer::stream::Stream::default();
+    let is_valid = |command: String| {
+        let recording = Recording {
+            backend: "udp".into(),
+            command,
+            seed: 1,
+            observed: observed.clone(),
+        };
+        let mut hand_in = HandIn {
+            name: "Ada".into(),
+            ..HandIn::default()
+        };
+        hand_in.solve("write", Source::Recorded(Box::new(recording)));
+        hand_in.validate().is_ok()
+    };
+
+    assert!(is_valid("raftlab run replication".into()));
+    assert!(!is_valid("x".repeat(1_000_000)));
+}
+
 fn lower_a_term(recording: &mut Recording) {
     let mut states = recording
         .observed

@@ -20,7 +20,7 @@ pub struct Checkout {
     pub(crate) package: PathBuf,
     /// Name in the solution's `package` clause.
     pub(crate) package_name: String,
-    /// What precedes `labrpc` where the solution imports it: `6.5840/`, `../` or nothing.
+    /// Prefix of the solution's import of `labrpc`: `6.5840/`, `../` or nothing.
     pub(crate) import_prefix: String,
     pub(crate) edition: Edition,
 }

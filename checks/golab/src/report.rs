@@ -155,6 +155,7 @@ fn description(problem: &Problem) -> String {
         } => {
             format!("n{server} applied index {index} when its service was at index {previous}")
         }
+
         Problem::WrongSnapshot {
             server,
             index,
@@ -171,6 +172,7 @@ fn description(problem: &Problem) -> String {
                 "n{server} applied a snapshot for index {index} that was taken at index {taken_at}"
             )
         }
+
         Problem::NoProgress(line) => {
             format!("`{line}` failed, although all servers ran and the network was perfect")
         }
@@ -181,6 +183,7 @@ fn description(problem: &Problem) -> String {
         Problem::BusyLoop => {
             "a goroutine ran for 2 s of CPU time without waiting for anything".to_string()
         }
+
         Problem::Panic {
             message,
             place: Some(place),
@@ -189,6 +192,7 @@ fn description(problem: &Problem) -> String {
             message,
             place: None,
         } => message.clone(),
+
         Problem::TestStuck => "the test did not end within 300 s".to_string(),
         Problem::TestFailed(lines) => lines.join("; "),
     }

@@ -185,6 +185,7 @@ impl Builder {
                 term,
                 is_leader,
             } => self.set_role(time, *server, term.unsigned_abs(), *is_leader),
+
             Entry::Applied {
                 server,
                 index,
@@ -219,6 +220,7 @@ impl Builder {
                     },
                 );
             }
+
             Entry::Inspected {
                 server,
                 commands,
@@ -228,6 +230,7 @@ impl Builder {
                 self.hold(time, *server, commands);
                 self.set_progress(time, *server, next_index, match_index);
             }
+
             Entry::Sent {
                 id,
                 server,
@@ -253,6 +256,7 @@ impl Builder {
                 self.messages.insert(*id, (time, message));
                 self.current(time, *server).sent.push(*id);
             }
+
             Entry::Printed {
                 server: server @ 1..,
                 line,

@@ -20,9 +20,10 @@ const BATCH_MAX: usize = 32;
 /// The rule by which two servers with the same id count as being in the same state.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Identity {
-    /// They have the same view. Searches and walks use this.
+    /// Servers are in the same state if their views are equal. Searches and walks use this rule.
     View,
-    /// They have had the same requests. This does not trust the view, so it serves to audit it, and to confirm violations.
+    /// Servers are in the same state if they have had the same requests. This rule does not trust the view, so it
+    /// serves to audit views and to confirm violations.
     Past,
 }
 

@@ -15,7 +15,7 @@ use super::search::Search;
 use super::walks::Walked;
 use crate::cli::NodeArgs;
 
-/// All that a check has tried.
+/// The searches and walks that a check has carried out.
 pub struct Summary<'a> {
     pub args: &'a NodeArgs,
     /// Number of servers in the search.

@@ -8,6 +8,9 @@ use raftlab_units::Failure;
 /// Names of the directory with the solution: since 2025, and before.
 const PACKAGES: [&str; 2] = ["raft1", "raft"];
 
+/// Files of the course's tester that lie beside the solution.
+const TESTER_FILES: [&str; 3] = ["config.go", "config_test.go", "server.go"];
+
 /// Number of directory levels in which the lab is looked for.
 const DEPTH_MAX: usize = 5;
 
@@ -90,9 +93,8 @@ impl Checkout {
 impl Edition {
     /// Tells the edition from the tester's code, because neither the directory nor `go.mod` names the year.
     fn of(package: &Path) -> Edition {
-        let files = ["config.go", "config_test.go", "server.go"];
         let read = |file| fs::read_to_string(package.join(file)).unwrap_or_default();
-        let tester = files.map(read).concat();
+        let tester = TESTER_FILES.map(read).concat();
 
         if tester.contains("func NewRfsrv(") {
             Edition::Of2026
@@ -133,6 +135,11 @@ fn visible_entries(dir: &Path) -> Vec<PathBuf> {
     let mut paths: Vec<_> = visible.map(|entry| entry.path()).collect();
     paths.sort();
     paths
+}
+
+/// Returns whether a file in the solution's directory belongs to the course's tester.
+pub fn is_tester(path: &Path) -> bool {
+    TESTER_FILES.iter().any(|name| path.ends_with(name))
 }
 
 /// Returns the Go files of a directory, with their texts.

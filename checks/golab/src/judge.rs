@@ -62,7 +62,7 @@ pub enum Problem {
         method: String,
         since: u64,
     },
-    /// A goroutine computed for seconds without a step.
+    /// A goroutine computed for seconds without a step, and without being in a loop that can be interrupted.
     BusyLoop,
     /// The process ended, by a panic or by a call such as `log.Fatal`.
     Panic {
@@ -81,6 +81,11 @@ impl Problem {
             Problem::Unmet(_) | Problem::TestStuck | Problem::TestFailed(_) => Verdict::Unexpected,
             _ => Verdict::Violated,
         }
+    }
+
+    /// Returns whether the problem is only that a scenario's own expectation failed.
+    pub fn is_expectation(&self) -> bool {
+        matches!(self, Problem::NoProgress(_) | Problem::Unmet(_))
     }
 
     /// Returns whether two problems are probably the same bug.
@@ -159,14 +164,12 @@ pub fn scenario(
     let problems = [
         conflicting_commands(record),
         two_leaders(record),
+        wrong_snapshot(record),
         wrong_order(record, is_strict),
         no_progress(record, scenario),
     ];
-    if let Some((position, problem)) = problems
-        .into_iter()
-        .flatten()
-        .min_by_key(|(position, _)| *position)
-    {
+    let found = problems.into_iter().flatten();
+    if let Some((position, problem)) = found.min_by_key(|(position, _)| *position) {
         return Ok(Outcome::Failed(problem, position + 1));
     }
 
@@ -238,28 +241,46 @@ fn conflicting_commands(record: &Record) -> Found {
     Some((position, problem))
 }
 
+/// Checks Election Safety.
 fn two_leaders(record: &Record) -> Found {
     let mut leaders = BTreeMap::new();
     for (position, entry) in entries(record) {
-        if let Entry::State {
+        let Entry::State {
             server,
             term,
             is_leader: true,
         } = *entry
-        {
-            let first = *leaders.entry(term).or_insert(server);
-            if first != server {
-                return Some((
-                    position,
-                    Problem::ElectionSafety {
-                        term,
-                        servers: [first, server],
-                    },
-                ));
-            }
+        else {
+            continue;
+        };
+
+        let first = *leaders.entry(term).or_insert(server);
+        if first != server {
+            let servers = [first, server];
+            return Some((position, Problem::ElectionSafety { term, servers }));
         }
     }
     None
+}
+
+/// Checks that each snapshot which a server applies is the one that was taken at its index.
+fn wrong_snapshot(record: &Record) -> Found {
+    entries(record).find_map(|(position, entry)| {
+        let Entry::Installed {
+            server,
+            index,
+            taken_at,
+        } = *entry
+        else {
+            return None;
+        };
+        let problem = Problem::WrongSnapshot {
+            server,
+            index,
+            taken_at,
+        };
+        (index != taken_at).then_some((position, problem))
+    })
 }
 
 /// Checks the order of applied entries, exactly as strictly as the course's tester.
@@ -269,45 +290,32 @@ fn two_leaders(record: &Record) -> Found {
 fn wrong_order(record: &Record, is_strict: bool) -> Found {
     let mut last_applied = BTreeMap::<Server, i64>::new();
     for (position, entry) in entries(record) {
-        let (server, reached) = match *entry {
+        let (server, index) = match *entry {
             Entry::Started { server, snapshot } => (server, snapshot.cast_signed()),
-            Entry::Installed {
-                server,
-                index,
-                taken_at,
-            } if index != taken_at => {
-                return Some((
-                    position,
-                    Problem::WrongSnapshot {
-                        server,
-                        index,
-                        taken_at,
-                    },
-                ));
-            }
-            Entry::Installed { server, index, .. } => (server, index),
-            Entry::Applied { server, index, .. } => {
-                let previous = last_applied[&server];
-                if index > previous + 1 || (is_strict && index <= previous) {
-                    return Some((
-                        position,
-                        Problem::ApplyOrder {
-                            server,
-                            index,
-                            previous,
-                        },
-                    ));
-                }
+            Entry::Installed { server, index, .. } | Entry::Applied { server, index, .. } => {
                 (server, index)
             }
             _ => continue,
         };
-        let last = last_applied.entry(server).or_default();
-        *last = if is_strict {
-            reached
+        let previous = last_applied.get(&server).copied().unwrap_or(0);
+
+        let skips = index > previous + 1;
+        let repeats = is_strict && index <= previous;
+        if matches!(entry, Entry::Applied { .. }) && (skips || repeats) {
+            let problem = Problem::ApplyOrder {
+                server,
+                index,
+                previous,
+            };
+            return Some((position, problem));
+        }
+
+        let reached = if is_strict {
+            index
         } else {
-            reached.max(*last)
+            index.max(previous)
         };
+        last_applied.insert(server, reached);
     }
     None
 }

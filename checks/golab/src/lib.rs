@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `checkout` | finds the lab in a directory, and tells its year's rules from its tester |
 //! | `overlay` | the files that the build sees differently: ours from `go/`, and edits of Go and of the lab |
+//! | `loops` | the edit that lets the scheduler interrupt the solution's loops |
 //! | `solution` | builds the test program, and runs it with a seed |
 //! | `plan` | translates a scenario for the driver in `go/driver` |
 //! | `record` | what a run wrote: the driver's entries, the solution's output, and stacks |
@@ -17,6 +18,7 @@
 
 mod checkout;
 mod judge;
+mod loops;
 mod overlay;
 mod plan;
 mod random;
@@ -29,5 +31,5 @@ mod stage;
 mod trace;
 
 pub use self::checkout::Checkout;
-pub use self::search::{Finding, Limit, Options, Replay, Results, search};
+pub use self::search::{Finding, Limit, Options, Results, search};
 pub use self::solution::Solution;

@@ -9,7 +9,8 @@ use std::path::{Path, PathBuf};
 use fs_err as fs;
 use raftlab_units::Failure;
 
-use crate::checkout::{Checkout, go_files};
+use crate::checkout::{Checkout, go_files, is_tester};
+use crate::loops;
 
 /// The only version of Go that [`EDITS`] are made for.
 pub const GO_VERSION: &str = "1.26.3";
@@ -58,6 +59,8 @@ const EDITS: &[(&str, Edit)] = &[
     ("runtime/mgc.go", Begin("func GC(", "lab.collector.set(getg()); defer func() { lab.collector = 0 }();")),
     ("runtime/mgc.go", Replace("go bgscavenge(c)", "c <- 1")),
     ("sync/pool.go", Begin("func poolCleanup(", "return;")),
+    // A run is so short that page faults would be much of its cost.
+    ("runtime/mem_linux.go", Before("\tif debug.disablethp != 0 {\n\t\tsysNoHugePageOS(v, n)", "sysHugePageOS(v, n);")),
     // Time passes in a busy loop. A loop that cannot be interrupted ends the run.
     ("runtime/proc.go", Begin("func gopark(", "labBlock(reason);")),
     ("runtime/proc.go", Begin("func Gosched(", "lab.poll();")),
@@ -72,6 +75,24 @@ const EDITS: &[(&str, Edit)] = &[
     ("runtime/proc.go", Begin("func os_beforeExit(", "labBeforeExit();")),
 ];
 
+/// Edits of the course's network, by which the watcher in `go/driver/watcher.go` sees calls and faults.
+#[rustfmt::skip]
+const NETWORK_EDITS: [Edit; 5] = [
+    After("req.replyCh = make(chan replyMsg)", "; RaftlabWatcher.Sent(req.replyCh, e, req.svcMeth, args)"),
+    Before("function.Call(", "defer RaftlabWatcher.Handling(req.replyCh, svc.rcvr, replyv)(); "),
+    After("if rep.ok {", " RaftlabWatcher.Returned(req.replyCh);"),
+    Begin("*Network) Enable(", "RaftlabWatcher.Enabled(endname, enabled);"),
+    Begin("*Network) DeleteServer(", "RaftlabWatcher.Deleted(servername);"),
+];
+
+/// Replacements in the course's tester, by which the watcher sees what the service does.
+#[rustfmt::skip]
+const TESTER_EDITS: [(&str, &str); 3] = [
+    ("= Make(ends, ", "= raftlabMake(ends, "),
+    ("for m := range applyCh {", "for m := range applyCh { raftlabReceived(applyCh, m);"),
+    (".Snapshot(m.CommandIndex, ", ".Snapshot(raftlabSnapshot(applyCh, m.CommandIndex), "),
+];
+
 /// Files that join Go's library.
 #[rustfmt::skip]
 const LIBRARY_FILES: [(&str, &str); 3] = [
@@ -82,7 +103,7 @@ const LIBRARY_FILES: [(&str, &str); 3] = [
 
 /// Files that join the lab. In their imports, `lab/` stands for the checkout's own prefix.
 #[rustfmt::skip]
-const LAB_FILES: [(&str, &str); 8] = [
+const LAB_FILES: [(&str, &str); 9] = [
     ("labrpc/raftlab.go", include_str!("../go/labrpc/raftlab.go")),
     ("raftlabdriver/client.go", include_str!("../go/driver/client.go")),
     ("raftlabdriver/cluster.go", include_str!("../go/driver/cluster.go")),
@@ -91,6 +112,7 @@ const LAB_FILES: [(&str, &str); 8] = [
     ("raftlabdriver/network.go", include_str!("../go/driver/network.go")),
     ("raftlabdriver/pauses.go", include_str!("../go/driver/pauses.go")),
     ("raftlabdriver/script.go", include_str!("../go/driver/script.go")),
+    ("raftlabdriver/watcher.go", include_str!("../go/driver/watcher.go")),
 ];
 
 /// Files that join the solution's package.
@@ -98,6 +120,9 @@ const PACKAGE_FILES: [(&str, &str); 2] = [
     ("raftlab.go", include_str!("../go/entry.go")),
     ("raftlab_test.go", include_str!("../go/entry_test.go")),
 ];
+
+/// The file that joins the solution's package when its `Start` is renamed.
+const START_FILE: (&str, &str) = ("raftlab_start.go", include_str!("../go/start.go"));
 
 /// The one library that the course's tester imports, and our stand-in for it.
 const PORCUPINE: &str = "github.com/anishathalye/porcupine";
@@ -130,8 +155,22 @@ impl Edit {
     }
 }
 
+/// Gives one of our Go files the checkout's own names for the lab's packages.
+fn adapt(text: &str, checkout: &Checkout) -> String {
+    let imports = format!("\"{}", checkout.import_prefix);
+    let clause = format!("\npackage {}\n", checkout.package_name);
+    text.replace("\"lab/", &imports)
+        .replace("\npackage raft\n", &clause)
+}
+
+fn network_file(checkout: &Checkout) -> PathBuf {
+    checkout.root.join("labrpc/labrpc.go")
+}
+
 impl Overlay {
     /// Creates the overlay for a checkout, and for the Go that is installed in `goroot`.
+    ///
+    /// It has only what every run needs, and leaves the solution's own files as they are.
     pub fn new(checkout: &Checkout, goroot: &Path) -> Result<Overlay, Failure> {
         let mut overlay = Overlay::default();
         let library = goroot.join("src");
@@ -176,30 +215,58 @@ impl Overlay {
     }
 
     fn add_driver(&mut self, checkout: &Checkout) -> Result<(), Failure> {
-        let imports = format!("\"{}", checkout.import_prefix);
-        let clause = format!("\npackage {}\n", checkout.package_name);
-        let adapt = |text: &str| {
-            text.replace("\"lab/", &imports)
-                .replace("\npackage raft\n", &clause)
-        };
         for (file, text) in LAB_FILES {
-            self.0.insert(checkout.root.join(file), adapt(text));
+            self.0
+                .insert(checkout.root.join(file), adapt(text, checkout));
         }
         for (file, text) in PACKAGE_FILES {
-            self.0.insert(checkout.package.join(file), adapt(text));
+            self.0
+                .insert(checkout.package.join(file), adapt(text, checkout));
         }
 
         let rename = Replace("*ClientEnd) Call(", "*ClientEnd) courseCall(");
-        let labrpc = checkout.root.join("labrpc/labrpc.go");
-        self.edit(labrpc, rename, "restore the course's version of this file")?;
+        self.edit(
+            network_file(checkout),
+            rename,
+            "restore the course's version of this file",
+        )
+    }
 
-        // A solution need not have this method.
-        for (path, text) in go_files(&checkout.package)? {
-            if let Ok(edited) = Begin("*Raft) killed(", "raftlabPoll();").apply(&text) {
-                self.0.insert(path, edited);
-            }
+    /// Returns the overlay with the edits that interrupt loops and watch the course's tests.
+    ///
+    /// These edits guess at code that the user may have changed, so the result may not compile.
+    pub fn instrumented(&self, checkout: &Checkout) -> Result<Overlay, Failure> {
+        let mut files = self.0.clone();
+
+        // The watcher needs the whole way of a call, so it gets all of these edits or none.
+        let network = files[&network_file(checkout)].clone();
+        if let Ok(edited) = NETWORK_EDITS
+            .iter()
+            .try_fold(network, |text, edit| edit.apply(&text))
+        {
+            files.insert(network_file(checkout), edited);
         }
-        Ok(())
+
+        for (path, mut text) in go_files(&checkout.package)? {
+            if is_tester(&path) {
+                for (old, new) in TESTER_EDITS {
+                    text = text.replace(old, new);
+                }
+            } else if !path.to_string_lossy().ends_with("_test.go") {
+                text = loops::count_laps(&text);
+            }
+
+            if let Ok(edited) = Begin("*Raft) killed(", "raftlabPoll();").apply(&text) {
+                text = edited;
+            }
+            if let Ok(edited) = Replace("*Raft) Start(", "*Raft) raftlabStart(").apply(&text) {
+                text = edited;
+                let (file, wrapper) = START_FILE;
+                files.insert(checkout.package.join(file), adapt(wrapper, checkout));
+            }
+            files.insert(path, text);
+        }
+        Ok(Overlay(files))
     }
 
     /// Supplies a `go.mod` if there is none, and replaces the library that would have to be downloaded.

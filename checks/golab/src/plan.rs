@@ -42,7 +42,8 @@ pub struct Plan {
     snapshot_count: u32,
     pauses_until: u64,
     delays_requests: bool,
-    calls_kill: bool,
+    /// True if a crash stops all goroutines of the server, and false if it calls `Kill`.
+    kills_process: bool,
     /// True if the service calls `CondInstallSnapshot`.
     asks_to_install: bool,
     is_detailed: bool,
@@ -58,7 +59,7 @@ impl Plan {
             snapshot_count: 0,
             pauses_until: 0,
             delays_requests: false,
-            calls_kill: edition != Edition::Of2026,
+            kills_process: edition == Edition::Of2026,
             asks_to_install: matches!(edition, Edition::Of2021 | Edition::Of2022),
             is_detailed: detail == Detail::Trace,
             steps: Vec::new(),

@@ -43,12 +43,7 @@ pub enum Entry {
     Killed {
         server: Server,
     },
-    /// The statement at this position changed links of these servers. `cut` has all links that are cut now.
-    Links {
-        statement: usize,
-        servers: Vec<Server>,
-        cut: Vec<(Server, Server)>,
-    },
+    Links(Links),
     /// A goroutine is held back before a lock, for so many microseconds.
     Paused {
         server: Server,
@@ -107,9 +102,9 @@ pub enum Entry {
         next_index: Vec<i64>,
         match_index: Vec<i64>,
     },
-    /// A goroutine polls in a loop without ever blocking.
+    /// A goroutine polls in a loop without ever blocking. These are its calls, the innermost first.
     Polling {
-        place: Place,
+        stack: Vec<Place>,
     },
     /// A call into the solution has not returned since this time.
     Stuck {
@@ -134,6 +129,17 @@ pub enum Entry {
         server: Server,
         line: String,
     },
+}
+
+/// A change of the network.
+#[derive(Clone, Debug, PartialEq, Deserialize)]
+pub struct Links {
+    /// Position of the scenario's statement that made the change. The course's tests have none.
+    pub statement: Option<usize>,
+    /// The servers that this statement names.
+    pub servers: Vec<Server>,
+    /// All links that are cut now, each from its sender to its receiver.
+    pub cut: Vec<(Server, Server)>,
 }
 
 /// A line of source code.
@@ -208,6 +214,11 @@ impl Record {
         })
     }
 
+    /// Returns the virtual time of the entry at a position, or 0 if there is none.
+    pub fn time_at(&self, position: usize) -> u64 {
+        self.entries.get(position).map_or(0, |(time, _)| *time)
+    }
+
     /// Returns whether any entry matches.
     pub fn has(&self, matches: impl Fn(&Entry) -> bool) -> bool {
         self.entries.iter().any(|(_, entry)| matches(entry))
@@ -229,7 +240,11 @@ impl Goroutine {
         let mut lines = block
             .lines()
             .skip_while(|line| !line.starts_with("goroutine "));
-        let state = lines.next()?.split(['[', ']', ',']).nth(1)?.to_string();
+        let state = lines.next()?.split(['[', ']', ',']).nth(1)?;
+
+        // To Go, a goroutine that our scheduler has interrupted in a loop is asleep.
+        let is_interrupted = block.contains(".raftlabPoll(");
+        let state = if is_interrupted { "busy loop" } else { state }.to_string();
 
         let calls = lines.take_while(|line| !line.starts_with("created by "));
         let stack: Vec<_> = calls.filter_map(|line| Place::parse(line, root)).collect();

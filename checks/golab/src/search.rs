@@ -33,6 +33,9 @@ const SCENARIOS: [(&str, &str); 6] = [
 /// Number of failures that are explained for each part. One bug often fails many tests.
 const FINDINGS_MAX: usize = 3;
 
+/// Virtual microseconds at the end of a failed test whose steps are shown. The tester waits 10 s before it complains.
+const TEST_TAIL: u64 = 15_000_000;
+
 /// What to run, and for how long.
 pub struct Options {
     /// Name of the only part, test or scenario to run, or the path of a scenario.
@@ -68,9 +71,18 @@ pub struct Row {
     scenario: Option<Scenario>,
     pub runs: u64,
     pub unfinished: u64,
-    /// Problems with their seeds, in the order of the seeds.
-    pub failures: Vec<(u64, Problem)>,
+    /// The runs that failed, in the order of their seeds.
+    pub failures: Vec<FailedRun>,
     pub time: Duration,
+}
+
+pub struct FailedRun {
+    pub seed: u64,
+    pub problem: Problem,
+    /// Number of servers, or 0 in one of the course's tests.
+    servers: u64,
+    /// Virtual microsecond at which the problem showed.
+    time: u64,
 }
 
 /// Everything that a search has found out.
@@ -78,8 +90,10 @@ pub struct Results {
     pub(crate) stage: Stage,
     pub(crate) rows: Vec<Row>,
     pub(crate) has_extras: bool,
-    /// A loop that polls without blocking. It is no failure, but it is slow on a real machine.
-    pub(crate) polling: Option<Place>,
+    /// The calls in a loop that polls without blocking. It is no failure, but it is slow on a real machine.
+    pub(crate) polling: Option<Vec<Place>>,
+    /// False if loops could not be made interruptible, and the course's tests could not be watched.
+    pub(crate) is_instrumented: bool,
     /// The failures that are explained.
     pub findings: Vec<Finding>,
 }
@@ -88,18 +102,12 @@ pub struct Results {
 pub struct Finding {
     /// Name of the test or scenario.
     pub name: String,
-    /// Seed with which it failed first.
+    /// Seed of the failed run, before it was shrunk.
     pub seed: u64,
+    /// The scenario that fails, with its own seed. The course's tests have none.
+    pub scenario: Option<Scenario>,
     pub(crate) problem: Problem,
     pub(crate) record: Record,
-    /// The way to the failure, unless it is one of the course's tests.
-    pub replay: Option<Replay>,
-}
-
-/// A scenario that fails, and its trace.
-pub struct Replay {
-    /// The scenario, with its seed.
-    pub scenario: Scenario,
     pub(crate) trace: Trace,
 }
 
@@ -111,7 +119,7 @@ struct Search<'a> {
     limit: Limit,
     start: Instant,
     rows: Mutex<Vec<Row>>,
-    polling: Mutex<Option<Place>>,
+    polling: Mutex<Option<Vec<Place>>>,
 }
 
 /// Tests a solution. `progress` gets a line about the state of the search now and then.
@@ -149,7 +157,7 @@ pub fn search(
     progress("repeating and shrinking the failures");
     let mut rows = std::mem::take(&mut *search.rows.lock());
     for row in &mut rows {
-        row.failures.sort_by_key(|(seed, _)| *seed);
+        row.failures.sort_by_key(|run| run.seed);
     }
     let findings = search.findings(&rows)?;
     Ok(Results {
@@ -157,6 +165,7 @@ pub fn search(
         rows,
         has_extras: search.has_extras,
         polling: search.polling.into_inner(),
+        is_instrumented: solution.is_instrumented,
         findings,
     })
 }
@@ -209,15 +218,14 @@ impl Search<'_> {
     fn work(&self, progress: &dyn Fn(&str)) -> Result<(), Failure> {
         while let Some((position, job, seed)) = self.next_job() {
             let start = Instant::now();
-            let (record, outcome) = self.run(
-                &job,
-                self.scenario(&job, seed).as_ref(),
-                seed,
-                Detail::Verdict,
-            )?;
-            for (_, entry) in record.entries {
-                if let Entry::Polling { place } = entry {
-                    self.polling.lock().get_or_insert(place);
+            let scenario = self.scenario(&job, seed);
+            let (record, outcome) = match &scenario {
+                Some(scenario) => self.play(scenario, Detail::Verdict)?,
+                None => self.test(&job.name, seed, None)?,
+            };
+            for (_, entry) in &record.entries {
+                if let Entry::Polling { stack } = entry {
+                    self.polling.lock().get_or_insert(stack.clone());
                 }
             }
 
@@ -227,7 +235,16 @@ impl Search<'_> {
             match outcome {
                 Outcome::Passed => {}
                 Outcome::Unfinished => row.unfinished += 1,
-                Outcome::Failed(problem, _) => row.failures.push((seed, problem)),
+                // Go would have interrupted this loop, so it may be correct.
+                Outcome::Failed(Problem::BusyLoop, _) if !self.solution.is_instrumented => {
+                    row.unfinished += 1
+                }
+                Outcome::Failed(problem, length) => row.failures.push(FailedRun {
+                    seed,
+                    problem,
+                    servers: scenario.map_or(0, |scenario| scenario.founding().0),
+                    time: record.time_at(length.saturating_sub(1)),
+                }),
             }
 
             let runs: u64 = rows.iter().map(|row| row.runs).sum();
@@ -285,73 +302,86 @@ impl Search<'_> {
             .map(|scenario| with_seed(scenario, seed))
     }
 
-    fn run(
+    fn test(
         &self,
-        row: &Row,
-        scenario: Option<&Scenario>,
+        name: &str,
         seed: u64,
-        detail: Detail,
+        detailed_from: Option<u64>,
     ) -> Result<(Record, Outcome), Failure> {
-        let Some(scenario) = scenario else {
-            let record = self.solution.test(&row.name, seed)?;
-            let outcome = judge::test(&record);
-            return Ok((record, outcome));
-        };
+        let record = self.solution.test(name, seed, detailed_from)?;
+        let outcome = judge::test(&record);
+        Ok((record, outcome))
+    }
+
+    fn play(&self, scenario: &Scenario, detail: Detail) -> Result<(Record, Outcome), Failure> {
         let record = self.solution.play(scenario, detail)?;
         let outcome = judge::scenario(&record, scenario, self.solution.checkout().edition)?;
         Ok((record, outcome))
     }
 
-    /// Explains the first failure of each of the course's tests, and of each kind of problem in our own runs.
+    /// Explains one failure of each of the course's tests, and one of each kind of problem in our own runs.
     fn findings(&self, rows: &[Row]) -> Result<Vec<Finding>, Failure> {
         let mut findings = Vec::new();
-        let failed_tests = rows
-            .iter()
-            .filter(|row| row.part == Part::Course && !row.failures.is_empty());
-        for row in failed_tests.take(FINDINGS_MAX) {
-            findings.push(self.explain(row, &row.failures[0])?);
+        let tests = rows.iter().filter(|row| row.part == Part::Course);
+        let failed_tests = tests.filter_map(|row| Some((row, *row.shortest_failures().first()?)));
+        for (row, run) in failed_tests.take(FINDINGS_MAX) {
+            findings.push(self.explain(row, run)?);
         }
 
-        // Random runs come first, because only they are shrunk.
+        // Random runs come first, because they shrink best.
         let mut explained: Vec<&Problem> = Vec::new();
         for row in rows.iter().rev().filter(|row| row.part != Part::Course) {
-            for failure @ (_, problem) in &row.failures {
-                if explained.len() < FINDINGS_MAX
-                    && !explained.iter().any(|other| other.is_like(problem))
-                {
-                    explained.push(problem);
-                    findings.push(self.explain(row, failure)?);
+            for run in row.shortest_failures() {
+                let is_new = !explained.iter().any(|other| other.is_like(&run.problem));
+                if is_new && explained.len() < FINDINGS_MAX {
+                    explained.push(&run.problem);
+                    findings.push(self.explain(row, run)?);
                 }
             }
         }
         Ok(findings)
     }
 
-    fn explain(&self, row: &Row, (seed, problem): &(u64, Problem)) -> Result<Finding, Failure> {
-        let mut scenario = self.scenario(row, *seed);
-        if row.part == Part::Random {
-            scenario = scenario.map(|scenario| shrink::shrink(self.solution, scenario, problem));
-        }
+    /// Shrinks a failed run if that is possible, and repeats it with a detailed record.
+    fn explain(&self, row: &Row, run: &FailedRun) -> Result<Finding, Failure> {
+        let scenario = self.scenario(row, run.seed);
+        let scenario = scenario.map(|scenario| self.shrink(row, scenario, &run.problem));
+        let detailed_from = run.time.saturating_sub(TEST_TAIL);
+        let (record, outcome) = match &scenario {
+            Some(scenario) => self.play(scenario, Detail::Trace)?,
+            None => self.test(&row.name, run.seed, Some(detailed_from))?,
+        };
 
-        let (record, Outcome::Failed(problem, length)) =
-            self.run(row, scenario.as_ref(), *seed, Detail::Trace)?
-        else {
+        let Outcome::Failed(problem, length) = outcome else {
             return Err(Failure::internal(format!(
-                "{} failed with seed {seed}, but not when it was repeated; does the solution read files or the network?",
-                row.name
+                "{} failed with seed {}, but not when it was repeated; does the solution read files or the network?",
+                row.name, run.seed
             )));
         };
-        let replay = scenario.map(|scenario| Replay {
-            trace: Trace::new(&record, length, &problem),
-            scenario,
-        });
+        let mut trace = Trace::new(&record, length, &problem);
+        if scenario.is_none() {
+            trace.keep_tail(detailed_from);
+        }
         Ok(Finding {
             name: row.name.clone(),
-            seed: *seed,
+            seed: run.seed,
+            scenario,
             problem,
             record,
-            replay,
+            trace,
         })
+    }
+
+    fn shrink(&self, row: &Row, scenario: Scenario, problem: &Problem) -> Scenario {
+        // A scenario with a seed of its own is a saved failure, which must be repeated as it is.
+        let is_saved = row.scenario.as_ref().and_then(Scenario::seed).is_some();
+
+        // What a story expects depends on its other lines. Without them, even a correct solution would fail.
+        let needs_all_lines = row.part == Part::Scenarios && problem.is_expectation();
+        if is_saved || needs_all_lines {
+            return scenario;
+        }
+        shrink::shrink(self.solution, scenario, problem)
     }
 }
 
@@ -389,6 +419,13 @@ impl Row {
         }
     }
 
+    /// Returns the failed runs, beginning with the one that is easiest to read.
+    fn shortest_failures(&self) -> Vec<&FailedRun> {
+        let mut runs: Vec<_> = self.failures.iter().collect();
+        runs.sort_by_key(|run| (run.servers, run.time));
+        runs
+    }
+
     fn needs(&self) -> Stage {
         match &self.scenario {
             Some(scenario) => Stage::of_scenario(scenario),
@@ -401,7 +438,7 @@ impl Results {
     /// Returns the verdict. It is never VERIFIED, because no number of random runs shows that there is no bug.
     pub fn verdict(&self) -> Verdict {
         let failures = self.rows.iter().flat_map(|row| &row.failures);
-        let verdicts = failures.map(|(_, problem)| problem.verdict());
+        let verdicts = failures.map(|run| run.problem.verdict());
         verdicts.fold(Verdict::Incomplete, Verdict::worse)
     }
 }

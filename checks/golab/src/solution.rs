@@ -23,6 +23,8 @@ pub struct Solution {
     checkout: Checkout,
     /// Directory with the program, the overlay, and a directory for each run.
     work: TempDir,
+    /// False if the build has failed with the edits that interrupt loops and watch the course's tests.
+    pub(crate) is_instrumented: bool,
 }
 
 impl Solution {
@@ -34,45 +36,55 @@ impl Solution {
     pub fn build(checkout: Checkout, go: Option<&Path>) -> Result<Solution, Failure> {
         let goroot = find_go(go)?;
         let work = tempfile::Builder::new().prefix("raftlab-").tempdir()?;
-        let solution = Solution { checkout, work };
-        let checkout = &solution.checkout;
-        let copies = solution.work.path().join("overlay");
-        let overlay = Overlay::new(checkout, &goroot)?.write(&copies)?;
+        let mut solution = Solution {
+            checkout,
+            work,
+            is_instrumented: true,
+        };
+
+        // If both builds fail, the errors of the second one are shown, because they are about the unchanged files.
+        let plain = Overlay::new(&solution.checkout, &goroot)?;
+        let instrumented = plain.instrumented(&solution.checkout)?;
+        if solution.compile(&instrumented, &goroot).is_err() {
+            solution.compile(&plain, &goroot)?;
+            solution.is_instrumented = false;
+        }
+        Ok(solution)
+    }
+
+    fn compile(&self, overlay: &Overlay, goroot: &Path) -> Result<(), Failure> {
+        let checkout = &self.checkout;
+        let copies = self.work.path().join("overlay");
+        let list = overlay.write(&copies)?;
 
         let mut build = go_command(&goroot.join("bin/go"));
         build.args(["test", "-c", "-vet=off", "-tags=faketime", "-ldflags=-s -w"]);
-        build
-            .arg("-overlay")
-            .arg(overlay)
-            .arg("-o")
-            .arg(solution.program());
-        build
-            .current_dir(&checkout.package)
-            .env("PWD", &checkout.package);
-        build.env(
-            "GO111MODULE",
-            if checkout.is_module() { "on" } else { "off" },
-        );
-        if !checkout.is_module() {
+        build.arg("-overlay").arg(list);
+        build.arg("-o").arg(self.program());
+        build.current_dir(&checkout.package);
+        build.env("PWD", &checkout.package);
+
+        if checkout.is_module() {
+            build.env("GO111MODULE", "on");
+        } else {
             // Plain imports need the lab inside the GOPATH, and relative ones need it outside.
-            let around_lab = checkout
-                .root
-                .parent()
-                .filter(|_| checkout.import_prefix.is_empty());
+            let has_plain_imports = checkout.import_prefix.is_empty();
+            let around_lab = checkout.root.parent().filter(|_| has_plain_imports);
             build.env("GOPATH", around_lab.unwrap_or(&copies.join("nothing")));
+            build.env("GO111MODULE", "off");
         }
 
         let output = build.output()?;
-        if !output.status.success() {
-            let errors = String::from_utf8_lossy(&output.stderr);
-            let errors = errors.replace(&*copies.to_string_lossy(), "");
-            let package = checkout.package.display();
-            return Err(Failure::data(format!(
-                "{package} does not compile:\n{}",
-                errors.trim_end()
-            )));
+        if output.status.success() {
+            return Ok(());
         }
-        Ok(solution)
+        let errors = String::from_utf8_lossy(&output.stderr);
+        let errors = errors.replace(&*copies.to_string_lossy(), "");
+        let package = checkout.package.display();
+        Err(Failure::data(format!(
+            "{package} does not compile:\n{}",
+            errors.trim_end()
+        )))
     }
 
     /// Returns the checkout from which the solution was built.
@@ -86,30 +98,55 @@ impl Solution {
 
     /// Returns the names of the tests in the solution's package.
     pub(crate) fn tests(&self) -> Result<Vec<String>, Failure> {
-        let record = self.run(&["-test.list=^Test"], 0, "")?;
+        let record = self.run(self.command().arg("-test.list=^Test"), 0, "")?;
         let names = record.output().map(String::from);
         Ok(names
             .filter(|name| name.starts_with("Test") && name != DRIVER)
             .collect())
     }
 
-    /// Runs one of those tests. The course allows it 120 seconds, so one that takes 300 is stuck.
-    pub(crate) fn test(&self, name: &str, seed: u64) -> Result<Record, Failure> {
-        self.run(
-            &[&format!("-test.run=^{name}$"), "-test.timeout=300s"],
-            seed,
-            "",
-        )
+    /// Runs one of those tests. With `detailed_from`, its steps are recorded, and from that virtual microsecond on its
+    /// messages and logs, too.
+    pub(crate) fn test(
+        &self,
+        name: &str,
+        seed: u64,
+        detailed_from: Option<u64>,
+    ) -> Result<Record, Failure> {
+        // The course allows a test 120 seconds, so one that takes 300 is stuck.
+        let mut command = self.command();
+        command
+            .arg(format!("-test.run=^{name}$"))
+            .arg("-test.timeout=300s");
+        if let Some(time) = detailed_from {
+            command.env("RAFTLAB_DETAILED_FROM", time.to_string());
+        }
+        self.run(&mut command, seed, "")
     }
 
     /// Plays a scenario with its own seed.
     pub(crate) fn play(&self, scenario: &Scenario, detail: Detail) -> Result<Record, Failure> {
         let plan = Plan::new(scenario, self.checkout.edition, detail)?;
         let input = serde_json::to_string(&plan).expect("plain data is JSON");
-        self.run(&[&format!("-test.run=^{DRIVER}$")], plan.seed, &input)
+        self.run(
+            self.command().arg(format!("-test.run=^{DRIVER}$")),
+            plan.seed,
+            &input,
+        )
     }
 
-    fn run(&self, arguments: &[&str], seed: u64, input: &str) -> Result<Record, Failure> {
+    /// Returns a command for the test program that the user's settings do not change.
+    fn command(&self) -> Command {
+        let mut command = Command::new(self.program());
+        command.envs([("GOMAXPROCS", "1"), ("GOGC", "off"), ("GOMEMLIMIT", "off")]);
+        command.envs([("GODEBUG", ""), ("GOTRACEBACK", "single")]);
+
+        // The tester of 2025 would write a page of its own after each failure.
+        command.env("VIS_ENABLE", "never");
+        command
+    }
+
+    fn run(&self, command: &mut Command, seed: u64, input: &str) -> Result<Record, Failure> {
         // Some solutions write log files, so each run gets an empty directory.
         let dir = tempfile::tempdir_in(self.work.path())?;
         let input_path = dir.path().join("raftlab-input");
@@ -117,17 +154,10 @@ impl Solution {
         fs::write(&input_path, input)?;
         let output = File::create(&output_path)?;
 
-        let status = Command::new(self.program())
-            .args(arguments)
+        let status = command
             .current_dir(dir.path())
             .env("TMPDIR", dir.path())
             .env("RAFTLAB_SEED", seed.to_string())
-            .envs([("GOMAXPROCS", "1"), ("GOGC", "off"), ("GOMEMLIMIT", "off")])
-            .envs([
-                ("GODEBUG", ""),
-                ("GOTRACEBACK", "single"),
-                ("VIS_ENABLE", "never"),
-            ])
             .stdin(File::open(&input_path)?)
             .stderr(output.try_clone()?)
             .stdout(output)

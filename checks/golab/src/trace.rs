@@ -10,7 +10,7 @@ use raftlab_viewer::stream::{
 };
 
 use crate::judge::Problem;
-use crate::record::{Entry, Place, Record, Server};
+use crate::record::{Entry, Links, Place, Record, Server};
 
 /// What a server does within so many microseconds belongs to one step.
 const STEP_WINDOW: u64 = 500;
@@ -18,8 +18,18 @@ const STEP_WINDOW: u64 = 500;
 /// A message that takes so many microseconds is late.
 const LATE: u64 = 100_000;
 
+/// Number of steps that are kept of one of the course's tests.
+const TAIL_STEPS_MAX: usize = 100;
+
+/// Number of entries that are shown at the end of each log.
+const LOG_SHOWN: usize = 40;
+
 /// The steps that lead to a problem.
 pub struct Trace {
+    /// States of the servers before the first step.
+    pub initial: BTreeMap<Server, ServerState>,
+    /// True if earlier steps are left out.
+    pub is_tail: bool,
     pub steps: Vec<Step>,
     /// All messages by id, each with the time at which it was sent.
     pub messages: BTreeMap<u64, (u64, Message)>,
@@ -52,12 +62,7 @@ pub enum Cause {
     Commands,
     Crash,
     Start,
-    /// A line of the scenario that changed links of these servers, and all links that are cut after it.
-    Links {
-        statement: usize,
-        servers: Vec<Server>,
-        cut: Vec<(Server, Server)>,
-    },
+    Links(Links),
 }
 
 #[derive(PartialEq)]
@@ -67,9 +72,10 @@ pub enum Change {
     Role(Role, u64),
     Stores(Vec<u64>),
     Deletes(Vec<u64>),
+    /// The commands are applied at consecutive indexes, from this one.
     Applies {
         index: i64,
-        command: String,
+        commands: Vec<String>,
     },
     TakesSnapshot(u64),
     InstallsSnapshot(i64),
@@ -97,6 +103,15 @@ pub fn name(server: Server) -> String {
     format!("n{server}")
 }
 
+/// Returns a list of commands. Of a long one, it has only the ends.
+pub fn list<T: ToString>(commands: &[T]) -> String {
+    let words: Vec<_> = commands.iter().map(T::to_string).collect();
+    match &words[..] {
+        [first, _, _, _, .., last] => format!("{first} … {last} ({} commands)", words.len()),
+        _ => words.join(", "),
+    }
+}
+
 impl Trace {
     /// Creates the trace of the first `length` entries of a record.
     pub fn new(record: &Record, length: usize, problem: &Problem) -> Trace {
@@ -106,6 +121,7 @@ impl Trace {
             entries = &entries[..entries.partition_point(|(time, _)| *time <= since + STEP_WINDOW)];
         }
 
+        // A command can reach a follower before `Start` has returned its index.
         let mut builder = Builder::default();
         for (_, entry) in &record.entries {
             if let Entry::Accepted {
@@ -115,18 +131,54 @@ impl Trace {
                 ..
             } = *entry
             {
-                builder.accepted.insert(command, (index, term));
+                builder.accepted.entry(command).or_insert((index, term));
             }
         }
         for (time, entry) in entries {
             builder.add(*time, entry);
         }
 
+        let servers = builder.states.into_keys();
         Trace {
-            steps: condense(builder.steps),
+            initial: servers
+                .map(|server| (server, ServerState::default()))
+                .collect(),
+            is_tail: false,
+            steps: condense(join_link_changes(builder.steps)),
             messages: builder.messages,
             end: entries.last().map_or(0, |(time, _)| *time),
         }
+    }
+
+    /// Shortens the trace of one of the course's tests to its end. Its record has messages and logs from this time.
+    pub fn keep_tail(&mut self, detailed_from: u64) {
+        // After a failure, the tester shuts down all servers.
+        let is_cleanup = |step: &mut Step| {
+            matches!(step.cause, Cause::Crash | Cause::Links(_))
+                && step.time + 2 * STEP_WINDOW > self.end
+        };
+        while self.steps.pop_if(is_cleanup).is_some() {}
+
+        // When its log is first looked at, a server seems to store all of it.
+        let settled = if detailed_from == 0 {
+            0
+        } else {
+            detailed_from + 1_000_000
+        };
+        let early = self.steps.partition_point(|step| step.time < settled);
+        let omitted = early.max(self.steps.len().saturating_sub(TAIL_STEPS_MAX));
+        self.is_tail = omitted > 0;
+
+        // The last change of the network stays, because it is still in force.
+        let mut network = None;
+        for step in self.steps.drain(..omitted) {
+            if matches!(step.cause, Cause::Links(_)) {
+                network = Some(step);
+            } else {
+                self.initial.extend(step.after);
+            }
+        }
+        self.steps.splice(..0, network);
     }
 }
 
@@ -149,21 +201,7 @@ impl Builder {
                     state.role = Role::Follower;
                 });
             }
-            Entry::Links {
-                statement,
-                servers,
-                cut,
-            } => {
-                self.begin(
-                    time,
-                    0,
-                    Cause::Links {
-                        statement: *statement,
-                        servers: servers.clone(),
-                        cut: cut.clone(),
-                    },
-                );
-            }
+            Entry::Links(links) => self.begin(time, 0, Cause::Links(links.clone())),
             Entry::Submitted { server, .. } => self.begin(time, *server, Cause::Commands),
             Entry::Delivered { id, server } => self.begin(time, *server, Cause::Message(*id)),
             _ => self.add_effect(time, entry),
@@ -174,8 +212,13 @@ impl Builder {
     fn add_effect(&mut self, time: u64, entry: &Entry) {
         match entry {
             Entry::Accepted {
-                server, command, ..
+                server,
+                command,
+                index,
+                term,
             } => {
+                // The course's tests submit some commands more than once.
+                self.accepted.insert(*command, (*index, *term));
                 let mut commands = self.held.get(server).cloned().unwrap_or_default();
                 commands.push(*command);
                 self.hold(time, *server, &commands);
@@ -193,32 +236,24 @@ impl Builder {
             } => {
                 let change = Change::Applies {
                     index: *index,
-                    command: command.clone(),
+                    commands: vec![command.clone()],
                 };
                 self.change(time, *server, Some(change), |state| {
                     state.applied = index.unsigned_abs();
                 });
             }
             Entry::Snapshot { server, index } => {
-                self.change(
-                    time,
-                    *server,
-                    Some(Change::TakesSnapshot(*index)),
-                    |state| {
-                        state.snapshot = state.snapshot.max(Some(*index));
-                    },
-                );
+                let change = Change::TakesSnapshot(*index);
+                self.change(time, *server, Some(change), |state| {
+                    state.snapshot = state.snapshot.max(Some(*index));
+                });
             }
             Entry::Installed { server, index, .. } => {
-                self.change(
-                    time,
-                    *server,
-                    Some(Change::InstallsSnapshot(*index)),
-                    |state| {
-                        state.applied = index.unsigned_abs();
-                        state.snapshot = Some(state.applied);
-                    },
-                );
+                let change = Change::InstallsSnapshot(*index);
+                self.change(time, *server, Some(change), |state| {
+                    state.applied = index.unsigned_abs();
+                    state.snapshot = Some(state.applied);
+                });
             }
 
             Entry::Inspected {
@@ -249,7 +284,7 @@ impl Builder {
                     text: if commands.is_empty() {
                         text.clone()
                     } else {
-                        format!("{text} {commands:?}")
+                        format!("{text} [{}]", list(commands))
                     },
                     is_heartbeat: false,
                 };
@@ -314,9 +349,12 @@ impl Builder {
 
         let mut shown = state.clone();
         shown.log.retain(|entry| Some(entry.index) > state.snapshot);
+
         let step = self.current(time, server);
         step.after.insert(server, shown);
-        step.changes.extend(change.map(|change| (server, change)));
+        if let Some(change) = change {
+            step.push(server, change);
+        }
     }
 
     /// Notes a new answer of `GetState`, which does not say who is a candidate. That is a server whose term rises
@@ -344,29 +382,30 @@ impl Builder {
         let before = self.held.insert(server, now.iter().copied().collect());
         let before: BTreeSet<_> = before.into_iter().flatten().collect();
 
+        let in_order = |commands: Vec<&u64>| {
+            let mut commands: Vec<u64> = commands.into_iter().copied().collect();
+            commands.sort_by_key(|command| self.accepted[command]);
+            commands
+        };
+        let all = in_order(now.iter().collect());
+        let newest = &all[all.len().saturating_sub(LOG_SHOWN)..];
         let mut log = BTreeMap::new();
-        for command in &now {
+        for command in newest {
             let (index, term) = self.accepted[command];
-            let value = command.to_string();
-            log.insert(
+            let entry = LogEntry {
                 index,
-                LogEntry {
-                    index,
-                    term,
-                    kind: EntryKind::Command,
-                    value,
-                    durable: true,
-                },
-            );
+                term,
+                kind: EntryKind::Command,
+                value: command.to_string(),
+                durable: true,
+            };
+            log.insert(index, entry);
         }
+
         let snapshot = self.states[&server].snapshot;
-        let is_not_compacted = |command: &u64| Some(self.accepted[command].0) > snapshot;
-        let deleted: Vec<_> = before
-            .difference(&now)
-            .copied()
-            .filter(is_not_compacted)
-            .collect();
-        let stored: Vec<_> = now.difference(&before).copied().collect();
+        let is_not_compacted = |command: &&u64| Some(self.accepted[*command].0) > snapshot;
+        let deleted = in_order(before.difference(&now).filter(is_not_compacted).collect());
+        let stored = in_order(now.difference(&before).collect());
 
         self.change(time, server, None, |state| {
             state.log = log.into_values().collect();
@@ -413,6 +452,43 @@ impl Builder {
             });
         }
     }
+}
+
+/// Makes one step of the many calls by which the course's tester cuts or restores the links of a server.
+fn join_link_changes(steps: Vec<Step>) -> Vec<Step> {
+    let is_testers = |step: &Step| {
+        matches!(
+            step.cause,
+            Cause::Links(Links {
+                statement: None,
+                ..
+            })
+        )
+    };
+
+    let mut joined: Vec<Step> = Vec::new();
+    for step in steps {
+        if is_testers(&step) {
+            let mut recent = joined
+                .iter()
+                .rev()
+                .take_while(|other| other.time + STEP_WINDOW > step.time);
+            if let Some(distance) = recent.position(is_testers) {
+                joined.remove(joined.len() - 1 - distance);
+            }
+        }
+        joined.push(step);
+    }
+
+    // A change that leaves the links as they were is no step.
+    let mut cut = Vec::new();
+    joined.retain(|step| match &step.cause {
+        Cause::Links(links) if is_testers(step) => {
+            std::mem::replace(&mut cut, links.cut.clone()) != links.cut
+        }
+        _ => true,
+    });
+    joined
 }
 
 /// Leaves out the steps that change nothing, and joins those that belong together.
@@ -493,12 +569,12 @@ impl Step {
             Cause::Commands => Kind::Client,
             Cause::Crash => Kind::Crash,
             Cause::Start => Kind::Restart,
-            Cause::Links { .. } => Kind::Fault,
+            Cause::Links(_) => Kind::Fault,
         }
     }
 
     fn matters(&self) -> bool {
-        !self.changes.is_empty() || matches!(self.cause, Cause::Links { .. })
+        !self.changes.is_empty() || matches!(self.cause, Cause::Links(_))
     }
 
     fn is_timeout(&self) -> bool {
@@ -522,8 +598,30 @@ impl Step {
         only_applies(self) && previous.changes.iter().any(is_routine) && self.sent.is_empty()
     }
 
+    /// Adds a change, and joins it with the server's previous one if both store or apply commands.
+    fn push(&mut self, server: Server, change: Change) {
+        let previous = self.changes.iter_mut().rfind(|(other, _)| *other == server);
+        match (previous, change) {
+            (Some((_, Change::Stores(commands))), Change::Stores(further)) => {
+                commands.extend(further)
+            }
+            (
+                Some((_, Change::Applies { index, commands })),
+                Change::Applies {
+                    index: next,
+                    commands: further,
+                },
+            ) if usize::try_from(next - *index) == Ok(commands.len()) => {
+                commands.extend(further);
+            }
+            (_, change) => self.changes.push((server, change)),
+        }
+    }
+
     fn absorb(&mut self, next: Step) {
-        self.changes.extend(next.changes);
+        for (server, change) in next.changes {
+            self.push(server, change);
+        }
         self.after.extend(next.after);
         self.output.extend(next.output);
         self.sent.extend(next.sent);

@@ -90,7 +90,11 @@ struct Run {
 impl Run {
     fn of(checkout: &Path, planted: &str, arguments: &str) -> Run {
         let go = tools().unwrap().join("go/bin/go");
-        let out = temporary(&format!("out-{planted}"));
+        let test = std::thread::current();
+        let out = temporary(&format!(
+            "out-{planted}-{}",
+            test.name().unwrap_or_default()
+        ));
         let mut command = lab();
         command.env("PLANTED", planted).env("RAFTLAB_GO", go);
         command.arg("test").arg(checkout).arg("--dir").arg(&out);
@@ -197,6 +201,23 @@ fn a_flaky_test_gets_a_seed_that_repeats_it() {
 }
 
 #[test]
+fn a_failed_test_of_the_course_is_shown_step_by_step() {
+    let Some(run) = run("chatty", "--run TestReplication3B --seed 1") else {
+        return;
+    };
+    run.assert(
+        20,
+        &[
+            "leads term 1",
+            "is cut off",
+            "Start is called on",
+            "applies 42 at index 1",
+        ],
+    );
+    assert!(run.file("html").contains("prints `") && run.file("html").contains("proposing 42`"));
+}
+
+#[test]
 fn debug_output_does_not_change_a_run() {
     let failing = format!("{RESTART}\nexpect x = never on all within 1s");
     let Some(quiet) = play("quiet", &failing) else {
@@ -293,16 +314,24 @@ fn a_loop_that_polls_is_named_and_lets_time_pass() {
     let Some(run) = run("polling", "--run replication --seed 1") else {
         return;
     };
-    run.assert(3, &[&format!("The loop at {}", place("polling"))]);
+    run.assert(3, &["A loop polls", &place("polling")]);
 }
 
 #[test]
-#[ignore = "waits for the watchdog several times"]
+fn a_loop_that_waits_for_a_plain_variable_is_interrupted() {
+    let Some(run) = run("spin", "--run replication --seed 1") else {
+        return;
+    };
+    run.assert(3, &["A loop polls", &place("spin")]);
+}
+
+#[test]
+#[ignore = "spins for a virtual minute"]
 fn an_endless_loop_is_named_in_all_cases() {
     let Some(run) = play("busy-loop", SNAPSHOTS) else {
         return;
     };
-    run.assert(12, &["busy loop", &place("busy-loop")]);
+    run.assert(12, &[&format!("[busy loop] at {}", place("busy-loop"))]);
 }
 
 #[test]

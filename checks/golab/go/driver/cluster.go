@@ -53,6 +53,24 @@ type instance struct {
 	mayHaveChanged chan struct{}
 }
 
+// newInstance returns the first instance of a server, or else the one that follows previous.
+func newInstance(server int, previous *instance) *instance {
+	in := &instance{id: uint16(server), server: server, isAlive: true, mayHaveChanged: make(chan struct{}, 1)}
+	if previous != nil {
+		in.id = previous.id + idsPerRestart
+	}
+	return in
+}
+
+// noteState records the term and the role of an instance, if they have changed.
+func (in *instance) noteState(term int, isLeader bool) {
+	if in.isAlive && (term != in.term || isLeader != in.isLeader) {
+		in.term = term
+		in.isLeader = isLeader
+		record("state", fields{"server": in.server, "term": term, "is_leader": isLeader})
+	}
+}
+
 // pendingCall is a call into the solution that has not returned yet.
 type pendingCall struct {
 	instance *instance
@@ -119,11 +137,10 @@ func (c *cluster) start(server int) {
 	}
 
 	parameter := c.makeRaft.Type().In
-	in := &instance{id: uint16(server), server: server, isAlive: true, mayHaveChanged: make(chan struct{}, 1)}
+	in := newInstance(server, previous)
 	if previous == nil {
 		in.persister = reflect.New(parameter(2).Elem()).Interface().(persister)
 	} else {
-		in.id = previous.id + idsPerRestart
 		in.persister = previous.disk
 	}
 	c.latest[server] = in
@@ -139,14 +156,13 @@ func (c *cluster) start(server int) {
 		reflect.ValueOf(in.persister),
 		applyCh,
 	}
-	c.call(in, "Make", func() { in.raft = c.makeRaft.Call(arguments)[0].Interface().(raft) })
-
 	go c.apply(in, applyCh)
+	c.call(in, "Make", func() { in.raft = c.makeRaft.Call(arguments)[0].Interface().(raft) })
 	go c.observe(in)
 }
 
-// kill crashes a server as the course's tester does. The old instance may run on, but it reaches no
-// other server, and nothing that it saves from now on is read again.
+// kill crashes a server as the course's tester does. Until 2025, the old instance may run on, but it
+// reaches no other server, and nothing that it saves from now on is read again.
 func (c *cluster) kill(server int) {
 	in := c.latest[server]
 	if !in.isRunning() {
@@ -161,7 +177,9 @@ func (c *cluster) kill(server int) {
 	}
 	in.disk = copyPersister.Call(nil)[0].Interface().(persister)
 
-	if killable, ok := in.raft.(interface{ Kill() }); ok && c.plan.CallsKill {
+	if c.plan.KillsProcess {
+		freeze(in.id)
+	} else if killable, ok := in.raft.(interface{ Kill() }); ok {
 		c.call(in, "Kill", killable.Kill)
 	}
 }
@@ -221,11 +239,7 @@ func (c *cluster) observe(in *instance) {
 			setInstance(0)
 			term, isLeader = in.raft.GetState()
 		})
-		if in.isAlive && (term != in.term || isLeader != in.isLeader) {
-			in.term = term
-			in.isLeader = isLeader
-			record("state", fields{"server": in.server, "term": term, "is_leader": isLeader})
-		}
+		in.noteState(term, isLeader)
 		c.inspect(in)
 
 		select {
@@ -234,6 +248,13 @@ func (c *cluster) observe(in *instance) {
 			time.Sleep(50 * time.Microsecond)
 		case <-regularly.C:
 		}
+	}
+}
+
+// inspect records the internals of an instance, if the record is detailed.
+func (c *cluster) inspect(in *instance) {
+	if c.plan.IsDetailed {
+		in.inspect()
 	}
 }
 

@@ -22,7 +22,7 @@ type plan struct {
 	SnapshotCount  int
 	PausesUntil    time.Duration
 	DelaysRequests bool
-	CallsKill      bool
+	KillsProcess   bool
 	AsksToInstall  bool
 	IsDetailed     bool
 	Steps          []step
@@ -84,6 +84,9 @@ func currentInstance() uint16
 
 //go:linkname setInstance runtime.labSetInstance
 func setInstance(id uint16) (previous uint16)
+
+//go:linkname freeze runtime.labFreeze
+func freeze(id uint16)
 
 //go:linkname setHooks runtime.labSetHooks
 func setHooks(beforeLock func(pc uintptr), inBusyLoop func())

@@ -22,9 +22,9 @@ type internals struct {
 	matchIndex []int
 }
 
-// inspect records the internals of an instance, if the record is detailed and they have changed.
-func (c *cluster) inspect(in *instance) {
-	if !c.plan.IsDetailed || !in.isRunning() {
+// inspect records the internals of an instance, if they have changed.
+func (in *instance) inspect() {
+	if !in.isRunning() {
 		return
 	}
 	state := reflect.ValueOf(in.raft)
@@ -42,9 +42,33 @@ func (c *cluster) inspect(in *instance) {
 	})
 }
 
+// messageCount is the number of messages that were recorded.
+var messageCount int
+
+// recordSent records a message, and returns its id.
+func recordSent(from, to int, name string, content reflect.Value) int {
+	messageCount++
+	record("sent", fields{
+		"id":       messageCount,
+		"server":   from,
+		"to":       to,
+		"name":     name,
+		"text":     describe(content),
+		"commands": commandsIn(content),
+	})
+	return messageCount
+}
+
+func recordDelivered(id int, to *instance) {
+	if to.isAlive {
+		record("delivered", fields{"id": id, "server": to.server})
+	}
+}
+
 // walk visits a value and all that it contains, each with the name of its field. It stays within the
-// solution's own types, and leaves out messages for the service, which are no part of the log.
-func walk(value reflect.Value, visit func(name string, value reflect.Value)) {
+// solution's own types, and leaves out messages for the service, which are no part of the log. If visit
+// returns false, it leaves out what that value contains, too.
+func walk(value reflect.Value, visit func(name string, value reflect.Value) bool) {
 	for value.Kind() == reflect.Pointer && !value.IsNil() {
 		value = value.Elem()
 	}
@@ -55,7 +79,9 @@ func walk(value reflect.Value, visit func(name string, value reflect.Value)) {
 
 	var descend func(name string, value reflect.Value, depth int)
 	descend = func(name string, value reflect.Value, depth int) {
-		visit(name, value)
+		if !visit(name, value) {
+			return
+		}
 		switch value.Kind() {
 		case reflect.Pointer:
 			if !value.IsNil() && value.Type().Elem() != root {
@@ -75,15 +101,19 @@ func walk(value reflect.Value, visit func(name string, value reflect.Value)) {
 	descend("", value, 0)
 }
 
-// commandsIn returns the commands in a server or a message. They are the integers that are stored as interface{}.
+// commandsIn returns the commands in a server or a message. They are the positive integers that are
+// stored as interface{}.
 func commandsIn(container reflect.Value) []int {
 	commands := []int{}
-	walk(container, func(_ string, value reflect.Value) {
+	isListed := map[int]bool{}
+	walk(container, func(_ string, value reflect.Value) bool {
 		if value.Kind() == reflect.Interface && value.Elem().Kind() == reflect.Int {
-			if command := int(value.Elem().Int()); command >= firstCommand && !slices.Contains(commands, command) {
+			if command := int(value.Elem().Int()); command > 0 && !isListed[command] {
+				isListed[command] = true
 				commands = append(commands, command)
 			}
 		}
+		return true
 	})
 	return commands
 }
@@ -91,15 +121,36 @@ func commandsIn(container reflect.Value) []int {
 // indexesIn returns the integers in the slice whose name starts with this prefix, in whatever case.
 func indexesIn(server reflect.Value, prefix string) []int {
 	indexes := []int{}
-	walk(server, func(name string, value reflect.Value) {
-		if len(indexes) > 0 || value.Kind() != reflect.Slice || !strings.HasPrefix(strings.ToLower(name), prefix) {
-			return
+	walk(server, func(name string, value reflect.Value) bool {
+		if value.Kind() != reflect.Slice {
+			return true
 		}
-		for i := 0; i < value.Len() && value.Index(i).CanInt(); i++ {
-			indexes = append(indexes, int(value.Index(i).Int()))
+		if len(indexes) == 0 && strings.HasPrefix(strings.ToLower(name), prefix) {
+			for i := 0; i < value.Len() && value.Index(i).CanInt(); i++ {
+				indexes = append(indexes, int(value.Index(i).Int()))
+			}
 		}
+		return false
 	})
 	return indexes
+}
+
+// termIn returns the current term in a server or a message, if a field has one of the usual names for it.
+func termIn(container reflect.Value) (term int, isFound bool) {
+	names := []string{"currentterm", "currterm", "curterm", "leaderterm", "term"}
+	walk(container, func(name string, value reflect.Value) bool {
+		name = strings.ToLower(strings.ReplaceAll(name, "_", ""))
+		if isFound || !slices.Contains(names, name) {
+			return value.Kind() != reflect.Slice
+		}
+		if value.CanInt() {
+			term, isFound = int(value.Int()), true
+		} else if value.CanUint() {
+			term, isFound = int(value.Uint()), true
+		}
+		return false
+	})
+	return term, isFound
 }
 
 // describe returns the fields of a message, such as "Term=2 Success=true". Of a slice, it gives only the length.

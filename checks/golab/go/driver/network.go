@@ -52,8 +52,6 @@ type network struct {
 
 	// If this is not 0, no leader reaches this server, so it starts elections until it wins.
 	favorite int
-
-	messageCount int
 }
 
 func newNetwork(c *cluster) *network {
@@ -187,23 +185,15 @@ func (n *network) handle(caller, callee *instance, handler, request reflect.Valu
 
 // recordSent records a message if the record is detailed, and returns its id.
 func (n *network) recordSent(from, to *instance, name string, content reflect.Value) int {
-	n.messageCount++
-	if n.cluster.plan.IsDetailed {
-		record("sent", fields{
-			"id":       n.messageCount,
-			"server":   from.server,
-			"to":       to.server,
-			"name":     name,
-			"text":     describe(content),
-			"commands": commandsIn(content),
-		})
+	if !n.cluster.plan.IsDetailed {
+		return 0
 	}
-	return n.messageCount
+	return recordSent(from.server, to.server, name, content)
 }
 
 func (n *network) recordDelivered(id int, to *instance) {
-	if n.cluster.plan.IsDetailed && to.isAlive {
-		record("delivered", fields{"id": id, "server": to.server})
+	if n.cluster.plan.IsDetailed {
+		recordDelivered(id, to)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"path"
 	"reflect"
 	"runtime"
+	"strings"
 	"time"
 )
 
@@ -35,7 +36,7 @@ func newPauses(plan plan, makeRaft reflect.Value) *pauses {
 
 func (p *pauses) isInSolution(file string) bool {
 	name := path.Base(file)
-	return path.Dir(file) == p.directory && name != "persister.go" && name != "raftlab.go"
+	return path.Dir(file) == p.directory && name != "persister.go" && !strings.HasPrefix(name, "raftlab")
 }
 
 func (p *pauses) beforeLock(pc uintptr) {
@@ -56,24 +57,24 @@ func (p *pauses) beforeLock(pc uintptr) {
 	time.Sleep(duration)
 }
 
-// inBusyLoop records the first busy loop of a run, by the outermost of its calls within the solution.
+// inBusyLoop records the first busy loop of a run, by its calls within the solution.
 func (p *pauses) inBusyLoop() {
 	if p.hasReportedBusyLoop {
 		return
 	}
 	p.hasReportedBusyLoop = true
 
-	var place fields
+	var stack []fields
 	for depth := 0; ; depth++ {
 		_, file, line, exists := runtime.Caller(depth)
 		if !exists {
 			break
 		}
 		if p.isInSolution(file) {
-			place = fields{"file": path.Base(file), "line": line}
+			stack = append(stack, fields{"file": path.Base(file), "line": line})
 		}
 	}
-	if place != nil {
-		record("polling", fields{"place": place})
+	if stack != nil {
+		record("polling", fields{"stack": stack})
 	}
 }

@@ -51,6 +51,9 @@ var lab struct {
 	scheduling labStream
 	instances  [1024]labStream
 
+	// Instances whose goroutines never run again.
+	isFrozen [1 << 16]bool
+
 	// The goroutine that is collecting garbage. No other one runs meanwhile.
 	collector guintptr
 
@@ -152,20 +155,29 @@ func labNext(pp *p) *g {
 
 	faketime += labMicrosecond + lab.scheduling.below(2*labMicrosecond)
 	pp.timers.check(0, nil)
+	for labAwaitRunnable(pp) {
+		chosen := lab.scheduling.below(int64(lab.runnableCount))
+		gp := lab.runnable[chosen].ptr()
+		lab.runnableCount--
+		lab.runnable[chosen] = lab.runnable[lab.runnableCount]
+		if !lab.isFrozen[gp.labInstance] {
+			return gp
+		}
+	}
+	return nil
+}
+
+// labAwaitRunnable jumps from timer to timer until a goroutine can run. It returns false if none ever will.
+func labAwaitRunnable(pp *p) bool {
 	for lab.runnableCount == 0 {
 		when := pp.timers.wakeTime()
 		if when == 0 || when == maxWhen {
-			return nil
+			return false
 		}
 		faketime = max(faketime, when)
 		pp.timers.check(0, nil)
 	}
-
-	chosen := lab.scheduling.below(int64(lab.runnableCount))
-	gp := lab.runnable[chosen].ptr()
-	lab.runnableCount--
-	lab.runnable[chosen] = lab.runnable[lab.runnableCount]
-	return gp
+	return true
 }
 
 // labOversleep returns how much longer than requested a sleep takes. Without that, servers that sleep
@@ -179,12 +191,13 @@ func labMaySwitch() bool {
 	return gp.labIsScheduled && gp.m.locks == 0 && gp.m.dying == 0 && lab.collector == 0
 }
 
+// labIsLibrary returns whether code is in the standard library or in labgob, the course's wrapper of gob.
 func labIsLibrary(pc uintptr) bool {
 	caller := &lab.callers[pc%uintptr(len(lab.callers))]
 	if caller.pc != pc {
 		file, _ := funcline(findfunc(pc), pc-1)
 		caller.pc = pc
-		caller.isLibrary = stringslite.HasPrefix(file, lab.library)
+		caller.isLibrary = stringslite.HasPrefix(file, lab.library) || stringslite.HasSuffix(file, "/labgob.go")
 	}
 	return caller.isLibrary
 }
@@ -239,7 +252,7 @@ func labRestAfter(polls uint32) {
 
 // labBlock notes that the goroutine blocks. Waiting for a lock does not count, because busy loops do that, too.
 func labBlock(reason waitReason) {
-	if !reason.isMutexWait() {
+	if !reason.isMutexWait() && lab.collector == 0 {
 		getg().labPolls = 0
 	}
 }
@@ -297,6 +310,13 @@ func labSetInstance(instance uint16) uint16 {
 	previous := gp.labInstance
 	gp.labInstance = instance
 	return previous
+}
+
+// labFreeze stops all goroutines of an instance, as if its process had been killed.
+//
+//go:linkname labFreeze
+func labFreeze(instance uint16) {
+	lab.isFrozen[instance] = true
 }
 
 //go:linkname labInstance

@@ -88,14 +88,16 @@ fn save(finding: &Finding, number: u32, dir: &RunDir, args: &TestArgs) -> Result
     let output = write("txt", &report::output(finding))?;
     let mut lines = format!("\noutput  {}\n", output.display());
 
+    if let Some(page) = report::page(finding) {
+        lines = format!("{lines}page    {}\n", write("html", &page)?.display());
+    }
+
     let mut command = format!("raftlab test {}", quoted(&args.checkout.to_string_lossy()));
     if let Some(go) = &args.go {
         command = format!("{command} --go {}", quoted(&go.to_string_lossy()));
     }
-    if let Some(replay) = &finding.replay {
-        let page = write("html", &report::page(finding, replay))?;
-        let scenario = write("scenario", &replay.scenario.to_string())?;
-        lines = format!("{lines}page    {}\n", page.display());
+    if let Some(scenario) = &finding.scenario {
+        let scenario = write("scenario", &scenario.to_string())?;
         command = format!("{command} --run {}", quoted(&scenario.to_string_lossy()));
     } else {
         command = format!("{command} --run {} --seed {}", finding.name, finding.seed);

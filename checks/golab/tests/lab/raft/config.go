@@ -15,13 +15,47 @@ func (p *Persister) RaftStateSize() int          { return len(p.state) }
 func (p *Persister) ReadRaftState() []byte       { return p.state }
 func (p *Persister) ReadSnapshot() []byte        { return p.snapshot }
 
-func startCluster() []*Raft {
-	ends := []*labrpc.ClientEnd{{}, {}, {}}
-	var servers []*Raft
-	for me, end := range ends {
-		server := Make(ends, me, &Persister{}, make(chan ApplyMsg, 100))
-		end.Server = server
-		servers = append(servers, server)
+const clusterSize = 3
+
+type cluster struct {
+	network *labrpc.Network
+	servers []*Raft
+}
+
+func startCluster() cluster {
+	c := cluster{network: labrpc.NewNetwork()}
+	var peers [clusterSize][]*labrpc.ClientEnd
+	for me := range clusterSize {
+		var ends []*labrpc.ClientEnd
+		for peer := range clusterSize {
+			ends = append(ends, c.network.NewEnd([2]int{me, peer}))
+		}
+		peers[me] = ends
+
+		applyCh := make(chan ApplyMsg)
+		server := Make(ends, me, &Persister{}, applyCh)
+		c.servers = append(c.servers, server)
+		go drain(applyCh)
 	}
-	return servers
+
+	for me, server := range c.servers {
+		for _, ends := range peers {
+			ends[me].Server = server
+		}
+		c.connect(me, true)
+	}
+	return c
+}
+
+func drain(applyCh chan ApplyMsg) {
+	for m := range applyCh {
+		_ = m
+	}
+}
+
+func (c cluster) connect(me int, isConnected bool) {
+	for peer := range clusterSize {
+		c.network.Enable([2]int{me, peer}, isConnected)
+		c.network.Enable([2]int{peer, me}, isConnected)
+	}
 }

@@ -2,8 +2,6 @@
 package raft
 
 import (
-	"bytes"
-	"encoding/gob"
 	"io"
 	"log"
 	"os"
@@ -43,12 +41,6 @@ func (s storage) InitialState() (raftpb.HardState, raftpb.ConfState, error) {
 	return state, s.members, err
 }
 
-type saved struct {
-	State    raftpb.HardState
-	Snapshot raftpb.SnapshotMetadata
-	Entries  []raftpb.Entry
-}
-
 type Raft struct {
 	mu        sync.Mutex
 	peers     []*labrpc.ClientEnd
@@ -78,6 +70,12 @@ func Make(peers []*labrpc.ClientEnd, me int, persister *Persister, applyCh chan 
 		Logger:                    &etcd.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
 	})
 
+	if planted == "spin" {
+		isReady := false
+		go func() { isReady = true }()
+		for !isReady { // planted: spin
+		}
+	}
 	if planted != "silent-after-restart" || persister.RaftStateSize() == 0 {
 		go rf.tick()
 	}
@@ -151,20 +149,22 @@ func (rf *Raft) persist() {
 	last, _ := rf.storage.LastIndex()
 	entries, _ := rf.storage.Entries(snapshot.Metadata.Index+1, last+1, 1<<30)
 
-	var buffer bytes.Buffer
-	gob.NewEncoder(&buffer).Encode(saved{state, snapshot.Metadata, entries})
-	rf.persister.Save(buffer.Bytes(), snapshot.Data)
+	// One of the library's own messages has room for everything.
+	disk := raftpb.Message{Term: state.Term, To: state.Vote, Commit: state.Commit, Entries: entries}
+	disk.Snapshot.Metadata = snapshot.Metadata
+	encoded, _ := disk.Marshal()
+	rf.persister.Save(encoded, snapshot.Data)
 }
 
 func (rf *Raft) restore() {
-	var disk saved
-	gob.NewDecoder(bytes.NewReader(rf.persister.ReadRaftState())).Decode(&disk)
+	var disk raftpb.Message
+	disk.Unmarshal(rf.persister.ReadRaftState())
 	if planted == "forget-log" {
 		disk.Entries = nil
-		disk.State.Commit = disk.Snapshot.Index
+		disk.Commit = disk.Snapshot.Metadata.Index
 	}
-	rf.storage.ApplySnapshot(raftpb.Snapshot{Metadata: disk.Snapshot, Data: rf.persister.ReadSnapshot()})
-	rf.storage.SetHardState(disk.State)
+	rf.storage.ApplySnapshot(raftpb.Snapshot{Metadata: disk.Snapshot.Metadata, Data: rf.persister.ReadSnapshot()})
+	rf.storage.SetHardState(raftpb.HardState{Term: disk.Term, Vote: disk.To, Commit: disk.Commit})
 	rf.storage.Append(disk.Entries)
 }
 

@@ -6,6 +6,7 @@ use rand_chacha::rand_core::{RngCore, SeedableRng};
 
 use crate::plan::{LATE_REQUESTS, PAUSES, SNAPSHOTS, has_flag};
 use crate::stage::Stage;
+use crate::trace::name;
 
 /// Time for progress after the last fault. The course allows 10 seconds.
 const RECOVERY: &str = "30s";
@@ -63,27 +64,54 @@ enum Move {
     StartAll,
 }
 
+/// Random choices that a seed repeats.
+pub struct Dice(ChaCha8Rng);
+
+impl Dice {
+    pub fn new(seed: u64) -> Dice {
+        Dice(ChaCha8Rng::seed_from_u64(seed))
+    }
+
+    pub fn below(&mut self, limit: u64) -> u64 {
+        self.0.next_u64() % limit
+    }
+
+    pub fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
+        choices[self.0.next_u32() as usize % choices.len()]
+    }
+
+    /// Returns the names of so many servers in a random order.
+    pub fn shuffled_names(&mut self, servers: u64) -> Vec<String> {
+        let mut names: Vec<_> = (1..=servers).map(name).collect();
+        names.sort_by_cached_key(|_| self.0.next_u64());
+        names
+    }
+}
+
 struct Writer {
-    random: ChaCha8Rng,
+    dice: Dice,
     servers: u64,
     lines: Vec<String>,
 }
 
 /// Returns the scenario of a seed, with only those faults that a solution at this stage must survive.
 pub fn scenario(seed: u64, stage: Stage, has_extras: bool) -> Scenario {
+    let mut dice = Dice::new(seed);
+    let servers = dice.pick(&[3, 3, 3, 5]);
     let mut writer = Writer {
-        random: ChaCha8Rng::seed_from_u64(seed),
-        servers: 0,
+        dice,
+        servers,
         lines: Vec::new(),
     };
-    writer.servers = writer.pick(&[3, 3, 3, 5]);
     writer.begin(seed, stage, has_extras);
 
     let moves = writer.mix(stage, has_extras);
-    for _ in 0..writer.pick(&[10, 25, 50]) {
-        let next = writer.pick(&moves);
+    for _ in 0..writer.dice.pick(&[10, 25, 50]) {
+        let next = writer.dice.pick(&moves);
         writer.make(next);
-        let wait = writer.pick(&["", "", "2ms", "10ms", "50ms", "150ms", "400ms", "1s"]);
+        let wait = writer
+            .dice
+            .pick(&["", "", "2ms", "10ms", "50ms", "150ms", "400ms", "1s"]);
         if !wait.is_empty() {
             writer.lines.push(format!("wait {wait}"));
         }
@@ -105,41 +133,24 @@ pub fn scenario(seed: u64, stage: Stage, has_extras: bool) -> Scenario {
 }
 
 impl Writer {
-    fn below(&mut self, limit: u64) -> u64 {
-        self.random.next_u64() % limit
-    }
-
-    fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
-        choices[self.random.next_u32() as usize % choices.len()]
-    }
-
-    /// Returns the names of all servers in a random order.
-    fn shuffled(&mut self) -> Vec<String> {
-        let mut names: Vec<_> = (1..=self.servers)
-            .map(|number| format!("n{number}"))
-            .collect();
-        names.sort_by_cached_key(|_| self.random.next_u64());
-        names
-    }
-
     /// Returns the server that a fault hits. Half of the time, it is the leader.
     fn victim(&mut self) -> String {
-        if self.below(2) == 0 {
+        if self.dice.below(2) == 0 {
             "leader".into()
         } else {
-            self.shuffled().remove(0)
+            self.dice.shuffled_names(self.servers).remove(0)
         }
     }
 
     fn begin(&mut self, seed: u64, stage: Stage, has_extras: bool) {
         let mut words = vec![format!("up {}", self.servers)];
-        if stage == Stage::Snapshots && self.below(4) > 0 {
-            words.push(format!("{SNAPSHOTS} {}", self.pick(&[1, 2, 3, 5, 10])));
+        if stage == Stage::Snapshots && self.dice.below(4) > 0 {
+            words.push(format!("{SNAPSHOTS} {}", self.dice.pick(&[1, 2, 3, 5, 10])));
         }
-        if has_extras && self.below(2) == 0 {
+        if has_extras && self.dice.below(2) == 0 {
             words.push(format!("{PAUSES} 60s"));
         }
-        if has_extras && self.below(2) == 0 {
+        if has_extras && self.dice.below(2) == 0 {
             words.push(format!("{LATE_REQUESTS} true"));
         }
         self.lines.extend([
@@ -166,48 +177,47 @@ impl Writer {
         }
 
         for kind in optional {
-            let weight = self.pick(&[0, 1, 3]);
+            let weight = self.dice.pick(&[0, 1, 3]);
             moves.extend(std::iter::repeat_n(kind, weight));
         }
         moves
     }
 
     fn make(&mut self, next: Move) {
-        let names = self.shuffled();
+        let names = self.dice.shuffled_names(self.servers);
         let put = format!("put x {}", self.lines.len());
         let lines = match next {
-            Move::Write => vec![put; self.pick(&[1, 1, 2, 4])],
+            Move::Write => vec![put; self.dice.pick(&[1, 1, 2, 4])],
             Move::WriteAnywhere => names
                 .iter()
                 .map(|name| format!("{put} to {name}"))
                 .collect(),
+
             Move::Isolate => vec![format!("isolate {}", self.victim())],
             Move::Partition => {
                 let (minority, majority) = names.split_at(names.len() / 2);
-                vec![
-                    "heal".into(),
-                    format!("partition {} | {}", minority.join(","), majority.join(",")),
-                ]
+                let partition =
+                    format!("partition {} | {}", minority.join(","), majority.join(","));
+                vec!["heal".into(), partition]
             }
             Move::PartialCut => {
-                vec![format!(
-                    "partition {} | {}{}",
-                    names[0],
-                    names[1],
-                    self.pick(&["", " one-way"])
-                )]
+                let direction = self.dice.pick(&["", " one-way"]);
+                vec![format!("partition {} | {}{direction}", names[0], names[1])]
             }
+
             Move::Unreliable => {
                 let fault =
-                    self.pick(&["drop 10% jitter 27ms", "jitter 300ms", "drop 10% jitter 2s"]);
-                let others = names[1..].iter();
-                others
-                    .map(|other| format!("link {} {other} {fault}", names[0]))
-                    .collect()
+                    self.dice
+                        .pick(&["drop 10% jitter 27ms", "jitter 300ms", "drop 10% jitter 2s"]);
+                let link = |other| format!("link {} {other} {fault}", names[0]);
+                names[1..].iter().map(link).collect()
             }
             Move::Heal => vec!["heal".into()],
+
             Move::Kill => vec![format!("kill {}", self.victim())],
-            Move::Restart if self.below(4) == 0 => vec!["cut-power all".into(), "start all".into()],
+            Move::Restart if self.dice.below(4) == 0 => {
+                vec!["cut-power all".into(), "start all".into()]
+            }
             Move::Restart => vec![format!("kill {}", self.victim()), "start all".into()],
             Move::StartAll => vec!["start all".into()],
         };

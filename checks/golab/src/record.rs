@@ -4,6 +4,7 @@
 //! Our runtime puts the time and the author into the stamp.
 
 use std::fmt;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::path::Path;
 
 use raftlab_units::Failure;
@@ -29,6 +30,8 @@ pub struct Record {
     /// Goroutines in those words that were in the lab's code.
     pub goroutines: Vec<Goroutine>,
     pub exit: i32,
+    /// Hash of all that the run wrote, with the virtual time of each write.
+    pub digest: u64,
 }
 
 /// Something that happened.
@@ -83,14 +86,7 @@ pub enum Entry {
         index: i64,
         taken_at: i64,
     },
-    Sent {
-        id: u64,
-        server: Server,
-        to: Server,
-        name: String,
-        text: String,
-        commands: Vec<u64>,
-    },
+    Sent(Sent),
     Delivered {
         id: u64,
         server: Server,
@@ -131,6 +127,19 @@ pub enum Entry {
     },
 }
 
+/// A request or a reply, as it leaves a server.
+#[derive(Debug, Deserialize)]
+pub struct Sent {
+    pub id: u64,
+    pub server: Server,
+    pub to: Server,
+    /// Name of the RPC. That of a reply ends with `Reply`.
+    pub name: String,
+    /// The fields, such as `Term=2 Success=true`.
+    pub text: String,
+    pub commands: Vec<u64>,
+}
+
 /// A change of the network.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 pub struct Links {
@@ -163,6 +172,7 @@ impl Record {
     pub fn parse(mut bytes: &[u8], exit: i32, root: &Path) -> Result<Record, Failure> {
         let mut record = Record {
             exit,
+            digest: BuildHasherDefault::<DefaultHasher>::new().hash_one(bytes),
             ..Record::default()
         };
         let mut is_line_open = false;

@@ -203,6 +203,7 @@ pub fn json(results: &Results) -> Value {
             "runs": row.runs,
             "given_up": row.unfinished,
             "seconds": row.time.as_secs_f64(),
+            "digest": format!("{:016x}", row.digest),
             "failures": failures.collect::<Vec<_>>(),
         })
     };

@@ -74,6 +74,8 @@ pub struct Row {
     /// The runs that failed, in the order of their seeds.
     pub failures: Vec<FailedRun>,
     pub time: Duration,
+    /// Sum of the digests of all runs. It is the same for two searches only if each seed has repeated exactly.
+    pub digest: u64,
 }
 
 pub struct FailedRun {
@@ -232,6 +234,7 @@ impl Search<'_> {
             let mut rows = self.rows.lock();
             let row = &mut rows[position];
             row.time += start.elapsed();
+            row.digest = row.digest.wrapping_add(record.digest);
             match outcome {
                 Outcome::Passed => {}
                 Outcome::Unfinished => row.unfinished += 1,
@@ -416,6 +419,7 @@ impl Row {
             unfinished: 0,
             failures: Vec::new(),
             time: Duration::ZERO,
+            digest: 0,
         }
     }
 

@@ -10,7 +10,7 @@ use raftlab_viewer::stream::{
 };
 
 use crate::judge::Problem;
-use crate::record::{Entry, Links, Place, Record, Server};
+use crate::record::{Entry, Links, Place, Record, Sent, Server};
 
 /// What a server does within so many microseconds belongs to one step.
 const STEP_WINDOW: u64 = 500;
@@ -70,6 +70,7 @@ pub enum Change {
     Crashes,
     Restarts,
     Role(Role, u64),
+    Votes(Server),
     Stores(Vec<u64>),
     Deletes(Vec<u64>),
     /// The commands are applied at consecutive indexes, from this one.
@@ -266,32 +267,7 @@ impl Builder {
                 self.set_progress(time, *server, next_index, match_index);
             }
 
-            Entry::Sent {
-                id,
-                server,
-                to,
-                name: kind,
-                text,
-                commands,
-            } => {
-                let message = Message {
-                    id: *id,
-                    from: name(*server),
-                    to: name(*to),
-                    kind: kind.clone(),
-                    term: self.states[server].term,
-                    label: kind.chars().filter(char::is_ascii_uppercase).collect(),
-                    text: if commands.is_empty() {
-                        text.clone()
-                    } else {
-                        format!("{text} [{}]", list(commands))
-                    },
-                    is_heartbeat: false,
-                };
-                self.messages.insert(*id, (time, message));
-                self.current(time, *server).sent.push(*id);
-            }
-
+            Entry::Sent(sent) => self.send(time, sent),
             Entry::Printed {
                 server: server @ 1..,
                 line,
@@ -309,6 +285,31 @@ impl Builder {
                     .push((place.clone(), *duration));
             }
             _ => {}
+        }
+    }
+
+    fn send(&mut self, time: u64, sent: &Sent) {
+        let text = match &sent.commands[..] {
+            [] => sent.text.clone(),
+            commands => format!("{} [{}]", sent.text, list(commands)),
+        };
+        let message = Message {
+            id: sent.id,
+            from: name(sent.server),
+            to: name(sent.to),
+            kind: sent.name.clone(),
+            term: self.states[&sent.server].term,
+            label: sent.name.chars().filter(char::is_ascii_uppercase).collect(),
+            text,
+            is_heartbeat: false,
+        };
+        self.messages.insert(sent.id, (time, message));
+
+        // The lab's interface does not show votes, but nearly all solutions use the paper's `voteGranted`.
+        let step = self.current(time, sent.server);
+        step.sent.push(sent.id);
+        if sent.text.to_lowercase().contains("granted=true") {
+            step.push(sent.server, Change::Votes(sent.to));
         }
     }
 
@@ -613,6 +614,11 @@ impl Step {
                 },
             ) if usize::try_from(next - *index) == Ok(commands.len()) => {
                 commands.extend(further);
+            }
+            // The new term is noticed after the vote, although it came first.
+            (Some((_, vote @ Change::Votes(_))), role @ Change::Role(Role::Follower, _)) => {
+                let vote = std::mem::replace(vote, role);
+                self.changes.push((server, vote));
             }
             (_, change) => self.changes.push((server, change)),
         }

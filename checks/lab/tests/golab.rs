@@ -201,6 +201,29 @@ fn a_flaky_test_gets_a_seed_that_repeats_it() {
 }
 
 #[test]
+fn a_search_repeats_exactly_and_other_seeds_differ() {
+    let digests = |arguments| {
+        let run = run("", &format!("-q -w json --seeds 3 {arguments}"))?;
+        let results: serde_json::Value = serde_json::from_str(&run.text).unwrap();
+        let rows = results["rows"].as_array().unwrap().iter();
+        Some(
+            rows.map(|row| row["digest"].to_string())
+                .collect::<Vec<_>>(),
+        )
+    };
+    let Some(first) = digests("") else { return };
+    assert_eq!(digests("").unwrap(), first);
+
+    let other = digests("--seed 100").unwrap();
+    assert!(
+        first
+            .iter()
+            .zip(&other)
+            .all(|(first, other)| first != other)
+    );
+}
+
+#[test]
 fn a_failed_test_of_the_course_is_shown_step_by_step() {
     let Some(run) = run("chatty", "--run TestReplication3B --seed 1") else {
         return;

@@ -241,6 +241,7 @@ fn phrase(change: &Change) -> String {
         Change::Role(Role::Leader, term) => format!("leads term {term}"),
         Change::Role(Role::Candidate, term) => format!("starts an election in term {term}"),
         Change::Role(_, term) => format!("is in term {term}"),
+        Change::Votes(candidate) => format!("votes for n{candidate}"),
 
         Change::Stores(commands) => format!("stores {}", list(commands)),
         Change::Deletes(commands) => format!("no longer has {}", list(commands)),

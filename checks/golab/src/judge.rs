@@ -125,10 +125,15 @@ fn complaints(record: &Record) -> Vec<String> {
     if complaints.is_empty() {
         complaints.extend(lines.last());
     }
-    complaints
-        .iter()
-        .map(|line| line.trim().to_string())
-        .collect()
+    complaints.into_iter().map(without_date).collect()
+}
+
+/// Returns a line without the date and the time that Go's `log` puts before it. In virtual time, it is always 2009.
+fn without_date(line: &str) -> String {
+    let after_date = line
+        .strip_prefix("2009/11/1")
+        .and_then(|rest| rest.splitn(3, ' ').nth(2));
+    after_date.unwrap_or(line).trim().to_string()
 }
 
 /// Returns why the process ended early.
@@ -149,7 +154,7 @@ fn crash(record: &Record) -> Problem {
     };
     let innermost = |goroutine: &Goroutine| goroutine.stack[0].clone();
     Problem::Panic {
-        message: message.to_string(),
+        message: without_date(message),
         place: record.goroutines.first().map(innermost),
     }
 }

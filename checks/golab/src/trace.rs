@@ -24,6 +24,9 @@ const TAIL_STEPS_MAX: usize = 100;
 /// Number of entries that are shown at the end of each log.
 const LOG_SHOWN: usize = 40;
 
+/// Number of characters that are shown of a command.
+const COMMAND_SHOWN: usize = 5;
+
 /// The steps that lead to a problem.
 pub struct Trace {
     /// States of the servers before the first step.
@@ -104,11 +107,20 @@ pub fn name(server: Server) -> String {
     format!("n{server}")
 }
 
+/// Returns a command, or only its beginning: the course's tests submit random numbers of 19 digits.
+fn abbreviated(command: &impl ToString) -> String {
+    let text = command.to_string();
+    match text.char_indices().nth(COMMAND_SHOWN) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text,
+    }
+}
+
 /// Returns a list of commands. Of a long one, it has only the ends.
 pub fn list<T: ToString>(commands: &[T]) -> String {
-    let words: Vec<_> = commands.iter().map(T::to_string).collect();
+    let words: Vec<_> = commands.iter().map(abbreviated).collect();
     match &words[..] {
-        [first, _, _, _, .., last] => format!("{first} … {last} ({} commands)", words.len()),
+        [first, _, _, _, .., last] => format!("{first} to {last} ({} commands)", words.len()),
         _ => words.join(", "),
     }
 }
@@ -397,7 +409,7 @@ impl Builder {
                 index,
                 term,
                 kind: EntryKind::Command,
-                value: command.to_string(),
+                value: abbreviated(command),
                 durable: true,
             };
             log.insert(index, entry);

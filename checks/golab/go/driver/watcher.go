@@ -80,6 +80,7 @@ func (w *watcher) WrapMake(pointer any) {
 		results := makeRaft.Call(arguments)
 		in.raft = results[0].Interface().(raft)
 		w.instances[in.raft] = in
+		w.look(in, false, 0)
 		return results
 	}))
 }

@@ -39,12 +39,12 @@ pub fn page(finding: &Finding) -> Option<String> {
     });
     let badge = Badge {
         name: problem.verdict(),
-        text: title(problem).to_string(),
+        text: format!("{}: {}", finding.name, title(problem)),
     };
 
     let stream = Stream {
         schema: SCHEMA.to_string(),
-        title: format!("{}: {}", finding.name, title(problem)),
+        title: badge.text.clone(),
         summary: vec![format!("{}.", description(problem)), remarks(finding)],
         verdict: Some(badge),
         servers: trace.initial.keys().copied().map(name).collect(),

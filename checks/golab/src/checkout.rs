@@ -128,7 +128,7 @@ fn packages_in(dir: &Path) -> Vec<PathBuf> {
 }
 
 /// Returns the sorted entries of a directory, without those that Go ignores.
-fn visible_entries(dir: &Path) -> Vec<PathBuf> {
+pub fn visible_entries(dir: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(dir).into_iter().flatten().flatten();
     let visible =
         entries.filter(|entry| !entry.file_name().to_string_lossy().starts_with(['.', '_']));

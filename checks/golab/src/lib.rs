@@ -6,6 +6,7 @@
 //! | `overlay` | the files that the build sees differently: ours from `go/`, and edits of Go and of the lab |
 //! | `loops` | the edit that lets the scheduler interrupt the solution's loops |
 //! | `solution` | builds the test program, and runs it with a seed |
+//! | `workdir` | the directory in which a run works |
 //! | `plan` | translates a scenario for the driver in `go/driver` |
 //! | `record` | what a run wrote: the driver's entries, the solution's output, and stacks |
 //! | `judge` | finds the first problem in a record |
@@ -29,6 +30,7 @@ mod shrink;
 mod solution;
 mod stage;
 mod trace;
+mod workdir;
 
 pub use self::checkout::Checkout;
 pub use self::search::{Finding, Limit, Options, Results, search};

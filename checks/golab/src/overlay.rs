@@ -55,10 +55,13 @@ const EDITS: &[(&str, Edit)] = &[
     ("math/rand/rand.go", Replace("runtime_rand runtime.rand", "runtime_rand runtime.labRandom")),
     ("math/rand/v2/rand.go", Replace("runtime_rand runtime.rand", "runtime_rand runtime.labRandom")),
     ("crypto/rand/rand.go", Replace("var Reader io.Reader = rand.Reader", "var Reader io.Reader = labReader{}")),
+    // No process has this id, so a solution cannot hit another one with it.
+    ("os/exec.go", Begin("func Getpid(", "return 5_000_000;")),
     // Garbage is collected only when the scheduler says so, and nothing else runs meanwhile.
     ("runtime/mgc.go", Begin("func GC(", "lab.collector.set(getg()); defer func() { lab.collector = 0 }();")),
     ("runtime/mgc.go", Replace("go bgscavenge(c)", "c <- 1")),
     ("sync/pool.go", Begin("func poolCleanup(", "return;")),
+    ("runtime/mheap.go", Begin("func (h *mheap) grow(", "labBeforeGrowth(npage);")),
     // A run is so short that page faults would be much of its cost.
     ("runtime/mem_linux.go", Before("\tif debug.disablethp != 0 {\n\t\tsysNoHugePageOS(v, n)", "sysHugePageOS(v, n);")),
     // Time passes in a busy loop. A loop that cannot be interrupted ends the run.
@@ -72,6 +75,7 @@ const EDITS: &[(&str, Edit)] = &[
     ("runtime/signal_unix.go", Begin("func sighandler(", "if sig == _SIGVTALRM { if !labIsHung() { return }; sig = _SIGQUIT };")),
     // Output says when it was written, and by which server.
     ("runtime/time_fake.go", Replace("tu := uint64(t)", "tu := labStamp()")),
+    ("os/file_posix.go", Begin("func (f *File) write(", "labEcho(f, b);")),
     ("runtime/proc.go", Begin("func os_beforeExit(", "labBeforeExit();")),
 ];
 
@@ -95,7 +99,8 @@ const TESTER_EDITS: [(&str, &str); 3] = [
 
 /// Files that join Go's library.
 #[rustfmt::skip]
-const LIBRARY_FILES: [(&str, &str); 3] = [
+const LIBRARY_FILES: [(&str, &str); 4] = [
+    ("os/raftlab.go", include_str!("../go/os/raftlab.go")),
     ("runtime/raftlab.go", include_str!("../go/runtime/raftlab.go")),
     ("sync/raftlab.go", include_str!("../go/sync/raftlab.go")),
     ("crypto/rand/raftlab.go", include_str!("../go/rand/raftlab.go")),

@@ -17,6 +17,9 @@ const RUNTIME: u64 = 0xffff;
 /// Modulus that turns any other author into the number of its server, or 0 for none.
 const IDS_PER_RESTART: u64 = 16;
 
+/// The driver submits this number as its first command, and then counts up.
+pub const FIRST_COMMAND: u64 = 101;
+
 /// Number of a server, from 1. In the solution, `me` is one less.
 pub type Server = u64;
 
@@ -57,7 +60,7 @@ pub enum Entry {
     Submitted {
         server: Server,
     },
-    /// `Start` has returned true.
+    /// `Start` has returned true, with an index and a term that are not negative.
     Accepted {
         server: Server,
         command: u64,
@@ -138,6 +141,8 @@ pub struct Sent {
     /// The fields, such as `Term=2 Success=true`.
     pub text: String,
     pub commands: Vec<u64>,
+    /// Id of the request that a reply answers, and otherwise 0.
+    pub answers: u64,
 }
 
 /// A change of the network.

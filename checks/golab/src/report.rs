@@ -5,7 +5,6 @@ mod words;
 
 use std::fmt::Write as _;
 
-use raftlab_units::Verdict;
 use raftlab_units::format::{grouped, seconds};
 use serde_json::{Value, json};
 
@@ -14,9 +13,9 @@ use self::words::{calls, description, extra_names, remarks, sentence, stacks, ti
 use crate::checkout::{Checkout, Edition};
 use crate::judge::Problem;
 use crate::random::Extra;
-use crate::record::Entry;
+use crate::record::{Entry, Record};
 use crate::search::{FailedRun, Finding, Part, Results, Row};
-use crate::stage::Stage;
+use crate::stage::{Reach, Stage};
 use crate::trace::name;
 
 /// Number of steps that the terminal shows of a scenario, and of one of the course's tests. The page has more.
@@ -28,18 +27,7 @@ const MESSAGES_SHOWN: usize = 4;
 
 /// Returns what was tested, and how often it failed.
 pub fn overview(checkout: &Checkout, results: &Results) -> String {
-    let has = match results.stage {
-        Stage::Elections => {
-            "elections only: no command was ever applied, so nothing else is tested"
-        }
-        Stage::Replication => {
-            "elections and replication: it saves nothing, so no server is restarted"
-        }
-        Stage::Persistence => {
-            "elections, replication and persistence; it saves no snapshots, so they are not tested"
-        }
-        Stage::Snapshots => "elections, replication, persistence and snapshots",
-    };
+    let has = reach(results.reach);
     let mut text = format!(
         "solution   {}\nhas        {has}\n\n",
         checkout.package.display()
@@ -71,6 +59,22 @@ pub fn overview(checkout: &Checkout, results: &Results) -> String {
         }
     }
     text
+}
+
+fn reach(Reach { stage, is_broken }: Reach) -> &'static str {
+    match stage {
+        _ if is_broken => {
+            "a part that crashes or gets stuck without any fault, so the parts after it are not tested"
+        }
+        Stage::Elections => "elections at most: no command was accepted, so nothing else is tested",
+        Stage::Replication => {
+            "elections and replication: it saves nothing, so no server is restarted"
+        }
+        Stage::Persistence => {
+            "elections, replication and persistence: it takes no snapshots, so they are not tested"
+        }
+        Stage::Snapshots => "elections, replication, persistence and snapshots",
+    }
 }
 
 /// Returns a line for each kind of problem of a row, and one for its unfinished runs.
@@ -167,6 +171,13 @@ pub fn ending(results: &Results) -> String {
             calls(stack)
         );
     }
+    for (name, seed) in &results.unrepeated {
+        let _ = writeln!(
+            text,
+            "note    {name} failed with seed {seed}, but not when it was repeated. Does the solution depend on something \
+             outside of its process, such as a file in another directory?"
+        );
+    }
     if !results.is_instrumented {
         text += "note    This checkout does not compile with our edits to its loops and its tester. So a run that spins in a \
                  loop is given up, and the steps of the course's tests are not shown.\n";
@@ -181,13 +192,33 @@ pub fn ending(results: &Results) -> String {
     text += "note    Goroutines switch only where they wait or lock, so data races are not found. Use `go test -race` for those.\n";
 
     let verdict = results.verdict();
-    let runs = grouped(results.rows.iter().map(|row| row.runs).sum());
-    let failures: usize = results.rows.iter().map(|row| row.failures.len()).sum();
-    let reason = match verdict {
-        Verdict::Incomplete => format!("no failure in {runs} runs; other seeds may find one"),
+    format!(
+        "{text}\n{}\n",
+        verdict.line(&reason(results), verdict.exit())
+    )
+}
+
+/// Returns the reason for the verdict, with all that was left out.
+fn reason(results: &Results) -> String {
+    let rows = || results.rows.iter();
+    let runs = grouped(rows().map(|row| row.runs).sum());
+    let failures: usize = rows().map(|row| row.failures.len()).sum();
+    let unfinished: u64 = rows().map(|row| row.unfinished).sum();
+
+    let mut clauses = vec![match failures {
+        0 => format!("no failure in {runs} runs, but other seeds may find one"),
         _ => format!("{failures} of {runs} runs failed"),
-    };
-    format!("{text}\n{}\n", verdict.line(&reason, verdict.exit()))
+    }];
+    if unfinished > 0 {
+        clauses.push(format!("{unfinished} were given up"));
+    }
+    if results.skipped > 0 {
+        clauses.push(format!(
+            "{} tests and scenarios of later parts were skipped",
+            results.skipped
+        ));
+    }
+    clauses.join("; ")
 }
 
 /// Returns the results for other programs.
@@ -223,10 +254,19 @@ pub fn json(results: &Results) -> Value {
     })
 }
 
-/// Returns everything that the failing run printed, with the virtual time and the server of each line.
+/// Returns everything that a failed run printed, with the virtual time and the server of each line.
 pub fn output(finding: &Finding) -> String {
+    printed(&finding.record)
+}
+
+/// Returns the same for a search that had only one run, if that has passed.
+pub fn output_of_only_run(results: &Results) -> Option<String> {
+    results.only_run.as_ref().map(printed)
+}
+
+fn printed(record: &Record) -> String {
     let mut text = String::new();
-    for (time, entry) in &finding.record.entries {
+    for (time, entry) in &record.entries {
         if let Entry::Printed { server, line } = entry {
             let author = if *server == 0 {
                 String::new()
@@ -241,5 +281,5 @@ pub fn output(finding: &Finding) -> String {
             );
         }
     }
-    text + &finding.record.last_words
+    text + &record.last_words
 }

@@ -1,6 +1,8 @@
 //! Runs the course's tests, the scenarios and random faults with many seeds, on all cores.
 
 use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use fs_err as fs;
@@ -14,7 +16,7 @@ use crate::judge::{self, Outcome, Problem};
 use crate::plan::{Detail, with_seed};
 use crate::record::{Entry, Place, Record};
 use crate::solution::Solution;
-use crate::stage::Stage;
+use crate::stage::{Reach, Stage};
 use crate::trace::Trace;
 use crate::{random, shrink};
 
@@ -46,6 +48,8 @@ pub struct Options {
     pub limit: Limit,
     /// True to leave out the faults that the course's tester never injects.
     pub has_only_course_faults: bool,
+    /// Once this is set, no further run is started.
+    pub interrupted: Arc<AtomicBool>,
 }
 
 /// End of a search.
@@ -89,7 +93,9 @@ pub struct FailedRun {
 
 /// Everything that a search has found out.
 pub struct Results {
-    pub(crate) stage: Stage,
+    pub(crate) reach: Reach,
+    /// Number of tests and scenarios that were left out, because they need a later stage.
+    pub(crate) skipped: usize,
     pub(crate) rows: Vec<Row>,
     pub(crate) has_extras: bool,
     /// The calls in a loop that polls without blocking. It is no failure, but it is slow on a real machine.
@@ -98,6 +104,10 @@ pub struct Results {
     pub(crate) is_instrumented: bool,
     /// The failures that are explained.
     pub findings: Vec<Finding>,
+    /// Names and seeds of the failed runs that passed when they were repeated.
+    pub(crate) unrepeated: Vec<(String, u64)>,
+    /// The record of a search that had only one run, if that did not fail.
+    pub(crate) only_run: Option<Record>,
 }
 
 /// A failure that was repeated, to explain it.
@@ -122,6 +132,8 @@ struct Search<'a> {
     start: Instant,
     rows: Mutex<Vec<Row>>,
     polling: Mutex<Option<Vec<Place>>>,
+    only_run: Mutex<Option<Record>>,
+    interrupted: &'a AtomicBool,
 }
 
 /// Tests a solution. `progress` gets a line about the state of the search now and then.
@@ -134,14 +146,14 @@ pub fn search(
     options: &Options,
     progress: &(dyn Fn(&str) + Sync),
 ) -> Result<Results, Failure> {
-    let stage = Stage::of_solution(solution)?;
-    let rows = select(solution, stage, options.selection.as_deref())?;
+    let reach = Stage::of_solution(solution)?;
+    let (rows, skipped) = select(solution, reach.stage, options.selection.as_deref())?;
 
     // A saved failure has its own seed, and is meant to be run once.
     let own_seed = rows[0].scenario.as_ref().and_then(Scenario::seed);
     let search = Search {
         solution,
-        stage,
+        stage: reach.stage,
         has_extras: !options.has_only_course_faults,
         first_seed: options.first_seed.or(own_seed).unwrap_or(1),
         limit: match options.limit {
@@ -151,6 +163,8 @@ pub fn search(
         start: Instant::now(),
         rows: Mutex::new(rows),
         polling: Mutex::new(None),
+        only_run: Mutex::new(None),
+        interrupted: &options.interrupted,
     };
     rayon::broadcast(|_| search.work(progress))
         .into_iter()
@@ -161,59 +175,113 @@ pub fn search(
     for row in &mut rows {
         row.failures.sort_by_key(|run| run.seed);
     }
-    let findings = search.findings(&rows)?;
+
+    let mut findings = Vec::new();
+    let mut unrepeated = Vec::new();
+    for (row, run) in worth_explaining(&rows) {
+        match search.explain(row, run)? {
+            Some(finding) => findings.push(finding),
+            None => unrepeated.push((row.name.clone(), run.seed)),
+        }
+    }
+
     Ok(Results {
-        stage,
+        reach,
+        skipped,
         rows,
         has_extras: search.has_extras,
         polling: search.polling.into_inner(),
         is_instrumented: solution.is_instrumented,
         findings,
+        unrepeated,
+        only_run: search.only_run.into_inner(),
     })
 }
 
-/// Returns the rows to run, of which there is at least one. A test that is asked for by name runs at any stage.
-fn select(solution: &Solution, stage: Stage, selection: Option<&str>) -> Result<Vec<Row>, Failure> {
+/// Returns the rows to run, of which there is at least one, and the number of those that need a later stage.
+///
+/// What is asked for by its name, or by a part of a test's name, runs at any stage.
+fn select(
+    solution: &Solution,
+    stage: Stage,
+    selection: Option<&str>,
+) -> Result<(Vec<Row>, usize), Failure> {
     let parse = |name, text: &str| {
         Scenario::parse(name, text).map_err(|error| Failure::data(error.to_string()))
     };
     if let Some(file) = selection.filter(|name| Path::new(name).is_file()) {
         let scenario = parse(file, &fs::read_to_string(file)?)?;
-        return Ok(vec![Row::new(
-            Part::Scenarios,
-            &scenario.name.clone(),
-            Some(scenario),
-        )]);
+        let name = scenario.name.clone();
+        return Ok((vec![Row::new(Part::Scenarios, &name, Some(scenario))], 0));
     }
 
     let mut rows = Vec::new();
     if solution.checkout().edition != Edition::Of2026 {
-        rows.extend(
-            solution
-                .tests()?
-                .iter()
-                .map(|name| Row::new(Part::Course, name, None)),
-        );
+        let tests = solution.tests()?;
+        rows.extend(tests.iter().map(|name| Row::new(Part::Course, name, None)));
+    } else if selection.is_some_and(|name| name == Part::Course.name() || name.starts_with("Test"))
+    {
+        return Err(Failure::usage(
+            "the tester of 2026 starts processes, which cannot share virtual time; try `--run scenarios` or `--run random`",
+        ));
     }
     for (name, text) in SCENARIOS {
         rows.push(Row::new(Part::Scenarios, name, Some(parse(name, text)?)));
     }
     rows.push(Row::new(Part::Random, "random", None));
 
-    let names: Vec<_> = rows.iter().map(|row| row.name.clone()).collect();
-    rows.retain(|row| {
-        let is_in_part = selection.is_none_or(|name| name == row.part.name());
-        selection == Some(&row.name) || (is_in_part && row.needs() <= stage)
-    });
-    if rows.is_empty() {
-        let names = names.iter().map(String::as_str);
-        return Err(Failure::usage(unknown(
-            "test that can run here",
-            selection.unwrap_or_default(),
-            names,
-        )));
+    let is_part = |name: &&str| Part::ALL.iter().any(|part| part.name() == *name);
+    if let Some(name) = selection.filter(|name| !is_part(name)) {
+        return Ok((select_by_name(rows, name)?, 0));
     }
-    Ok(rows)
+
+    rows.retain(|row| selection.is_none_or(|name| name == row.part.name()));
+    let (rows, skipped): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row.needs() <= stage);
+    if rows.is_empty() {
+        return Err(Failure::data("the checkout has no test that can run"));
+    }
+    Ok((rows, skipped.len()))
+}
+
+/// Returns the row with this name, or else the tests whose names contain it, as `go test -run` would.
+fn select_by_name(rows: Vec<Row>, name: &str) -> Result<Vec<Row>, Failure> {
+    let is_exact = rows.iter().any(|row| row.name == name);
+    let is_meant = |row: &Row| {
+        if is_exact {
+            row.name == name
+        } else {
+            row.part == Part::Course && row.name.contains(name)
+        }
+    };
+
+    let (meant, others): (Vec<_>, Vec<_>) = rows.into_iter().partition(is_meant);
+    if meant.is_empty() {
+        let names = others.iter().map(|row| row.name.as_str());
+        let names = names.chain([Part::Course, Part::Scenarios].map(Part::name));
+        return Err(Failure::usage(unknown("test or scenario", name, names)));
+    }
+    Ok(meant)
+}
+
+/// Returns one failure of each of the course's tests, and one of each kind of problem in our own runs.
+fn worth_explaining(rows: &[Row]) -> Vec<(&Row, &FailedRun)> {
+    let tests = rows.iter().filter(|row| row.part == Part::Course);
+    let of_tests = tests.filter_map(|row| Some((row, *row.shortest_failures().first()?)));
+
+    // Random runs come first, because they shrink best.
+    let mut own: Vec<(&Row, &FailedRun)> = Vec::new();
+    for row in rows.iter().rev().filter(|row| row.part != Part::Course) {
+        for run in row.shortest_failures() {
+            if !own
+                .iter()
+                .any(|(_, other)| other.problem.is_like(&run.problem))
+            {
+                own.push((row, run));
+            }
+        }
+    }
+    own.truncate(FINDINGS_MAX);
+    of_tests.take(FINDINGS_MAX).chain(own).collect()
 }
 
 impl Search<'_> {
@@ -232,15 +300,17 @@ impl Search<'_> {
             }
 
             let mut rows = self.rows.lock();
+            let is_only_run = rows.len() == 1 && matches!(self.limit, Limit::Seeds(1));
             let row = &mut rows[position];
             row.time += start.elapsed();
             row.digest = row.digest.wrapping_add(record.digest);
             match outcome {
+                Outcome::Passed if is_only_run => *self.only_run.lock() = Some(record),
                 Outcome::Passed => {}
                 Outcome::Unfinished => row.unfinished += 1,
                 // Go would have interrupted this loop, so it may be correct.
                 Outcome::Failed(Problem::BusyLoop, _) if !self.solution.is_instrumented => {
-                    row.unfinished += 1
+                    row.unfinished += 1;
                 }
                 Outcome::Failed(problem, length) => row.failures.push(FailedRun {
                     seed,
@@ -266,6 +336,7 @@ impl Search<'_> {
     fn next_job(&self) -> Option<(usize, Row, u64)> {
         let mut rows = self.rows.lock();
         let runs_max = match self.limit {
+            _ if self.interrupted.load(Ordering::Relaxed) => 0,
             Limit::Seeds(seeds) => seeds,
             Limit::Time(time) if self.start.elapsed() < time => u64::MAX,
             Limit::Time(_) => 1,
@@ -322,31 +393,8 @@ impl Search<'_> {
         Ok((record, outcome))
     }
 
-    /// Explains one failure of each of the course's tests, and one of each kind of problem in our own runs.
-    fn findings(&self, rows: &[Row]) -> Result<Vec<Finding>, Failure> {
-        let mut findings = Vec::new();
-        let tests = rows.iter().filter(|row| row.part == Part::Course);
-        let failed_tests = tests.filter_map(|row| Some((row, *row.shortest_failures().first()?)));
-        for (row, run) in failed_tests.take(FINDINGS_MAX) {
-            findings.push(self.explain(row, run)?);
-        }
-
-        // Random runs come first, because they shrink best.
-        let mut explained: Vec<&Problem> = Vec::new();
-        for row in rows.iter().rev().filter(|row| row.part != Part::Course) {
-            for run in row.shortest_failures() {
-                let is_new = !explained.iter().any(|other| other.is_like(&run.problem));
-                if is_new && explained.len() < FINDINGS_MAX {
-                    explained.push(&run.problem);
-                    findings.push(self.explain(row, run)?);
-                }
-            }
-        }
-        Ok(findings)
-    }
-
-    /// Shrinks a failed run if that is possible, and repeats it with a detailed record.
-    fn explain(&self, row: &Row, run: &FailedRun) -> Result<Finding, Failure> {
+    /// Shrinks a failed run if that is possible, and repeats it with a detailed record. Returns `None` if it passes now.
+    fn explain(&self, row: &Row, run: &FailedRun) -> Result<Option<Finding>, Failure> {
         let scenario = self.scenario(row, run.seed);
         let scenario = scenario.map(|scenario| self.shrink(row, scenario, &run.problem));
         let detailed_from = run.time.saturating_sub(TEST_TAIL);
@@ -356,23 +404,20 @@ impl Search<'_> {
         };
 
         let Outcome::Failed(problem, length) = outcome else {
-            return Err(Failure::internal(format!(
-                "{} failed with seed {}, but not when it was repeated; does the solution read files or the network?",
-                row.name, run.seed
-            )));
+            return Ok(None);
         };
         let mut trace = Trace::new(&record, length, &problem);
         if scenario.is_none() {
             trace.keep_tail(detailed_from);
         }
-        Ok(Finding {
+        Ok(Some(Finding {
             name: row.name.clone(),
             seed: run.seed,
             scenario,
             problem,
             record,
             trace,
-        })
+        }))
     }
 
     fn shrink(&self, row: &Row, scenario: Scenario, problem: &Problem) -> Scenario {
@@ -381,7 +426,7 @@ impl Search<'_> {
 
         // What a story expects depends on its other lines. Without them, even a correct solution would fail.
         let needs_all_lines = row.part == Part::Scenarios && problem.is_expectation();
-        if is_saved || needs_all_lines {
+        if is_saved || needs_all_lines || self.interrupted.load(Ordering::Relaxed) {
             return scenario;
         }
         shrink::shrink(self.solution, scenario, problem)

@@ -1,6 +1,7 @@
 //! A solution that is built for virtual time. Each run is a process of its own.
 
 use std::fs::File;
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -13,6 +14,7 @@ use crate::checkout::Checkout;
 use crate::overlay::{GO_VERSION, Overlay};
 use crate::plan::{Detail, Plan};
 use crate::record::Record;
+use crate::workdir::Template;
 
 /// Name of the test that starts the driver.
 const DRIVER: &str = "TestRaftlabDriver";
@@ -23,6 +25,7 @@ pub struct Solution {
     checkout: Checkout,
     /// Directory with the program, the overlay, and a directory for each run.
     work: TempDir,
+    template: Template,
     /// False if the build has failed with the edits that interrupt loops and watch the course's tests.
     pub(crate) is_instrumented: bool,
 }
@@ -37,6 +40,7 @@ impl Solution {
         let goroot = find_go(go)?;
         let work = tempfile::Builder::new().prefix("raftlab-").tempdir()?;
         let mut solution = Solution {
+            template: Template::new(&checkout),
             checkout,
             work,
             is_instrumented: true,
@@ -143,11 +147,13 @@ impl Solution {
 
         // The tester of 2025 would write a page of its own after each failure.
         command.env("VIS_ENABLE", "never");
+
+        // Ctrl-C must not reach a run, because it would look like a failure.
+        command.process_group(0);
         command
     }
 
     fn run(&self, command: &mut Command, seed: u64, input: &str) -> Result<Record, Failure> {
-        // Some solutions write log files, so each run gets an empty directory.
         let dir = tempfile::tempdir_in(self.work.path())?;
         let input_path = dir.path().join("raftlab-input");
         let output_path = dir.path().join("raftlab-output");
@@ -155,7 +161,7 @@ impl Solution {
         let output = File::create(&output_path)?;
 
         let status = command
-            .current_dir(dir.path())
+            .current_dir(self.template.fill(dir.path())?)
             .env("TMPDIR", dir.path())
             .env("RAFTLAB_SEED", seed.to_string())
             .stdin(File::open(&input_path)?)
@@ -175,7 +181,7 @@ impl Solution {
 /// Returns a command for Go that the user's settings do not change.
 fn go_command(program: &Path) -> Command {
     let mut go = Command::new(program);
-    go.env_remove("GOROOT");
+    go.process_group(0).env_remove("GOROOT");
     go.envs([
         ("GOTOOLCHAIN", "local"),
         ("GOWORK", "off"),

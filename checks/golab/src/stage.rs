@@ -5,7 +5,7 @@ use raftlab_units::Failure;
 
 use crate::checkout::Edition;
 use crate::plan::{Detail, SNAPSHOTS, has_flag, with_seed};
-use crate::record::Entry;
+use crate::record::{Entry, FIRST_COMMAND};
 use crate::solution::Solution;
 
 /// The parts A to D of the lab. Each needs the ones before it.
@@ -17,39 +17,85 @@ pub enum Stage {
     Snapshots,
 }
 
+/// How far a solution has come.
+#[derive(Clone, Copy)]
+pub struct Reach {
+    pub stage: Stage,
+    /// True if the solution crashed or got stuck before it showed that stage, so that nothing is known of later ones.
+    pub is_broken: bool,
+}
+
+enum Probe {
+    Shown,
+    Absent,
+    Broken,
+}
+
 impl Stage {
     /// Finds the stage of a solution, by running it without faults.
-    pub fn of_solution(solution: &Solution) -> Result<Stage, Failure> {
-        let applies = |entry: &Entry| matches!(entry, Entry::Applied { .. });
-        let saves = |entry: &Entry| {
-            matches!(
-                entry,
-                Entry::Finished {
-                    state_bytes: 1..,
-                    ..
+    pub fn of_solution(solution: &Solution) -> Result<Reach, Failure> {
+        let mut stage = Stage::Elections;
+        for next in [Stage::Replication, Stage::Persistence, Stage::Snapshots] {
+            if next == Stage::Snapshots && solution.checkout().edition == Edition::Until2020 {
+                break;
+            }
+            match next.probe(solution)? {
+                Probe::Shown => stage = next,
+                Probe::Absent => break,
+                // A part that is broken must be tested, and not skipped.
+                Probe::Broken => {
+                    return Ok(Reach {
+                        stage: next,
+                        is_broken: true,
+                    });
                 }
-            )
-        };
-        let compacts = |entry: &Entry| {
-            matches!(
-                entry,
-                Entry::Finished {
-                    snapshot_bytes: 1..,
-                    ..
-                }
-            )
-        };
-        let has_snapshots = solution.checkout().edition > Edition::Until2020;
-
-        Ok(if !shows(solution, "", applies)? {
-            Stage::Elections
-        } else if !shows(solution, "", saves)? {
-            Stage::Replication
-        } else if !has_snapshots || !shows(solution, &format!("{SNAPSHOTS} 2"), compacts)? {
-            Stage::Persistence
-        } else {
-            Stage::Snapshots
+            }
+        }
+        Ok(Reach {
+            stage,
+            is_broken: false,
         })
+    }
+
+    /// Submits a few commands, and looks for signs of this stage.
+    fn probe(self, solution: &Solution) -> Result<Probe, Failure> {
+        let flags = if self == Stage::Snapshots {
+            format!("{SNAPSHOTS} 2")
+        } else {
+            String::new()
+        };
+        let commands = "put x 1\nwait 500ms\n".repeat(5);
+        let text = format!("up 3 {flags}\nexpect leader within 10s\n{commands}wait 2s");
+        let scenario = Scenario::parse("probe", &text).expect("the probe is a scenario");
+
+        let mut result = Probe::Absent;
+        for seed in 1..=3 {
+            let record = solution.play(&with_seed(&scenario, seed), Detail::Trace)?;
+            if record.has(|entry| self.is_shown_by(entry)) {
+                return Ok(Probe::Shown);
+            }
+            if !record.has(|entry| matches!(entry, Entry::Finished { .. })) {
+                result = Probe::Broken;
+            }
+        }
+        Ok(result)
+    }
+
+    /// Returns whether an entry shows that this stage was begun. It need not show that it works.
+    fn is_shown_by(self, entry: &Entry) -> bool {
+        match (self, entry) {
+            (Stage::Replication, Entry::Applied { .. }) => true,
+            (Stage::Replication, Entry::Accepted { index, .. }) => *index > 0,
+            (Stage::Persistence, Entry::Finished { state_bytes, .. }) => *state_bytes > 0,
+            (Stage::Snapshots, Entry::Finished { snapshot_bytes, .. }) => *snapshot_bytes > 0,
+
+            // Without faults, only a snapshot removes the first command from a log.
+            (Stage::Snapshots, Entry::Inspected { commands, .. }) => {
+                commands.iter().any(|command| *command > FIRST_COMMAND)
+                    && !commands.contains(&FIRST_COMMAND)
+            }
+            _ => false,
+        }
     }
 
     /// Returns the stage that one of the course's tests needs. Its name ends with the part, as in `TestBackup3B`.
@@ -80,25 +126,4 @@ impl Stage {
             });
         needs.max().unwrap_or(Stage::Elections)
     }
-}
-
-/// Returns whether a few commands lead to this evidence. A run that crashes or is stuck counts, too, because a part
-/// that is broken must be tested and not skipped.
-fn shows(
-    solution: &Solution,
-    flags: &str,
-    is_evidence: fn(&Entry) -> bool,
-) -> Result<bool, Failure> {
-    let commands = "expect a request succeeds within 10s\n".repeat(5);
-    let text = format!("up 3 {flags}\n{commands}wait 1s");
-    let probe = Scenario::parse("probe", &text).expect("the probe is a scenario");
-
-    for seed in 1..=3 {
-        let record = solution.play(&with_seed(&probe, seed), Detail::Verdict)?;
-        let has_ended_well = record.has(|entry| matches!(entry, Entry::Finished { .. }));
-        if record.has(is_evidence) || !has_ended_well {
-            return Ok(true);
-        }
-    }
-    Ok(false)
 }

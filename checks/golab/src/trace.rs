@@ -15,6 +15,9 @@ use crate::record::{Entry, Links, Place, Record, Sent, Server};
 /// What a server does within so many microseconds belongs to one step.
 const STEP_WINDOW: u64 = 500;
 
+/// If a server gets two messages within so many microseconds, either may have caused what it does next.
+const SIMULTANEOUS: u64 = 100;
+
 /// A message that takes so many microseconds is late.
 const LATE: u64 = 100_000;
 
@@ -53,6 +56,8 @@ pub struct Step {
     pub sent: Vec<u64>,
     /// Pauses that ended since the server's previous step, with their durations.
     pub pauses: Vec<(Place, u64)>,
+    /// True if this step may have caused the changes of a later one.
+    may_be_cause: bool,
 }
 
 #[derive(Default, PartialEq)]
@@ -76,6 +81,8 @@ pub enum Change {
     Votes(Server),
     Stores(Vec<u64>),
     Deletes(Vec<u64>),
+    /// The server answers a request with success, but does not hold these of its commands.
+    AcknowledgesWithout(Vec<u64>),
     /// The commands are applied at consecutive indexes, from this one.
     Applies {
         index: i64,
@@ -101,6 +108,8 @@ struct Builder {
     accepted: BTreeMap<u64, (u64, u64)>,
     /// Commands that each server holds.
     held: BTreeMap<Server, Vec<u64>>,
+    /// Commands in each message.
+    carried: BTreeMap<u64, Vec<u64>>,
 }
 
 pub fn name(server: Server) -> String {
@@ -316,13 +325,45 @@ impl Builder {
             is_heartbeat: false,
         };
         self.messages.insert(sent.id, (time, message));
+        self.carried.insert(sent.id, sent.commands.clone());
+        self.current(time, sent.server).sent.push(sent.id);
 
-        // The lab's interface does not show votes, but nearly all solutions use the paper's `voteGranted`.
-        let step = self.current(time, sent.server);
-        step.sent.push(sent.id);
-        if sent.text.to_lowercase().contains("granted=true") {
-            step.push(sent.server, Change::Votes(sent.to));
+        // The lab's interface does not show what a reply means, but nearly all solutions use the paper's names.
+        let fields = sent.text.to_lowercase();
+        if fields.contains("granted=true") {
+            self.change(time, sent.server, Some(Change::Votes(sent.to)), |_| {});
         }
+        let missing = self.missing(sent.server, sent.answers);
+        if fields.contains("success=true") && !missing.is_empty() {
+            self.change(
+                time,
+                sent.server,
+                Some(Change::AcknowledgesWithout(missing)),
+                |_| {},
+            );
+        }
+    }
+
+    /// Returns the commands of a message that a server neither holds nor has applied, as far as its log can be seen.
+    fn missing(&self, server: Server, message: u64) -> Vec<u64> {
+        let is_any_log_visible = self.held.values().any(|commands| !commands.is_empty());
+        let (Some(held), Some(carried), true) = (
+            self.held.get(&server),
+            self.carried.get(&message),
+            is_any_log_visible,
+        ) else {
+            return Vec::new();
+        };
+
+        let applied = self.states[&server].applied;
+        let is_missing = |command: &u64| {
+            let is_unapplied = self
+                .accepted
+                .get(command)
+                .is_some_and(|(index, _)| *index > applied);
+            is_unapplied && !held.contains(command)
+        };
+        carried.iter().copied().filter(is_missing).collect()
     }
 
     fn begin(&mut self, time: u64, server: Server, cause: Cause) {
@@ -504,8 +545,35 @@ fn join_link_changes(steps: Vec<Step>) -> Vec<Step> {
     joined
 }
 
+/// Marks the replies that arrive together with one after which a server's role changes. The driver notices a new role
+/// a moment later, and cannot tell which of them was the cause.
+fn mark_possible_causes(steps: &mut [Step]) {
+    for position in 0..steps.len() {
+        let (earlier, rest) = steps.split_at_mut(position);
+        let step = &rest[0];
+        let changes_role = step
+            .changes
+            .iter()
+            .any(|(_, change)| matches!(change, Change::Role(..)));
+        if !changes_role || step.delivered().is_none() {
+            continue;
+        }
+
+        let recent = earlier
+            .iter_mut()
+            .rev()
+            .take_while(|other| other.time + SIMULTANEOUS > step.time);
+        for other in
+            recent.filter(|other| other.server == step.server && other.delivered().is_some())
+        {
+            other.may_be_cause = true;
+        }
+    }
+}
+
 /// Leaves out the steps that change nothing, and joins those that belong together.
-fn condense(steps: Vec<Step>) -> Vec<Step> {
+fn condense(mut steps: Vec<Step>) -> Vec<Step> {
+    mark_possible_causes(&mut steps);
     let needed: BTreeSet<_> = steps
         .iter()
         .filter(|step| step.matters())
@@ -587,7 +655,7 @@ impl Step {
     }
 
     fn matters(&self) -> bool {
-        !self.changes.is_empty() || matches!(self.cause, Cause::Links(_))
+        !self.changes.is_empty() || self.may_be_cause || matches!(self.cause, Cause::Links(_))
     }
 
     fn is_timeout(&self) -> bool {

@@ -72,6 +72,7 @@ fn assemble(name: &str, tools: &Path) -> PathBuf {
     let _ = fs::remove_dir_all(&checkout);
     copy(&repository().join("checks/golab/tests/lab"), &root);
     copy(&tools.join("etcd-raft"), &root.join("etcd"));
+    fs::create_dir(root.join("logs")).unwrap();
     fs::write(
         root.join("etcd/planted.go"),
         "package raft\nvar CommitsOldTerms bool\n",
@@ -261,6 +262,20 @@ fn debug_output_does_not_change_a_run() {
 }
 
 #[test]
+fn a_log_file_is_shown_and_not_written_into_the_checkout() {
+    let Some(run) = run("log-file", "--run replication --seed 1") else {
+        return;
+    };
+    run.assert(3, &["output.txt"]);
+    assert!(
+        fs::read_to_string(run.out.join("output.txt"))
+            .unwrap()
+            .contains("n2 process 5000000")
+    );
+    assert!(!temporary("common/course/src/logs/raft.log").exists());
+}
+
+#[test]
 fn a_random_failure_is_shrunk_shown_and_repeated() {
     let Some(first) = run("skip-entry", "--run random --seeds 2 --course-faults") else {
         return;
@@ -269,7 +284,7 @@ fn a_random_failure_is_shrunk_shown_and_repeated() {
         12,
         &[
             "random, order of applied entries",
-            "applied index 4 when its service was at index 2",
+            "applied index 4 when its service expected index 3",
         ],
     );
     assert!(!first.text.contains("beyond the course's"));
@@ -322,6 +337,7 @@ fn crashes_and_deadlocks_name_their_line() {
     let cases = [
         ("panic", "index out of range"),
         ("fatal", "giving up"),
+        ("hoard", "more than 1 GiB"),
         ("deadlock", "[sync.Mutex.Lock] at"),
     ];
     for (planted, phrase) in cases {
@@ -365,14 +381,15 @@ fn a_solution_is_tested_for_what_it_has() {
     early.assert(
         3,
         &[
-            "elections only",
+            "elections at most",
+            "6 tests and scenarios of later parts were skipped",
             "failed: TestElection3A",
             "0 of 2 runs failed: election",
         ],
     );
     run("no-snapshots", "--seeds 2")
         .unwrap()
-        .assert(3, &["it saves no snapshots"]);
+        .assert(3, &["it takes no snapshots"]);
 }
 
 #[test]

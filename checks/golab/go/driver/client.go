@@ -45,11 +45,18 @@ func (c *client) submit(in *instance, w write) {
 	record("submitted", fields{"server": in.server})
 	c.cluster.call(in, "Start", func() {
 		if index, term, isLeader := in.raft.Start(command); isLeader {
-			record("accepted", fields{"server": in.server, "command": command, "index": index, "term": term})
+			recordAccepted(in, command, index, term)
 		}
 	})
 	c.cluster.inspect(in)
 	in.touch()
+}
+
+// recordAccepted records what Start has promised. In the course's skeleton, it returns -1 and true.
+func recordAccepted(in *instance, command, index, term int) {
+	if min(command, index, term) >= 0 {
+		record("accepted", fields{"server": in.server, "command": command, "index": index, "term": term})
+	}
 }
 
 func (c *client) noteApplied(index int, command any) {

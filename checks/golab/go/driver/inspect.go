@@ -45,8 +45,8 @@ func (in *instance) inspect() {
 // messageCount is the number of messages that were recorded.
 var messageCount int
 
-// recordSent records a message, and returns its id.
-func recordSent(from, to int, name string, content reflect.Value) int {
+// recordSent records a message, and returns its id. A reply names the request that it answers.
+func recordSent(from, to int, name string, content reflect.Value, answers int) int {
 	messageCount++
 	record("sent", fields{
 		"id":       messageCount,
@@ -55,6 +55,7 @@ func recordSent(from, to int, name string, content reflect.Value) int {
 		"name":     name,
 		"text":     describe(content),
 		"commands": commandsIn(content),
+		"answers":  answers,
 	})
 	return messageCount
 }

@@ -52,6 +52,9 @@ type network struct {
 
 	// If this is not 0, no leader reaches this server, so it starts elections until it wins.
 	favorite int
+
+	// If this is true, only the favorite's requests get through.
+	silencesOthers bool
 }
 
 func newNetwork(c *cluster) *network {
@@ -108,7 +111,9 @@ func (n *network) call(end *labrpc.ClientEnd, name string, args, reply any) bool
 	outward := n.link(caller.server, route.to)
 	caller.touch()
 
-	if route.to == n.favorite && caller.isLeader {
+	isHidden := route.to == n.favorite && caller.isLeader
+	isSilenced := n.silencesOthers && caller.server != n.favorite
+	if isHidden || isSilenced {
 		time.Sleep(outward.upTo(courseRequestDelayMax))
 		return false
 	}
@@ -125,7 +130,7 @@ func (n *network) call(end *labrpc.ClientEnd, name string, args, reply any) bool
 	}
 	request := reflect.New(handler.Type().In(0))
 	n.copier.copy(args, request.Interface())
-	requestID := n.recordSent(caller, callee, method, request)
+	requestID := n.recordSent(caller, callee, method, request, 0)
 	time.Sleep(n.requestDelay(outward))
 	if outward.drops() || !callee.isAlive {
 		return false
@@ -139,7 +144,7 @@ func (n *network) call(end *labrpc.ClientEnd, name string, args, reply any) bool
 	}
 
 	// The reply travels. Once it has left, it arrives, whatever happens to the link or to the callee.
-	replyID := n.recordSent(callee, caller, method+"Reply", response)
+	replyID := n.recordSent(callee, caller, method+"Reply", response, requestID)
 	time.Sleep(back.delay())
 	n.recordDelivered(replyID, caller)
 	n.copier.copy(response.Interface(), reply)
@@ -184,11 +189,11 @@ func (n *network) handle(caller, callee *instance, handler, request reflect.Valu
 }
 
 // recordSent records a message if the record is detailed, and returns its id.
-func (n *network) recordSent(from, to *instance, name string, content reflect.Value) int {
+func (n *network) recordSent(from, to *instance, name string, content reflect.Value, answers int) int {
 	if !n.cluster.plan.IsDetailed {
 		return 0
 	}
-	return recordSent(from.server, to.server, name, content)
+	return recordSent(from.server, to.server, name, content, answers)
 }
 
 func (n *network) recordDelivered(id int, to *instance) {

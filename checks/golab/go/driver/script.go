@@ -12,8 +12,8 @@ const (
 	// The course's tester submits a command again after this time.
 	retryAfter = 2 * time.Second
 
-	// A scenario is given up if the server that it wants as leader is not elected within this time.
-	moveLeaderWait = 60 * time.Second
+	// Each of the two ways to get a certain server elected is tried for this long.
+	moveLeaderWait = 30 * time.Second
 )
 
 // step is a line of a scenario. src/plan.rs says which action has which fields.
@@ -164,13 +164,23 @@ func (c *cluster) isHealthy() bool {
 // other leaders send to this server until it has won an election.
 func (c *cluster) moveLeader(server int) bool {
 	c.network.favorite = server
-	defer func() { c.network.favorite = 0 }()
+	defer func() {
+		c.network.favorite = 0
+		c.network.silencesOthers = false
+	}()
 
 	in := c.latest[server]
-	return await(moveLeaderWait, func() bool {
+	isElected := func() bool {
 		reachable, following := c.followers(in)
 		return in.isLeader && following == reachable && 2*following > len(c.servers)
-	})
+	}
+	if await(moveLeaderWait, isElected) {
+		return true
+	}
+
+	// With pre-vote, servers give no vote as long as they hear from a leader.
+	c.network.silencesOthers = true
+	return await(moveLeaderWait, isElected)
 }
 
 // followers counts the servers that an instance can talk to, itself included, and those of them that are in its term.

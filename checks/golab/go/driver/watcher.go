@@ -70,6 +70,7 @@ func (w *watcher) isDetailed() bool {
 func (w *watcher) WrapMake(pointer any) {
 	variable := reflect.ValueOf(pointer).Elem()
 	makeRaft := reflect.ValueOf(variable.Interface())
+	setHooks(nil, newPauses(plan{}, makeRaft).inBusyLoop)
 
 	variable.Set(reflect.MakeFunc(makeRaft.Type(), func(arguments []reflect.Value) []reflect.Value {
 		ends := arguments[0].Interface().([]*labrpc.ClientEnd)
@@ -141,8 +142,8 @@ func (w *watcher) Start(receiver, command any, start func(any) (int, int, bool))
 	defer setInstance(setInstance(in.id))
 	w.record("submitted", fields{"server": in.server})
 	index, term, isLeader = start(command)
-	if number, isNumber := command.(int); isLeader && isNumber && min(number, index, term) >= 0 {
-		w.record("accepted", fields{"server": in.server, "command": number, "index": index, "term": term})
+	if number, isNumber := command.(int); w.isRecording && isLeader && isNumber {
+		recordAccepted(in, number, index, term)
 	}
 	return index, term, isLeader
 }
@@ -186,7 +187,7 @@ func (w *watcher) Sent(call any, end *labrpc.ClientEnd, name string, args any) {
 	w.look(route.from, !isCampaigning && hasTerm, term)
 
 	if w.isDetailed() {
-		id := recordSent(route.from.server, route.to, method, request)
+		id := recordSent(route.from.server, route.to, method, request, 0)
 		w.calls[call] = &watchedCall{route.from, method, id}
 	}
 }
@@ -206,7 +207,7 @@ func (w *watcher) Handling(call any, receiver, reply reflect.Value) (done func()
 	return func() {
 		w.look(callee, false, 0)
 		if watched != nil {
-			watched.messageID = recordSent(callee.server, watched.caller.server, watched.method+"Reply", reply)
+			watched.messageID = recordSent(callee.server, watched.caller.server, watched.method+"Reply", reply, watched.messageID)
 		}
 	}
 }

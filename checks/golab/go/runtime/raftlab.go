@@ -21,11 +21,16 @@ const (
 	labMicrosecond = 1000
 	labMillisecond = 1000 * labMicrosecond
 
-	// A run that takes more steps is given up, with this exit code.
+	// A run that takes more steps or writes more often is given up, with this exit code.
 	labStepsMax         = 10_000_000
+	labWritesMax        = 3_000_000
 	labExitTooManySteps = 3
 
-	labStepsPerCollection = 20_000
+	// Garbage is collected when the heap has doubled and grown by this much.
+	labGarbageMin = 32 << 20
+
+	// A run that needs a larger heap crashes.
+	labHeapMax = 1 << 30
 
 	// A goroutine that polls this often without blocking is in a busy loop.
 	labPollsMax = 1000
@@ -39,9 +44,10 @@ var lab struct {
 	start int64
 	steps uint64
 
-	// Number of steps when the watchdog last looked, and at the last garbage collection.
-	stepsAtAlarm      uint64
-	stepsAtCollection uint64
+	// Number of steps when the watchdog last looked.
+	stepsAtAlarm uint64
+
+	writes int
 
 	runnable      [1 << 20]guintptr
 	runnableCount int
@@ -216,12 +222,20 @@ func labBeforeLock(pc uintptr) {
 		lab.beforeLock(pc)
 	}
 	goyield()
+	labCollectGarbage()
+}
 
-	// A collection can shift the rest of a run. So its time depends on the steps alone, and not on the
-	// heap, which grows with every line of output.
-	if lab.steps > lab.stepsAtCollection+labStepsPerCollection {
-		lab.stepsAtCollection = lab.steps
+// labCollectGarbage collects garbage if there is much of it. That takes no step and no virtual time.
+func labCollectGarbage() {
+	if gcController.heapLive.Load() > 2*gcController.heapMarked+labGarbageMin {
 		GC()
+	}
+}
+
+// labBeforeGrowth ends a run that would use up the machine's memory.
+func labBeforeGrowth(pages uintptr) {
+	if gcController.heapLive.Load()+uint64(pages*pageSize) > labHeapMax {
+		throw("the run needs more than 1 GiB of memory")
 	}
 }
 
@@ -247,6 +261,7 @@ func labRestAfter(polls uint32) {
 		lab.inBusyLoop()
 	}
 	timeSleep(labMillisecond)
+	labCollectGarbage()
 	gp.labPolls = labPollsMax
 }
 
@@ -266,6 +281,11 @@ func labRandom() uint64 {
 
 // labStamp returns the header of a piece of output: the time in microseconds, and 16 bits for its author.
 func labStamp() uint64 {
+	lab.writes++
+	if lab.writes > labWritesMax {
+		exit(labExitTooManySteps)
+	}
+
 	mp := getg().m
 	author := uint16(labRuntimeAuthor)
 	if mp.curg != nil && mp.dying == 0 && !lab.isReporting {

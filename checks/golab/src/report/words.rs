@@ -7,7 +7,7 @@ use raftlab_viewer::stream::Role;
 
 use crate::judge::Problem;
 use crate::random::Extra;
-use crate::record::{Goroutine, Links, Place, Server};
+use crate::record::{Entry, FIRST_COMMAND, Goroutine, Links, Place, Server};
 use crate::search::Finding;
 use crate::trace::{Cause, Change, Step, list, name};
 
@@ -66,7 +66,10 @@ pub fn description(problem: &Problem) -> String {
             index,
             previous,
         } => {
-            format!("n{server} applied index {index} when its service was at index {previous}")
+            format!(
+                "n{server} applied index {index} when its service expected index {}",
+                previous + 1
+            )
         }
 
         Problem::WrongSnapshot {
@@ -142,17 +145,39 @@ pub fn remarks(finding: &Finding) -> String {
         return format!("{naming} Terms and roles are guessed from your structures and messages.");
     };
 
+    let mut remarks = vec![format!(
+        "{naming} Each `put` submits a number, from {FIRST_COMMAND}."
+    )];
+    remarks.extend(unpromised(finding).filter(|_| finding.problem.is_expectation()));
+
     let extras: Vec<_> = Extra::ALL
         .into_iter()
         .filter(|extra| extra.is_in(scenario))
         .collect();
-    if extras.is_empty() {
-        return naming.to_string();
+    if !extras.is_empty() {
+        remarks.push(format!(
+            "This run has faults that the course's tester never injects: {}.",
+            extra_names(&extras)
+        ));
     }
-    format!(
-        "{naming} This run has faults that the course's tester never injects: {}.",
-        extra_names(&extras)
-    )
+    remarks.join(" ")
+}
+
+/// Returns a sentence about the first command that was applied at an index which `Start` did not return for it.
+fn unpromised(finding: &Finding) -> Option<String> {
+    let record = &finding.record;
+    record.entries.iter().find_map(|(_, entry)| {
+        let Entry::Applied { server, index, command } = entry else {
+            return None;
+        };
+        let is_promise = |other: &Entry| match other {
+            Entry::Accepted { command: number, index: promised, .. } => {
+                promised.cast_signed() == *index && number.to_string() == *command
+            }
+            _ => false,
+        };
+        (!record.has(is_promise)).then(|| format!("n{server} applied `{command}` at index {index}, but no call of Start has promised that."))
+    })
 }
 
 pub fn extra_names(extras: &[Extra]) -> String {
@@ -245,6 +270,10 @@ fn phrase(change: &Change) -> String {
 
         Change::Stores(commands) => format!("stores {}", list(commands)),
         Change::Deletes(commands) => format!("no longer has {}", list(commands)),
+        Change::AcknowledgesWithout(commands) => format!(
+            "answers with success, but does not store {}",
+            list(commands)
+        ),
         Change::Applies { index, commands } => {
             let preposition = if commands.len() == 1 { "at" } else { "from" };
             format!("applies {} {preposition} index {index}", list(commands))

@@ -8,6 +8,7 @@ use raftlab_cli::console::{Console, fit, rerun};
 use raftlab_cli::rundir::RunDir;
 use raftlab_cli::{Common, WriteOut};
 use raftlab_golab::{Checkout, Finding, Limit, Options, Solution, report};
+use raftlab_live::supervise;
 use raftlab_units::shell::quoted;
 use raftlab_units::{Failure, duration_or_seconds};
 
@@ -23,7 +24,7 @@ pub struct TestArgs {
     /// Checkout of the lab. No file in it is changed
     #[arg(value_name = "CHECKOUT")]
     checkout: PathBuf,
-    /// Run only this: `course`, `scenarios`, `random`, the name of a test or a scenario, or a scenario file. With
+    /// Run only this: `course`, `scenarios`, `random`, a test or a part of its name, a scenario, or a scenario file. With
     /// --seed, it runs once
     #[arg(long, value_name = "NAME")]
     run: Option<String>,
@@ -43,6 +44,7 @@ pub struct TestArgs {
 
 pub fn test(args: &TestArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
     let checkout = Checkout::find(&args.checkout)?;
+    let interrupted = supervise::interrupted()?;
     console.note("building your solution; the first time, this takes half a minute");
     let solution = Solution::build(checkout, args.go.as_deref())?;
 
@@ -56,18 +58,19 @@ pub fn test(args: &TestArgs, common: &Common, console: &Console) -> Result<u8, F
             None => Limit::Time(args.duration),
         },
         has_only_course_faults: args.course_faults,
+        interrupted,
     };
     let results = raftlab_golab::search(&solution, &options, &|text| {
         console.progress(|| text.to_string());
     })?;
 
     let mut text = fit(&report::overview(solution.checkout(), &results));
+    if let Some(output) = report::output_of_only_run(&results).filter(|output| !output.is_empty()) {
+        let file = create_dir(args, common)?.write("output.txt", &output)?;
+        text = format!("{text}\noutput  {}\n", file.display());
+    }
     if !results.findings.is_empty() {
-        // By default, files go to `runs/`, which must not appear in the checkout.
-        let is_in_checkout = std::env::current_dir()?.starts_with(args.checkout.canonicalize()?);
-        let elsewhere = std::env::temp_dir().join(format!("raftlab-test-{}", std::process::id()));
-        let out = common.out.clone().or(is_in_checkout.then_some(elsewhere));
-        let dir = RunDir::create(out.as_deref(), "test")?;
+        let dir = create_dir(args, common)?;
         for (number, finding) in (1..).zip(&results.findings) {
             text += &fit(&report::finding(finding));
             text += &save(finding, number, &dir, args)?;
@@ -80,6 +83,14 @@ pub fn test(args: &TestArgs, common: &Common, console: &Console) -> Result<u8, F
     }
     console.print(&text);
     Ok(results.verdict().exit())
+}
+
+/// Creates the directory for our files. By default, that is in `runs/`, which must not appear in the checkout.
+fn create_dir(args: &TestArgs, common: &Common) -> Result<RunDir, Failure> {
+    let is_in_checkout = std::env::current_dir()?.starts_with(args.checkout.canonicalize()?);
+    let elsewhere = std::env::temp_dir().join(format!("raftlab-test-{}", std::process::id()));
+    let out = common.out.clone().or(is_in_checkout.then_some(elsewhere));
+    RunDir::create(out.as_deref(), "test")
 }
 
 /// Writes the files of a finding. Returns the lines that name them, and the command that repeats the run.

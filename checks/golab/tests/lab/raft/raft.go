@@ -70,6 +70,13 @@ func Make(peers []*labrpc.ClientEnd, me int, persister *Persister, applyCh chan 
 		Logger:                    &etcd.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
 	})
 
+	if planted == "log-file" {
+		file, err := os.Create("../logs/raft.log")
+		if err != nil {
+			panic(err)
+		}
+		log.New(file, "", 0).Println("process", os.Getpid())
+	}
 	if planted == "spin" {
 		isReady := false
 		go func() { isReady = true }()
@@ -195,11 +202,14 @@ func (rf *Raft) Start(command any) (index, term int, isLeader bool) {
 	if planted == "chatty" || planted == "skip-entry" {
 		log.Printf("proposing %v", command)
 	}
+	if planted == "only-elections" {
+		return -1, -1, true
+	}
 	rf.with(func() {
 		last, _ := rf.storage.LastIndex()
 		index = int(last) + 1
 		term = int(rf.node.BasicStatus().Term)
-		isLeader = planted != "only-elections" && rf.node.Propose([]byte(strconv.Itoa(command.(int)))) == nil
+		isLeader = rf.node.Propose([]byte(strconv.Itoa(command.(int)))) == nil
 	})
 	return index, term, isLeader
 }
@@ -212,6 +222,8 @@ func (rf *Raft) Snapshot(index int, snapshot []byte) {
 		snapshot[len(snapshot)] = 0 // planted: panic
 	case "fatal":
 		log.Fatal("giving up") // planted: fatal
+	case "hoard":
+		snapshot = make([]byte, 2<<30) // planted: hoard
 	case "deadlock":
 		rf.mu.Lock()
 	case "wrong-snapshot":

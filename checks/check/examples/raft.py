@@ -93,4 +93,5 @@ for line in sys.stdin:
         node.input(request["input"])
     elif request["op"] == "restart":
         node.restart()
-    print(json.dumps(node.view() if request["op"] == "view" else {"send": outbox}), flush=True)
+    is_view = request["op"] == "view"  # Each batch of requests ends with "view", so that is the time to flush.
+    print(json.dumps(node.view() if is_view else {"send": outbox}), flush=is_view)

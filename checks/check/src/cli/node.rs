@@ -56,6 +56,9 @@ pub struct NodeArgs {
     /// After a violation, go on until no other property has been violated for this long
     #[arg(long, value_name = "TIME", value_parser = duration_or_seconds, default_value = "15s")]
     pub keep_going: Duration,
+    /// Do not check the properties whose names contain this text, such as a rule that your Raft changes on purpose
+    #[arg(long, value_name = "TEXT")]
+    pub skip: Vec<String>,
     /// Time within which the program must answer each request
     #[arg(long, value_name = "TIME", value_parser = duration_or_seconds, default_value = "10s")]
     pub answer_timeout: Duration,

@@ -3,39 +3,43 @@
 //! | modules | purpose |
 //! |---|---|
 //! | `protocol`, `process`, `program` | talk to the process, and remember its answers |
-//! | `properties` | what must hold, and what should be reached |
+//! | `properties`, `rules`, `recovery` | what must hold, and what should be reached |
 //! | `remote`, `search` | exhaustive searches by the explorer |
-//! | `execution`, `archive`, `walks` | guided random walks |
-//! | `findings`, `summary` | the results of both |
+//! | `execution`, `archive`, `swarm`, `walks` | guided random walks |
+//! | `findings`, `counterexample`, `summary` | the results of both |
 
 mod archive;
+mod counterexample;
 mod execution;
 mod findings;
 mod process;
 mod program;
 mod properties;
 mod protocol;
+mod recovery;
 mod remote;
+mod rules;
 mod search;
 mod summary;
+mod swarm;
 mod walks;
 
 use std::io::IsTerminal;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 
 use raftlab_cli::WriteOut;
 use raftlab_cli::console::{fit, open_in_browser};
 use raftlab_cli::rundir::RunDir;
-use raftlab_explorer::Discovery;
 use raftlab_units::{Failure, Verdict};
 use raftlab_viewer::stream::Stream;
 use serde_json::{Value, json};
 
+use self::counterexample::Confirmed;
 use self::findings::{Finding, Findings};
 use self::process::Fault;
 use self::program::{Identity, Program};
-use self::remote::{Cluster, Setup};
+use self::remote::Setup;
 use self::search::{Bounds, Searcher};
 use self::summary::Summary;
 use super::Context;
@@ -52,6 +56,7 @@ const LARGER_CLUSTERS: [(u64, usize); 2] = [(4, 1), (5, 3)];
 
 /// Explores the program, and prints the result.
 pub(super) fn node(args: &NodeArgs, context: &Context) -> Result<u8, Failure> {
+    check_skipped(args)?;
     let dir = RunDir::create(context.common.out.as_deref(), "node")?;
     let program = Program::new(args, args.servers.unwrap_or(SERVERS), Identity::View);
     search::audit(&program).map_err(Failure::data)?;
@@ -71,12 +76,17 @@ pub(super) fn node(args: &NodeArgs, context: &Context) -> Result<u8, Failure> {
             lines.extend(summary.caveats());
             summary.conclude()
         }
-        Some(crash) if crash.message.is_some() => return Err(Failure::data(describe(crash))),
+        Some(crash) if crash.discovery.message.is_some() => {
+            return Err(Failure::data(crash.describe()));
+        }
         Some(gravest) => {
             lines.extend(failure.map(|why| format!("note    the check has ended early: {why}")));
             json["violation"] = violation_json(gravest);
             json["violations"] = violations.iter().map(violation_json).collect();
-            (Verdict::Violated, violations.iter().map(describe).collect())
+            (
+                Verdict::Violated,
+                violations.iter().map(Confirmed::describe).collect(),
+            )
         }
     };
 
@@ -89,6 +99,18 @@ pub(super) fn node(args: &NodeArgs, context: &Context) -> Result<u8, Failure> {
         context.console.print(&fit(&lines.join("\n")));
     }
     context.finish(&dir, json, verdict)
+}
+
+/// Fails if a text of `--skip` is in the name of no property.
+fn check_skipped(args: &NodeArgs) -> Result<(), Failure> {
+    for text in &args.skip {
+        if properties::named(std::slice::from_ref(text)).is_empty() {
+            return Err(Failure::usage(format!(
+                "--skip: no property has `{text}` in its name. checks/check/NODE.md lists the properties"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// Searches the bounds of `--max`. Without them, searches in stages, and takes random walks at the same time.
@@ -110,9 +132,10 @@ fn explore<'a>(
 
         // The walks have a thread of their own, so that neither they nor the stages can starve the other.
         let seed = context.seed;
+        let (enough, has_enough_walks) = mpsc::channel();
         std::thread::scope(|scope| {
-            let walker = scope.spawn(|| walks::run(&clusters, seed, findings, console));
-            let search = searcher.stages();
+            let walker = scope.spawn(|| walks::run(&clusters, seed, enough, findings, console));
+            let search = searcher.stages(&has_enough_walks);
             (search, Some(walker.join().expect("walks do not panic")))
         })
     } else {
@@ -125,6 +148,7 @@ fn explore<'a>(
         search,
         walked,
         offered: program.inputs(),
+        shows_votes: program.shows_votes(),
     }
 }
 
@@ -134,7 +158,7 @@ fn show_all(
     dir: &RunDir,
     args: &NodeArgs,
     context: &Context,
-) -> Result<Vec<Discovery<Cluster>>, Failure> {
+) -> Result<Vec<Confirmed>, Failure> {
     let mut violations = Vec::new();
     for (number, finding) in (1..).zip(findings.gravest_first()) {
         let (violation, stream) = confirm(&finding, args)?;
@@ -154,11 +178,13 @@ fn show_all(
 }
 
 /// Repeats a finding in new processes, without relying on views. Returns the violation, and its events.
-fn confirm(finding: &Finding, args: &NodeArgs) -> Result<(Discovery<Cluster>, Stream), Failure> {
+fn confirm(finding: &Finding, args: &NodeArgs) -> Result<(Confirmed, Stream), Failure> {
     let program = Program::new(args, finding.servers, Identity::Past);
-    match execution::confirm(finding, &program) {
+    match counterexample::confirm(finding, &program) {
         Ok(Some(violation)) => {
-            let stream = violation.stream(&Setup::new(&program).cluster().restarts(1));
+            let stream = violation
+                .discovery
+                .stream(&Setup::new(&program).cluster().restarts(1));
             Ok((violation, stream))
         }
         Ok(None) => Err(Failure::data(format!(
@@ -171,9 +197,9 @@ fn confirm(finding: &Finding, args: &NodeArgs) -> Result<(Discovery<Cluster>, St
 }
 
 /// Prints the steps to a violation, and the path of the page that plays them.
-fn show(violation: &Discovery<Cluster>, stream: &Stream, page: &Path, context: &Context) {
+fn show(violation: &Confirmed, stream: &Stream, page: &Path, context: &Context) {
     let mark = mark(Verdict::Violated, &context.console);
-    let description = describe(violation);
+    let description = violation.describe();
     let headline = description.lines().next().unwrap_or_default();
     let mut lines = vec![format!("{mark} {headline}\n")];
 
@@ -204,15 +230,6 @@ fn show(violation: &Discovery<Cluster>, stream: &Stream, page: &Path, context: &
     context.print(WriteOut::Table, &text);
 }
 
-/// Returns a sentence about a violation. For a crash, the last lines that the program has printed follow it.
-fn describe(violation: &Discovery<Cluster>) -> String {
-    let steps = violation.path.len();
-    match &violation.message {
-        Some(crash) => format!("in step {steps}, {crash}"),
-        None => format!("“{}” is violated in step {steps}", violation.property),
-    }
-}
-
-fn violation_json(violation: &Discovery<Cluster>) -> Value {
-    json!({"property": violation.property, "steps": violation.path.len()})
+fn violation_json(violation: &Confirmed) -> Value {
+    json!({"property": violation.discovery.property, "steps": violation.step})
 }

@@ -5,8 +5,9 @@
 //! leaves out the messages, the ids of the servers and the absolute terms, which would make nearly every state look new.
 
 use std::collections::HashMap;
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
+use std::hash::{BuildHasher, Hash};
 
+use foldhash::quality::FixedState;
 use raftlab_explorer::raft::Role;
 use raftlab_explorer::walk::Rng;
 
@@ -14,9 +15,12 @@ use super::execution::{Execution, Server};
 
 /// Share of the walks that start with 0, 1, 2 and more different entries in the logs. There are far more states with many
 /// entries, but most bugs need only a few.
-const WEIGHTS_BY_ENTRIES: [usize; 9] = [1, 2, 6, 6, 4, 3, 2, 1, 1];
+const WEIGHTS_BY_ENTRIES: [usize; 8] = [1, 2, 6, 12, 10, 4, 2, 1];
 /// Number of steps beyond which an execution is not kept.
 const STEPS_MAX: usize = 150;
+/// Number of terms without an entry beyond which an execution is not kept. Such terms add little, but make all later
+/// steps new to the cache.
+const IDLE_TERMS_MAX: u64 = 2;
 /// One in this many executions replaces a shorter one with the same abstract state, because it has other messages in flight.
 const REPLACE_ONE_IN: usize = 16;
 
@@ -27,11 +31,13 @@ pub struct Archive<'a> {
 }
 
 /// The abstract state of a cluster.
-pub struct Abstract {
+struct Abstract {
     /// Number of different entries in the logs.
-    pub entries: usize,
+    entries: usize,
     /// Highest term of a server.
-    pub term: u64,
+    term: u64,
+    /// Number of terms up to that one of which no log has an entry.
+    idle_terms: u64,
     /// Hash of the logs, of which servers have lost entries, and of how many entries are committed.
     logs: u64,
     /// Hash of the logs with the roles, terms, votes, commit indexes and the progress of the servers.
@@ -39,14 +45,18 @@ pub struct Abstract {
 }
 
 impl<'a> Archive<'a> {
-    /// Keeps an execution if its abstract `state` is new, or if it is a better way there.
-    pub fn offer(&mut self, execution: &Execution<'a>, state: &Abstract, rng: &mut Rng) {
-        if execution.path.len() > STEPS_MAX {
+    /// Keeps an execution if its abstract state is new, or if it is a better way there.
+    pub fn offer(&mut self, execution: &Execution<'a>, rng: &mut Rng) {
+        let state = Abstract::of(execution);
+        let is_too_large = execution.path.len() > STEPS_MAX
+            || state.entries >= WEIGHTS_BY_ENTRIES.len()
+            || state.idle_terms > IDLE_TERMS_MAX;
+        if is_too_large {
             return;
         }
 
-        let level = state.entries.min(WEIGHTS_BY_ENTRIES.len() - 1);
-        let with_same_logs = self.by_entries[level].get_or_insert(state.logs, Pool::default);
+        let with_same_logs =
+            self.by_entries[state.entries].get_or_insert(state.logs, Pool::default);
         let kept = with_same_logs.get_or_insert(state.servers, || execution.clone());
 
         // Low terms are best, because most steps in them are known, and need not be asked of the process.
@@ -67,7 +77,7 @@ impl<'a> Archive<'a> {
 }
 
 impl Abstract {
-    pub fn of(execution: &Execution) -> Abstract {
+    fn of(execution: &Execution) -> Abstract {
         let servers = &execution.servers;
         let term = highest_term(execution);
 
@@ -81,12 +91,14 @@ impl Abstract {
         entries.dedup();
         let rank = |term: u64| entries.partition_point(|(other, _)| *other < term);
 
+        let entries_by_term = entries.chunk_by(|(first, _), (second, _)| first == second);
         let committed = servers
             .iter()
             .map(|server| server.record.committed().count());
         let mut state = Abstract {
             entries: entries.len(),
             term,
+            idle_terms: term.saturating_sub(entries_by_term.count() as u64),
             logs: hash(committed.max()),
             servers: 0,
         };
@@ -124,21 +136,21 @@ fn highest_term(execution: &Execution) -> u64 {
 
 /// Returns a hash that is the same in every run.
 pub fn hash(value: impl Hash) -> u64 {
-    BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
+    FixedState::default().hash_one(value)
 }
 
 /// Items by a hash, from which those that were seldom picked are picked more often.
 struct Pool<T> {
     /// The items, each with the number of times that it was picked.
     items: Vec<(T, u32)>,
-    positions: HashMap<u64, usize>,
+    positions: HashMap<u64, usize, FixedState>,
 }
 
 impl<T> Default for Pool<T> {
     fn default() -> Self {
         Pool {
             items: Vec::new(),
-            positions: HashMap::new(),
+            positions: HashMap::default(),
         }
     }
 }

@@ -2,22 +2,17 @@
 //! confirmed by one.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use raftlab_explorer::raft::{self, RaftState, Record, Seen};
-use raftlab_explorer::walk::{self, Outcome, Walk, Walkable};
-use raftlab_explorer::{Action, Discovery, Event, Network, PANIC, WithText};
-use stateright::actor::{ActorModelAction, Envelope, Id};
+use raftlab_explorer::{Action, Event, Network, WithText};
+use stateright::actor::{ActorModelAction, Id};
 
-use super::findings::Finding;
 use super::process::Fault;
 use super::program::{Program, Transition, place};
 use super::properties::{self, MATCH_IS_TRUE};
 use super::protocol::Request;
-use super::remote::{Cluster, or_panic, server_of};
-
-/// Time after which the shrinking of one path stops.
-const SHRINK_TIME_MAX: Duration = Duration::from_secs(3);
+use super::remote::{Cluster, server_of};
+use super::rules::Change;
 
 /// A request to a server.
 #[derive(PartialEq)]
@@ -32,7 +27,7 @@ pub type Path = Vec<Arc<Step>>;
 /// A cluster after some steps.
 #[derive(Clone)]
 pub struct Execution<'a> {
-    program: &'a Program,
+    pub program: &'a Program,
     pub servers: Vec<Server>,
     /// Messages that can still arrive, oldest first.
     pub flights: Vec<Flight>,
@@ -95,6 +90,17 @@ impl<'a> Execution<'a> {
         &self.servers[place(id)]
     }
 
+    /// Returns whether a message from `sender` has reached `receiver` that has this term, or none.
+    pub fn has_delivered(&self, sender: u64, receiver: u64, term: u64) -> bool {
+        let mut steps = self.path.iter().filter(|step| step.server == receiver);
+        steps.any(|step| match &step.request {
+            Request::Deliver { from, message } => {
+                *from == sender && message.term.is_none_or(|other| other == term)
+            }
+            _ => false,
+        })
+    }
+
     /// Takes a step, which must be possible. Returns false if it has no effect: it is then left out of the path.
     pub fn take(&mut self, step: &Arc<Step>) -> Result<bool, Fault> {
         let id = step.server;
@@ -103,25 +109,34 @@ impl<'a> Execution<'a> {
         self.path.push(Arc::clone(step));
         let last = self.program.step(id, &before.last, step.request.clone())?;
 
+        self.send(id, &last);
+        self.servers[place(id)].last = last.clone();
+
+        let change = Change {
+            id,
+            servers: self.program.servers,
+            request: &step.request,
+            before: before.raft(),
+            after: &last.view.raft,
+        };
+        self.violated = change.broken_rules();
+        if change.before != change.after {
+            let record = before.record.after(change.before, change.after);
+            self.servers[place(id)].record = Arc::new(record);
+            self.violated.extend(change.broken_election_rules(self));
+            self.judge(id);
+        }
+
         let is_changed = last.view != before.last.view;
-        self.violated = properties::violated_by(&step.request, before.raft(), &last.view.raft);
         let has_effect = is_changed || !last.sent.send.is_empty() || !self.violated.is_empty();
         if !has_effect {
             self.path.pop();
-        }
-
-        self.send(id, &last);
-        let server = &mut self.servers[place(id)];
-        server.last = last;
-        if is_changed {
-            server.record = Arc::new(before.record.after(before.raft(), server.raft()));
-            self.judge(id);
         }
         Ok(has_effect)
     }
 
     /// Returns all steps that are possible now.
-    fn choices(&self) -> Path {
+    pub fn choices(&self) -> Path {
         let deliveries = self.flights.iter().map(|flight| &flight.delivery);
         let mut choices: Path = deliveries.cloned().collect();
         for (id, server) in (1..).zip(&self.servers) {
@@ -176,7 +191,7 @@ impl<'a> Execution<'a> {
 
     /// Returns the positions of the messages that must have been lost if this step is next: in an ordered network, these
     /// are the earlier messages on the same link.
-    fn overtaken_by(&self, step: &Arc<Step>) -> Vec<usize> {
+    pub fn overtaken_by(&self, step: &Arc<Step>) -> Vec<usize> {
         let is_ordered = self.program.args.network == Network::OrderedLossy;
         let Some(position) = self.position_of(step).filter(|_| is_ordered) else {
             return Vec::new();
@@ -208,93 +223,6 @@ impl<'a> Execution<'a> {
             self.violated.push(MATCH_IS_TRUE);
         }
     }
-
-    /// Returns a finding with only those steps of the path that its `property` needs.
-    pub fn shrink(&self, property: &'static str) -> Result<Finding, Fault> {
-        let start = Execution::start(self.program)?;
-        let outcome = match property {
-            PANIC => Outcome::Panic(String::new()),
-            _ => Outcome::Findings(1),
-        };
-        let whole = Walk {
-            actions: self.path.clone(),
-            outcome,
-        };
-
-        let began = Instant::now();
-        let has_time = || began.elapsed() < SHRINK_TIME_MAX;
-        let goal = Goal { start, property };
-        let shrunk = walk::shrink(&goal, &goal.start, 0, whole, has_time);
-        Ok(Finding {
-            property,
-            servers: self.program.servers,
-            path: shrunk.actions,
-            is_shortest: false,
-        })
-    }
-}
-
-/// The violation of one property, as a model whose walks the explorer can shrink.
-struct Goal<'a> {
-    start: Execution<'a>,
-    property: &'static str,
-}
-
-impl<'a> Walkable for Goal<'a> {
-    type State = Execution<'a>;
-    type Action = Arc<Step>;
-
-    fn starts(&self) -> Vec<(usize, Execution<'a>)> {
-        vec![(0, self.start.clone())]
-    }
-
-    fn choices(&self, state: &Execution<'a>) -> Path {
-        state.choices()
-    }
-
-    fn take(&self, state: &Execution<'a>, step: &Arc<Step>) -> Option<Execution<'a>> {
-        let mut next = state.clone();
-        or_panic(next.take(step)).then_some(next)
-    }
-
-    fn judge(&self, _: &Execution<'a>, after: &Execution<'a>, _: u64) -> u64 {
-        after.violated.contains(&self.property).into()
-    }
-}
-
-/// Repeats a finding, and returns it in the form that the explorer can show. Returns `None` if the program does not
-/// repeat it.
-pub fn confirm(finding: &Finding, program: &Program) -> Result<Option<Discovery<Cluster>>, Fault> {
-    let mut execution = Execution::start(program)?;
-    let mut violation = Discovery::violation(finding.property, Vec::new());
-    violation.is_shortest = finding.is_shortest;
-
-    for step in &finding.path {
-        if violation.message.is_some() || !execution.choices().contains(step) {
-            return Ok(None);
-        }
-
-        for position in execution.overtaken_by(step) {
-            let delivery = execution.flights[position].delivery.action();
-            if let ActorModelAction::Deliver { src, dst, msg } = delivery {
-                let loss = ActorModelAction::Drop(Envelope { src, dst, msg });
-                violation.path.push(loss);
-            }
-        }
-        violation.path.push(step.action());
-
-        match execution.take(step) {
-            Ok(_) => {}
-            Err(Fault::Exit(why)) => violation.message = Some(why),
-            Err(fatal) => return Err(fatal),
-        }
-    }
-
-    let is_repeated = match violation.message {
-        Some(_) => finding.property == PANIC,
-        None => execution.violated.contains(&finding.property),
-    };
-    Ok(is_repeated.then_some(violation))
 }
 
 impl Step {
@@ -321,7 +249,7 @@ impl Step {
     }
 
     /// Returns the explorer's action for this step.
-    fn action(&self) -> Action<Cluster> {
+    pub fn action(&self) -> Action<Cluster> {
         let actor = Id::from(place(self.server));
         match &self.request {
             Request::Deliver { from, message } => ActorModelAction::Deliver {
@@ -333,7 +261,7 @@ impl Step {
                 ActorModelAction::Timeout(actor, Event::Input(WithText::new(input.clone())))
             }
             Request::Restart => ActorModelAction::Timeout(actor, Event::Restart),
-            Request::Start { .. } | Request::View => unreachable!("these requests are not steps"),
+            Request::Start { .. } => unreachable!("the start is not a step"),
         }
     }
 }

@@ -20,6 +20,8 @@ pub struct Finding {
     pub property: &'static str,
     pub servers: u64,
     pub path: Path,
+    /// Servers that make no progress after the path, if that is the violation. Otherwise, this is empty.
+    pub stalled: Vec<u64>,
     /// True if no execution within the bounds of its search is shorter.
     pub is_shortest: bool,
 }

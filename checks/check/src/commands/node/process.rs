@@ -103,9 +103,10 @@ impl Process {
     /// Reads stdout up to the next answer. Returns `None` if it ends first.
     fn read_answer(&mut self) -> Option<String> {
         for bytes in (&mut self.stdout).split(b'\n').map_while(Result::ok) {
-            let line = String::from_utf8_lossy(&bytes);
+            let line = String::from_utf8(bytes)
+                .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned());
             if is_answer(&line) {
-                return Some(line.into_owned());
+                return Some(line);
             }
             self.shared.keep(&line);
         }

@@ -4,18 +4,22 @@
 //! must first get into the state before it. For that, it repeats the shortest known way there, in one batch with the new
 //! request. It skips the part of the way that it has already behind it. Its answers must be the same as the first time.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::sync::{Arc, OnceLock};
 
+use foldhash::fast::FixedState;
 use parking_lot::Mutex;
 
 use super::process::{Fault, Process};
-use super::protocol::{Request, Sent, View};
+use super::protocol::{HEARTBEAT, PROPOSE, Request, Sent, TIMEOUT, VIEW_REQUEST, View};
 use crate::cli::NodeArgs;
 
 /// Number of requests that are repeated at once. They must fit into a pipe, or a program that hangs would block the sender.
 const BATCH_MAX: usize = 32;
+
+/// A map with a fast hash function. Every step of a walk is looked up in one.
+type HashMap<K, V> = std::collections::HashMap<K, V, FixedState>;
 
 /// The rule by which two servers with the same id count as being in the same state.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -108,6 +112,18 @@ impl Program {
         names
     }
 
+    /// Returns whether a view has offered an input whose meaning the checker does not know.
+    pub fn has_unusual_inputs(&self) -> bool {
+        let is_usual = |name: &String| [TIMEOUT, PROPOSE, HEARTBEAT].contains(&name.as_str());
+        !self.inputs().iter().all(is_usual)
+    }
+
+    /// Returns whether a view has had a `vote`.
+    pub fn shows_votes(&self) -> bool {
+        let mut sessions = self.sessions.iter().map(Mutex::lock);
+        sessions.any(|session| session.views.values().any(|view| view.raft.vote.is_some()))
+    }
+
     fn transition(
         &self,
         id: u64,
@@ -128,7 +144,7 @@ impl Program {
             program: self,
             session,
             past,
-            request: line(&key.1),
+            request: key.1.line(),
             current: 0,
         };
         let result = exchange.run().map_err(|fault| exchange.explain(id, fault));
@@ -245,8 +261,7 @@ impl Exchange<'_> {
     /// Repeats the past from step `first` on, then sends the new request and asks for the view. Leaves the answers to
     /// these two to be read.
     fn send(&mut self, process: &mut Process, mut first: usize) -> Result<(), Fault> {
-        let view = line(&Request::View);
-        let new = self.request.clone() + &view;
+        let new = self.request.clone() + VIEW_REQUEST;
         if first == self.past.len() {
             process.send(&new);
             return Ok(());
@@ -256,8 +271,9 @@ impl Exchange<'_> {
             let end = self.past.len().min(first + BATCH_MAX);
             let steps = self.past[first..end].iter();
             let mut batch: String = steps.map(|step| &*step.request).collect();
+            batch += VIEW_REQUEST;
             if end == self.past.len() {
-                batch.extend([view.as_str(), new.as_str()]);
+                batch += &new;
             }
             process.send(&batch);
 
@@ -265,16 +281,22 @@ impl Exchange<'_> {
                 self.current = index;
                 self.expect_same_messages(process)?;
             }
+            self.expect_same_view(process)?;
             first = end;
         }
-        self.expect_same_view(process)
+        Ok(())
     }
 
     /// Fails if the current step sends other messages than the first time.
     fn expect_same_messages(&self, process: &mut Process) -> Result<(), Fault> {
         let first = &self.past[self.current].transition.sent;
-        let second = self.read_sent(process)?;
-        if Arc::ptr_eq(first, &second) || first.send == second.send {
+        let text = process.answer(self.program.args.answer_timeout)?;
+        if text == first.line {
+            return Ok(());
+        }
+
+        let second = self.session.lock().sent(text, self.program.servers)?;
+        if first.send == second.send {
             Ok(())
         } else {
             Err(differs(&first.line, &second.line))
@@ -333,10 +355,6 @@ pub fn place(id: u64) -> usize {
 fn spawn(program: &[String]) -> Result<Process, Fault> {
     Process::spawn(program)
         .map_err(|error| Fault::Fatal(format!("`{}` cannot be started: {error}", program[0])))
-}
-
-fn line(request: &Request) -> String {
-    serde_json::to_string(request).expect("keys are strings") + "\n"
 }
 
 fn invalid(what: &str, line: &str, why: impl std::fmt::Display) -> Fault {

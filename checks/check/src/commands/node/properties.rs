@@ -1,7 +1,4 @@
-//! The properties that `check node` adds to those of the explorer, and its witnesses.
-//!
-//! The added properties are what Figures 2 and 3 of the Raft paper say about a server's variables. A bug often violates
-//! one of them many steps before it loses a committed entry.
+//! All properties in the order of their gravity, and the witnesses.
 
 use raftlab_explorer::PANIC;
 use raftlab_explorer::raft::{
@@ -9,42 +6,53 @@ use raftlab_explorer::raft::{
     STATE_MACHINE_SAFETY,
 };
 
-use super::protocol::Request;
+use super::rules;
 
-const APPEND_ONLY: &str = "Leader Append-Only";
-const COMMIT_IN_LOG: &str = "commitIndex within the log";
-const TERM_GROWS: &str = "currentTerm never decreases";
-const COMMIT_GROWS: &str = "commitIndex never decreases";
-pub const MATCH_GROWS: &str = "matchIndex never decreases";
 pub const MATCH_IS_TRUE: &str = "the logs match up to matchIndex";
+/// The property that [`recovery`](super::recovery) tests.
+pub const PROGRESS: &str = "progress once the faults end";
 
 /// All properties, the gravest first. A crash of the program is last, because it often follows from a violation.
-pub const GRAVEST_FIRST: [&str; 12] = [
+pub const GRAVEST_FIRST: [&str; 21] = [
     STATE_MACHINE_SAFETY,
     LEADER_COMPLETENESS,
     LOG_MATCHING,
     ELECTION_SAFETY,
-    APPEND_ONLY,
+    rules::APPEND_ONLY,
     MATCH_IS_TRUE,
-    COMMIT_IN_LOG,
-    TERM_GROWS,
-    COMMIT_GROWS,
-    MATCH_GROWS,
+    rules::COMMIT_IN_LOG,
+    rules::COMMIT_QUORUM,
+    rules::COMMIT_OWN_TERM,
+    rules::ELECTION_QUORUM,
+    rules::UP_TO_DATE,
+    rules::ONE_VOTE,
+    rules::STALE_IS_IGNORED,
+    rules::STEPS_DOWN,
+    PROGRESS,
+    rules::TERM_GROWS,
+    rules::COMMIT_GROWS,
+    rules::MATCH_STARTS,
+    rules::MATCH_GROWS,
     NEXT_ABOVE_MATCH,
     PANIC,
 ];
 
-/// A condition on the states of a server before and after a step.
-pub type OfStep = fn(&RaftState, &RaftState) -> bool;
-
-/// Properties of every step but a restart.
-pub const STEP_PROPERTIES: [(&str, OfStep); 5] = [
-    (APPEND_ONLY, leader_only_appends),
-    (COMMIT_IN_LOG, |_, after| after.commit <= last_index(after)),
-    (TERM_GROWS, |before, after| before.term <= after.term),
-    (COMMIT_GROWS, |before, after| before.commit <= after.commit),
-    (MATCH_GROWS, match_grows),
+/// Properties that only walks check.
+pub const ONLY_IN_WALKS: [&str; 3] = [rules::ELECTION_QUORUM, rules::UP_TO_DATE, PROGRESS];
+/// Properties that cannot be checked if views have no `vote`.
+pub const NEED_VOTE: [&str; 2] = [rules::UP_TO_DATE, rules::ONE_VOTE];
+/// Properties that cannot be checked if views have no `progress`.
+pub const NEED_PROGRESS: [&str; 6] = [
+    MATCH_IS_TRUE,
+    rules::COMMIT_QUORUM,
+    rules::ELECTION_QUORUM,
+    rules::MATCH_STARTS,
+    rules::MATCH_GROWS,
+    NEXT_ABOVE_MATCH,
 ];
+
+/// A condition on the states of a server before and after a step.
+type OfStep = fn(&RaftState, &RaftState) -> bool;
 
 /// The witness that [`logs_conflict`] tests.
 pub const CONFLICT: &str = "two logs conflict";
@@ -64,14 +72,14 @@ pub fn witnesses() -> Vec<&'static str> {
     [CONFLICT, RESTART].into_iter().chain(of_steps).collect()
 }
 
-/// Returns the names of the [`STEP_PROPERTIES`] that a step violates.
-pub fn violated_by(request: &Request, before: &RaftState, after: &RaftState) -> Vec<&'static str> {
-    if *request == Request::Restart {
-        return Vec::new();
-    }
-    let properties = STEP_PROPERTIES.into_iter();
-    let violated = properties.filter(|(_, holds)| !holds(before, after));
-    violated.map(|(name, _)| name).collect()
+/// Returns the properties whose names contain one of the `texts`, in upper or lower case.
+pub fn named(texts: &[String]) -> Vec<&'static str> {
+    let is_named = |name: &&str| {
+        let name = name.to_lowercase();
+        texts.iter().any(|text| name.contains(&text.to_lowercase()))
+    };
+    let properties = GRAVEST_FIRST.into_iter().filter(|name| *name != PANIC);
+    properties.filter(is_named).collect()
 }
 
 /// Returns whether the `follower` with this id has all entries that `leader` counts for it. In a later term, another
@@ -99,23 +107,6 @@ pub fn last_index(server: &RaftState) -> u64 {
 fn differ_at(server: &RaftState, other: &RaftState, index: u64) -> bool {
     let entries = server.entry(index).zip(other.entry(index));
     entries.is_some_and(|(entry, other_entry)| entry != other_entry)
-}
-
-fn stays_leader(before: &RaftState, after: &RaftState) -> bool {
-    before.role == Role::Leader && after.role == Role::Leader && before.term == after.term
-}
-
-fn leader_only_appends(before: &RaftState, after: &RaftState) -> bool {
-    let keeps_entries = last_index(before) <= last_index(after) && !logs_conflict(before, after);
-    keeps_entries || !stays_leader(before, after)
-}
-
-fn match_grows(before: &RaftState, after: &RaftState) -> bool {
-    let shrinks = before.progress.iter().any(|(id, earlier)| {
-        let later = after.progress.get(id);
-        later.is_some_and(|later| later.matched < earlier.matched)
-    });
-    !shrinks || !stays_leader(before, after)
 }
 
 fn follower_commits(before: &RaftState, after: &RaftState) -> bool {

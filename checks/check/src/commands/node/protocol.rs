@@ -7,33 +7,50 @@ use std::sync::Arc;
 
 use raftlab_explorer::raft::{Entry, Progress, RaftState, Role};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 
-/// A request to the program.
-#[derive(Clone, PartialEq, Eq, Hash, Serialize)]
-#[serde(tag = "op", rename_all = "lowercase")]
+/// Name of the input that starts an election.
+pub const TIMEOUT: &str = "timeout";
+/// Name of the input that gives a leader a new command.
+pub const PROPOSE: &str = "propose";
+/// Name of the input that makes a leader send to its followers.
+pub const HEARTBEAT: &str = "heartbeat";
+
+/// The request for the view. It changes nothing, and ends each batch of requests.
+pub const VIEW_REQUEST: &str = "{\"op\":\"view\"}\n";
+
+/// A request that can change a server.
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub enum Request {
     Start { id: u64, nodes: Vec<u64> },
     Deliver { from: u64, message: Arc<Message> },
     Input { input: Input },
     Restart,
-    View,
 }
 
-/// A message between nodes.
-#[derive(PartialEq, Eq, Hash, Serialize, Deserialize)]
+/// A message between nodes. It is kept as text, because walks compare and hash messages in every step.
+#[derive(PartialEq, Eq, Hash, Deserialize)]
+#[serde(from = "MessageFields")]
 pub struct Message {
-    #[serde(rename = "type")]
-    pub kind: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub term: Option<u64>,
+    pub kind: String,
+    /// The whole message, with its fields in a fixed order.
+    json: String,
+}
+
+#[derive(Deserialize, Serialize)]
+struct MessageFields {
+    #[serde(rename = "type")]
+    kind: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    term: Option<u64>,
     #[serde(flatten)]
-    pub fields: BTreeMap<String, Value>,
+    others: BTreeMap<String, Value>,
 }
 
 /// An input, such as `timeout` or `remove 2`.
-#[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Input(String);
+#[derive(Clone, PartialEq, Eq, Hash, Deserialize)]
+pub struct Input(Arc<str>);
 
 /// Answer to every request but `view`.
 #[derive(Deserialize)]
@@ -71,10 +88,48 @@ struct KnownFields {
     inputs: Vec<Input>,
 }
 
+impl Request {
+    /// Returns the line that the program reads.
+    pub fn line(&self) -> String {
+        let fields = match self {
+            Request::Start { id, nodes } => {
+                format!(r#""op":"start","id":{id},"nodes":{}"#, json!(nodes))
+            }
+            Request::Deliver { from, message } => {
+                format!(r#""op":"deliver","from":{from},"message":{}"#, message.json)
+            }
+            Request::Input { input } => format!(r#""op":"input","input":{}"#, json!(*input.0)),
+            Request::Restart => r#""op":"restart""#.to_string(),
+        };
+        format!("{{{fields}}}\n")
+    }
+}
+
+impl Message {
+    /// Returns the message that only tells its receiver of a later term.
+    pub fn newer_term(term: u64) -> Message {
+        Message::from(MessageFields {
+            kind: "NewerTerm".into(),
+            term: Some(term),
+            others: BTreeMap::new(),
+        })
+    }
+}
+
+impl From<MessageFields> for Message {
+    fn from(fields: MessageFields) -> Message {
+        Message {
+            json: serde_json::to_string(&fields).expect("keys are strings"),
+            term: fields.term,
+            kind: fields.kind,
+        }
+    }
+}
+
 impl Input {
     /// Returns the first word, by which inputs are limited.
     pub fn name(&self) -> &str {
-        self.0.split(' ').next().unwrap_or_default()
+        self.0.split_once(' ').map_or(&self.0, |(name, _)| name)
     }
 }
 
@@ -160,7 +215,9 @@ impl Debug for Message {
         if let Some(term) = self.term {
             write!(f, " term={term}")?;
         }
-        for (name, value) in &self.fields {
+
+        let fields: MessageFields = serde_json::from_str(&self.json).map_err(|_| fmt::Error)?;
+        for (name, value) in &fields.others {
             write!(f, " {name}={value}")?;
         }
         Ok(())

@@ -1,6 +1,5 @@
 //! The user's program as a cluster of [`Node`]s, which the explorer can search.
 
-use std::collections::BTreeMap;
 use std::fmt::{self, Debug, Formatter};
 use std::sync::Arc;
 
@@ -11,8 +10,9 @@ use stateright::actor::Id;
 
 use super::process::Fault;
 use super::program::{Program, Transition};
-use super::properties::{self, CONFLICT, MATCH_IS_TRUE, STEP_PROPERTIES, STEP_WITNESSES};
+use super::properties::{self, CONFLICT, MATCH_IS_TRUE, STEP_WITNESSES};
 use super::protocol::{Input, Message, Request, View};
+use super::rules::{self, Change};
 
 pub type Cluster = Nodes<Remote>;
 
@@ -38,8 +38,8 @@ pub struct Remote {
 #[derive(Clone, PartialEq)]
 pub struct Observation {
     view: Arc<View>,
-    /// The [`STEP_PROPERTIES`] that the node has violated. A property of the explorer cannot see whether a step is a
-    /// restart, so the node tests them itself.
+    /// The [rules](rules::LOCAL) that the node has broken. A property of the explorer cannot see the request of a
+    /// step, so the node tests them itself.
     violated: Vec<&'static str>,
 }
 
@@ -76,7 +76,7 @@ impl Setup {
     }
 }
 
-/// Returns the contents of [`properties`] in the form that the explorer takes.
+/// Returns the contents of [`rules`] and [`properties`] in the form that the explorer takes.
 fn added_properties() -> Vec<Property<Cluster>> {
     type State = NodeState<Remote>;
     fn raft(state: &State) -> &RaftState {
@@ -92,7 +92,7 @@ fn added_properties() -> Vec<Property<Cluster>> {
         });
     };
 
-    for (name, _) in STEP_PROPERTIES {
+    for (name, _) in rules::LOCAL {
         let holds = move |_, state: &State| !state.view.violated.contains(&name);
         add(Expectation::Always, name, Reads::One(Box::new(holds)));
     }
@@ -140,7 +140,14 @@ impl Remote {
         }
 
         let next = or_panic(setup.program.step(self.id, &self.last, request.clone()));
-        for name in properties::violated_by(request, &self.last.view.raft, &next.view.raft) {
+        let change = Change {
+            id: self.id,
+            servers: setup.program.servers,
+            request,
+            before: &self.last.view.raft,
+            after: &next.view.raft,
+        };
+        for name in change.broken_rules() {
             if !setup.skipped.contains(&name) && !self.violated.contains(&name) {
                 self.violated.push(name);
             }
@@ -195,11 +202,7 @@ impl Raft for Remote {
     }
 
     fn newer_term(term: u64) -> Option<Arc<Message>> {
-        Some(Arc::new(Message {
-            kind: "NewerTerm".into(),
-            term: Some(term),
-            fields: BTreeMap::new(),
-        }))
+        Some(Arc::new(Message::newer_term(term)))
     }
 }
 

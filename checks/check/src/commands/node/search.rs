@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::mpsc::Receiver;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -13,12 +14,18 @@ use super::execution::Step;
 use super::findings::{Finding, Findings};
 use super::program::{Identity, Program};
 use super::properties::{self, RESTART};
+use super::protocol::{HEARTBEAT, PROPOSE, TIMEOUT};
 use super::remote::{Cluster, Setup};
 
 /// Time that a stage has to end by itself after its time is up. It can then still tell which fields keep growing.
 const GRACE: Duration = Duration::from_millis(500);
 /// A stage may take this fraction of the remaining time, so that other bounds can be raised if it does not finish.
 const STAGE_SHARE: u32 = 3;
+/// The least bounds that the stages must finish for `VERIFIED`, as far as the program offers these inputs. They allow a
+/// server to lead twice, and to hear from its first term in its second.
+pub const REQUIRED: [(&str, u32); 4] = [(HEARTBEAT, 1), (PROPOSE, 1), ("restart", 1), (TIMEOUT, 2)];
+/// Highest value of a bound in the stages. A bound that can rise further adds little, and takes time from the walks.
+const BOUND_MAX: u32 = 4;
 /// Limit in the audit before the stages, for all inputs but `timeout` and `propose` together.
 const AUDIT_LIMIT: u32 = 2;
 
@@ -38,8 +45,8 @@ pub struct Searcher<'a> {
     program: &'a Arc<Program>,
     findings: &'a Arc<Findings>,
     console: &'a Console,
-    /// Properties that a search has violated. Those that only a walk has violated are still checked, because a search
-    /// may find a shorter path.
+    /// Properties of `--skip`, and those that a search has violated. Those that only a walk has violated are still
+    /// checked, because a search may find a shorter path.
     skipped: Vec<&'static str>,
     term_order: bool,
 }
@@ -47,13 +54,20 @@ pub struct Searcher<'a> {
 impl Bounds {
     /// Returns the bounds of `--max`, with the usual limits for the names that it leaves out.
     pub fn with(max: &[(String, u32)]) -> Bounds {
-        let mut bounds = Bounds::of([("timeout", 3), ("propose", 1), ("restart", 0)]);
+        let mut bounds = Bounds::of([(TIMEOUT, 3), (PROPOSE, 1), ("restart", 0)]);
         bounds.0.extend(max.iter().cloned());
         bounds
     }
 
     fn of(limits: [(&str, u32); 3]) -> Bounds {
         Bounds(limits.map(|(name, max)| (name.to_string(), max)).into())
+    }
+
+    /// Returns whether the bound with this name is below the one that is [`REQUIRED`].
+    pub fn is_too_low(&self, name: &str) -> bool {
+        let max = self.0.get(name).copied().unwrap_or(0);
+        let mut required = REQUIRED.iter();
+        required.any(|(other, least)| *other == name && max < *least)
     }
 
     /// Limits a cluster to these bounds. All inputs that they do not name share the limit `others`.
@@ -95,7 +109,7 @@ pub fn audit(program: &Program) -> Result<(), String> {
     let distrusted = Program::new(args, program.servers, Identity::Past);
     let cluster = Setup::new(&distrusted).cluster();
     let cluster = if args.max.is_empty() {
-        Bounds::of([("timeout", 3), ("propose", 2), ("restart", 1)]).apply(cluster, AUDIT_LIMIT)
+        Bounds::of([(TIMEOUT, 3), (PROPOSE, 2), ("restart", 1)]).apply(cluster, AUDIT_LIMIT)
     } else {
         Bounds::with(&args.max).apply(cluster, 0)
     };
@@ -121,29 +135,45 @@ impl<'a> Searcher<'a> {
             program,
             findings,
             console,
-            skipped: Vec::new(),
+            skipped: properties::named(&args.skip),
             term_order: args.term_order.unwrap_or(!args.max.is_empty()),
         }
     }
 
     /// Raises one bound after another by 1, and gives up on a bound when its stage does not finish. Returns the last stage
     /// that has finished, which includes all earlier ones. If none has, returns the first.
-    pub fn stages(&mut self) -> Option<Search> {
-        let first = Bounds::of([("timeout", 1), ("propose", 1), ("restart", 0)]);
+    ///
+    /// On a busy machine, the work that a verdict needs comes first. So the stages beyond the [`REQUIRED`] ones wait for
+    /// a message from `has_enough_walks`.
+    pub fn stages(&mut self, has_enough_walks: &Receiver<()>) -> Option<Search> {
+        let first = Bounds::of([(TIMEOUT, 1), (PROPOSE, 1), ("restart", 0)]);
         let mut finished = self.exhaust(first, Some(Duration::MAX))?;
         if !finished.report.is_complete() {
             return Some(finished);
         }
 
         let mut names = self.names_to_raise(&finished);
+        let mut has_enough_walks = Some(has_enough_walks);
         while let Some(name) = names.pop_front() {
+            let is_missing = |name: &String| finished.bounds.is_too_low(name);
+            let is_optional = !is_missing(&name) && !names.iter().any(is_missing);
+            if let Some(walks) = has_enough_walks.take_if(|_| is_optional) {
+                // An error means that the walks have ended.
+                let _ = walks.recv();
+            }
             if self.findings.is_over() || self.skipped.contains(&PANIC) {
                 break;
             }
 
             let mut bounds = finished.bounds.clone();
-            *bounds.0.entry(name.clone()).or_insert(0) += 1;
-            let share = if names.is_empty() { 1 } else { STAGE_SHARE };
+            let bound = bounds.0.entry(name.clone()).or_insert(0);
+            *bound += 1;
+            if *bound > BOUND_MAX {
+                continue;
+            }
+
+            let takes_all_time = names.is_empty() || finished.bounds.is_too_low(&name);
+            let share = if takes_all_time { 1 } else { STAGE_SHARE };
             let stage = self.exhaust(bounds, Some(self.findings.remaining() / share));
             if let Some(stage) = stage.filter(|stage| stage.report.is_complete()) {
                 finished = stage;
@@ -156,10 +186,11 @@ impl<'a> Searcher<'a> {
     /// Returns the names of all bounds, in the order in which they are raised after the `first` stage.
     fn names_to_raise(&self, first: &Search) -> VecDeque<String> {
         let mut offered = self.program.inputs();
-        let usual = ["timeout", "propose"].map(|name| offered.take(name));
-        let usual = usual.into_iter().flatten().chain(["restart".to_string()]);
+        offered.insert("restart".to_string());
+        let usual = [HEARTBEAT, TIMEOUT, "restart", PROPOSE].map(|name| offered.take(name));
+        let usual = usual.into_iter().flatten();
 
-        // If the first stage has committed nothing, the program needs its other inputs for that, such as heartbeats.
+        // If the first stage has committed nothing, the program needs its other inputs for that.
         if first.vacuity().is_some() {
             offered.into_iter().chain(usual).collect()
         } else {
@@ -180,6 +211,7 @@ impl<'a> Searcher<'a> {
                     property: violation.property,
                     servers: self.program.servers,
                     path: violation.path.iter().filter_map(Step::of).collect(),
+                    stalled: Vec::new(),
                     is_shortest: violation.is_shortest,
                 };
                 self.findings.add(finding, self.console);

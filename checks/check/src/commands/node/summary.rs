@@ -10,9 +10,9 @@ use raftlab_units::Verdict;
 use raftlab_units::format::grouped;
 use serde_json::{Value, json};
 
-use super::properties::{MATCH_GROWS, MATCH_IS_TRUE};
-use super::search::Search;
-use super::walks::Walked;
+use super::properties::{self, NEED_PROGRESS, NEED_VOTE, ONLY_IN_WALKS, PROGRESS};
+use super::search::{REQUIRED, Search};
+use super::walks::{WALKS_REQUIRED, Walked};
 use crate::cli::NodeArgs;
 
 /// The searches and walks that a check has carried out.
@@ -26,6 +26,8 @@ pub struct Summary<'a> {
     pub walked: Option<Walked>,
     /// Names of the inputs that the program has offered.
     pub offered: BTreeSet<String>,
+    /// True if a view has had a `vote`.
+    pub shows_votes: bool,
 }
 
 impl Summary<'_> {
@@ -90,15 +92,42 @@ impl Summary<'_> {
             return growing.map(|field| format!("note    {field}")).collect();
         }
 
-        // All three properties of a leader's progress need the same data.
-        let mut unchecked: BTreeSet<_> = report.unchecked.iter().copied().collect();
-        if unchecked.contains(NEXT_ABOVE_MATCH) {
-            unchecked.extend([MATCH_GROWS, MATCH_IS_TRUE]);
+        let skipped = properties::named(&self.args.skip);
+        let mut without_data: BTreeSet<_> = report.unchecked.iter().copied().collect();
+        if without_data.contains(NEXT_ABOVE_MATCH) {
+            without_data.extend(NEED_PROGRESS);
         }
+        if !self.shows_votes {
+            without_data.extend(NEED_VOTE);
+        }
+        if self
+            .walked
+            .as_ref()
+            .is_some_and(|walked| walked.recoveries == 0)
+        {
+            without_data.insert(PROGRESS);
+        }
+        without_data.retain(|name| !skipped.contains(name));
+
+        let in_walks = match self.walked {
+            Some(_) => "checked only by the walks",
+            None => "not checked with --max",
+        };
+        let mut only_in_walks = ONLY_IN_WALKS.to_vec();
+        only_in_walks.retain(|name| !skipped.contains(name) && !without_data.contains(name));
 
         let mut lines = Vec::new();
-        for name in unchecked {
-            lines.push(format!("note    not checked, for lack of data: {name}"));
+        for (why, names) in [
+            ("not checked, because of --skip", skipped),
+            (
+                "not checked, for lack of data",
+                Vec::from_iter(without_data),
+            ),
+            (in_walks, only_in_walks),
+        ] {
+            if !names.is_empty() {
+                lines.push(format!("note    {why}: {}", names.join("; ")));
+            }
         }
         for assumption in &report.assumptions {
             lines.push(format!("assumes {assumption}"));
@@ -115,6 +144,9 @@ impl Summary<'_> {
         let Some(search) = self.finished() else {
             return only(Verdict::Incomplete, self.why_unfinished());
         };
+        if let Some(why) = self.why_too_little(search) {
+            return only(Verdict::Incomplete, &why);
+        }
         if let Some(why) = self.why_vacuous(search) {
             return only(Verdict::Vacuous, &why);
         }
@@ -156,6 +188,33 @@ impl Summary<'_> {
         } else {
             "no violation before the memory was full. Lower --max"
         }
+    }
+
+    /// Returns the work that stages and walks have left undone, if any. `VERIFIED` must not mean less on a slow or busy
+    /// machine, so it needs a fixed amount of work.
+    fn why_too_little(&self, search: &Search) -> Option<String> {
+        let walked = self.walked.as_ref()?;
+        let mut missing = Vec::new();
+
+        let mut required = REQUIRED.to_vec();
+        required.retain(|(name, _)| *name == "restart" || self.offered.contains(*name));
+        if required
+            .iter()
+            .any(|(name, _)| search.bounds.is_too_low(name))
+        {
+            let limits = required.iter().map(|(name, max)| format!("{name}={max}"));
+            missing.push(format!("a stage with {}", Vec::from_iter(limits).join(" ")));
+        }
+        if walked.walks < WALKS_REQUIRED {
+            missing.push(format!("{} random walks", grouped(WALKS_REQUIRED)));
+        }
+
+        (!missing.is_empty()).then(|| {
+            format!(
+                "no violation, but the time was up before the least that a verdict needs: {}. Raise --timeout",
+                missing.join(", and ")
+            )
+        })
     }
 
     /// Returns the reason why a finished search shows less than it should, if it does.

@@ -1,0 +1,153 @@
+//! The choice of steps in a walk. Each walk draws its own habits, so that some have many timeouts and others none, for
+//! example (swarm testing: Groce et al., ISSTA 2012).
+
+use std::hash::Hash;
+use std::sync::Arc;
+
+use raftlab_explorer::walk::Rng;
+
+use super::archive::hash;
+use super::execution::{Execution, Flight, Step};
+use super::protocol::{Input, Request};
+
+/// Average number of steps for which a partition is held.
+const PARTITION_STEPS: usize = 24;
+/// Weight of delivering a recent message. It is high, because otherwise elections would rarely succeed.
+const RECENT_WEIGHT: usize = 128;
+/// Weights of which a walk draws one for each name of an input.
+const INPUT_WEIGHTS: [usize; 3] = [1, 3, 9];
+/// Limits of which a walk draws one for each name of an input.
+const INPUT_LIMITS: [usize; 5] = [0, 1, 1, 2, 3];
+
+/// Steps, each with its weight.
+type Candidates = Vec<(Arc<Step>, usize)>;
+
+/// The habits of one walk.
+pub struct Swarm {
+    /// Servers that can reach each other. The others stand still.
+    pub connected: Vec<u64>,
+    /// Number of steps for which a message counts as recent.
+    recent_steps: usize,
+    /// Length of the path before which no message counts as recent. This leaves entries with only some of the servers.
+    recent_from: usize,
+    /// True if recent messages arrive in the order in which they were sent.
+    keeps_order: bool,
+    /// Weight of delivering a message that is late, or a duplicate.
+    late_weight: usize,
+    /// Weight of delivering the last message once more.
+    repeat_weight: usize,
+    restart_weight: usize,
+    /// Seed from which each name of an input gets its weight and its limit.
+    input_seed: usize,
+    /// Inputs that the walk has taken.
+    taken: Vec<Input>,
+    /// The last step, unless it has repeated the one before.
+    previous: Option<Arc<Step>>,
+}
+
+impl Swarm {
+    /// Draws the habits of a walk that goes on from `start`.
+    pub fn random(start: &Execution, rng: &mut Rng) -> Swarm {
+        Swarm {
+            connected: partition(start.servers.len(), rng),
+            recent_steps: rng.one_of(&[4, 8, 32]),
+            recent_from: rng.one_of(&[0, start.path.len() + 1]),
+            keeps_order: rng.one_of(&[false, true]),
+            late_weight: rng.one_of(&[0, 0, 2, 16]),
+            repeat_weight: rng.one_of(&[0, 0, 96]),
+            restart_weight: rng.one_of(&[0, 0, 1, 3]),
+            input_seed: rng.below(1 << 30),
+            taken: Vec::new(),
+            previous: None,
+        }
+    }
+
+    /// Returns a random step of a connected server, or `None` if no step has a weight.
+    pub fn choose(&mut self, execution: &Execution, rng: &mut Rng) -> Option<Arc<Step>> {
+        if rng.below(PARTITION_STEPS) == 0 {
+            self.connected = partition(execution.servers.len(), rng);
+        }
+
+        let mut candidates = self.deliveries(execution, rng);
+        let restart = Step::new(rng.one_of(&self.connected), Request::Restart);
+        candidates.push((restart, self.restart_weight));
+        for &id in &self.connected {
+            for input in execution.server(id).last.view.inputs.iter().cloned() {
+                let weight = self.input_weight(&input);
+                candidates.push((Step::new(id, Request::Input { input }), weight));
+            }
+        }
+
+        let chosen = rng.weighted_index(candidates.iter().map(|(_, weight)| *weight))?;
+        let (step, _) = candidates.swap_remove(chosen);
+        if let Request::Input { input } = &step.request {
+            self.taken.push(input.clone());
+        }
+        let is_repeated = self.previous.as_ref() == Some(&step);
+        self.previous = (!is_repeated).then(|| Arc::clone(&step));
+        Some(step)
+    }
+
+    /// Returns one candidate for each kind of delivery, so that its weight does not depend on the number of messages.
+    fn deliveries(&self, execution: &Execution, rng: &mut Rng) -> Candidates {
+        let now = execution.path.len();
+        let can_arrive = |flight: &&Flight| self.connected.contains(&flight.delivery.server);
+        let is_recent = |flight: &&Flight| {
+            let is_new = |sent_at| sent_at >= self.recent_from && now - sent_at < self.recent_steps;
+            flight.sent_at.is_some_and(is_new) && self.connected.contains(&flight.from)
+        };
+        let flights = execution.flights.iter().filter(can_arrive);
+        let (recent, late): (Vec<_>, Vec<_>) = flights.partition(is_recent);
+
+        let mut candidates = Candidates::new();
+        let mut add = |flight: &Flight, weight| {
+            candidates.push((Arc::clone(&flight.delivery), weight));
+        };
+        match recent.first() {
+            Some(oldest) if self.keeps_order => add(oldest, RECENT_WEIGHT),
+            Some(_) => add(rng.one_of(&recent), RECENT_WEIGHT),
+            None => {}
+        }
+        if !late.is_empty() {
+            add(rng.one_of(&late), self.late_weight);
+        }
+
+        if let Some(last) = &self.previous
+            && let Some(flight) = late
+                .iter()
+                .find(|flight| Arc::ptr_eq(&flight.delivery, last))
+        {
+            add(flight, self.repeat_weight);
+        }
+        candidates
+    }
+
+    /// Returns the weight of an input, which is 0 once the walk has reached its limit for that name. With few inputs, a
+    /// walk stays near its start, where most steps are known, and a leader has time to act.
+    fn input_weight(&self, input: &Input) -> usize {
+        let name = input.name();
+        let weight = pick_by_hash(&INPUT_WEIGHTS, (self.input_seed, name, "weight"));
+        let limit = pick_by_hash(&INPUT_LIMITS, (self.input_seed, name, "limit"));
+
+        let taken = self.taken.iter().filter(|other| other.name() == name);
+        if taken.count() < limit { weight } else { 0 }
+    }
+}
+
+/// Returns one of the `choices`, and always the same one for the same `key`.
+fn pick_by_hash(choices: &[usize], key: impl Hash) -> usize {
+    let position = hash(key) % choices.len() as u64;
+    choices[usize::try_from(position).expect("a position in a slice")]
+}
+
+/// Returns the ids of the servers that stay connected: often a bare majority, and otherwise all.
+fn partition(servers: usize, rng: &mut Rng) -> Vec<u64> {
+    let majority = servers / 2 + 1;
+    let size = rng.one_of(&[majority, majority, servers]);
+
+    let mut connected: Vec<u64> = (1..).take(servers).collect();
+    while connected.len() > size {
+        connected.remove(rng.below(connected.len()));
+    }
+    connected
+}

@@ -11,6 +11,7 @@ const FIX: (&str, &str) = (
 );
 /// A statement that runs in the third step of an execution, which is also the third request to its node.
 const WINS: &str = r#"self.become("leader")"#;
+const NEWER_TERM: &str = r#"if m["term"] > self.term:"#;
 const SMALL: &str = "--max timeout=2";
 
 /// Explores the example after replacing text in it, and checks the exit code and the output.
@@ -22,6 +23,10 @@ fn assert_result(edits: &[(&str, &str)], flags: &str, exit: i32, phrases: &[&str
         .output()
         .is_ok_and(|output| output.status.success())
     {
+        assert!(
+            std::env::var("CI").as_deref() != Ok("true"),
+            "this test of `check node` needs python3"
+        );
         // Unlike `eprintln`, this is shown for a test that passes.
         return writeln!(
             std::io::stderr(),
@@ -71,7 +76,7 @@ fn assert_result(edits: &[(&str, &str)], flags: &str, exit: i32, phrases: &[&str
 fn the_example_has_the_bug_that_the_specification_shows() {
     let verdict = "“Election Safety” is violated in step 7";
     assert!(EXAMPLE.lines().count() <= 100 && include_str!("../NODE.md").contains(verdict));
-    let flags = "--max timeout=3 --keep-going 1ms";
+    let flags = "--max timeout=3 --keep-going 1ms --skip stale --skip majority";
     assert_result(&[], flags, 12, &[verdict, "Vote term=1 granted=true"]);
     // So short an audit sees no stale vote.
     assert_result(&[], &format!("{flags} --audit 1"), 12, &[verdict]);
@@ -95,13 +100,12 @@ fn the_fixed_example_is_verified_in_term_order_despite_debug_output() {
 
 #[test]
 fn a_broken_premise_of_term_order_leads_to_a_search_without_it() {
-    let rule = r#"if m["term"] > self.term:"#;
     for other in [
         r#"if m["term"] > self.term and sender:"#,
         r#"if 1 / sender and m["term"] > self.term:"#,
     ] {
         assert_result(
-            &[FIX, (rule, other)],
+            &[FIX, (NEWER_TERM, other)],
             SMALL,
             0,
             &["without term order", "1,411 states"],
@@ -144,12 +148,11 @@ fn a_search_that_does_less_than_asked_is_vacuous() {
 
 #[test]
 fn a_counter_in_the_view_is_named() {
-    let rule = r#"if m["term"] > self.term:"#;
-    let counts = format!("self.received += 1\n        {rule}");
+    let counts = format!("self.received += 1\n        {NEWER_TERM}");
     let starts = ("self.commit = 0", "self.commit = self.received = 0");
     let edits = [
         starts,
-        (rule, &counts),
+        (NEWER_TERM, &counts),
         ("inputs=inputs", "inputs=inputs, received=self.received"),
     ];
     assert_result(
@@ -247,83 +250,214 @@ fn each_property_is_reported_once_and_the_gravest_first() {
 }
 
 #[test]
-#[ignore = "takes half a minute"]
+fn a_known_step_is_not_asked_again() {
+    // The last step of a batch is the new one. The others only bring the server into its state.
+    let reads_batches = r#"
+def lines():
+    asked = set()
+    while batch := __import__("os").read(0, 1 << 16).splitlines():
+        yield from batch[:-2]
+        step = (b"start" in batch[-2] or json.dumps(node.view()), batch[-2])
+        assert step not in asked
+        asked.add(step)
+        yield from batch[-2:]
+for line in lines():"#;
+    // The bounds are searched twice, because this breaks a premise of term order.
+    let ignores_node_0 = (NEWER_TERM, r#"if m["term"] > self.term and sender:"#);
+    assert_result(
+        &[
+            FIX,
+            ignores_node_0,
+            ("for line in sys.stdin:", reads_batches),
+        ],
+        "--max timeout=2 --audit 0",
+        0,
+        &["without term order"],
+    );
+}
+
+#[test]
+fn too_little_work_is_not_verified() {
+    let phrases = ["VERDICT INCOMPLETE", "10,000 random walks"];
+    // This makes the program too slow on any machine.
+    let slow = (
+        "    is_view =",
+        "    __import__('time').sleep(0.001)\n    is_view =",
+    );
+    assert_result(&[FIX, slow], "--timeout 8s --audit 1", 3, &phrases);
+}
+
+#[test]
+fn a_skipped_property_is_named_in_the_verdict() {
+    let bug = (r#" and m["last"] > progress["matched"]"#, "");
+    let flags = "--max timeout=1,heartbeat=1 --audit 5 --term-order off";
+    assert_result(&[FIX, bug], flags, 12, &["“matchIndex never decreases”"]);
+
+    let note = "not checked, because of --skip: currentTerm never decreases; commitIndex";
+    assert_result(
+        &[FIX, bug],
+        &format!("{flags} --skip DECREASES"),
+        0,
+        &[note],
+    );
+    assert_result(&[], "--skip nonsense", 2, &["no property has `nonsense`"]);
+}
+
+/// Plants a bug in the fixed example, and checks that a search within the bounds `max` names the rule that it breaks.
+#[track_caller]
+fn assert_breaks(bug: (&str, &str), max: &str, rule: &str) {
+    let flags = format!("--max {max} --audit 5 --term-order off");
+    assert_result(&[FIX, bug], &flags, 12, &[&format!("“{rule}”")]);
+}
+
+#[test]
+fn the_rules_about_terms_are_checked() {
+    let elections = "timeout=2,propose=0";
+    let counts_stale_votes = (FIX.1, FIX.0);
+    assert_breaks(
+        counts_stale_votes,
+        elections,
+        "stale messages change nothing",
+    );
+
+    let keeps_vote = (
+        r#"self.vote = m["term"], None"#,
+        r#"self.vote = m["term"], self.vote"#,
+    );
+    assert_breaks(keeps_vote, elections, "votedFor lasts exactly one term");
+
+    let keeps_role = ("None\n            self.become(\"follower\")", "None");
+    assert_breaks(
+        keeps_role,
+        elections,
+        "a later term makes a server a follower",
+    );
+}
+
+#[test]
+fn the_rules_about_commits_are_checked() {
+    let figure_8 = (r#" and self.term_at(m["last"]) == self.term"#, "");
+    let rule = "a commit needs an entry of the leader's term";
+    assert_breaks(figure_8, "timeout=2,heartbeat=1", rule);
+
+    let counts_too_few = ("copies >= self.majority", "copies >= 2");
+    assert_breaks(
+        counts_too_few,
+        "timeout=1 --servers 4",
+        "a commit needs a majority",
+    );
+
+    let is_optimistic = (r#""matched": 0"#, r#""matched": len(self.log)"#);
+    assert_breaks(is_optimistic, "timeout=2", "matchIndex starts at 0");
+}
+
+#[test]
+#[ignore = "takes two minutes"]
 fn without_flags_the_fixed_example_is_verified_within_the_finished_bounds() {
     let phrases = [
         "no execution of 3 servers within heartbeat=",
+        "checked only by the walks: an election needs a majority; a vote needs an up-to-date log; progress",
         "random walks found no violation",
     ];
-    assert_result(&[FIX], "--timeout 30s", 0, &phrases);
+    assert_result(&[FIX], "", 0, &phrases);
 }
 
 /// Plants a bug in the fixed example, and checks that it is found without bounds.
 #[track_caller]
 fn assert_found(bug: &[(&str, &str)]) {
-    let edits = [&[FIX], bug].concat();
-    assert_result(&edits, "--seed 1 --keep-going 1ms", 12, &["random walks"]);
+    assert_found_as(bug, "", "random walks");
 }
 
-#[test]
-fn finds_a_vote_that_is_not_saved() {
-    assert_found(&[("self.commit = 0", "self.commit = 0; self.vote = None")]);
+/// Does the same as [`assert_found`] with further flags, and checks that the output has a phrase.
+#[track_caller]
+fn assert_found_as(bug: &[(&str, &str)], flags: &str, phrase: &str) {
+    let edits = [&[FIX], bug].concat();
+    let flags = format!("--seed 1 --audit 5 --keep-going 1ms {flags}");
+    assert_result(&edits, &flags, 12, &[phrase]);
 }
+
+/// Flags that leave out the properties which a wrong election goes on to violate.
+const ONLY_ELECTIONS: &str = "--skip safety --skip leader --skip match --skip commit";
+const UP_TO_DATE: &str = r#"m["last"] >= [self.term_at(len(self.log)), len(self.log)]"#;
 
 #[test]
 fn finds_a_majority_that_is_wrong_for_four_servers() {
-    assert_found(&[("len(nodes) // 2 + 1", "(len(nodes) + 1) // 2")]);
+    let bug = ("len(nodes) // 2 + 1", "(len(nodes) + 1) // 2");
+    assert_found_as(&[bug], ONLY_ELECTIONS, "“an election needs a majority”");
 }
 
 #[test]
-#[ignore = "takes several seconds"]
-fn finds_a_log_that_is_not_saved() {
-    assert_found(&[("self.commit = 0", "self.commit = 0; self.log = []")]);
-}
-
-#[test]
-#[ignore = "takes several seconds"]
-fn finds_figure_8() {
-    assert_found(&[(r#" and self.term_at(m["last"]) == self.term"#, "")]);
-}
-
-#[test]
-#[ignore = "takes several seconds"]
-fn finds_a_missing_check_of_the_previous_term() {
-    assert_found(&[(r#" or self.term_at(m["prev"]) != m["prev_term"]"#, "")]);
-}
-
-#[test]
-#[ignore = "takes several seconds"]
-fn finds_truncation_without_a_conflict() {
-    assert_found(&[(
-        "index > len(self.log) or self.term_at(index) != entry[0]",
-        "True",
-    )]);
-}
-
-#[test]
-#[ignore = "takes several seconds"]
 fn finds_a_vote_restriction_by_length_only() {
-    let restriction = r#"m["last"] >= [self.term_at(len(self.log)), len(self.log)]"#;
-    assert_found(&[(restriction, r#"m["last"][1] >= len(self.log)"#)]);
+    let bug = (UP_TO_DATE, r#"m["last"][1] >= len(self.log)"#);
+    assert_found_as(&[bug], ONLY_ELECTIONS, "“a vote needs an up-to-date log”");
+}
+
+#[test]
+fn finds_a_leader_that_never_steps_back() {
+    let bug = (
+        "progress[\"next\"] -= 1\n            self.replicate(peer)",
+        "pass",
+    );
+    assert_found_as(
+        &[bug],
+        "",
+        "“progress once the faults end” is violated: after step",
+    );
 }
 
 #[test]
 #[ignore = "takes several seconds"]
-fn finds_a_commit_beyond_the_last_new_entry() {
-    // The bug only shows if a message can end before the leader's log does.
-    let entries = r#"[] if request.get("input") == "heartbeat" else self.log[prev:]"#;
-    let empty_heartbeats = ("self.log[prev:]", entries);
-    let limit = r#"min(m["commit"], m["prev"] + len(m["entries"]))"#;
+fn finds_state_that_is_not_saved() {
+    for lost in ["self.vote = None", "self.term = 0", "self.log = []"] {
+        assert_found(&[("self.commit = 0", &format!("self.commit = 0; {lost}"))]);
+    }
+}
+
+#[test]
+#[ignore = "takes several seconds"]
+fn finds_mistakes_in_appending() {
+    let conflicts = "index > len(self.log) or self.term_at(index) != entry[0]";
+    assert_found(&[(r#" or self.term_at(m["prev"]) != m["prev_term"]"#, "")]);
+    assert_found(&[(conflicts, "True")]);
+    assert_found(&[("self.log[index - 1:] =", "self.log[index - 1:index] =")]);
+}
+
+#[test]
+#[ignore = "takes several seconds"]
+fn finds_stale_messages_that_are_accepted() {
+    assert_found(&[(r#""leader" and m["term"] == self.term"#, r#""leader""#)]);
+    assert_found(&[(r#"ok = m["term"] == self.term and"#, "ok =")]);
+}
+
+#[test]
+#[ignore = "takes several seconds"]
+fn finds_votes_of_an_earlier_election_among_five_servers() {
     assert_found(&[
-        empty_heartbeats,
-        (limit, r#"min(m["commit"], len(self.log))"#),
+        (r#"self.become("candidate")"#, r#"self.role = "candidate""#),
+        ("self.me, {self.me}", "self.me, self.votes | {self.me}"),
     ]);
 }
 
 #[test]
-#[ignore = "takes several seconds"]
-fn finds_an_acknowledgement_from_an_old_term() {
-    assert_found(&[(r#""leader" and m["term"] == self.term"#, r#""leader""#)]);
+#[ignore = "takes up to a minute"]
+fn finds_a_vote_restriction_that_elects_no_server() {
+    let both = r#"m["last"][0] >= self.term_at(len(self.log)) and m["last"][1] >= len(self.log)"#;
+    assert_found(&[(UP_TO_DATE, both)]);
+}
+
+#[test]
+#[ignore = "takes up to a minute"]
+fn finds_a_commit_beyond_the_last_new_entry() {
+    // The bug only shows if a message can end before the leader's log does.
+    let empty_heartbeats = r#"[] if request.get("input") == "heartbeat" else self.log[prev:]"#;
+    let one_entry = "self.log[prev:prev + 1]";
+    let limit = r#"min(m["commit"], m["prev"] + len(m["entries"]))"#;
+    for entries in [empty_heartbeats, one_entry] {
+        assert_found(&[
+            ("self.log[prev:]", entries),
+            (limit, r#"min(m["commit"], len(self.log))"#),
+        ]);
+    }
 }
 
 #[test]

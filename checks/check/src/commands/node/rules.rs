@@ -75,13 +75,15 @@ impl Change<'_> {
     }
 
     /// Returns the sender, the message and its term, if the step delivers a message that has a term. A pre-candidate
-    /// is exempt from all rules about terms, because the answers to its requests may carry any term.
+    /// is exempt from all rules about terms, because the answers to its requests may carry any term. So is `NewerTerm`
+    /// from node 0, which a program need not understand.
     fn delivery(&self) -> Option<(u64, &Message, u64)> {
         let Request::Deliver { from, message } = self.request else {
             return None;
         };
         let term = message.term.filter(|term| *term > 0)?;
-        (self.before.role != Role::PreCandidate).then_some((*from, message, term))
+        let applies = *from > 0 && self.before.role != Role::PreCandidate;
+        applies.then_some((*from, message, term))
     }
 
     fn stays_leader(&self) -> bool {

@@ -12,12 +12,13 @@ use super::protocol::{Input, Request};
 
 /// Average number of steps for which a partition is held.
 const PARTITION_STEPS: usize = 24;
-/// Weight of delivering a recent message. It is high, because otherwise elections would rarely succeed.
-const RECENT_WEIGHT: usize = 128;
+/// Weights of which a walk draws one for delivering a recent message. It is mostly high, because otherwise elections would
+/// rarely succeed. If it is low, a leader often sends again before the answers have arrived.
+const RECENT_WEIGHTS: [usize; 4] = [128, 128, 128, 12];
 /// Weights of which a walk draws one for each name of an input.
 const INPUT_WEIGHTS: [usize; 3] = [1, 3, 9];
 /// Limits of which a walk draws one for each name of an input.
-const INPUT_LIMITS: [usize; 5] = [0, 1, 1, 2, 3];
+const INPUT_LIMITS: [usize; 5] = [0, 1, 1, 2, 4];
 
 /// Steps, each with its weight.
 type Candidates = Vec<(Arc<Step>, usize)>;
@@ -32,6 +33,7 @@ pub struct Swarm {
     recent_from: usize,
     /// True if recent messages arrive in the order in which they were sent.
     keeps_order: bool,
+    recent_weight: usize,
     /// Weight of delivering a message that is late, or a duplicate.
     late_weight: usize,
     /// Weight of delivering the last message once more.
@@ -53,6 +55,7 @@ impl Swarm {
             recent_steps: rng.one_of(&[4, 8, 32]),
             recent_from: rng.one_of(&[0, start.path.len() + 1]),
             keeps_order: rng.one_of(&[false, true]),
+            recent_weight: rng.one_of(&RECENT_WEIGHTS),
             late_weight: rng.one_of(&[0, 0, 2, 16]),
             repeat_weight: rng.one_of(&[0, 0, 96]),
             restart_weight: rng.one_of(&[0, 0, 1, 3]),
@@ -104,8 +107,8 @@ impl Swarm {
             candidates.push((Arc::clone(&flight.delivery), weight));
         };
         match recent.first() {
-            Some(oldest) if self.keeps_order => add(oldest, RECENT_WEIGHT),
-            Some(_) => add(rng.one_of(&recent), RECENT_WEIGHT),
+            Some(oldest) if self.keeps_order => add(oldest, self.recent_weight),
+            Some(_) => add(rng.one_of(&recent), self.recent_weight),
             None => {}
         }
         if !late.is_empty() {

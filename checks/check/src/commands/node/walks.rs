@@ -28,7 +28,7 @@ use super::swarm::Swarm;
 const STEPS_PER_WALK: usize = 32;
 /// One in this many walks ends with a test of liveness.
 const RECOVERY_ONE_IN: usize = 12;
-/// Number of walks without which a check is not `VERIFIED`.
+/// Number of walks without which a check is not `VERIFIED`. The hardest bugs that we have planted take a few thousand.
 pub const WALKS_REQUIRED: u64 = 10_000;
 
 /// Statistics of all walks.

@@ -356,7 +356,7 @@ fn the_rules_about_commits_are_checked() {
 fn without_flags_the_fixed_example_is_verified_within_the_finished_bounds() {
     let phrases = [
         "no execution of 3 servers within heartbeat=",
-        "checked only by the walks: an election needs a majority; a vote needs an up-to-date log; progress",
+        "checked only by the walks: an election needs a majority; a vote needs an up-to-date log",
         "random walks found no violation",
     ];
     assert_result(&[FIX], "", 0, &phrases);
@@ -406,10 +406,12 @@ fn finds_a_leader_that_never_steps_back() {
 }
 
 #[test]
-#[ignore = "takes several seconds"]
 fn finds_state_that_is_not_saved() {
+    let flags = format!("{ONLY_ELECTIONS} --skip majority --skip up-to-date --skip progress");
     for lost in ["self.vote = None", "self.term = 0", "self.log = []"] {
-        assert_found(&[("self.commit = 0", &format!("self.commit = 0; {lost}"))]);
+        let restart = format!("self.commit = 0; {lost}");
+        let rule = "“a server saves its state before it sends”";
+        assert_found_as(&[("self.commit = 0", &restart)], &flags, rule);
     }
 }
 

@@ -39,6 +39,7 @@ use self::counterexample::Confirmed;
 use self::findings::{Finding, Findings};
 use self::process::Fault;
 use self::program::{Identity, Program};
+use self::protocol::Input;
 use self::remote::Setup;
 use self::search::{Bounds, Searcher};
 use self::summary::Summary;
@@ -148,7 +149,8 @@ fn explore<'a>(
         search,
         walked,
         offered: program.inputs(),
-        shows_votes: program.shows_votes(),
+        has_unusual_inputs: program.has_view(|view| !view.inputs.iter().all(Input::is_usual)),
+        shows_votes: program.has_view(|view| view.raft.vote.is_some()),
     }
 }
 

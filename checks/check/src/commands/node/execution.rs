@@ -123,7 +123,8 @@ impl<'a> Execution<'a> {
         if change.before != change.after {
             let record = before.record.after(change.before, change.after);
             self.servers[place(id)].record = Arc::new(record);
-            self.violated.extend(change.broken_election_rules(self));
+            self.violated
+                .extend(change.broken_rules_in(self, &before.last));
             self.judge(id);
         }
 

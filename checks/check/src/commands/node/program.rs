@@ -12,7 +12,7 @@ use foldhash::fast::FixedState;
 use parking_lot::Mutex;
 
 use super::process::{Fault, Process};
-use super::protocol::{HEARTBEAT, PROPOSE, Request, Sent, TIMEOUT, VIEW_REQUEST, View};
+use super::protocol::{Request, Sent, VIEW_REQUEST, View};
 use crate::cli::NodeArgs;
 
 /// Number of requests that are repeated at once. They must fit into a pipe, or a program that hangs would block the sender.
@@ -112,16 +112,10 @@ impl Program {
         names
     }
 
-    /// Returns whether a view has offered an input whose meaning the checker does not know.
-    pub fn has_unusual_inputs(&self) -> bool {
-        let is_usual = |name: &String| [TIMEOUT, PROPOSE, HEARTBEAT].contains(&name.as_str());
-        !self.inputs().iter().all(is_usual)
-    }
-
-    /// Returns whether a view has had a `vote`.
-    pub fn shows_votes(&self) -> bool {
+    /// Returns whether one of the views so far meets a condition.
+    pub fn has_view(&self, condition: impl Fn(&View) -> bool) -> bool {
         let mut sessions = self.sessions.iter().map(Mutex::lock);
-        sessions.any(|session| session.views.values().any(|view| view.raft.vote.is_some()))
+        sessions.any(|session| session.views.values().any(|view| condition(view)))
     }
 
     fn transition(

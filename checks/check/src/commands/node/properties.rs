@@ -13,7 +13,7 @@ pub const MATCH_IS_TRUE: &str = "the logs match up to matchIndex";
 pub const PROGRESS: &str = "progress once the faults end";
 
 /// All properties, the gravest first. A crash of the program is last, because it often follows from a violation.
-pub const GRAVEST_FIRST: [&str; 21] = [
+pub const GRAVEST_FIRST: [&str; 22] = [
     STATE_MACHINE_SAFETY,
     LEADER_COMPLETENESS,
     LOG_MATCHING,
@@ -26,6 +26,7 @@ pub const GRAVEST_FIRST: [&str; 21] = [
     rules::ELECTION_QUORUM,
     rules::UP_TO_DATE,
     rules::ONE_VOTE,
+    rules::DURABLE,
     rules::STALE_IS_IGNORED,
     rules::STEPS_DOWN,
     PROGRESS,
@@ -38,7 +39,12 @@ pub const GRAVEST_FIRST: [&str; 21] = [
 ];
 
 /// Properties that only walks check.
-pub const ONLY_IN_WALKS: [&str; 3] = [rules::ELECTION_QUORUM, rules::UP_TO_DATE, PROGRESS];
+pub const ONLY_IN_WALKS: [&str; 4] = [
+    rules::ELECTION_QUORUM,
+    rules::UP_TO_DATE,
+    rules::DURABLE,
+    PROGRESS,
+];
 /// Properties that cannot be checked if views have no `vote`.
 pub const NEED_VOTE: [&str; 2] = [rules::UP_TO_DATE, rules::ONE_VOTE];
 /// Properties that cannot be checked if views have no `progress`.

@@ -127,6 +127,11 @@ impl From<MessageFields> for Message {
 }
 
 impl Input {
+    /// Returns whether the checker knows what this input means.
+    pub fn is_usual(&self) -> bool {
+        [TIMEOUT, PROPOSE, HEARTBEAT].contains(&self.name())
+    }
+
     /// Returns the first word, by which inputs are limited.
     pub fn name(&self) -> &str {
         self.0.split_once(' ').map_or(&self.0, |(name, _)| name)

@@ -12,7 +12,7 @@ use raftlab_explorer::raft::{RaftState, Role};
 use super::execution::{Execution, Step};
 use super::process::Fault;
 use super::properties::last_index;
-use super::protocol::{HEARTBEAT, PROPOSE, Request, TIMEOUT};
+use super::protocol::{HEARTBEAT, Input, PROPOSE, Request, TIMEOUT};
 use super::rules::log_end;
 
 /// Number of timeouts and heartbeats after which the servers count as stalled, if their logs are empty.
@@ -83,12 +83,11 @@ impl<'a, 'b> Recovery<'a, 'b> {
             }
         }
 
-        let needs_other_inputs = self.execution.program.has_unusual_inputs();
-        Ok(if needs_other_inputs {
-            Outcome::Unknown
-        } else {
-            Outcome::Stalled
-        })
+        let program = self.execution.program;
+        if program.has_view(|view| !view.inputs.iter().all(Input::is_usual)) {
+            return Ok(Outcome::Unknown);
+        }
+        Ok(Outcome::Stalled)
     }
 
     /// Returns the inputs of the next round, each with its server.

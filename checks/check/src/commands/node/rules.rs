@@ -1,14 +1,14 @@
 //! The rules of Figure 2 of the Raft paper, as conditions on one step of one server.
 //!
 //! A server that breaks a rule may need thirty more steps, and much bad luck, to lose a committed entry. The broken rule
-//! itself shows within bounds that are small enough to exhaust. No rule applies to a restart, which may lose whatever a
-//! server has not written to its disk yet.
+//! itself shows within bounds that are small enough to exhaust. Only [`DURABLE`] applies to a restart.
 
 use raftlab_explorer::raft::{RaftState, Role};
 
 use super::execution::Execution;
+use super::program::Transition;
 use super::properties::{last_index, logs_conflict};
-use super::protocol::{Message, Request};
+use super::protocol::{Input, Message, Request};
 
 pub const APPEND_ONLY: &str = "Leader Append-Only";
 pub const COMMIT_IN_LOG: &str = "commitIndex within the log";
@@ -17,6 +17,7 @@ pub const COMMIT_OWN_TERM: &str = "a commit needs an entry of the leader's term"
 pub const ELECTION_QUORUM: &str = "an election needs a majority";
 pub const UP_TO_DATE: &str = "a vote needs an up-to-date log";
 pub const ONE_VOTE: &str = "votedFor lasts exactly one term";
+pub const DURABLE: &str = "a server saves its state before it sends";
 pub const STALE_IS_IGNORED: &str = "stale messages change nothing";
 pub const STEPS_DOWN: &str = "a later term makes a server a follower";
 pub const TERM_GROWS: &str = "currentTerm never decreases";
@@ -61,15 +62,22 @@ impl Change<'_> {
         broken.map(|(name, _)| *name).collect()
     }
 
-    /// Returns the names of the rules about elections that this step breaks. They read the whole `execution` up to and
-    /// including the step, which the explorer cannot offer, so only walks check them.
-    pub fn broken_election_rules(&self, execution: &Execution) -> Vec<&'static str> {
+    /// Returns the names of the rules about the past that this step breaks. They read the `execution` up to and including
+    /// the step, and the server's `previous` step. The explorer can offer neither, so only walks check them.
+    pub fn broken_rules_in(
+        &self,
+        execution: &Execution,
+        previous: &Transition,
+    ) -> Vec<&'static str> {
         let mut broken = Vec::new();
         if !election_has_majority(self, execution) {
             broken.push(ELECTION_QUORUM);
         }
         if !vote_is_for_up_to_date_log(self, execution) {
             broken.push(UP_TO_DATE);
+        }
+        if !restart_keeps_promises(self, previous) {
+            broken.push(DURABLE);
         }
         broken
     }
@@ -233,6 +241,24 @@ fn vote_is_for_up_to_date_log(step: &Change, execution: &Execution) -> bool {
 
     let ends = log_end(candidate).zip(log_end(after));
     ends.is_none_or(|(of_candidate, of_voter)| of_candidate >= of_voter)
+}
+
+/// Tests that currentTerm, votedFor and the log were on disk when the server last sent a message. A server that offers an
+/// unusual input is exempt, because that may be the one that writes to the disk.
+fn restart_keeps_promises(step: &Change, previous: &Transition) -> bool {
+    let Change { before, after, .. } = step;
+    let has_promised =
+        !previous.sent.send.is_empty() && previous.view.inputs.iter().all(Input::is_usual);
+    if *step.request != Request::Restart || !has_promised {
+        return true;
+    }
+
+    let keeps_vote =
+        before.term < after.term || (before.term, before.vote) == (after.term, after.vote);
+    // A leader may send an entry while it still writes it (§10.2.1 of the dissertation).
+    let keeps_log = before.role == Role::Leader
+        || last_index(before) == last_index(after) && !logs_conflict(before, after);
+    keeps_vote && keeps_log
 }
 
 /// Returns the term and the index of the last entry, or `None` if that entry is only in the snapshot.

@@ -11,6 +11,7 @@ use raftlab_units::format::grouped;
 use serde_json::{Value, json};
 
 use super::properties::{self, NEED_PROGRESS, NEED_VOTE, ONLY_IN_WALKS, PROGRESS};
+use super::rules::DURABLE;
 use super::search::{REQUIRED, Search};
 use super::walks::{WALKS_REQUIRED, Walked};
 use crate::cli::NodeArgs;
@@ -26,6 +27,8 @@ pub struct Summary<'a> {
     pub walked: Option<Walked>,
     /// Names of the inputs that the program has offered.
     pub offered: BTreeSet<String>,
+    /// True if the checker does not know the meaning of one of them.
+    pub has_unusual_inputs: bool,
     /// True if a view has had a `vote`.
     pub shows_votes: bool,
 }
@@ -106,6 +109,9 @@ impl Summary<'_> {
             .is_some_and(|walked| walked.recoveries == 0)
         {
             without_data.insert(PROGRESS);
+        }
+        if self.has_unusual_inputs {
+            without_data.extend([DURABLE, PROGRESS]);
         }
         without_data.retain(|name| !skipped.contains(name));
 

@@ -74,8 +74,11 @@ fn assert_result(edits: &[(&str, &str)], flags: &str, exit: i32, phrases: &[&str
 
 #[test]
 fn the_example_has_the_bug_that_the_specification_shows() {
+    let cause = "“stale messages change nothing” is violated in step 4";
+    assert!(EXAMPLE.lines().count() <= 100 && include_str!("../NODE.md").contains(cause));
+    assert_result(&[], SMALL, 12, &[cause]);
+
     let verdict = "“Election Safety” is violated in step 7";
-    assert!(EXAMPLE.lines().count() <= 100 && include_str!("../NODE.md").contains(verdict));
     let flags = "--max timeout=3 --keep-going 1ms --skip stale --skip majority";
     assert_result(&[], flags, 12, &[verdict, "Vote term=1 granted=true"]);
     // So short an audit sees no stale vote.

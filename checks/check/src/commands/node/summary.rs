@@ -208,8 +208,11 @@ impl Summary<'_> {
             .iter()
             .any(|(name, _)| search.bounds.is_too_low(name))
         {
-            let limits = required.iter().map(|(name, max)| format!("{name}={max}"));
-            missing.push(format!("a stage with {}", Vec::from_iter(limits).join(" ")));
+            let limits: Vec<_> = required
+                .iter()
+                .map(|(name, max)| format!("{name}={max}"))
+                .collect();
+            missing.push(format!("a stage with {}", limits.join(" ")));
         }
         if walked.walks < WALKS_REQUIRED {
             missing.push(format!("{} random walks", grouped(WALKS_REQUIRED)));

@@ -4,6 +4,7 @@
 //! (see [`Archive`]). It draws its own weights for the kinds of steps (see [`Swarm`]). And it often cuts off a minority of
 //! the servers for a while, so that these fall behind. Some walks end with a [`Recovery`].
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
 
@@ -47,7 +48,7 @@ pub struct Walked {
 }
 
 /// Takes walks until the time is up. `clusters` has the program for each size of cluster, and its share of the walks.
-/// `enough` gets a message after [`WALKS_REQUIRED`] walks.
+/// `enough` gets a message when the walks suffice for a verdict: after [`WALKS_REQUIRED`] of them, or after a violation.
 pub fn run(
     clusters: &[(Arc<Program>, usize)],
     seed: u64,
@@ -55,12 +56,13 @@ pub fn run(
     findings: &Findings,
     console: &Console,
 ) -> Walked {
+    let skipped = properties::named(&clusters[0].0.args.skip);
     let mut walker = Walker {
         findings,
         console,
         enough,
         rng: Rng::for_walk(seed, 0),
-        reported: properties::named(&clusters[0].0.args.skip),
+        reported: skipped.into_iter().map(|name| (name, 0)).collect(),
         walked: Walked {
             servers: clusters
                 .iter()
@@ -81,8 +83,8 @@ struct Walker<'a> {
     console: &'a Console,
     enough: Sender<()>,
     rng: Rng,
-    /// Properties of `--skip`, and those that a walk has violated.
-    reported: Vec<&'static str>,
+    /// Length of the shortest walk that has violated each property. It is 0 for those of `--skip`.
+    reported: BTreeMap<&'static str, usize>,
     walked: Walked,
 }
 
@@ -137,7 +139,7 @@ impl Walker<'_> {
             self.take(execution, &step, archive)?;
         }
 
-        if self.rng.below(RECOVERY_ONE_IN) == 0 && !self.reported.contains(&PROGRESS) {
+        if self.rng.below(RECOVERY_ONE_IN) == 0 && !self.reported.contains_key(PROGRESS) {
             self.recover(execution, &swarm.connected, archive)?;
         }
         Ok(())
@@ -182,17 +184,19 @@ impl Walker<'_> {
         Ok(())
     }
 
-    /// Shrinks and reports a violation, unless a walk has violated this property before.
+    /// Shrinks and reports a violation, unless a walk has violated this property as soon before. Shrinking cannot
+    /// remove a whole term, because later messages name theirs, so a shorter walk often gives a much shorter result.
     fn report(
         &mut self,
         execution: &Execution,
         property: &'static str,
         stalled: &[u64],
     ) -> Result<(), Fault> {
-        if self.reported.contains(&property) {
+        let shortest = self.reported.entry(property).or_insert(usize::MAX);
+        if *shortest <= execution.path.len() {
             return Ok(());
         }
-        self.reported.push(property);
+        *shortest = execution.path.len();
 
         let finding = Finding {
             property,
@@ -203,6 +207,7 @@ impl Walker<'_> {
         };
         let shrunk = counterexample::shrink(finding, execution.program)?;
         self.findings.add(shrunk, self.console);
+        let _ = self.enough.send(());
         Ok(())
     }
 

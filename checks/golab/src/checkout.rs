@@ -112,19 +112,29 @@ impl Edition {
 
 /// Returns the solutions that are nearest to `dir`. Deeper ones are usually backups.
 fn packages_in(dir: &Path) -> Vec<PathBuf> {
-    let is_package = |dir: &&PathBuf| {
-        PACKAGES.iter().any(|name| dir.ends_with(name)) && dir.with_file_name("labrpc").is_dir()
-    };
-
     let mut level = vec![dir.to_path_buf()];
     for _ in 0..=DEPTH_MAX {
-        let packages: Vec<_> = level.iter().filter(is_package).cloned().collect();
+        let packages: Vec<_> = level
+            .iter()
+            .filter(|dir| is_package(dir))
+            .cloned()
+            .collect();
         if !packages.is_empty() {
             return packages;
         }
         level = level.iter().flat_map(|dir| visible_entries(dir)).collect();
     }
     Vec::new()
+}
+
+/// Returns whether a directory holds the solution.
+fn is_package(dir: &Path) -> bool {
+    let has_sibling = |name| dir.with_file_name(name).is_dir();
+
+    // If both names exist, one is left over from another year. The package `raftapi` came with the new name.
+    let [new, old] = PACKAGES;
+    let is_new = has_sibling(new) && (has_sibling("raftapi") || !has_sibling(old));
+    has_sibling("labrpc") && dir.is_dir() && dir.ends_with(if is_new { new } else { old })
 }
 
 /// Returns the sorted entries of a directory, without those that Go ignores.

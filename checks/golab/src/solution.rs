@@ -174,7 +174,26 @@ impl Solution {
                 "the run with seed {seed} was ended from outside ({status}); it may have used up the memory"
             )));
         };
-        Record::parse(&fs::read(&output_path)?, exit, &self.checkout.root)
+        let record = Record::parse(&fs::read(&output_path)?, exit, &self.checkout.root)?;
+
+        refuse_missing_file(&record)?;
+        Ok(record)
+    }
+}
+
+/// Fails if a run has ended for lack of a file. That is our fault, and must not be reported as a crash of the solution.
+fn refuse_missing_file(record: &Record) -> Result<(), Failure> {
+    let endings = [
+        record.last_words.lines().next(),
+        record.output().next_back(),
+    ];
+    let mut lines = endings.into_iter().flatten();
+    match lines.find(|line| line.contains("no such file or directory")) {
+        Some(line) if record.exit != 0 => Err(Failure::data(format!(
+            "the solution needs a file that its runs do not have: {line}\nA run finds only the small files in the \
+             solution's own directory, without its code. Put the file there, or use an absolute path."
+        ))),
+        _ => Ok(()),
     }
 }
 

@@ -91,10 +91,10 @@ struct Run {
 impl Run {
     fn of(checkout: &Path, planted: &str, arguments: &str) -> Run {
         let go = tools().unwrap().join("go/bin/go");
-        let test = std::thread::current();
+        let thread = std::thread::current();
         let out = temporary(&format!(
             "out-{planted}-{}",
-            test.name().unwrap_or_default()
+            thread.name().unwrap_or_default()
         ));
         let mut command = lab();
         command.env("PLANTED", planted).env("RAFTLAB_GO", go);

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use fs_err as fs;
 use raftlab_units::Failure;
+use regex::Regex;
 
 use crate::checkout::{Checkout, go_files, is_tester};
 use crate::loops;
@@ -78,6 +79,14 @@ const EDITS: &[(&str, Edit)] = &[
     ("os/file_posix.go", Begin("func (f *File) write(", "labEcho(f, b);")),
     ("runtime/proc.go", Begin("func os_beforeExit(", "labBeforeExit();")),
 ];
+
+/// The declaration of the course's `ClientEnd.Call`, with the names of its receiver and its first three parameters.
+const CALL: &str = r"func \((\w+) \*ClientEnd\) Call\((\w+) string, (\w+)(?: interface\{\}| any)?, (\w+) .*\) bool \{";
+/// The same, followed by the statement that hands a call to our driver.
+const CALL_DIVERTED: &str = "$0 if RaftlabCall != nil { return RaftlabCall($1, $2, $3, $4) };";
+
+/// A line of `go.mod` that requires a version of a library.
+const REQUIREMENT: &str = r"(?m)^\s*(require\s+)?[\w.-]+\.\w+/\S+\s+v\d\S*\s*(//.*)?$";
 
 /// Edits of the course's network, by which the watcher in `go/driver/watcher.go` sees calls and faults.
 #[rustfmt::skip]
@@ -229,12 +238,38 @@ impl Overlay {
                 .insert(checkout.package.join(file), adapt(text, checkout));
         }
 
-        let rename = Replace("*ClientEnd) Call(", "*ClientEnd) courseCall(");
-        self.edit(
-            network_file(checkout),
-            rename,
-            "restore the course's version of this file",
-        )
+        // Some students rename the parameters of `Call`, or add their own.
+        let path = network_file(checkout);
+        let network = fs::read_to_string(&path)?;
+        let call = Regex::new(CALL).expect("the pattern is valid");
+        if !call.is_match(&network) {
+            let file = path.display();
+            return Err(Failure::data(format!(
+                "{file} must contain the method `Call` of `ClientEnd`: restore the course's version of this file"
+            )));
+        }
+        self.0
+            .insert(path, call.replace(&network, CALL_DIVERTED).into_owned());
+        Ok(())
+    }
+
+    /// Returns the overlay with a `go.mod` that requires no library, if the checkout's does.
+    ///
+    /// Go downloads all that is required, although it is usually only needed by the other labs.
+    pub fn without_requirements(&self) -> Option<Overlay> {
+        let requirement = Regex::new(REQUIREMENT).expect("the pattern is valid");
+        let mut files = self.0.clone();
+        let (_, text) = files
+            .iter_mut()
+            .find(|(path, text)| path.ends_with("go.mod") && requirement.is_match(text))?;
+
+        let is_needed = |line: &&str| line.contains(PORCUPINE) || !requirement.is_match(line);
+        let needed: Vec<_> = text.lines().filter(is_needed).collect();
+        if needed.len() == text.lines().count() {
+            return None;
+        }
+        *text = needed.join("\n") + "\n";
+        Some(Overlay(files))
     }
 
     /// Returns the overlay with the edits that interrupt loops and watch the course's tests.
@@ -277,7 +312,7 @@ impl Overlay {
     /// Supplies a `go.mod` if there is none, and replaces the library that would have to be downloaded.
     fn complete_module(&mut self, checkout: &Checkout) -> Result<(), Failure> {
         let mut candidates = checkout.root.ancestors().map(|dir| dir.join("go.mod"));
-        let (path, text) = if let Some(path) = candidates.find(|path| path.exists()) {
+        let (path, mut text) = if let Some(path) = candidates.find(|path| path.exists()) {
             let text = fs::read_to_string(&path)?;
             (path, text)
         } else {
@@ -299,11 +334,9 @@ impl Overlay {
                 .insert(stand_in.join("go.mod"), format!("module {PORCUPINE}\n"));
             self.0
                 .insert(stand_in.join("porcupine.go"), PORCUPINE_SOURCE.to_string());
-            self.0.insert(
-                path,
-                format!("{text}\nreplace {PORCUPINE} => ./raftlabporcupine\n"),
-            );
+            text = format!("{text}\nreplace {PORCUPINE} => ./raftlabporcupine\n");
         }
+        self.0.insert(path, text);
         Ok(())
     }
 

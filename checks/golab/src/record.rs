@@ -138,6 +138,8 @@ pub struct Sent {
     pub to: Server,
     /// Name of the RPC. That of a reply ends with `Reply`.
     pub name: String,
+    /// The term in the message, or 0 if none was found.
+    pub term: u64,
     /// The fields, such as `Term=2 Success=true`.
     pub text: String,
     pub commands: Vec<u64>,

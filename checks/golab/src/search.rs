@@ -38,6 +38,9 @@ const FINDINGS_MAX: usize = 3;
 /// Virtual microseconds at the end of a failed test whose steps are shown. The tester waits 10 s before it complains.
 const TEST_TAIL: u64 = 15_000_000;
 
+/// A test that submits at most so many commands is recorded in detail from its start.
+const SHORT_TEST_COMMANDS: usize = 100;
+
 /// What to run, and for how long.
 pub struct Options {
     /// Name of the only part, test or scenario to run, or the path of a scenario.
@@ -397,7 +400,10 @@ impl Search<'_> {
     fn explain(&self, row: &Row, run: &FailedRun) -> Result<Option<Finding>, Failure> {
         let scenario = self.scenario(row, run.seed);
         let scenario = scenario.map(|scenario| self.shrink(row, scenario, &run.problem));
-        let detailed_from = run.time.saturating_sub(TEST_TAIL);
+        let detailed_from = match scenario {
+            Some(_) => 0,
+            None => self.start_of_details(row, run)?,
+        };
         let (record, outcome) = match &scenario {
             Some(scenario) => self.play(scenario, Detail::Trace)?,
             None => self.test(&row.name, run.seed, Some(detailed_from))?,
@@ -418,6 +424,19 @@ impl Search<'_> {
             record,
             trace,
         }))
+    }
+
+    /// Returns the virtual microsecond from which a failed test is recorded in detail. For long logs, that is slow.
+    fn start_of_details(&self, row: &Row, run: &FailedRun) -> Result<u64, Failure> {
+        let (outline, _) = self.test(&row.name, run.seed, Some(run.time + TEST_TAIL))?;
+        let commands = outline
+            .entries
+            .iter()
+            .filter(|(_, entry)| matches!(entry, Entry::Accepted { .. }));
+        if commands.count() <= SHORT_TEST_COMMANDS {
+            return Ok(0);
+        }
+        Ok(run.time.saturating_sub(TEST_TAIL))
     }
 
     fn shrink(&self, row: &Row, scenario: Scenario, problem: &Problem) -> Scenario {

@@ -46,10 +46,11 @@ impl Solution {
             is_instrumented: true,
         };
 
-        // If both builds fail, the errors of the second one are shown, because they are about the unchanged files.
+        // If all builds fail, the errors of the last one are shown, because they are about the unchanged files.
         let plain = Overlay::new(&solution.checkout, &goroot)?;
         let instrumented = plain.instrumented(&solution.checkout)?;
-        if solution.compile(&instrumented, &goroot).is_err() {
+        let is_built = |overlay: &Overlay| solution.compile(overlay, &goroot).is_ok();
+        if !instrumented.without_requirements().iter().any(is_built) && !is_built(&instrumented) {
             solution.compile(&plain, &goroot)?;
             solution.is_instrumented = false;
         }
@@ -125,7 +126,12 @@ impl Solution {
         if let Some(time) = detailed_from {
             command.env("RAFTLAB_DETAILED_FROM", time.to_string());
         }
-        self.run(&mut command, seed, "")
+
+        // Most tests begin alike. With the same random numbers, all of them would try the same first election.
+        let offset = name.bytes().fold(0, |hash: u64, byte| {
+            hash.wrapping_mul(257).wrapping_add(byte.into())
+        });
+        self.run(&mut command, seed ^ offset, "")
     }
 
     /// Plays a scenario with its own seed.
@@ -171,7 +177,7 @@ impl Solution {
 
         let Some(exit) = status.code() else {
             return Err(Failure::io(format!(
-                "the run with seed {seed} was ended from outside ({status}); it may have used up the memory"
+                "a run was ended from outside ({status}); it may have used up the memory"
             )));
         };
         let record = Record::parse(&fs::read(&output_path)?, exit, &self.checkout.root)?;

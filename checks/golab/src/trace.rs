@@ -48,10 +48,18 @@ pub struct Step {
     pub after: BTreeMap<Server, ServerState>,
     pub output: Vec<(Server, String)>,
     pub sent: Vec<u64>,
-    /// Pauses that ended since the server's previous step, with their durations.
-    pub pauses: Vec<(Place, u64)>,
+    /// Pauses of the server's goroutines that last during the step, or have just ended.
+    pub pauses: Vec<Pause>,
     /// True if this step may have caused the changes of a later one.
     may_be_cause: bool,
+}
+
+/// A goroutine that is held back before a lock. Times are in microseconds.
+#[derive(Clone)]
+pub struct Pause {
+    pub place: Place,
+    pub duration: u64,
+    pub end: u64,
 }
 
 #[derive(Default, PartialEq)]
@@ -189,6 +197,13 @@ impl Step {
             Cause::Start => Kind::Restart,
             Cause::Links(_) => Kind::Fault,
         }
+    }
+
+    /// Returns the pause whose end has probably caused this step.
+    pub fn ended_pause(&self) -> Option<&Pause> {
+        let has_no_other_cause = self.cause == Cause::Itself && !self.is_timeout();
+        let ended = self.pauses.iter().rfind(|pause| pause.end <= self.time);
+        ended.filter(|_| has_no_other_cause)
     }
 
     fn matters(&self) -> bool {

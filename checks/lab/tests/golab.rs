@@ -393,6 +393,17 @@ fn a_solution_is_tested_for_what_it_has() {
 }
 
 #[test]
+fn a_library_that_only_other_labs_need_is_not_downloaded() {
+    let Some(tools) = tools() else { return };
+    let checkout = assemble("required", &tools);
+    let module = checkout.join("course/src/go.mod");
+    let requirements =
+        "module lab\ngo 1.22\nrequire (\n\texample.invalid/unused v1.0.0 // indirect\n)\n";
+    fs::write(module, requirements).unwrap();
+    Run::of(&checkout, "", "--run election --seed 1").assert(3, &["0 of 1 runs failed"]);
+}
+
+#[test]
 fn what_cannot_run_is_refused() {
     let Some(tools) = tools() else { return };
     play("unsupported", "up 3\nstall-disk n1")

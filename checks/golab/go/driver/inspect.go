@@ -48,11 +48,13 @@ var messageCount int
 // recordSent records a message, and returns its id. A reply names the request that it answers.
 func recordSent(from, to int, name string, content reflect.Value, answers int) int {
 	messageCount++
+	term, _ := termIn(content)
 	record("sent", fields{
 		"id":       messageCount,
 		"server":   from,
 		"to":       to,
 		"name":     name,
+		"term":     max(term, 0),
 		"text":     describe(content),
 		"commands": commandsIn(content),
 		"answers":  answers,

@@ -143,6 +143,7 @@ func (w *watcher) Start(receiver, command any, start func(any) (int, int, bool))
 	w.record("submitted", fields{"server": in.server})
 	index, term, isLeader = start(command)
 	if number, isNumber := command.(int); w.isRecording && isLeader && isNumber {
+		in.noteState(term, true)
 		recordAccepted(in, number, index, term)
 	}
 	return index, term, isLeader

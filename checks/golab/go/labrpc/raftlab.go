@@ -1,4 +1,4 @@
-// This file joins the course's package labrpc, whose own Call is renamed to courseCall.
+// This file joins the course's package labrpc.
 
 package labrpc
 
@@ -14,13 +14,6 @@ var RaftlabWatcher interface {
 	Returned(call interface{})
 	Enabled(endName interface{}, isEnabled bool)
 	Deleted(serverName interface{})
-}
-
-func (end *ClientEnd) Call(method string, args, reply interface{}) bool {
-	if RaftlabCall != nil {
-		return RaftlabCall(end, method, args, reply)
-	}
-	return end.courseCall(method, args, reply)
 }
 
 // RaftlabName returns the name by which the network knows this end.

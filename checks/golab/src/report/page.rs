@@ -10,7 +10,7 @@ use raftlab_viewer::stream::{
 use super::words::{description, remarks, sentence, stacks, title};
 use crate::record::{Links, Server};
 use crate::search::Finding;
-use crate::trace::{Cause, Change, Step, Trace, name};
+use crate::trace::{Cause, Change, Pause, Step, Trace, name};
 
 /// Number of lines of output that the page shows beside a step. Its last section has all.
 const OUTPUT_SHOWN: usize = 8;
@@ -85,11 +85,17 @@ fn already_in_flight(trace: &Trace) -> Vec<Message> {
 fn event(number: u64, step: &Step, finding: &Finding) -> Event {
     let label = format!("{}: {}", seconds(step.time), sentence(step, finding));
 
-    let pauses = step.pauses.iter().map(|(place, time)| {
-        let server = name(step.server);
-        let time = duration(*time);
-        format!("A goroutine of {server} was paused for {time} before the lock at `{place}`")
-    });
+    let pauses = step.pauses.iter().map(
+        |Pause {
+             place,
+             duration: time,
+             ..
+         }| {
+            let server = name(step.server);
+            let time = duration(*time);
+            format!("A goroutine of {server} was paused for {time} before the lock at `{place}`")
+        },
+    );
     let printed = step
         .output
         .iter()

@@ -194,7 +194,14 @@ pub fn sentence(step: &Step, finding: &Finding) -> String {
     let server = name(step.server);
     let cause = match &step.cause {
         Cause::Itself if step.changes.is_empty() => Some(format!("{server} runs")),
-        Cause::Itself | Cause::Crash | Cause::Start => None,
+        Cause::Itself => step.ended_pause().map(|pause| {
+            format!(
+                "{server} goes on at {} after a pause of {}",
+                pause.place,
+                duration(pause.duration)
+            )
+        }),
+        Cause::Crash | Cause::Start => None,
         Cause::Commands => Some(format!("Start is called on {server}")),
         Cause::Links(links) => Some(format!("network: {}", network(links, finding))),
 

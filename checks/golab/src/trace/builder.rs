@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raftlab_viewer::stream::{EntryKind, LogEntry, Message, Progress, Role, ServerState, Status};
 
-use super::{Cause, Change, STEP_WINDOW, Step, abbreviated, list, name};
+use super::{Cause, Change, Pause, STEP_WINDOW, Step, abbreviated, list, name};
 use crate::record::{Entry, Record, Sent, Server};
 
 /// A message that takes so many microseconds is late.
@@ -25,6 +25,8 @@ pub struct Builder {
     accepted: BTreeMap<u64, (u64, u64)>,
     /// Commands that each server holds.
     held: BTreeMap<Server, Vec<u64>>,
+    /// Highest term in the messages that each server has received.
+    heard: BTreeMap<Server, u64>,
     /// Commands in each message.
     carried: BTreeMap<u64, Vec<u64>>,
 }
@@ -51,6 +53,7 @@ impl Builder {
     pub fn add(&mut self, time: u64, entry: &Entry) {
         match entry {
             Entry::Started { server, snapshot } => {
+                self.heard.remove(server);
                 self.begin(time, *server, Cause::Start);
                 self.change(time, *server, Some(Change::Restarts), |state| {
                     state.status = Status::Running;
@@ -67,7 +70,12 @@ impl Builder {
             }
             Entry::Links(links) => self.begin(time, 0, Cause::Links(links.clone())),
             Entry::Submitted { server, .. } => self.begin(time, *server, Cause::Commands),
-            Entry::Delivered { id, server } => self.begin(time, *server, Cause::Message(*id)),
+            Entry::Delivered { id, server } => {
+                let (_, message) = &self.messages[id];
+                let heard = self.heard.entry(*server).or_default();
+                *heard = message.term.max(*heard);
+                self.begin(time, *server, Cause::Message(*id));
+            }
             _ => self.add_effect(time, entry),
         }
     }
@@ -143,9 +151,12 @@ impl Builder {
                 place,
                 duration,
             } if *duration > STEP_WINDOW => {
-                self.current(time, *server)
-                    .pauses
-                    .push((place.clone(), *duration));
+                let pause = Pause {
+                    place: place.clone(),
+                    duration: *duration,
+                    end: time + duration,
+                };
+                self.current(time, *server).pauses.push(pause);
             }
             _ => {}
         }
@@ -161,7 +172,11 @@ impl Builder {
             from: name(sent.server),
             to: name(sent.to),
             kind: sent.name.clone(),
-            term: self.states[&sent.server].term,
+            term: if sent.term > 0 {
+                sent.term
+            } else {
+                self.states[&sent.server].term
+            },
             label: sent.name.chars().filter(char::is_ascii_uppercase).collect(),
             text,
             is_heartbeat: false,
@@ -169,6 +184,9 @@ impl Builder {
         self.messages.insert(sent.id, (time, message));
         self.carried.insert(sent.id, sent.commands.clone());
         self.current(time, sent.server).sent.push(sent.id);
+        if sent.answers > 0 {
+            self.postpone_delivery(time, sent.server, sent.answers);
+        }
 
         // The lab's interface does not show what a reply means, but nearly all solutions use the paper's names.
         let fields = sent.text.to_lowercase();
@@ -183,6 +201,21 @@ impl Builder {
                 Some(Change::AcknowledgesWithout(missing)),
                 |_| {},
             );
+        }
+    }
+
+    /// Moves the delivery of a request to the step in which it is answered, if its handler had to wait until then.
+    fn postpone_delivery(&mut self, time: u64, server: Server, request: u64) {
+        if self.current(time, server).cause != Cause::Itself {
+            return;
+        }
+        let arrival = self
+            .steps
+            .iter_mut()
+            .rfind(|step| step.delivered() == Some(request));
+        if let Some(arrival) = arrival.filter(|step| step.changes.is_empty()) {
+            arrival.cause = Cause::Itself;
+            self.current(time, server).cause = Cause::Message(request);
         }
     }
 
@@ -254,16 +287,23 @@ impl Builder {
     }
 
     /// Notes a new answer of `GetState`, which does not say who is a candidate. That is a server whose term rises
-    /// without a message.
+    /// above all that it has heard of.
     fn set_role(&mut self, time: u64, server: Server, term: u64, is_leader: bool) {
         let has_new_term = term > self.states[&server].term;
+        let is_own_term = self.heard.get(&server).is_none_or(|heard| term > *heard);
+        let is_restored = self.current(time, server).cause == Cause::Start;
         let role = if is_leader {
             Role::Leader
-        } else if has_new_term && self.current(time, server).cause == Cause::Itself {
+        } else if has_new_term && is_own_term && !is_restored {
             Role::Candidate
         } else {
             Role::Follower
         };
+
+        // An election is a step of its own, even if it starts just after a message has arrived.
+        if role == Role::Candidate && self.current(time, server).delivered().is_some() {
+            self.begin(time, server, Cause::Itself);
+        }
         self.change(time, server, Some(Change::Role(role, term)), |state| {
             state.role = role;
             state.term = term;

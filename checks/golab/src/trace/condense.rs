@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Cause, Change, STEP_WINDOW, Step};
-use crate::record::{Links, Place, Server};
+use super::{Cause, Change, Pause, STEP_WINDOW, Step};
+use crate::record::{Links, Server};
 
 /// If a server gets two messages within so many microseconds, either may have caused what it does next.
 const SIMULTANEOUS: u64 = 100;
@@ -23,16 +23,12 @@ pub fn condense(steps: Vec<Step>) -> Vec<Step> {
 
     let mut started = BTreeSet::new();
     let mut kept: Vec<Step> = Vec::new();
-    let mut pauses = BTreeMap::<Server, Vec<(u64, Place, u64)>>::new();
+    let mut pauses = BTreeMap::<Server, Vec<Pause>>::new();
     for (position, mut step) in steps.into_iter().enumerate() {
         // A pause is shown where it may have mattered: at the server's steps while it lasts, and just after it.
         let recent = pauses.entry(step.server).or_default();
-        recent.extend(
-            step.pauses
-                .drain(..)
-                .map(|(place, duration)| (step.time + duration, place, duration)),
-        );
-        recent.retain(|(end, ..)| end + 2 * STEP_WINDOW > step.time);
+        recent.append(&mut step.pauses);
+        recent.retain(|pause| pause.end + 2 * STEP_WINDOW > step.time);
         step.sent.retain(|id| needed.contains(id));
 
         let is_initial = step.cause == Cause::Start && started.insert(step.server);
@@ -46,10 +42,7 @@ pub fn condense(steps: Vec<Step>) -> Vec<Step> {
             }
             continue;
         }
-        step.pauses = recent
-            .drain(..)
-            .map(|(_, place, duration)| (place, duration))
-            .collect();
+        step.pauses.clone_from(recent);
 
         // Of several elections in a row that no other server notices, only the last one is shown.
         let own_previous = kept

@@ -8,7 +8,7 @@ use raftlab_scenario::{Command, Scenario};
 use raftlab_units::{Failure, Verdict};
 
 use crate::checkout::Edition;
-use crate::plan::{SNAPSHOTS, has_flag};
+use crate::plan::{LENIENT, SNAPSHOTS, has_flag};
 use crate::record::{Entry, Goroutine, Place, Record, Server};
 
 /// Exit code of our runtime after too many steps.
@@ -66,6 +66,8 @@ pub enum Problem {
     BusyLoop,
     /// The process ended, by a panic or by a call such as `log.Fatal`.
     Panic {
+        /// The server that ended it, or 0.
+        server: Server,
         message: String,
         place: Option<Place>,
     },
@@ -154,6 +156,7 @@ fn crash(record: &Record) -> Problem {
     };
     let innermost = |goroutine: &Goroutine| goroutine.stack[0].clone();
     Problem::Panic {
+        server: record.last_server,
         message: without_date(message),
         place: record.goroutines.first().map(innermost),
     }
@@ -338,10 +341,11 @@ fn no_progress(record: &Record, scenario: &Scenario) -> Found {
                 method: method.clone(),
                 since: *since,
             },
+
             Entry::Unmet {
                 statement,
                 is_healthy,
-            } => {
+            } if !has_flag(scenario, LENIENT) => {
                 let expectation = scenario.statements[*statement].command.clone();
                 if *is_healthy {
                     Problem::NoProgress(expectation)

@@ -19,6 +19,8 @@ pub const SNAPSHOTS: &str = "--snapshot-count";
 pub const PAUSES: &str = "--buggify";
 /// Flag of `up`: if `true`, a slow link delays requests as much as replies.
 pub const LATE_REQUESTS: &str = "--reorder";
+/// Flag of `up`: if `true`, an `expect` that fails only ends the run.
+pub const LENIENT: &str = "--lenient";
 
 /// Amount of detail in a record. It has no influence on the run.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -97,6 +99,7 @@ impl Plan {
             }
             PAUSES => self.pauses_until = nanos(duration(value).ok()?),
             LATE_REQUESTS => self.delays_requests = value.parse().ok()?,
+            LENIENT if value.parse::<bool>().is_ok() => {}
             _ => return None,
         }
         Some(())

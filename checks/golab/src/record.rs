@@ -12,9 +12,9 @@ use serde::Deserialize;
 
 /// First byte of the driver's entries.
 const ENTRY_MARK: u8 = 0x1e;
-/// Author of what the runtime itself writes.
-const RUNTIME: u64 = 0xffff;
-/// Modulus that turns any other author into the number of its server, or 0 for none.
+/// Lowest author of what the runtime itself writes.
+const RUNTIME: u64 = 0xfff0;
+/// Modulus that turns an author into the number of its server, or 0 for none.
 const IDS_PER_RESTART: u64 = 16;
 
 /// The driver submits this number as its first command, and then counts up.
@@ -30,6 +30,8 @@ pub struct Record {
     pub entries: Vec<(u64, Entry)>,
     /// The runtime's last words, such as a panic with its stack.
     pub last_words: String,
+    /// The server that was running when they were written, or 0.
+    pub last_server: Server,
     /// Goroutines in those words that were in the lab's code.
     pub goroutines: Vec<Goroutine>,
     pub exit: i32,
@@ -195,7 +197,8 @@ impl Record {
                     ))
                 })?;
                 record.entries.push((time, entry));
-            } else if author == RUNTIME {
+            } else if author >= RUNTIME {
+                record.last_server = record.last_server.max(author % IDS_PER_RESTART);
                 record.last_words += &String::from_utf8_lossy(content);
             } else {
                 for piece in String::from_utf8_lossy(content).split_inclusive('\n') {

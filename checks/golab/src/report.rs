@@ -41,6 +41,7 @@ pub fn overview(checkout: &Checkout, results: &Results) -> String {
         if rows.is_empty() {
             continue;
         }
+
         let runs = grouped(rows.iter().map(|row| row.runs).sum());
         let failures: usize = rows.iter().map(|row| row.failures.len()).sum();
         let names: Vec<_> = rows.iter().map(|row| row.name.as_str()).collect();
@@ -89,6 +90,7 @@ fn row_lines(row: &Row) -> String {
                 .iter()
                 .filter(|run| run.problem.is_like(problem))
                 .count();
+
             let title = title(problem);
             let _ = writeln!(
                 text,
@@ -97,6 +99,7 @@ fn row_lines(row: &Row) -> String {
             );
         }
     }
+
     if row.unfinished > 0 {
         let reason = match row.part {
             Part::Scenarios => "the leader that it needs was not elected, or they took too long",
@@ -171,6 +174,7 @@ pub fn ending(results: &Results) -> String {
             calls(stack)
         );
     }
+
     for (name, seed) in &results.unrepeated {
         let _ = writeln!(
             text,
@@ -182,6 +186,7 @@ pub fn ending(results: &Results) -> String {
         text += "note    This checkout does not compile with our edits to its loops and its tester. So a run that spins in a \
                  loop is given up, and the steps of the course's tests are not shown.\n";
     }
+
     if results.has_extras && results.rows.iter().any(|row| row.part == Part::Random) {
         let extras = extra_names(&Extra::ALL);
         let _ = writeln!(
@@ -227,7 +232,7 @@ pub fn json(results: &Results) -> Value {
         let failures = row
             .failures
             .iter()
-            .map(|run| json!({ "seed": run.seed, "problem": title(&run.problem) }));
+            .map(|run| json!({ "seed": run.seed, "problem": title(&run.problem), "description": description(&run.problem) }));
         json!({
             "part": row.part.name(),
             "name": row.name,
@@ -238,6 +243,7 @@ pub fn json(results: &Results) -> Value {
             "failures": failures.collect::<Vec<_>>(),
         })
     };
+
     let finding = |finding: &Finding| {
         json!({
             "name": finding.name,
@@ -247,6 +253,7 @@ pub fn json(results: &Results) -> Value {
             "steps": finding.trace.steps.len(),
         })
     };
+
     json!({
         "verdict": results.verdict(),
         "rows": results.rows.iter().map(row).collect::<Vec<_>>(),

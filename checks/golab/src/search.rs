@@ -17,7 +17,7 @@ use crate::plan::{Detail, with_seed};
 use crate::record::{Entry, Place, Record};
 use crate::solution::Solution;
 use crate::stage::{Reach, Stage};
-use crate::trace::Trace;
+use crate::trace::{SETTLING, Trace};
 use crate::{random, shrink};
 
 const SCENARIOS: [(&str, &str); 6] = [
@@ -38,8 +38,8 @@ const FINDINGS_MAX: usize = 3;
 /// Virtual microseconds at the end of a failed test whose steps are shown. The tester waits 10 s before it complains.
 const TEST_TAIL: u64 = 15_000_000;
 
-/// A test that submits at most so many commands is recorded in detail from its start.
-const SHORT_TEST_COMMANDS: usize = 100;
+/// Number of commands at the end of a failed test that are recorded in detail.
+const DETAILED_COMMANDS: usize = 100;
 
 /// What to run, and for how long.
 pub struct Options {
@@ -429,14 +429,19 @@ impl Search<'_> {
     /// Returns the virtual microsecond from which a failed test is recorded in detail. For long logs, that is slow.
     fn start_of_details(&self, row: &Row, run: &FailedRun) -> Result<u64, Failure> {
         let (outline, _) = self.test(&row.name, run.seed, Some(run.time + TEST_TAIL))?;
-        let commands = outline
+        let is_command = |(_, entry): &&(u64, Entry)| matches!(entry, Entry::Accepted { .. });
+        let times: Vec<_> = outline
             .entries
             .iter()
-            .filter(|(_, entry)| matches!(entry, Entry::Accepted { .. }));
-        if commands.count() <= SHORT_TEST_COMMANDS {
+            .filter(is_command)
+            .map(|(time, _)| *time)
+            .collect();
+        if times.len() <= DETAILED_COMMANDS {
             return Ok(0);
         }
-        Ok(run.time.saturating_sub(TEST_TAIL))
+
+        let before_last_commands = times[times.len() - DETAILED_COMMANDS].saturating_sub(SETTLING);
+        Ok(before_last_commands.max(run.time.saturating_sub(TEST_TAIL)))
     }
 
     fn shrink(&self, row: &Row, scenario: Scenario, problem: &Problem) -> Scenario {

@@ -14,7 +14,7 @@ use raftlab_scenario::{Command, Scenario};
 use rayon::prelude::*;
 
 use crate::judge::{self, Outcome, Problem};
-use crate::plan::{Detail, with_seed};
+use crate::plan::{Detail, LENIENT, with_seed};
 use crate::random::Dice;
 use crate::record::Record;
 use crate::solution::Solution;
@@ -62,7 +62,20 @@ pub fn shrink(solution: &Solution, scenario: Scenario, problem: &Problem) -> Sce
 
     shrinker.deadline += PHASE_TIME;
     shrinker.shorten_trace();
-    shrinker.best
+
+    // The lines that end the faults may be gone, so even a correct solution may not meet what is still expected.
+    let mut best = shrinker.best;
+    let expects = best
+        .statements
+        .iter()
+        .any(|statement| matches!(statement.command, Command::Expect(_)));
+    if let Command::Up { flags, .. } = &mut best.statements[0].command
+        && expects
+        && !problem.is_expectation()
+    {
+        flags.extend([LENIENT, "true"].map(String::from));
+    }
+    best
 }
 
 impl Shrinker<'_> {

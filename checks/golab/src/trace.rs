@@ -18,6 +18,10 @@ use crate::record::{Links, Place, Record, Server};
 /// What a server does within so many microseconds belongs to one step.
 const STEP_WINDOW: u64 = 500;
 
+/// Microseconds after the start of details in which steps are not shown. When its log is first looked at, a server
+/// seems to store all of it.
+pub const SETTLING: u64 = 300_000;
+
 /// Number of steps that are kept of one of the course's tests.
 const TAIL_STEPS_MAX: usize = 100;
 
@@ -80,6 +84,8 @@ pub enum Change {
     Crashes,
     Restarts,
     Role(Role, u64),
+    /// A leader becomes a follower in this term.
+    StepsDown(u64),
     Votes(Server),
     Stores(Vec<u64>),
     Deletes(Vec<u64>),
@@ -141,7 +147,7 @@ impl Trace {
                 .map(|server| (server, ServerState::default()))
                 .collect(),
             is_tail: false,
-            steps: condense(builder.steps),
+            steps: condense(builder.steps, record.last_server),
             messages: builder.messages,
             end: entries.last().map_or(0, |(time, _)| *time),
         }
@@ -156,11 +162,10 @@ impl Trace {
         };
         while self.steps.pop_if(is_cleanup).is_some() {}
 
-        // When its log is first looked at, a server seems to store all of it.
         let settled = if detailed_from == 0 {
             0
         } else {
-            detailed_from + 1_000_000
+            detailed_from + SETTLING
         };
         let early = self.steps.partition_point(|step| step.time < settled);
         let omitted = early.max(self.steps.len().saturating_sub(TAIL_STEPS_MAX));

@@ -333,6 +333,17 @@ fn each_property_can_be_violated() {
 }
 
 #[test]
+fn a_lenient_scenario_does_not_judge_its_expectations() {
+    let lines = "seed 1\nisolate n1\nexpect all caught up within 5s";
+    let Some(strict) = play("strict", &format!("up 3\n{lines}")) else {
+        return;
+    };
+    strict.assert(20, &["The last applied index is 0 on n1"]);
+    let lenient = play("lenient", &format!("up 3 --lenient true\n{lines}")).unwrap();
+    lenient.assert(3, &["0 of 1 runs failed"]);
+}
+
+#[test]
 fn crashes_and_deadlocks_name_their_line() {
     let cases = [
         ("panic", "index out of range"),
@@ -345,6 +356,7 @@ fn crashes_and_deadlocks_name_their_line() {
             return;
         };
         run.assert(12, &[phrase, &place(planted)]);
+        assert!(planted == "deadlock" || run.text.contains(&format!(", {})", place(planted))));
     }
 }
 

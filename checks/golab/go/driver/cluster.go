@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -33,6 +34,37 @@ type raft interface {
 type persister interface {
 	RaftStateSize() int
 	ReadSnapshot() []byte
+}
+
+// applyMsg is the course's ApplyMsg, with its fields in their original order.
+type applyMsg struct {
+	CommandValid  bool
+	Command       any
+	CommandIndex  int
+	SnapshotValid bool
+	Snapshot      []byte
+	SnapshotTerm  int
+	SnapshotIndex int
+}
+
+// readApplyMsg copies the solution's own ApplyMsg. A field that was renamed is found by its position.
+func readApplyMsg(source reflect.Value) applyMsg {
+	var message applyMsg
+	target := reflect.ValueOf(&message).Elem()
+	for position := range target.NumField() {
+		wanted := target.Type().Field(position)
+		field := source.FieldByName(wanted.Name)
+
+		// Until 2020, there were no fields for snapshots, and students added others in their place.
+		isRequired := strings.HasPrefix(wanted.Name, "Command") || source.FieldByName("SnapshotValid").IsValid()
+		if !field.IsValid() && isRequired && position < source.NumField() {
+			field = source.Field(position)
+		}
+		if field.IsValid() && field.CanInterface() && field.CanConvert(wanted.Type) {
+			target.Field(position).Set(field.Convert(wanted.Type))
+		}
+	}
+	return message
 }
 
 // instance is a server from one start until it is killed.
@@ -262,7 +294,7 @@ func (c *cluster) inspect(in *instance) {
 // killed, so that the instance does not block.
 func (c *cluster) apply(in *instance, applyCh reflect.Value) {
 	for {
-		message, isOpen := applyCh.Recv()
+		received, isOpen := applyCh.Recv()
 		if !isOpen {
 			return
 		}
@@ -270,11 +302,11 @@ func (c *cluster) apply(in *instance, applyCh reflect.Value) {
 			continue
 		}
 
-		field := message.FieldByName
-		if c.plan.SnapshotCount > 0 && field("SnapshotValid").Bool() {
-			c.installSnapshot(in, int(field("SnapshotTerm").Int()), int(field("SnapshotIndex").Int()), field("Snapshot").Bytes())
-		} else if field("CommandValid").Bool() {
-			c.applyCommand(in, int(field("CommandIndex").Int()), field("Command").Interface())
+		message := readApplyMsg(received)
+		if message.SnapshotValid && c.plan.SnapshotCount > 0 {
+			c.installSnapshot(in, message.SnapshotTerm, message.SnapshotIndex, message.Snapshot)
+		} else if message.CommandValid {
+			c.applyCommand(in, message.CommandIndex, message.Command)
 		}
 		in.touch()
 	}

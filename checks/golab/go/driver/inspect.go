@@ -138,12 +138,10 @@ func indexesIn(server reflect.Value, prefix string) []int {
 	return indexes
 }
 
-// termIn returns the current term in a server or a message, if a field has one of the usual names for it.
+// termIn returns the current term in a server or a message, if the name of a field suggests that.
 func termIn(container reflect.Value) (term int, isFound bool) {
-	names := []string{"currentterm", "currterm", "curterm", "leaderterm", "term"}
 	walk(container, func(name string, value reflect.Value) bool {
-		name = strings.ToLower(strings.ReplaceAll(name, "_", ""))
-		if isFound || !slices.Contains(names, name) {
+		if isFound || !isCurrentTerm(name) {
 			return value.Kind() != reflect.Slice
 		}
 		if value.CanInt() {
@@ -154,6 +152,14 @@ func termIn(container reflect.Value) (term int, isFound bool) {
 		return false
 	})
 	return term, isFound
+}
+
+// isCurrentTerm tells names such as currentTerm and CandidateTerm from those such as LastLogTerm.
+func isCurrentTerm(name string) bool {
+	name = strings.ToLower(name)
+	isPart := func(word string) bool { return strings.Contains(name, word) }
+	ofEntries := []string{"log", "last", "prev", "conflict", "includ", "snap", "commit", "xterm"}
+	return isPart("term") && !slices.ContainsFunc(ofEntries, isPart)
 }
 
 // describe returns the fields of a message, such as "Term=2 Success=true". Of a slice, it gives only the length.

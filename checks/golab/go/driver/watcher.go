@@ -150,19 +150,19 @@ func (w *watcher) Start(receiver, command any, start func(any) (int, int, bool))
 }
 
 // Received notes a message that the service has taken from an apply channel.
-func (w *watcher) Received(applyCh, message any) {
+func (w *watcher) Received(applyCh, received any) {
 	in := w.instances[reflect.ValueOf(applyCh).Pointer()]
 	if !w.isRecording || !in.isRunning() {
 		return
 	}
 
-	field := reflect.ValueOf(message).FieldByName
-	if isSnapshot := field("SnapshotValid"); isSnapshot.IsValid() && isSnapshot.Bool() {
-		index := field("SnapshotIndex").Int()
+	message := readApplyMsg(reflect.ValueOf(received))
+	if message.SnapshotValid {
+		index := message.SnapshotIndex
 		record("installed", fields{"server": in.server, "index": index, "taken_at": index})
-	} else if field("CommandValid").Bool() {
-		command := fmt.Sprintf("%.20s", fmt.Sprint(field("Command").Interface()))
-		record("applied", fields{"server": in.server, "index": field("CommandIndex").Int(), "command": command})
+	} else if message.CommandValid {
+		command := fmt.Sprintf("%.20s", fmt.Sprint(message.Command))
+		record("applied", fields{"server": in.server, "index": message.CommandIndex, "command": command})
 	}
 }
 

@@ -35,8 +35,9 @@ const (
 	// A goroutine that polls this often without blocking is in a busy loop.
 	labPollsMax = 1000
 
-	// Author of the output that the runtime itself writes, such as the stacks after a panic.
-	labRuntimeAuthor = 0xffff
+	// The runtime's own output, such as the stacks after a panic, has these bits set in its author. The
+	// others are the number of the server that was running.
+	labRuntimeAuthor = 0xfff0
 )
 
 var lab struct {
@@ -287,9 +288,12 @@ func labStamp() uint64 {
 	}
 
 	mp := getg().m
-	author := uint16(labRuntimeAuthor)
-	if mp.curg != nil && mp.dying == 0 && !lab.isReporting {
+	var author uint16
+	if mp.curg != nil {
 		author = mp.curg.labInstance
+	}
+	if mp.curg == nil || mp.dying != 0 || lab.isReporting {
+		author |= labRuntimeAuthor
 	}
 	return uint64(labNow()/labMicrosecond)<<16 | uint64(author)
 }

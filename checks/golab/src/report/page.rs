@@ -16,7 +16,7 @@ use crate::trace::{Cause, Change, Pause, Step, Trace, name};
 const OUTPUT_SHOWN: usize = 8;
 
 const NOTES: [&str; 2] = [
-    "Steps that change nothing are left out, such as idle heartbeats.",
+    "Steps that seem to change nothing are left out. What a server does within half a millisecond is one step.",
     "Logs and indexes are guessed from your own structures. An entry counts as committed once it is applied.",
 ];
 
@@ -159,6 +159,7 @@ fn cuts(trace: &Trace) -> Vec<Fault> {
         if let Some(previous) = faults.last_mut() {
             previous.to.get_or_insert(number);
         }
+
         if !cut.is_empty() {
             faults.push(Fault {
                 kind: "link".to_string(),

@@ -90,7 +90,7 @@ pub fn description(problem: &Problem) -> String {
         }
 
         Problem::NoProgress(line) => {
-            format!("`{line}` failed, although all servers ran and the network was perfect")
+            format!("`{line}` failed, although all faults had ended")
         }
         Problem::Unmet(line) => format!("`{line}` failed"),
         Problem::Stuck { server, method, .. } => {
@@ -101,13 +101,14 @@ pub fn description(problem: &Problem) -> String {
         }
 
         Problem::Panic {
+            server,
             message,
-            place: Some(place),
-        } => format!("{message} ({place})"),
-        Problem::Panic {
-            message,
-            place: None,
-        } => message.clone(),
+            place,
+        } => match (server, place) {
+            (1.., Some(place)) => format!("{message} (n{server}, {place})"),
+            (0, Some(place)) => format!("{message} ({place})"),
+            (_, None) => message.clone(),
+        },
 
         Problem::TestStuck => "the test did not end within 300 s".to_string(),
         Problem::TestFailed(lines) => lines.join("; "),
@@ -146,9 +147,12 @@ pub fn remarks(finding: &Finding) -> String {
     };
 
     let mut remarks = vec![format!(
-        "{naming} Each `put` submits a number, from {FIRST_COMMAND}."
+        "{naming} Commands are numbers from {FIRST_COMMAND}."
     )];
-    remarks.extend(unpromised(finding).filter(|_| finding.problem.is_expectation()));
+    if finding.problem.is_expectation() {
+        remarks.push(last_applied(finding));
+        remarks.extend(unpromised(finding));
+    }
 
     let extras: Vec<_> = Extra::ALL
         .into_iter()
@@ -161,6 +165,19 @@ pub fn remarks(finding: &Finding) -> String {
         ));
     }
     remarks.join(" ")
+}
+
+/// Returns a sentence that says how far each server has come.
+fn last_applied(finding: &Finding) -> String {
+    let mut states = finding.trace.initial.clone();
+    for step in &finding.trace.steps {
+        states.extend(step.after.clone());
+    }
+    let indexes: Vec<_> = states
+        .iter()
+        .map(|(server, state)| format!("{} on n{server}", state.applied))
+        .collect();
+    format!("The last applied index is {}.", indexes.join(", "))
 }
 
 /// Returns a sentence about the first command that was applied at an index which `Start` did not return for it.
@@ -210,7 +227,7 @@ pub fn sentence(step: &Step, finding: &Finding) -> String {
             let arrival = format!("{server} gets {} from {}", message.kind, message.from);
             match step.time - sent {
                 ..AGE_MENTIONED => Some(arrival),
-                age => Some(format!("{arrival}, sent {} ago", duration(age))),
+                age => Some(format!("{arrival} after {} in the network", duration(age))),
             }
         }
     };
@@ -273,6 +290,7 @@ fn phrase(change: &Change) -> String {
         Change::Role(Role::Leader, term) => format!("leads term {term}"),
         Change::Role(Role::Candidate, term) => format!("starts an election in term {term}"),
         Change::Role(_, term) => format!("is in term {term}"),
+        Change::StepsDown(term) => format!("stops leading, and is in term {term}"),
         Change::Votes(candidate) => format!("votes for n{candidate}"),
 
         Change::Stores(commands) => format!("stores {}", list(commands)),
@@ -286,7 +304,7 @@ fn phrase(change: &Change) -> String {
             format!("applies {} {preposition} index {index}", list(commands))
         }
 
-        Change::TakesSnapshot(index) => format!("gets Snapshot({index})"),
+        Change::TakesSnapshot(index) => format!("is asked for Snapshot({index})"),
         Change::InstallsSnapshot(index) => format!("applies a snapshot up to index {index}"),
         Change::Progress { follower, progress } => {
             format!(

@@ -91,9 +91,13 @@ impl Builder {
             } => {
                 // The course's tests submit some commands more than once.
                 self.accepted.insert(*command, (*index, *term));
-                let mut commands = self.held.get(server).cloned().unwrap_or_default();
-                commands.push(*command);
-                self.hold(time, *server, &commands);
+
+                // To compare a long log after each command would be slow, so that is left to the next inspection.
+                let held = self.held.get(server).map_or(&[][..], Vec::as_slice);
+                if held.len() < LOG_SHOWN {
+                    let commands = [held, &[*command]].concat();
+                    self.hold(time, *server, &commands);
+                }
             }
             Entry::State {
                 server,
@@ -215,6 +219,12 @@ impl Builder {
             .rfind(|step| step.delivered() == Some(request));
         if let Some(arrival) = arrival.filter(|step| step.changes.is_empty()) {
             arrival.cause = Cause::Itself;
+
+            // The wait must not look like a delay in the network.
+            let wait = time - arrival.time;
+            self.messages
+                .entry(request)
+                .and_modify(|(sent, _)| *sent += wait);
             self.current(time, server).cause = Cause::Message(request);
         }
     }
@@ -291,10 +301,16 @@ impl Builder {
     fn set_role(&mut self, time: u64, server: Server, term: u64, is_leader: bool) {
         let has_new_term = term > self.states[&server].term;
         let is_own_term = self.heard.get(&server).is_none_or(|heard| term > *heard);
-        let is_restored = self.current(time, server).cause == Cause::Start;
+        let has_led = self.states[&server].role == Role::Leader;
+        let step = self.current(time, server);
+        let has_voted = step
+            .changes
+            .iter()
+            .any(|(_, change)| matches!(change, Change::Votes(_)));
+        let has_other_cause = has_voted || step.cause == Cause::Start;
         let role = if is_leader {
             Role::Leader
-        } else if has_new_term && is_own_term && !is_restored {
+        } else if has_new_term && is_own_term && !has_other_cause {
             Role::Candidate
         } else {
             Role::Follower
@@ -304,7 +320,12 @@ impl Builder {
         if role == Role::Candidate && self.current(time, server).delivered().is_some() {
             self.begin(time, server, Cause::Itself);
         }
-        self.change(time, server, Some(Change::Role(role, term)), |state| {
+        let change = if has_led && role == Role::Follower {
+            Change::StepsDown(term)
+        } else {
+            Change::Role(role, term)
+        };
+        self.change(time, server, Some(change), |state| {
             state.role = role;
             state.term = term;
             state.progress.clear();
@@ -320,7 +341,7 @@ impl Builder {
 
         let in_order = |commands: Vec<&u64>| {
             let mut commands: Vec<u64> = commands.into_iter().copied().collect();
-            commands.sort_by_key(|command| self.accepted[command]);
+            commands.sort_by_cached_key(|command| self.accepted[command]);
             commands
         };
         let all = in_order(now.iter().collect());

@@ -9,7 +9,10 @@ use crate::record::{Links, Server};
 const SIMULTANEOUS: u64 = 100;
 
 /// Leaves out the steps that change nothing, and joins those that belong together.
-pub fn condense(steps: Vec<Step>) -> Vec<Step> {
+///
+/// The last step is always kept. If a server has crashed the process, which `culprit` names unless it is 0, it is that
+/// server's last step.
+pub fn condense(steps: Vec<Step>, culprit: Server) -> Vec<Step> {
     let mut steps = join_link_changes(steps);
     mark_possible_causes(&mut steps);
 
@@ -18,7 +21,9 @@ pub fn condense(steps: Vec<Step>) -> Vec<Step> {
         .filter(|step| step.matters())
         .filter_map(Step::delivered)
         .collect();
-    let last_active = steps.iter().rposition(|step| step.server > 0);
+    let last_active = steps
+        .iter()
+        .rposition(|step| step.server > 0 && [0, step.server].contains(&culprit));
     let last_change = steps.iter().rposition(Step::matters);
 
     let mut started = BTreeSet::new();
@@ -112,7 +117,7 @@ fn mark_possible_causes(steps: &mut [Step]) {
         let changes_role = step
             .changes
             .iter()
-            .any(|(_, change)| matches!(change, Change::Role(..)));
+            .any(|(_, change)| matches!(change, Change::Role(..) | Change::StepsDown(_)));
         if !changes_role || step.delivered().is_none() {
             continue;
         }

@@ -27,7 +27,7 @@ type ApplyMsg struct {
 	SnapshotValid bool
 	Snapshot      []byte
 	SnapshotTerm  int
-	SnapshotIndex int
+	LastIndex     int // The course calls this SnapshotIndex, but students rename it.
 }
 
 // storage is the library's log, with a fixed set of voters.
@@ -139,7 +139,7 @@ func (rf *Raft) with(action func()) {
 func (rf *Raft) store(ready etcd.Ready) {
 	if snapshot := ready.Snapshot; !etcd.IsEmptySnap(snapshot) {
 		rf.storage.ApplySnapshot(snapshot)
-		rf.committed <- ApplyMsg{SnapshotValid: true, Snapshot: snapshot.Data, SnapshotIndex: int(snapshot.Metadata.Index)}
+		rf.committed <- ApplyMsg{SnapshotValid: true, Snapshot: snapshot.Data, LastIndex: int(snapshot.Metadata.Index)}
 	}
 	if !etcd.IsEmptyHardState(ready.HardState) {
 		rf.storage.SetHardState(ready.HardState)

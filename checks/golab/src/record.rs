@@ -4,7 +4,7 @@
 //! Our runtime puts the time and the author into the stamp.
 
 use std::fmt;
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::Path;
 
 use raftlab_units::Failure;
@@ -35,7 +35,8 @@ pub struct Record {
     /// Goroutines in those words that were in the lab's code.
     pub goroutines: Vec<Goroutine>,
     pub exit: i32,
-    /// Hash of all that the run wrote, with the virtual time of each write.
+    /// Hash of all that the run wrote, with the virtual time of each write. It leaves out the memory addresses in
+    /// stacks, which move with the size of the environment.
     pub digest: u64,
 }
 
@@ -181,14 +182,19 @@ impl Record {
     pub fn parse(mut bytes: &[u8], exit: i32, root: &Path) -> Result<Record, Failure> {
         let mut record = Record {
             exit,
-            digest: BuildHasherDefault::<DefaultHasher>::new().hash_one(bytes),
             ..Record::default()
         };
         let mut is_line_open = false;
+        let mut hasher = DefaultHasher::new();
 
         while let Some((stamp, content)) = take_write(&mut bytes) {
             let time = stamp >> 16;
             let author = stamp & 0xffff;
+            let is_address = author >= RUNTIME && content.starts_with(b"0x");
+            if !is_address {
+                (stamp, content).hash(&mut hasher);
+            }
+
             if let [ENTRY_MARK, json @ ..] = content {
                 let entry = serde_json::from_slice(json).map_err(|error| {
                     let text = String::from_utf8_lossy(json);
@@ -208,6 +214,7 @@ impl Record {
             }
         }
 
+        record.digest = hasher.finish();
         let blocks = record.last_words.split("\n\n");
         record.goroutines = blocks
             .filter_map(|block| Goroutine::parse(block, root))

@@ -35,8 +35,8 @@ pub struct Record {
     /// Goroutines in those words that were in the lab's code.
     pub goroutines: Vec<Goroutine>,
     pub exit: i32,
-    /// Hash of all that the run wrote, with the virtual time of each write. It leaves out the memory addresses in
-    /// stacks, which move with the size of the environment.
+    /// Hash of all that the run wrote, with the virtual time of each write. Of stacks, it has only the lines, because
+    /// their memory addresses move with the size of the environment.
     pub digest: u64,
 }
 
@@ -162,14 +162,14 @@ pub struct Links {
 }
 
 /// A line of source code.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
 pub struct Place {
     pub file: String,
     pub line: u32,
 }
 
 /// A goroutine in a dump.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Goroutine {
     /// State in Go's words, such as `sync.Mutex.Lock` or `chan send`.
     pub state: String,
@@ -190,8 +190,7 @@ impl Record {
         while let Some((stamp, content)) = take_write(&mut bytes) {
             let time = stamp >> 16;
             let author = stamp & 0xffff;
-            let is_address = author >= RUNTIME && content.starts_with(b"0x");
-            if !is_address {
+            if author < RUNTIME {
                 (stamp, content).hash(&mut hasher);
             }
 
@@ -214,11 +213,13 @@ impl Record {
             }
         }
 
-        record.digest = hasher.finish();
         let blocks = record.last_words.split("\n\n");
         record.goroutines = blocks
             .filter_map(|block| Goroutine::parse(block, root))
             .collect();
+
+        (exit, &record.goroutines).hash(&mut hasher);
+        record.digest = hasher.finish();
         Ok(record)
     }
 

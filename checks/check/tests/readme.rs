@@ -144,7 +144,7 @@ fn check_links(document: &str) {
                 .trim()
                 .to_lowercase()
                 .replace(' ', "-")
-                .replace(',', "")
+                .replace([',', '`'], "")
         };
         let has_heading = |text: &str| {
             text.lines()

@@ -32,6 +32,8 @@ pub struct Record {
     pub last_words: String,
     /// The server that was running when they were written, or 0.
     pub last_server: Server,
+    /// Virtual microsecond at which they were written.
+    pub last_time: u64,
     /// Goroutines in those words that were in the lab's code.
     pub goroutines: Vec<Goroutine>,
     pub exit: i32,
@@ -203,6 +205,7 @@ impl Record {
                 })?;
                 record.entries.push((time, entry));
             } else if author >= RUNTIME {
+                record.last_time = time;
                 record.last_server = record.last_server.max(author % IDS_PER_RESTART);
                 record.last_words += &String::from_utf8_lossy(content);
             } else {

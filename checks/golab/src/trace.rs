@@ -141,15 +141,28 @@ impl Trace {
             builder.add(*time, entry);
         }
 
+        // The crash is a step of its server, which may have waited for a long time.
+        let mut end = entries.last().map_or(0, |(time, _)| *time);
+        let mut culprit = 0;
+        if let Problem::Panic {
+            server: server @ 1..,
+            ..
+        } = problem
+        {
+            end = record.last_time;
+            culprit = *server;
+            builder.current(end, culprit);
+        }
+
         let servers = builder.states.into_keys();
         Trace {
             initial: servers
                 .map(|server| (server, ServerState::default()))
                 .collect(),
             is_tail: false,
-            steps: condense(builder.steps, record.last_server),
+            steps: condense(builder.steps, culprit),
             messages: builder.messages,
-            end: entries.last().map_or(0, |(time, _)| *time),
+            end,
         }
     }
 

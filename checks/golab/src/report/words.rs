@@ -210,7 +210,9 @@ pub fn extra_names(extras: &[Extra]) -> String {
 pub fn sentence(step: &Step, finding: &Finding) -> String {
     let server = name(step.server);
     let cause = match &step.cause {
-        Cause::Itself if step.changes.is_empty() => Some(format!("{server} runs")),
+        Cause::Itself if step.changes.is_empty() && step.ended_pause().is_none() => {
+            Some(format!("{server} runs"))
+        }
         Cause::Itself => step.ended_pause().map(|pause| {
             format!(
                 "{server} goes on at {} after a pause of {}",

@@ -262,7 +262,7 @@ impl Builder {
     }
 
     /// Returns the step that a server is taking. It begins one if its last step is over.
-    fn current(&mut self, time: u64, server: Server) -> &mut Step {
+    pub fn current(&mut self, time: u64, server: Server) -> &mut Step {
         if self
             .latest
             .get(&server)

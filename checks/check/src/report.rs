@@ -1,5 +1,6 @@
 //! Results of searches as text, as a page and as JSON.
 
+mod coverage;
 mod premises;
 
 use std::path::PathBuf;
@@ -135,12 +136,12 @@ impl Suite {
             .count();
         // If no world has the overall verdict, it comes from the rows of `check steps`.
         let worlds = match count {
-            0 => "see `check steps`".to_string(),
-            _ if count == all => format!("{all} worlds"),
-            _ => format!("{count} of {all} worlds"),
+            0 => " (see `check steps`)".to_string(),
+            _ if count == all => String::new(),
+            _ => format!(" ({count} of {all} worlds)"),
         };
         let headline = format!(
-            "VERDICT {}  {} ({worlds})",
+            "VERDICT {}  {}{worlds}",
             paint(verdict, console),
             verdict.explanation()
         );
@@ -159,15 +160,16 @@ impl Suite {
             ));
         }
 
-        lines.push(format!("        {}", self.effort()));
         lines.extend(self.limits());
+        lines.push(format!("effort  {}", self.effort()));
         fit(&(lines.join("\n") + "\n"))
     }
 
     /// Returns the lines that say what `VERIFIED` rests on, and what it leaves out.
     fn limits(&self) -> Vec<String> {
         let verdict = self.verdict();
-        let mut lines = premises::lines(verdict, &self.results());
+        let mut lines = coverage::lines(&self.worlds);
+        lines.extend(premises::lines(verdict, &self.results()));
         if verdict == Verdict::Verified {
             if !self.rows.is_empty() {
                 lines.push(STEPS_LIMITS.to_string());
@@ -200,6 +202,7 @@ impl Suite {
             ..Part::default()
         }];
 
+        parts.extend(coverage::matrix(&self.worlds));
         parts.extend(self.checks().map(check_part));
         if !self.rows.is_empty() {
             parts.push(steps_part(&self.rows));

@@ -11,12 +11,14 @@
 //! A search that never leaves the initial state finds no violation either. Each world therefore lists its **witnesses**:
 //! situations that the search must reach, such as "an entry was truncated". If one is missing, the verdict is VACUOUS.
 //!
-//! The [`matrix`] generates the worlds in which two features meet. To add another world, write its bounds and its
+//! The [`matrix`] generates the worlds in which two features meet, and [`replaced`] those in which they meet a replaced
+//! leader. To add another world, write its bounds and its
 //! witnesses into the list below. `check run NAME` shows how many states it takes: all quick worlds together take about two
 //! minutes on two cores. A world that does not fit moves down a [`Tier`].
 
 mod liveness;
 pub mod matrix;
+pub mod replaced;
 
 use std::sync::LazyLock;
 
@@ -72,8 +74,9 @@ pub enum Tier {
     Long,
 }
 
-/// All checks: those below, and the generated one.
-pub static CHECKS: LazyLock<Vec<Check>> = LazyLock::new(|| [BY_HAND, &[matrix::check()]].concat());
+/// All checks: those below, and the generated ones.
+pub static CHECKS: LazyLock<Vec<Check>> =
+    LazyLock::new(|| [BY_HAND, &[matrix::check(), replaced::check()]].concat());
 
 /// Checks whose worlds are picked by hand: they go deep into one subject, or have what the [`matrix`] lacks.
 // A table: the bounds of a world on one line, its witnesses on the next.
@@ -625,7 +628,7 @@ impl Check {
 
     /// Returns whether the [`matrix`] has generated the worlds.
     pub fn is_generated(&self) -> bool {
-        BY_HAND.iter().all(|check| check.name != self.name)
+        self.name != replaced::NAME && BY_HAND.iter().all(|check| check.name != self.name)
     }
 
     /// Returns the world for random walks: the last one, which is among the largest.

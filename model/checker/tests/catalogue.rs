@@ -1,9 +1,12 @@
 //! The catalogue: its bounds are valid, its witnesses exist, and it covers all kinds of worlds.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
-use raftlab_checker::catalogue::{CHECKS, Check, Scope, Tier, matrix};
-use raftlab_model::{Disk, NetworkKind, Seen, WITNESSES};
+use raftlab_checker::catalogue::{CHECKS, Check, Scope, Tier, matrix, replaced};
+use raftlab_checker::search::{Plan, search};
+use raftlab_core::Index;
+use raftlab_model::{Disk, NetworkKind, RaftModel, Seen, Setup, WITNESSES};
+use raftlab_units::Verdict;
 
 #[test]
 fn bounds_are_valid_and_in_standard_form() {
@@ -53,7 +56,8 @@ fn the_checks_use_exactly_the_listed_witnesses() {
         .iter()
         .flat_map(Check::worlds)
         .flat_map(|scope| scope.witnesses);
-    let used = used.filter(|witness| !matches!(witness.seen, Seen::AtOnce(_)));
+    let used =
+        used.filter(|witness| !matches!(witness.seen, Seen::AtOnce(_) | Seen::WithTwoLeaders(_)));
     let used: BTreeSet<_> = used.map(|witness| witness.name).collect();
     assert_eq!(used, WITNESSES.iter().map(|witness| witness.name).collect());
     assert_eq!(used.len(), WITNESSES.len(), "names are unique");
@@ -78,11 +82,55 @@ fn each_cell_of_the_matrix_has_a_world_or_a_reason() {
 #[test]
 fn every_world_allows_as_many_timeouts_as_terms() {
     for bounds in CHECKS.iter().flat_map(Check::worlds).map(Scope::bounds) {
+        let elections = bounds.max_term - u64::from(bounds.has_stable_leader);
         assert!(
             bounds
                 .max_timeouts
-                .is_none_or(|timeouts| u64::from(timeouts) >= bounds.max_term),
+                .is_none_or(|timeouts| u64::from(timeouts) >= elections),
             "{bounds}"
         );
     }
+}
+
+#[test]
+fn a_stable_start_is_a_state_of_the_world_that_starts_from_nothing() {
+    for features in ["", " · buffered disk · pre-vote"] {
+        let model = |start| {
+            RaftModel::new(Setup::new(
+                format!("3 servers · terms <= 1{start}{features}")
+                    .parse()
+                    .unwrap(),
+            ))
+        };
+        let stable = model(" · from a stable leader").initial();
+        let leader = stable.servers()[0].raft();
+        assert!(leader.is_leader() && leader.commit() == Index(1));
+        assert!(stable.messages().is_empty());
+
+        let whole = model(" · timeouts <= 1");
+        let mut pending = vec![whole.initial()];
+        let mut visited = HashSet::new();
+        loop {
+            let state = pending.pop().expect("the stable start is reached");
+            if state.servers() == stable.servers() {
+                break;
+            }
+            let successors = whole.successors(&state).into_iter().map(|(_, next)| next);
+            pending.extend(successors.filter(|next| visited.insert(next.clone())));
+        }
+    }
+}
+
+#[test]
+fn a_world_without_a_second_election_lacks_its_replaced_leader() {
+    let scope = replaced::GOALS[0].scopes[0];
+    let verdict = |max_timeouts| {
+        let mut setup = scope.setup();
+        setup.bounds.max_timeouts = Some(max_timeouts);
+        search("", setup, &Plan::default(), &|_| ())
+            .unwrap()
+            .verdict()
+    };
+    assert_eq!(verdict(1), Verdict::Verified);
+    assert_eq!(verdict(0), Verdict::Vacuous);
 }

@@ -117,6 +117,15 @@ impl ServerActor {
         }
     }
 
+    /// Makes `server` the initial state. It must be a state that this very actor has reached.
+    #[must_use]
+    pub(crate) fn resuming(self, server: Server) -> ServerActor {
+        ServerActor {
+            start: Some(server.into()),
+            ..self
+        }
+    }
+
     /// Returns this server, which now reports endless growth as a violation of [`NO_GROWTH`](property::NO_GROWTH).
     #[must_use]
     pub(crate) fn reporting_growth(self) -> ServerActor {

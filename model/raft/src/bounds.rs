@@ -26,6 +26,9 @@ pub struct Bounds {
     /// Number of servers that form the initial cluster, the lowest names first. `None` means all. The others may join
     /// later.
     pub initial_voters: Option<usize>,
+    /// True if the search starts where `n1` leads term 1, its no-op is committed, and no message is in flight. That
+    /// election does not count as a timeout.
+    pub has_stable_leader: bool,
     /// Highest term. No server in this term starts another election.
     pub max_term: u64,
     /// Maximum number of election timeouts. `None` means that only `max_term` limits them.
@@ -166,6 +169,7 @@ impl Default for Bounds {
         Bounds {
             servers: 3,
             initial_voters: None,
+            has_stable_leader: false,
             max_term: 1,
             max_timeouts: None,
             max_proposals: 0,
@@ -320,7 +324,7 @@ impl Bounds {
             "0 servers: there is nothing to explore"
         } else if self.max_term == 0 {
             "0 terms: no election can start, and nothing else happens without a leader"
-        } else if self.max_timeouts == Some(0) {
+        } else if self.max_timeouts == Some(0) && !self.has_stable_leader {
             "0 timeouts: no election can start"
         } else if self.max_chunk == 0 {
             "0 entries per chunk: no snapshot can be sent"
@@ -342,6 +346,9 @@ impl fmt::Display for Bounds {
         write!(f, "{} servers", self.servers)?;
         if let Some(initial_voters) = self.initial_voters {
             write!(f, " · {initial_voters} initial voters")?;
+        }
+        if self.has_stable_leader {
+            f.write_str(" · from a stable leader")?;
         }
         write!(f, " · terms <= {}", self.max_term)?;
         if let Some(timeouts) = self.max_timeouts {
@@ -465,6 +472,8 @@ impl Bounds {
             self.features.reads = reads;
         } else if let Some(reads) = part.strip_prefix("restarts with ") {
             self.restart_reads = Some(Reads::parse(reads)?);
+        } else if part == "from a stable leader" {
+            self.has_stable_leader = true;
         } else if part == "buffered disk" {
             self.disk = Disk::Buffered;
         } else if part == "automatic compaction" {

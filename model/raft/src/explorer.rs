@@ -130,7 +130,9 @@ impl System for RaftModel {
             let mut new_places = permutation.places().iter().take(initial_voters);
             new_places.all(|place| *place < initial_voters)
         };
-        Permutation::all_of(0..servers, servers)
+        // A stable leader differs from the others, too.
+        let first_follower = usize::from(self.setup.bounds.has_stable_leader);
+        Permutation::all_of(first_follower..servers, servers)
             .into_iter()
             .filter(keeps_initial_cluster)
             .collect()
@@ -218,12 +220,9 @@ fn witnessed(witness: &'static Witness) -> ExplorerProperty<RaftModel> {
         Seen::Step(seen) => Reads::Step(Box::new(move |_, before: &Server, after: &Server| {
             seen(before, after)
         })),
-        Seen::All(seen) => Reads::All(Box::new(move |servers: &[&Server]| seen(servers))),
-        Seen::AtOnce(conditions) => Reads::All(Box::new(move |servers: &[&Server]| {
-            conditions
-                .iter()
-                .all(|seen| servers.iter().any(|server| seen(server)))
-        })),
+        Seen::All(_) | Seen::AtOnce(_) | Seen::WithTwoLeaders(_) => {
+            Reads::All(Box::new(|servers: &[&Server]| witness.is_seen_at(servers)))
+        }
     };
     ExplorerProperty {
         expectation: Expectation::Sometimes,

@@ -27,6 +27,7 @@
 //! | `adapter.rs`, `adapter/` | one step of a server: the host around the core's `Driver`, and the stateright actor around it |
 //! | `state.rs` | the state of the whole cluster, and the stateright model |
 //! | `bounds.rs`, `budgets.rs` | how large the world is; what has been used up of these limits |
+//! | `stable.rs` | a start from a stable leader |
 //! | `state_machine.rs`, `snapshot.rs` | the replicated state machine with its client sessions; its state as bytes |
 //! | `property.rs` | the list of all properties |
 //! | `property/` | the functions that check them, one file per group |
@@ -62,6 +63,7 @@ mod meters;
 mod property;
 mod server;
 mod snapshot;
+mod stable;
 mod state;
 mod state_machine;
 mod symmetry;

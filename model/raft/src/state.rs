@@ -27,6 +27,7 @@ use crate::event::{Action, Event, Label, Sent};
 use crate::meters::{Counters, Kind};
 use crate::property::{COMPACTION, COUNT, MEMBERSHIP, PROPERTIES, Property, SESSIONS};
 use crate::server::Server;
+use crate::stable;
 use crate::symmetry::Renaming;
 use crate::weakening::Weakening;
 use crate::witness::Witness;
@@ -143,6 +144,20 @@ impl Setup {
             .chain(SESSIONS.iter().filter(move |_| has_resends))
     }
 
+    /// Returns the actors of all servers, each in its initial state.
+    fn actors(&self) -> Vec<ServerActor> {
+        let actors: Vec<_> = self.bounds.ids().map(|id| self.actor(id)).collect();
+        if !self.bounds.has_stable_leader {
+            return actors;
+        }
+
+        let servers = stable::servers(&actors);
+        let pairs = actors.into_iter().zip(servers);
+        pairs
+            .map(|(actor, server)| actor.resuming(server))
+            .collect()
+    }
+
     /// Returns the actor of the server `id`.
     fn actor(&self, id: NodeId) -> ServerActor {
         let actor = ServerActor::new(id, &self.bounds, self.weakening, self.focus);
@@ -182,9 +197,8 @@ impl RaftModel {
         } else {
             LossyNetwork::No
         };
-        let actors = setup.bounds.ids().map(|id| setup.actor(id));
         let inner = ActorModel::new((), ())
-            .actors(actors)
+            .actors(setup.actors())
             .init_network(network)
             .lossy_network(lossy);
 

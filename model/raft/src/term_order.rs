@@ -41,7 +41,7 @@ use crate::bounds::{Disk, NetworkKind};
 use crate::event::Event;
 use crate::server::Server;
 use crate::state::{RaftModel, Setup};
-use crate::witness::{LEADER_REELECTED, TWO_LEADERS_AT_ONCE};
+use crate::witness::{LEADER_REELECTED, Seen, TWO_LEADERS_AT_ONCE};
 
 /// Sender of the message that tells a new term. No server has this name.
 const NOBODY: NodeId = NodeId(0);
@@ -52,10 +52,10 @@ impl Setup {
         let bounds = &self.bounds;
         let features = bounds.features;
         let about_earlier_leaders = [TWO_LEADERS_AT_ONCE.name, LEADER_REELECTED.name];
-        let needs_past = self
-            .witnesses
-            .iter()
-            .any(|witness| about_earlier_leaders.contains(&witness.name));
+        let needs_past = self.witnesses.iter().any(|witness| {
+            about_earlier_leaders.contains(&witness.name)
+                || matches!(witness.seen, Seen::WithTwoLeaders(_))
+        });
 
         let reason = if bounds.max_term <= 1 {
             "there is only one term"
@@ -63,7 +63,7 @@ impl Setup {
             "the world is unreduced"
         } else if bounds.network != NetworkKind::Set {
             "the network does not keep messages"
-        } else if !self.start.is_empty() {
+        } else if !self.start.is_empty() || bounds.has_stable_leader {
             "the servers have a past"
         } else if self.checks_liveness() {
             "liveness depends on servers in earlier terms"

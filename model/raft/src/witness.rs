@@ -37,6 +37,8 @@ pub enum Seen {
     All(fn(&[&Server]) -> bool),
     /// Each of the conditions holds for some server after the step.
     AtOnce(&'static [fn(&Server) -> bool]),
+    /// The same, while a leader that has been replaced still believes that it leads.
+    WithTwoLeaders(&'static [fn(&Server) -> bool]),
 }
 
 // Elections, replication and crashes.
@@ -534,16 +536,25 @@ impl Witness {
     /// Returns whether the witness is seen in a step from `before` to `after`. A server that did not act must be the
     /// same `Arc` in both.
     pub fn is_seen_in(&self, before: &[Arc<Server>], after: &[Arc<Server>]) -> bool {
+        if let Seen::Step(seen) = self.seen {
+            let mut pairs = before.iter().zip(after);
+            return pairs.any(|(old, new)| !Arc::ptr_eq(old, new) && seen(old, new));
+        }
+        self.is_seen_at(&after.iter().map(|server| &**server).collect::<Vec<_>>())
+    }
+
+    /// Returns whether the witness is seen in the state with these servers. One that is about a step never is.
+    pub(crate) fn is_seen_at(&self, servers: &[&Server]) -> bool {
+        let holds_somewhere =
+            |seen: &fn(&Server) -> bool| servers.iter().any(|server| seen(server));
         match self.seen {
-            Seen::One(seen) => after.iter().any(|server| seen(server)),
-            Seen::Step(seen) => before
-                .iter()
-                .zip(after)
-                .any(|(old, new)| !Arc::ptr_eq(old, new) && seen(old, new)),
-            Seen::All(seen) => seen(&after.iter().map(|server| &**server).collect::<Vec<_>>()),
-            Seen::AtOnce(all) => all
-                .iter()
-                .all(|seen| after.iter().any(|server| seen(server))),
+            Seen::One(seen) => holds_somewhere(&seen),
+            Seen::Step(_) => false,
+            Seen::All(seen) => seen(servers),
+            Seen::AtOnce(conditions) => conditions.iter().all(holds_somewhere),
+            Seen::WithTwoLeaders(conditions) => {
+                leaders(servers).count() > 1 && conditions.iter().all(holds_somewhere)
+            }
         }
     }
 }

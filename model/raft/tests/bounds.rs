@@ -72,6 +72,7 @@ fn any_bounds() -> impl Strategy<Value = Bounds> {
             ] = causes;
 
             Bounds {
+                has_stable_leader: true,
                 servers,
                 initial_voters,
                 max_term,

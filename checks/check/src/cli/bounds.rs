@@ -18,6 +18,9 @@ pub struct BoundsArgs {
     /// Number of servers that are voters at the start; the others can join later
     #[arg(long, value_name = "N", value_parser = RangedU64ValueParser::<usize>::from(1..=9))]
     pub initial_voters: Option<usize>,
+    /// Start where n1 leads term 1 and has committed its no-op, and not with empty servers
+    #[arg(long, value_parser = one_of(SWITCH), value_name = "WHEN", num_args = 0..=1, require_equals = true, default_missing_value = "on")]
+    pub stable_leader: Option<bool>,
     /// Highest term. A server that has reached it starts no further election
     #[arg(long, value_name = "N")]
     pub max_term: Option<u64>,
@@ -197,6 +200,7 @@ impl BoundsArgs {
             max_kept: self.max_kept.unwrap_or(bounds.max_kept),
             disk: self.disk.unwrap_or(bounds.disk),
             network: self.network.unwrap_or(bounds.network),
+            has_stable_leader: self.stable_leader.unwrap_or(bounds.has_stable_leader),
             unreduced: self.unreduced || bounds.unreduced,
             max_reads: self.reads.max_reads.unwrap_or(bounds.max_reads),
             max_ticks: self.reads.max_ticks.unwrap_or(bounds.max_ticks),

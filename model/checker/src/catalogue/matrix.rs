@@ -38,9 +38,9 @@ pub struct Feature {
     /// Name in lists and witnesses.
     pub name: &'static str,
     /// Adds the feature to the bounds of a world.
-    add: fn(&mut Bounds),
+    pub(super) add: fn(&mut Bounds),
     /// Returns whether the feature is at work in a server.
-    is_at_work: fn(&Server) -> bool,
+    pub(super) is_at_work: fn(&Server) -> bool,
     /// Liveness properties that need the feature.
     liveness: &'static [&'static str],
     kind: Kind,
@@ -241,7 +241,7 @@ pub const FEATURES: &[Feature] = &[
 
 impl Feature {
     /// Returns why this feature and another one cannot be in one world, or `None` if they can.
-    fn why_not_with(&self, other: &Feature) -> Option<&'static str> {
+    pub(super) fn why_not_with(&self, other: &Feature) -> Option<&'static str> {
         let are_modes = self.kind == Kind::Read && other.kind == Kind::Read;
         are_modes.then_some("a server has one read mode; the check `lease` changes it in a restart")
     }

@@ -197,7 +197,10 @@ impl Suite {
         let mut parts = vec![Part {
             title: verdict.explanation().to_string(),
             verdict: Some(verdict),
-            text: vec![self.effort() + ".", about.to_string()],
+            text: vec![
+                about.to_string(),
+                format!("This run has explored {}.", self.effort()),
+            ],
             evidence: self.limits(),
             ..Part::default()
         }];

@@ -1,6 +1,6 @@
 //! A start from a stable leader: the search begins where `n1` has won term 1, and has committed its no-op.
 //!
-//! The first election multiplies the states of a world by five to seventeen, because its votes and its no-op can still be
+//! The first election multiplies the states of a world by 5 to 28, because its votes and its no-op can still be
 //! on their way during everything that follows. A search that is about a later leader gains little from that: the second
 //! election has late votes and an uncommitted no-op of its own.
 //!

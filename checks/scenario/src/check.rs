@@ -30,6 +30,8 @@ const HARMLESS: &[&str] = &[
     "sync-latency",
     "pin-clients",
     "buggify",
+    // Only `raftlab test` knows this one.
+    "lenient",
     "max-inputs",
     "fsync",
     "log-level",

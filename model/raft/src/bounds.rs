@@ -20,6 +20,10 @@ use crate::listed::listed;
 /// The text form is one line, such as `3 servers · terms <= 2 · crashes <= 1`. Except for servers and terms, it leaves
 /// out what equals [`Bounds::default`].
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "these are independent settings"
+)]
 pub struct Bounds {
     /// Number of servers.
     pub servers: usize,

@@ -1159,3 +1159,31 @@ fn liveness_demands_no_commit_that_needs_a_stalled_disk() {
     );
     assert_eq!(exit(&output), 0);
 }
+
+#[test]
+fn only_verified_worlds_count_as_covered() {
+    let output = check("uncovered", &["run", "replaced", "--max-states", "1000"]);
+    assert!(stdout(&output).contains("INCOMPLETE"));
+    assert!(!stdout(&output).contains("covers "));
+}
+
+#[test]
+#[ignore = "takes half a minute"]
+fn coverage_is_reported_in_all_cases() {
+    let output = check("covered", &["run", "replaced", "-o", "report"]);
+    let text = stdout(&output)
+        .split_whitespace()
+        .collect::<Vec<_>>()
+        .join(" ");
+    let (covers, lacks) = text
+        .split_once(" lacks ")
+        .expect("something is left to the deep tier");
+    assert!(
+        covers.contains("each pair of the five main features")
+            && covers.contains("default settings")
+    );
+    assert!(lacks.starts_with("all other pairs"));
+
+    let page = fs::read_to_string(scratch("covered").join("report/index.html")).expect("a report");
+    assert!(page.contains("Pairs of features with a replaced leader"));
+}

@@ -410,8 +410,19 @@ fn a_library_that_only_other_labs_need_is_not_downloaded() {
     let checkout = assemble("required", &tools);
     let module = checkout.join("course/src/go.mod");
     let requirements =
-        "module lab\ngo 1.22\nrequire (\n\texample.invalid/unused v1.0.0 // indirect\n)\n";
+        "module lab\ngo 1.15\nrequire (\n\texample.invalid/unused v1.0.0 // indirect\n)\n";
     fs::write(module, requirements).unwrap();
+
+    // Only a module as old as the course's makes Go load all that it requires. Our own files need a newer language.
+    for package in ["raft", "labrpc", "proto"] {
+        for entry in fs::read_dir(checkout.join("course/src").join(package))
+            .unwrap()
+            .flatten()
+        {
+            let code = fs::read_to_string(entry.path()).unwrap();
+            fs::write(entry.path(), format!("//go:build go1.22\n\n{code}")).unwrap();
+        }
+    }
     Run::of(&checkout, "", "--run election --seed 1").assert(3, &["0 of 1 runs failed"]);
 }
 

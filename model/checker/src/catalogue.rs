@@ -12,9 +12,9 @@
 //! situations that the search must reach, such as "an entry was truncated". If one is missing, the verdict is VACUOUS.
 //!
 //! The [`matrix`] generates the worlds in which two features meet, and [`replaced`] those in which they meet a replaced
-//! leader. To add another world, write its bounds and its
-//! witnesses into the list below. `check run NAME` shows how many states it takes: all quick worlds together take about two
-//! minutes on two cores. A world that does not fit moves down a [`Tier`].
+//! leader. To add another world, write its bounds and its witnesses into the list below. `check run NAME` shows how many
+//! states it takes: all quick worlds together take about two minutes on two cores. A world that does not fit moves down a
+//! [`Tier`].
 
 mod liveness;
 pub mod matrix;

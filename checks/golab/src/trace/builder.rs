@@ -68,6 +68,7 @@ impl Builder {
                     state.role = Role::Follower;
                 });
             }
+
             Entry::Links(links) => self.begin(time, 0, Cause::Links(links.clone())),
             Entry::Submitted { server, .. } => self.begin(time, *server, Cause::Commands),
             Entry::Delivered { id, server } => {

@@ -17,7 +17,7 @@ use super::properties::{self, RESTART};
 use super::protocol::{HEARTBEAT, PROPOSE, TIMEOUT};
 use super::remote::{Cluster, Setup};
 
-/// Time that a stage has to end by itself after its time is up. It can then still tell which fields keep growing.
+/// Extra time in which an interrupted stage may end by itself, so that it can still report which fields keep growing.
 const GRACE: Duration = Duration::from_millis(500);
 /// A stage may take this fraction of the remaining time, so that other bounds can be raised if it does not finish.
 const STAGE_SHARE: u32 = 3;

@@ -35,6 +35,8 @@ const UNSUPPORTED: &str =
 
 const UNCOMPARED: &str = "undecided: no fault shows, but the members' data may differ. --no-hashes leaves that question out";
 
+const TOO_FEW_LINES: &str = "undecided: too few lines to rule out a fault. Pass the whole log";
+
 const UNNAMED: &str = "the system: no line shows it, so no commands are printed. Pass the log from the server's start on";
 
 /// Symptoms, impact and causes of an incident.
@@ -78,6 +80,9 @@ pub struct Diagnosis {
     pub observed_us: u64,
     #[serde(skip)]
     is_comparison_incomplete: bool,
+    /// True if no fault shows, but the data is only a few lines of logs.
+    #[serde(skip)]
+    has_too_few_lines: bool,
 }
 
 /// State of a cluster, as far as its diagnosis can tell.
@@ -91,6 +96,7 @@ pub enum Health {
     /// There is an impact, and at least one cause has enough evidence to be named.
     Explained,
     /// There is an impact, and the data does not show why. Or a member's data could not be compared with the others'.
+    /// Or the data is only a few lines of logs, in which no cause shows.
     Undecided,
     /// The data is the log of another system, or nothing in it shows a supported one. It is not judged.
     Unsupported,
@@ -150,9 +156,18 @@ impl Diagnosis {
         } = Impact::of(&facts);
         let has_impact = !impact.is_empty();
         let mut causes = assess(&facts, has_impact);
-        let health = Health::of(&facts, &causes, has_impact);
+        let mut health = Health::of(&facts, &causes, has_impact);
         if input.checks.is_some() || !facts.has_scrapes() {
             ended.extend(earlier(&causes, &facts));
+        }
+
+        // A person picks out a few lines because something seems wrong. So they get no all-clear unless planned work
+        // explains them.
+        let planned = planned::work(&facts);
+        let is_excerpt = facts.is_excerpt() && !input.logs.is_empty();
+        let has_too_few_lines = health == Health::NoFault && is_excerpt && planned.is_empty();
+        if has_too_few_lines {
+            health = Health::Undecided;
         }
 
         let checks = input.checks.clone().unwrap_or_default();
@@ -185,7 +200,7 @@ impl Diagnosis {
             causes,
             impact,
             warnings: warnings(&facts),
-            planned: planned::work(&facts),
+            planned,
             notes,
             confirmed: checks.passed,
             unconfirmed,
@@ -196,6 +211,7 @@ impl Diagnosis {
             read: input.read.clone(),
             observed_us: facts.span.us(),
             is_comparison_incomplete: input.cluster.is_comparison_incomplete(),
+            has_too_few_lines,
         };
 
         diagnosis.conclusion = diagnosis.conclude(&diagnosis.warnings);
@@ -215,7 +231,7 @@ impl Diagnosis {
     }
 
     pub(crate) fn has_fault(&self) -> bool {
-        matches!(self.health, Health::Explained | Health::Undecided)
+        matches!(self.health, Health::Explained | Health::Undecided) && !self.has_too_few_lines
     }
 
     /// Returns the result in one line, with these warnings.
@@ -239,6 +255,7 @@ impl Diagnosis {
             Health::Undecided if self.impact.is_empty() && self.is_comparison_incomplete => {
                 UNCOMPARED
             }
+            Health::Undecided if self.has_too_few_lines => TOO_FEW_LINES,
             Health::Undecided => "undecided: something is wrong, but the data does not show why",
         };
 

@@ -345,7 +345,7 @@ fn refute_slow_disk(facts: &Facts, line: &LogLine) -> Option<String> {
 fn describe(facts: &Facts, trouble: &Trouble<'_>) -> String {
     let Trouble { server, errors, .. } = trouble;
     let what = match (errors.slowest_us, errors.level, errors.count) {
-        (Some(took_us), ..) => format!("a request that took {}", duration(took_us)),
+        (Some(took_us), ..) => format!("an operation that took {}", duration(took_us)),
         (_, Level::Fatal, 1) => "a fatal error".to_string(),
         (_, Level::Error, 1) => "an error".to_string(),
         (_, Level::Warning, count) => format!("a warning {count} times"),

@@ -72,6 +72,7 @@ fn unknown_trouble_is_undecided() {
         ],
         &[r#"{"level":"dpanic","msg":"odd number of arguments"}"#],
         &["I | traceutil: trace[1] range duration=9.2s"],
+        &["sync duration of 4.09s, expected less than 1s"],
         &["W | v3rpc: request stats time spent=1m2.5s"],
         &["I | http: \"GET /health HTTP/1.1\" 500 21"],
         &["I | http: answered status=503"],
@@ -111,6 +112,16 @@ fn the_noise_of_a_healthy_server_is_no_trouble() {
         let diagnosis = amid_calm("noise", lines);
         assert_eq!(diagnosis.health, Health::NoFault, "{lines:?}: {diagnosis}");
     }
+}
+
+#[test]
+fn a_few_lines_without_a_cause_do_not_rule_out_a_fault() {
+    let unknown = "I | mvcc: widget 17 has the name of widget 4";
+    let excerpt = of_log("excerpt", etcd(&[READY, unknown]));
+    assert_eq!(excerpt.health, Health::Undecided, "{excerpt}");
+    assert!(excerpt.conclusion.contains("too few"), "{excerpt}");
+
+    assert_eq!(amid_calm("whole", &[unknown]).health, Health::NoFault);
 }
 
 /// Each cluster was started and then restarted in turn. All but etcd 3.5 were also stopped and started as a whole.
@@ -284,7 +295,7 @@ fn a_crash_in_a_shared_library_gets_no_commands() {
 #[test]
 fn the_log_of_another_system_beside_a_supported_one_is_left_out() {
     let quiet = fresh("beside").join("n2.log");
-    fs::write(&quiet, etcd(&[QUIET])).unwrap();
+    fs::write(&quiet, etcd(&[QUIET; 30])).unwrap();
     let diagnosis = diagnose(&[&quiet, &fixture("incidents/foreign-postgres")]);
 
     assert_eq!(diagnosis.health, Health::NoFault, "{diagnosis}");

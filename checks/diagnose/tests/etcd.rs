@@ -105,11 +105,8 @@ fn metrics_or_logs_alone() {
 
     // Logs without a problem do not prove that there is none.
     let log = fresh("quiet").join("n1.log");
-    fs::write(
-        &log,
-        "raft2026/01/31 12:00:00 INFO: 8e9e05c52164694d became follower at term 2\n",
-    )
-    .unwrap();
+    let line = "raft2026/01/31 12:00:00 INFO: 8e9e05c52164694d became follower at term 2\n";
+    fs::write(&log, line.repeat(30)).unwrap();
     assert_unseen(&diagnose(&[&log]), "metrics");
 }
 

@@ -121,7 +121,10 @@ fn the_lines_of_other_programs_are_no_evidence() {
          Jan 10 10:00:02 n1 k3s[1]: {\"level\":\"info\",\"ts\":1768039202.5,\"msg\":\"saved snapshot\"}\n\
          what is this\n",
     );
-    assert_eq!(diagnosis.health, Health::NoFault, "{diagnosis}");
+    assert!(
+        diagnosis.impact.is_empty() && named(&diagnosis).is_empty(),
+        "{diagnosis}"
+    );
     assert_eq!(
         diagnosis.read,
         ["file.log: 5 lines, 1 not understood, 3 of other programs"]
@@ -201,12 +204,11 @@ fn a_certificate_from_the_future_is_a_wrong_clock() {
 fn a_cause_that_has_ended_is_not_named() {
     let back = "I | rafthttp: peer ccccccccccccccc3 became active";
     let other = "I | rafthttp: peer bbbbbbbbbbbbbbb2 became active";
+    let calm = ["I | mvcc: finished compaction"; 30];
+    let after_calm = |lines: &[&str]| of_log("ended", etcd(&[&calm[..], lines].concat()));
+
     assert_eq!(
-        of_log(
-            "ended",
-            etcd(&[ELECTION, ELECTION, ELECTION, REFUSED, ELECTED])
-        )
-        .conclusion,
+        after_calm(&[ELECTION, ELECTION, ELECTION, REFUSED, ELECTED]).conclusion,
         "no fault in this data"
     );
     assert_first(
@@ -218,7 +220,7 @@ fn a_cause_that_has_ended_is_not_named() {
         &["192.0.2.3:2380"],
     );
     assert_eq!(
-        of_log("ended", etcd(&[back, REFUSED])).health,
+        after_calm(&[back, REFUSED]).health,
         Health::NoFault,
         "the prober lags"
     );

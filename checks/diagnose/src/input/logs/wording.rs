@@ -37,13 +37,14 @@ static SERVER_ERROR: LazyLock<Regex> = LazyLock::new(|| {
 
 /// A measured duration as Go prints it, or in seconds. A limit, such as `expected-duration`, is none.
 static DURATION: LazyLock<Regex> = LazyLock::new(|| {
-    let label = "(?:took(?: too long)?|duration|time spent|elapsed|latency)";
+    let label = "(?:took(?: too long)?|duration(?: of)?|time spent|elapsed|latency)";
     regex(&format!(
         r#"[ (]{label}[ =:(\["]+((?:\d+h)?(?:\d+m)?[0-9.]+m?s|[0-9.]+)(?:[ ",)\]]|$)"#
     ))
 });
 
-static REQUEST: LazyLock<Regex> = LazyLock::new(|| regex(r"(?i-u)request|trace\["));
+/// A request, or a sync of the disk, for which all requests wait.
+static REQUEST: LazyLock<Regex> = LazyLock::new(|| regex(r"(?i-u)request|trace\[|\bsync\b"));
 
 /// Requests that are meant to wait: blocking queries, watches and streams.
 static WAITING: LazyLock<Regex> =

@@ -335,12 +335,12 @@ const TIERS: Choices<Tier> = &[
     (
         "quick",
         Tier::Quick,
-        "Small worlds. All checks take about two minutes on two cores",
+        "Small worlds. All checks take two to three minutes on two cores",
     ),
     (
         "deep",
         Tier::Deep,
-        "Larger worlds. All checks take about fifteen minutes and 4 GiB",
+        "Larger worlds. All checks take up to twenty minutes and 8 GiB",
     ),
     (
         "long",

@@ -138,7 +138,7 @@ impl Suite {
         let worlds = match count {
             0 => " (see `check steps`)".to_string(),
             _ if count == all => String::new(),
-            _ => format!(" ({count} of {all} worlds)"),
+            _ => format!(" (in {count} of {all} worlds)"),
         };
         let headline = format!(
             "VERDICT {}  {}{worlds}",

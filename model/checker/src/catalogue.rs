@@ -13,7 +13,7 @@
 //!
 //! The [`matrix`] generates the worlds in which two features meet, and [`replaced`] those in which they meet a replaced
 //! leader. To add another world, write its bounds and its witnesses into the list below. `check run NAME` shows how many
-//! states it takes: all quick worlds together take about two minutes on two cores. A world that does not fit moves down a
+//! states it takes: all quick worlds together take up to three minutes on two cores. A world that does not fit moves down a
 //! [`Tier`].
 
 mod liveness;
@@ -65,10 +65,10 @@ pub struct Scope {
 /// Size of the worlds that a check explores.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Tier {
-    /// Two minutes on two cores for all worlds.
+    /// Up to three minutes on two cores for all worlds.
     #[default]
     Quick,
-    /// Fifteen minutes, and 4 GiB.
+    /// Up to twenty minutes, and 8 GiB.
     Deep,
     /// No limit.
     Long,

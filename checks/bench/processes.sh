@@ -122,9 +122,9 @@ memory() {
 lose_process() {
     start 4 --checkpoint saved --checkpoint-every 1s
 
-    # The first checkpoint is complete in all processes when one of them begins the second.
-    until [ -d saved/2-of-4/000000000002 ]; do
-        [ -n "$(jobs -r)" ] || fail process-0.log 'the search has ended before its second checkpoint'
+    # Wait until all four processes have a checkpoint.
+    until [ "$(compgen -G 'saved/*/*/checkpoint' | wc -l)" -ge 4 ]; do
+        [ -n "$(jobs -r)" ] || fail process-0.log 'the search has ended before its first checkpoint'
         sleep 0.1
     done
     "$@"

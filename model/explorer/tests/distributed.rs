@@ -504,9 +504,9 @@ fn limit_in_one_process_ends_all_and_they_can_resume() {
         ..Job::of("paxos")
     };
 
-    // An earlier search has got further. Its checkpoints must not be taken for those of this one.
+    // An earlier search had a clock that was far ahead. Its checkpoints must not be taken for those of this one.
     for process in ["0-of-2", "1-of-2"] {
-        let stale = scratch.0.join("saves").join(process).join("000000009999");
+        let stale = scratch.0.join(format!("saves/{process}/{}", u64::MAX));
         fs::create_dir_all(&stale).unwrap();
         fs::write(stale.join("checkpoint"), "of another search").unwrap();
     }
@@ -523,6 +523,31 @@ fn limit_in_one_process_ends_all_and_they_can_resume() {
     }
     for found in run_all(&jobs) {
         assert_eq!(found, expected);
+    }
+}
+
+#[test]
+fn checkpoints_of_two_runs_are_not_resumed_together() {
+    let scratch = Scratch::new();
+    let [mut first, second] = ["first", "second"].map(|name| {
+        let job = Job {
+            checkpoints: Some(scratch.0.join(name)),
+            split_at: 100,
+            max_states: Some(4_000),
+            ..Job::of("paxos")
+        };
+        let jobs = jobs(&job, 2, &scratch.0);
+        run_all(&jobs);
+        jobs
+    });
+
+    first[1].checkpoints.clone_from(&second[1].checkpoints);
+    for job in &mut first {
+        job.max_states = None;
+        job.resume = true;
+    }
+    for found in run_all(&first) {
+        assert!(found.contains("none in common"), "{found}");
     }
 }
 

@@ -206,13 +206,15 @@ fn failure(error: &Error, plan: &Plan) -> Failure {
         Error::Checkpoint(..) | Error::Cluster(_) | Error::Spill(..) => {
             Failure::io(error.to_string())
         }
-        Error::Lost(..) => {
-            let advice = match &plan.checkpoint {
-                Some(dir) if dir.is_dir() => format!(
-                    "to continue from the last checkpoint, start all processes again, and add --resume {}",
+        Error::Lost { checkpoint, .. } => {
+            let advice = match checkpoint {
+                Some(dir) => format!(
+                    "to continue from the last checkpoint, start all processes again with --resume {}",
                     dir.display()
                 ),
-                Some(_) => "there is no checkpoint yet, so start all processes again".to_string(),
+                None if plan.checkpoint.is_some() => {
+                    "there is no checkpoint yet, so start all processes again".to_string()
+                }
                 None => "start all processes again, with --checkpoint DIR if you want to be able to resume".to_string(),
             };
             Failure::io(format!("{error}; {advice}"))

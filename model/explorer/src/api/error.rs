@@ -120,10 +120,16 @@ pub enum Error {
     /// The processes of a distributed exploration disagree or cannot connect, or one of the others has failed.
     #[error("distributed exploration: {0}")]
     Cluster(String),
-    /// Another process of a distributed exploration has ended or cannot be reached: its index, and its address. If there
-    /// is a checkpoint, all processes can resume from it.
-    #[error("distributed exploration: the connection to process {0} at {1} was lost")]
-    Lost(usize, String),
+    /// Another process of a distributed exploration has ended or cannot be reached.
+    #[error("distributed exploration: the connection to process {process} at {address} was lost")]
+    Lost {
+        /// Index of that process.
+        process: usize,
+        /// Its address.
+        address: String,
+        /// Directory from which all processes can resume. `None` if this search has no checkpoint.
+        checkpoint: Option<std::path::PathBuf>,
+    },
     /// Replaying the path to a discovery with stateright's own model did not confirm it. Either term order has added
     /// that execution, or the explorer's tables are wrong, or two different values have the same 128-bit hash.
     #[error("replaying a discovery with stateright's model did not confirm it: {0}")]

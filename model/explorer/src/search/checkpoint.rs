@@ -15,6 +15,8 @@ use crate::store::hash::{Domain, content_hash};
 const FORMAT: &str = "raftlab-explorer checkpoint 4";
 /// Name of the file in the checkpoint directory.
 pub(crate) const FILE: &str = "checkpoint";
+/// Reason why a search cannot be resumed if it has no file. Each number of processes has directories of its own.
+pub(crate) const MISSING: &str = "there is none, or it was made by another number of processes";
 
 impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
     /// Returns whether the search resumes a checkpoint that is known to be of the same model.
@@ -56,7 +58,11 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
 
     /// Restores a checkpoint into a new search. Returns the states of the current level that are not yet expanded.
     pub(super) fn load(&mut self, directory: &Path) -> Result<Vec<Range<u32>>, Error> {
-        let remaining = Reader::open(&directory.join(FILE)).and_then(|from| self.read(from));
+        let file = directory.join(FILE);
+        if file.try_exists().is_ok_and(|exists| !exists) {
+            return Err(Error::checkpoint(directory, MISSING));
+        }
+        let remaining = Reader::open(&file).and_then(|from| self.read(from));
         remaining.map_err(|error| Error::checkpoint(directory, error))
     }
 

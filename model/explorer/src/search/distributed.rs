@@ -40,7 +40,7 @@
 //! - Work is not balanced: a new state stays with the process that found it. [`Distribution::imbalance`] measures the
 //!   cost.
 //! - If a process is lost, the exploration ends with an error in all others. It can be resumed from the last common
-//!   checkpoint, with the same number of processes.
+//!   checkpoint, with the same number of processes. A process that is only suspended is not lost: the others wait for it.
 //! - Connections are neither encrypted nor authenticated. Use a private network.
 //!
 //! [`Distribution::imbalance`]: crate::Distribution::imbalance

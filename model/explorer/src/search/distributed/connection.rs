@@ -38,6 +38,8 @@ pub(crate) struct Health {
     pub written: AtomicU64,
     /// Thread to wake when a process is lost.
     waiter: Thread,
+    /// Set when this process has finished. Until then, no other one ends its stream in order.
+    is_end_expected: AtomicBool,
     /// Set when threads of lost connections may end.
     released: AtomicBool,
 }
@@ -46,6 +48,11 @@ impl Health {
     /// Returns the index of the first process whose connection was lost, if any.
     pub fn lost(&self) -> Option<usize> {
         self.lost.load(Ordering::Acquire).checked_sub(1)
+    }
+
+    /// Allows the other processes to end their streams.
+    pub fn expect_end(&self) {
+        self.is_end_expected.store(true, Ordering::Release);
     }
 
     /// Lets the threads of lost connections end.
@@ -86,9 +93,10 @@ pub(crate) struct Connection {
 
 impl Read for Connection {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let is_end_expected = || self.health.is_end_expected.load(Ordering::Acquire);
         match self.stream.read(buffer) {
-            // The stream has ended in order, with timely's end marker.
-            Ok(0) if self.zeros >= END_MARKER_BYTES => Ok(0),
+            // The stream has ended in order. Timely's end marker alone does not show that: other messages end in zeros too.
+            Ok(0) if self.zeros >= END_MARKER_BYTES && is_end_expected() => Ok(0),
             Ok(read) if read > 0 => {
                 // Count the trailing zeros. If all bytes are zeros, they continue those of the previous reads.
                 let zeros = buffer[..read]
@@ -216,6 +224,7 @@ pub(crate) fn connect(
         lost: AtomicUsize::new(0),
         written: AtomicU64::new(0),
         waiter: std::thread::current(),
+        is_end_expected: AtomicBool::new(false),
         released: AtomicBool::new(false),
     });
     let mut connections = Vec::new();

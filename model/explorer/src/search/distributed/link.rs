@@ -234,7 +234,11 @@ impl Link {
     }
 
     fn lost(&self, process: usize) -> Error {
-        Error::Lost(process, self.hosts[process].clone())
+        Error::Lost {
+            process,
+            address: self.hosts[process].clone(),
+            checkpoint: None,
+        }
     }
 
     /// Sends `status` to all other processes, and waits for theirs. Returns the statuses of all processes, including
@@ -289,6 +293,7 @@ impl Link {
         };
 
         // The dataflow ends when every process has dropped its input.
+        self.health.expect_end();
         self.input = InputHandle::new();
         let health = Arc::clone(&self.health);
         let ended = catch(|| {

@@ -58,6 +58,8 @@ pub(crate) struct Status {
     pub saves: bool,
     /// Numbers of the complete checkpoints that this process has. Only sent before a search is resumed.
     pub saved: Vec<u64>,
+    /// Time of the sender in nanoseconds since 1970. Only sent before the search.
+    pub now_ns: u64,
     /// Number of fingerprints that were sent to other processes since the last exchange.
     pub queries: u64,
     /// Number of bytes that this process has sent since it was started.

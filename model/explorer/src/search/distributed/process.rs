@@ -8,7 +8,7 @@ use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use super::link::Link;
 use super::member::Member;
@@ -26,9 +26,6 @@ use crate::search::worker::{LevelContext, Worker};
 use crate::search::{Search, checkpoint};
 use crate::store::hash::{Domain, content_hash};
 
-/// Number of checkpoints that each process keeps. If a process dies while writing one, the previous checkpoint still
-/// exists everywhere.
-const KEPT: usize = 2;
 /// Minimum interval between checkpoints, so that there is progress in between.
 const CHECKPOINT_INTERVAL_MIN: Duration = Duration::from_millis(20);
 
@@ -59,6 +56,8 @@ pub(crate) trait Distributable<const W: usize>: Space<W> {
 struct Process<'a, const W: usize, S: Distributable<W>> {
     member: Member<W>,
     agreed: Agreed,
+    /// Directory from which all processes could resume this search now.
+    resumable: Option<PathBuf>,
     space: &'a S,
     search: Search<'a, W, S::Cache>,
 }
@@ -70,9 +69,9 @@ struct Agreed {
     remaining: u64,
     /// Number of states found so far for the next level, in all processes together.
     frontier: u64,
-    /// Number of checkpoints that were written, including those before the search was resumed. Their directories are
-    /// named after it.
-    checkpoints: u64,
+    /// Number of the next checkpoint, which is the name of its directory. It starts at the time of the first process, in
+    /// nanoseconds, so no two runs use the same number. A search that mixed their checkpoints would lose states.
+    next_checkpoint: u64,
     /// Counts of all processes together.
     tally: Tally,
 }
@@ -88,6 +87,7 @@ pub(crate) fn run<const W: usize, S: Distributable<W>>(
     let mut process = Process {
         member: Member::new(Link::connect(cluster, settings.interrupt)?),
         agreed: Agreed::default(),
+        resumable: settings.resume.clone(),
         space,
         search,
     };
@@ -104,7 +104,12 @@ pub(crate) fn run<const W: usize, S: Distributable<W>>(
     if report.is_ok() || member.is_error_announced {
         member.link.close();
     }
-    report
+    report.map_err(|mut error| {
+        if let Error::Lost { checkpoint, .. } = &mut error {
+            *checkpoint = process.resumable;
+        }
+        error
+    })
 }
 
 /// Tells the other processes the steps of single actors that this one knows, and learns theirs. Returns the `report`
@@ -193,7 +198,7 @@ impl<const W: usize, S: Distributable<W>> Process<'_, W, S> {
             .as_deref()
             .map(|base| self.checkpoint_directory(base));
         let saved = match &resume {
-            Some(directory) => saved_numbers(directory),
+            Some(directory) => complete_checkpoints(directory),
             None => Ok(Vec::new()),
         };
 
@@ -201,6 +206,7 @@ impl<const W: usize, S: Distributable<W>> Process<'_, W, S> {
         let status = saved.map(|saved| Status {
             identity,
             saved,
+            now_ns: now_ns(),
             ..Status::default()
         });
         let statuses = self.member.exchange(status)?;
@@ -210,6 +216,8 @@ impl<const W: usize, S: Distributable<W>> Process<'_, W, S> {
                 "the processes run different models or options; start all of them alike".into(),
             ));
         }
+
+        self.agreed.next_checkpoint = statuses[0].now_ns;
 
         let remaining = match resume {
             Some(directory) => self.load(&directory, &statuses),
@@ -466,28 +474,27 @@ impl<const W: usize, S: Distributable<W>> Process<'_, W, S> {
 
 /// Checkpoints.
 impl<const W: usize, S: Distributable<W>> Process<'_, W, S> {
-    /// Writes a checkpoint, as all processes do after this round. The previous one is kept.
+    /// Writes a checkpoint, as all processes do after this round.
     fn save(&mut self, remaining: &[Range<u32>]) -> Result<(), Error> {
         let Some((base, _)) = &self.search.settings.checkpoint else {
             return Ok(());
         };
         let directory = self.checkpoint_directory(base);
-
-        // An earlier run may have left checkpoints with this number or higher ones. All processes delete them before any
-        // writes a new one. Otherwise a resumed search could mix the checkpoints of two runs, and lose states.
-        self.agreed.checkpoints += 1;
-        let number = self.agreed.checkpoints;
-        let deleted = delete(&directory, |saved| saved >= number);
-        self.member.exchange(deleted.map(|()| Status::default()))?;
+        let number = self.agreed.next_checkpoint;
+        self.agreed.next_checkpoint += 1;
 
         let written = self.search.save(&numbered(&directory, number), remaining);
         let status = written.map(|()| self.status(remaining));
         self.agree(status)?;
+        self.resumable = Some(base.clone());
 
-        // Old checkpoints are deleted only now, when every process has the new one.
-        let numbers = saved_numbers(&directory)?;
-        let outdated = &numbers[..numbers.len().saturating_sub(KEPT)];
-        delete(&directory, |number| outdated.contains(&number))?;
+        // The other checkpoints are deleted only now, when every process has the new one.
+        for other in checkpoints(&directory)? {
+            if other != number {
+                let deleted = fs::remove_dir_all(numbered(&directory, other));
+                deleted.map_err(|error| Error::checkpoint(&directory, error))?;
+            }
+        }
 
         // The interval to the next checkpoint starts only now, after waiting for the other processes. Otherwise a slow
         // disk in one of them would leave no time to search.
@@ -502,11 +509,10 @@ impl<const W: usize, S: Distributable<W>> Process<'_, W, S> {
         let Some(&number) = statuses[0].saved.iter().filter(is_common).max() else {
             return Err(Error::checkpoint(
                 directory,
-                "the processes have none in common",
+                "the processes have none in common: all must resume what the same run has saved",
             ));
         };
 
-        self.agreed.checkpoints = number;
         self.search.load(&numbered(directory, number))
     }
 
@@ -527,31 +533,31 @@ fn is_save_due<const W: usize, C>(search: &Search<W, C>, link: &Link) -> bool {
 
 /// Returns the directory of the checkpoint with this number.
 fn numbered(directory: &Path, number: u64) -> PathBuf {
-    directory.join(format!("{number:012}"))
+    directory.join(number.to_string())
 }
 
-/// Deletes the checkpoints with some numbers. Creates the directory if it does not exist.
-fn delete(directory: &Path, is_unwanted: impl Fn(u64) -> bool) -> Result<(), Error> {
-    let failed = |error| Error::checkpoint(directory, error);
-    fs::create_dir_all(directory).map_err(failed)?;
-    for number in saved_numbers(directory)? {
-        if is_unwanted(number) {
-            fs::remove_dir_all(numbered(directory, number)).map_err(failed)?;
-        }
-    }
-    Ok(())
+/// Returns the nanoseconds since 1970.
+fn now_ns() -> u64 {
+    let elapsed = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    u64::try_from(elapsed.as_nanos()).unwrap_or(0)
 }
 
-/// Returns the numbers of the complete checkpoints in `directory`, in ascending order.
-fn saved_numbers(directory: &Path) -> Result<Vec<u64>, Error> {
+/// Returns the numbers of the checkpoints in `directory`, including those that were not written to their end.
+fn checkpoints(directory: &Path) -> Result<Vec<u64>, Error> {
     let entries = fs::read_dir(directory).and_then(Iterator::collect::<io::Result<Vec<_>>>);
     let entries = entries.map_err(|error| Error::checkpoint(directory, error))?;
-    let complete = entries
-        .iter()
-        .filter(|entry| entry.path().join(checkpoint::FILE).exists());
-    let mut numbers: Vec<u64> = complete
-        .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
-        .collect();
-    numbers.sort_unstable();
+    let names = entries.iter().map(fs::DirEntry::file_name);
+    Ok(names
+        .filter_map(|name| name.to_str()?.parse().ok())
+        .collect())
+}
+
+/// Returns the numbers of the checkpoints in `directory` that can be resumed.
+fn complete_checkpoints(directory: &Path) -> Result<Vec<u64>, Error> {
+    if !directory.exists() {
+        return Err(Error::checkpoint(directory, checkpoint::MISSING));
+    }
+    let mut numbers = checkpoints(directory)?;
+    numbers.retain(|&number| numbered(directory, number).join(checkpoint::FILE).exists());
     Ok(numbers)
 }

@@ -389,10 +389,9 @@ fn the_exit_code_is_0_only_without_a_fault() {
         fs::write(dir.join(name), text).unwrap();
         dir.join(name).display().to_string()
     };
-    let quiet = log(
-        "quiet.log",
-        "2026-01-10 10:00:00.000000 I | mvcc: finished compaction\n",
-    );
+    let harmless = "2026-01-10 10:00:00.000000 I | mvcc: finished compaction\n";
+    let quiet = log("quiet.log", &harmless.repeat(30));
+    let excerpt = log("excerpt.log", harmless);
     let full = log("full.log", "etcdserver: mvcc: database space exceeded\n");
     let panic = log("panic.log", "panic: for no known reason\n");
     let other = log(
@@ -404,6 +403,7 @@ fn the_exit_code_is_0_only_without_a_fault() {
         (quiet.as_str(), 0),
         (&full, 1),
         (&panic, 3),
+        (&excerpt, 3),
         (&other, 65),
         ("no/such/thing", 65),
         ("127.0.0.1:1", 69),

@@ -121,8 +121,9 @@ fn the_lines_of_other_programs_are_no_evidence() {
          Jan 10 10:00:02 n1 k3s[1]: {\"level\":\"info\",\"ts\":1768039202.5,\"msg\":\"saved snapshot\"}\n\
          what is this\n",
     );
+    // Only a log in which nothing at all shows gets this answer.
     assert!(
-        diagnosis.impact.is_empty() && named(&diagnosis).is_empty(),
+        diagnosis.conclusion.starts_with("undecided: too few lines"),
         "{diagnosis}"
     );
     assert_eq!(

@@ -149,6 +149,10 @@ fn a_log_of_a_cluster_that_ended_during_its_founding_does_not_join_a_new_one() {
     let mut cluster = Cluster::stopped("leftover", &[]);
     cluster.start_one(0);
     cluster.start_one(1);
+
+    // Both servers must know their founding id when they restart. Otherwise n3 may apply its own first, and then the two
+    // sides only ignore each other. They learn the id with the first write, and save it with the second at the latest.
+    put(&cluster, "first");
     put(&cluster, "new");
     cluster.kill(0);
     cluster.kill(1);
@@ -157,6 +161,8 @@ fn a_log_of_a_cluster_that_ended_during_its_founding_does_not_join_a_new_one() {
     let log_of_n1 = Directory::open(cluster.data_dir(0).join("log")).unwrap();
     let inspected = wal::inspect(&log_of_n1, &mut |_| {}).unwrap().unwrap();
     drop(log_of_n1);
+    assert!(inspected.known.founding_id().is_some());
+
     let mut entries = inspected.durable.log.entries().to_vec();
     let first_command = entries
         .iter_mut()

@@ -167,7 +167,7 @@ pub struct ProveArgs {
 #[derive(Clone, Debug, Args)]
 pub struct StepsArgs {
     /// Size of the bounds
-    #[arg(long, value_parser = one_of(&TIERS[..2]), default_value = "quick")]
+    #[arg(long, value_parser = one_of(TIERS), default_value = "quick")]
     pub tier: Tier,
     /// Disable this rule of the core (see `check list rules`), and print the shortest execution that reveals the change
     #[arg(long, value_name = "RULE")]

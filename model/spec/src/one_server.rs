@@ -270,12 +270,6 @@ pub const QUICK: &[Row] = &[
 /// The rows of the deep tier.
 pub const DEEP: &[Row] = &[
     Row {
-        voters: 3,
-        terms: 4,
-        entries: 3,
-        with: &[],
-    },
-    Row {
         voters: 5,
         terms: 3,
         entries: 2,
@@ -303,19 +297,7 @@ pub const DEEP: &[Row] = &[
         voters: 3,
         terms: 2,
         entries: 2,
-        with: &[Changes],
-    },
-    Row {
-        voters: 3,
-        terms: 2,
-        entries: 2,
         with: &[Snapshots],
-    },
-    Row {
-        voters: 2,
-        terms: 2,
-        entries: 1,
-        with: &[Changes, Snapshots],
     },
     Row {
         voters: 2,
@@ -359,6 +341,28 @@ pub const DEEP: &[Row] = &[
         terms: 1,
         entries: 1,
         with: &[Reads, Leases],
+    },
+];
+
+/// The rows of the long tier. They do not fit into the time of the deep tier: on two cores, they took 46, 122, 38 and 52 s.
+pub const LONG: &[Row] = &[
+    Row {
+        voters: 3,
+        terms: 4,
+        entries: 3,
+        with: &[],
+    },
+    Row {
+        voters: 3,
+        terms: 2,
+        entries: 2,
+        with: &[Changes],
+    },
+    Row {
+        voters: 2,
+        terms: 2,
+        entries: 1,
+        with: &[Changes, Snapshots],
     },
     // With two entries, a round of heartbeats can follow a change.
     Row {

@@ -97,7 +97,7 @@ pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
     // `check steps` has bounds of its own, so it joins only a run of everything with the default bounds.
     let is_whole =
         args.check == "all" && args.world.is_none() && args.bounds == BoundsArgs::default();
-    let includes_steps = is_whole && args.tier != Tier::Long && run.plan.engine == Engine::Explorer;
+    let includes_steps = is_whole && run.plan.engine == Engine::Explorer;
     let (worlds, rows) = if includes_steps {
         run.explore_with_rows(&tasks, args.tier)?
     } else {
@@ -270,6 +270,9 @@ impl Run<'_> {
         let all = tasks.len() as u64;
         let mut reports = Vec::new();
 
+        // Large worlds differ so much in size that one says nothing about the time of the next.
+        let can_estimate = tasks.iter().all(|task| task.is_small);
+
         for worlds in tasks.chunk_by(|task, next| task.check.name == next.check.name) {
             let Check { name, explores, .. } = worlds[0].check;
             let first_report = reports.len();
@@ -282,7 +285,11 @@ impl Run<'_> {
             };
             for batch in worlds.chunks(at_once) {
                 let done = reports.len() as u64;
-                let estimate = time_left(start.elapsed(), done, all);
+                let estimate = if can_estimate {
+                    time_left(start.elapsed(), done, all)
+                } else {
+                    String::new()
+                };
                 let label = format!("{} of {all} · {name}{estimate} ·", done + 1);
                 let explored = batch
                     .par_iter()

@@ -11,7 +11,7 @@ use raftlab_cli::console::fit;
 use raftlab_cli::rundir::RunDir;
 use raftlab_core::Rule;
 use raftlab_spec::one_server::bursts::{self, BurstViolation, INPUTS_MAX, VOTERS_MAX};
-use raftlab_spec::one_server::{Broken, DEEP, Event, Host, OneServer, QUICK, Row};
+use raftlab_spec::one_server::{Broken, DEEP, Event, Host, LONG, OneServer, QUICK, Row};
 use raftlab_units::format::grouped;
 use raftlab_units::{Failure, Verdict};
 use rayon::prelude::*;
@@ -27,7 +27,7 @@ const KEY: &str = "`n1@3 L 0 [1@2]` is n1 in term 3, a leader (or F, C, P) with 
                    matchIndex and nextIndex, with `?` during a probe. `disk` is the leader's own matchIndex, `{n1 | n2}` a voter and \
                    a learner, and `incoming` the bytes held of a snapshot. The last step may leave the bounds";
 
-/// Number of walks with long bursts in the default tier. The deep tier has ten times as many.
+/// Number of walks with long bursts in the default tier. The other tiers have ten times as many.
 const WALKS: u64 = 24;
 /// Longest description of an event in a burst, in characters. A message can have thousands of entries.
 const EVENT_CHARS_MAX: usize = 160;
@@ -146,8 +146,14 @@ pub(super) fn search(
     plan: &Plan,
     output: Output,
 ) -> Result<Vec<RowReport>, Failure> {
+    let of_tier = match tier {
+        Tier::Quick => QUICK,
+        Tier::Deep => DEEP,
+        Tier::Long => LONG,
+    };
+
     let mut rows = Vec::new();
-    for row in if tier == Tier::Quick { QUICK } else { DEEP } {
+    for row in of_tier {
         let report = search_row(row, without, plan, output)?;
         output.row(&report);
 

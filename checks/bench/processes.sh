@@ -13,7 +13,7 @@ usage: checks/bench/processes.sh speed|memory|kill|cut CHECK [WORLD...]
 
 CHECK is the program `check`, built with `--features distributed`. WORLD are the arguments of `check run`, by default
 `pipelining --tier deep --max-proposals 4`. Needs root, iproute2, jq and GNU time. Exits with 1 if the processes do
-not reach the result of a single one, or use more memory than they may.
+not reach the result of a single one, use more memory than they may, or do not name the process that was lost.
 END
 }
 
@@ -132,6 +132,10 @@ lose_process() {
     wait
     echo "all processes have ended $((SECONDS - lost_at)) s later, and process 0 says:"
     cat process-0.log
+    for process in 0 1 3; do
+        grep --quiet 'process 2 at' "process-$process.log" ||
+            fail "process-$process.log" "process $process does not name the lost one"
+    done
 
     ip -n "$net-switch" link set port2 up
     start 4 --resume saved

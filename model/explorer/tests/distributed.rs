@@ -325,6 +325,13 @@ impl Process {
         )
     }
 
+    /// Sends a signal, such as `-STOP`.
+    fn signal(&self, signal: &str) {
+        let id = self.0.id().to_string();
+        let sent = Command::new("kill").args([signal, &id]).status().unwrap();
+        assert!(sent.success());
+    }
+
     fn wait(&mut self) -> ExitStatus {
         let start = Instant::now();
         loop {
@@ -529,25 +536,29 @@ fn limit_in_one_process_ends_all_and_they_can_resume() {
 #[test]
 fn checkpoints_of_two_runs_are_not_resumed_together() {
     let scratch = Scratch::new();
-    let [mut first, second] = ["first", "second"].map(|name| {
-        let job = Job {
-            checkpoints: Some(scratch.0.join(name)),
-            split_at: 100,
-            max_states: Some(4_000),
-            ..Job::of("paxos")
-        };
-        let jobs = jobs(&job, 2, &scratch.0);
-        run_all(&jobs);
-        jobs
+    let model = paxos(2, 3, Network::new_unordered_nonduplicating([]));
+    let search = |cluster| {
+        let alone = explore(&model).mode(Mode::Fingerprints { seed: 7 });
+        alone.model_id(()).distributed(cluster)
+    };
+
+    // Each run saves only at its limit, so counting the checkpoints cannot tell the runs apart.
+    let seldom = Duration::from_secs(3_600);
+    let [first, second] = ["first", "second"].map(|name| {
+        let directory = scratch.0.join(name);
+        together(2, 100, |cluster| {
+            let limited = search(cluster).max_states(4_000);
+            limited.checkpoint(&directory, seldom).run().unwrap();
+        });
+        directory
     });
 
-    first[1].checkpoints.clone_from(&second[1].checkpoints);
-    for job in &mut first {
-        job.max_states = None;
-        job.resume = true;
-    }
-    for found in run_all(&first) {
-        assert!(found.contains("none in common"), "{found}");
+    fs::remove_dir_all(first.join("1-of-2")).unwrap();
+    fs::rename(second.join("1-of-2"), first.join("1-of-2")).unwrap();
+
+    for error in together(2, 100, |cluster| search(cluster).resume(&first).run().err()) {
+        let error = error.expect("the mix is refused").to_string();
+        assert!(error.contains("none in common"), "{error}");
     }
 }
 
@@ -586,6 +597,37 @@ fn killed_process_ends_all_and_they_can_resume_from_the_last_checkpoint() {
     for found in run_all(&jobs) {
         assert_eq!(found, expected);
     }
+}
+
+#[test]
+fn a_slow_process_names_the_killed_one_and_not_those_that_ended_because_of_it() {
+    let scratch = Scratch::new();
+    let saves = scratch.0.join("saves");
+    let job = Job {
+        checkpoints: Some(saves.clone()),
+        ..Job::of("raft")
+    };
+    let jobs = jobs(&job, 5, &scratch.0);
+    let mut processes: Vec<_> = jobs.iter().map(Process::start).collect();
+
+    // Each process creates a directory for its checkpoints when it is connected to all others.
+    let began = Instant::now();
+    while fs::read_dir(&saves).map_or(0, Iterator::count) < jobs.len() {
+        assert!(began.elapsed() < TIMEOUT, "no checkpoint is written");
+        std::thread::sleep(Duration::from_millis(5));
+    }
+
+    // When process 0 goes on, all of its connections are broken.
+    processes[0].signal("-STOP");
+    processes[2].signal("-KILL");
+    for process in &mut processes[1..] {
+        process.wait();
+    }
+    processes[0].signal("-CONT");
+    processes[0].wait();
+
+    let found = fs::read_to_string(&jobs[0].result).unwrap();
+    assert!(found.contains("the connection to process 2 at"), "{found}");
 }
 
 #[test]

@@ -17,7 +17,7 @@ use crate::api::error::Error;
 use crate::api::settings::Cluster;
 
 /// First bytes sent on a connection. Connections that start with anything else are rejected.
-const GREETING: [u8; 8] = *b"raftlab4";
+const GREETING: [u8; 8] = *b"raftlab5";
 /// Interval between attempts to reach a process that has not started yet.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// Maximum time that a read of a greeting waits. No other connection is accepted meanwhile.

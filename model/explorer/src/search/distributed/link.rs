@@ -36,6 +36,9 @@ use crate::api::error::Error;
 use crate::api::settings::Cluster;
 use crate::panics::catch;
 
+/// Time for which a process that has lost another one still receives, and then sends, before it ends.
+const LAST_EXCHANGE: Duration = Duration::from_millis(100);
+
 /// Container for packets that are sent together.
 type Packets = CapacityContainerBuilder<Vec<Packet>>;
 
@@ -65,6 +68,8 @@ struct Mailbox {
     statuses: BTreeMap<(u64, u32), Status>,
     /// A process has asked to end all rounds below this number early.
     ended_below: u64,
+    /// The process that another one has reported as lost.
+    lost: Option<usize>,
     activator: Option<Activator>,
 }
 
@@ -233,12 +238,43 @@ impl Link {
         }
     }
 
-    fn lost(&self, process: usize) -> Error {
+    /// Returns the error for the broken connection to process `noticed`, and tells the others which process is lost.
+    ///
+    /// That may be another one: `noticed` may have ended only because it was the first to find out.
+    fn lost(&mut self, noticed: usize) -> Error {
+        self.exchange_last_messages();
+        let reported = self.mailbox.borrow().lost;
+        let process = reported
+            .filter(|process| *process != self.process as usize)
+            .unwrap_or(noticed);
+
+        for to in self.others() {
+            self.send(to, Payload::Lost(process));
+        }
+        self.exchange_last_messages();
+
         Error::Lost {
             process,
             address: self.hosts[process].clone(),
             checkpoint: None,
         }
+    }
+
+    /// Runs the dataflow for [`LAST_EXCHANGE`], on the connections that still work.
+    fn exchange_last_messages(&mut self) {
+        let Some(worker) = &mut self.worker else {
+            return;
+        };
+        let input = &mut self.input;
+        let began = Instant::now();
+
+        // A panic of timely would only repeat that a connection is broken.
+        let _ = catch(|| {
+            input.flush();
+            while began.elapsed() < LAST_EXCHANGE {
+                worker.step_or_park(Some(Duration::from_millis(5)));
+            }
+        });
     }
 
     /// Sends `status` to all other processes, and waits for theirs. Returns the statuses of all processes, including
@@ -406,6 +442,7 @@ impl Mailbox {
             Payload::Status(status) => {
                 self.statuses.insert((status.number, status.from), *status);
             }
+            Payload::Lost(process) => self.lost = self.lost.or(Some(process)),
             Payload::Query(..) => {}
         }
     }

@@ -27,6 +27,8 @@ pub(crate) enum Payload {
     EndRound(u64),
     /// Status of the sender, for the exchange after each round.
     Status(Box<Status>),
+    /// The sender is about to end, because it has lost the process with this index.
+    Lost(usize),
 }
 
 /// Status of a process, exchanged after each round. Counts cover only its own work, from the start.

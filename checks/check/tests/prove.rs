@@ -20,6 +20,32 @@ fn run(arguments: &[&str]) -> (i32, Value) {
     )
 }
 
+/// Writes a script that passes for z3 and answers with the shell command `answer`. Returns its path.
+fn fake_solver(name: &str, answer: &str) -> String {
+    let solver = format!("{}/solver-{name}", env!("CARGO_TARGET_TMPDIR"));
+    let script = format!("#!/bin/sh\n[ $1 = --version ] && echo Z3\n{answer}\n");
+    std::fs::write(&solver, script).unwrap();
+    std::fs::set_permissions(&solver, PermissionsExt::from_mode(0o755)).unwrap();
+    solver
+}
+
+#[test]
+fn an_interrupted_proof_does_not_blame_the_solver() {
+    // The signal is sent only once, when `check` asks for the version. A second one would end it without a verdict.
+    let solver = fake_solver(
+        "interrupting",
+        "[ $1 = --version ] && kill -INT $PPID; sleep 1; echo unknown",
+    );
+    let out = concat!(env!("CARGO_TARGET_TMPDIR"), "/interrupted-proof");
+    let output = crate::check()
+        .args(["prove", "--solver", &solver, "--out", out])
+        .output()
+        .unwrap();
+
+    let text = String::from_utf8(output.stdout).unwrap();
+    assert!(text.contains("VERDICT INCOMPLETE  interrupted"), "{text}");
+}
+
 #[test]
 fn only_a_real_answer_of_the_solver_counts() {
     let answers = [
@@ -29,13 +55,7 @@ fn only_a_real_answer_of_the_solver_counts() {
         ("exit 1", 3),
     ];
     for (at, (answer, exit)) in answers.into_iter().enumerate() {
-        let solver = format!("{}/solver-{at}", env!("CARGO_TARGET_TMPDIR"));
-        std::fs::write(
-            &solver,
-            format!("#!/bin/sh\n[ $1 = --version ] && echo Z3\n{answer}\n"),
-        )
-        .unwrap();
-        std::fs::set_permissions(&solver, PermissionsExt::from_mode(0o755)).unwrap();
+        let solver = fake_solver(&at.to_string(), answer);
         assert_eq!(run(&["prove", "--solver", &solver]).0, exit, "{answer}");
         assert_eq!(
             run(&["prove", "--solver", &solver, "--without", "commit-own-term"]).0,

@@ -35,7 +35,7 @@ const UNSUPPORTED: &str =
 
 const UNCOMPARED: &str = "undecided: no fault shows, but the members' data may differ. --no-hashes leaves that question out";
 
-const TOO_FEW_LINES: &str = "undecided: too few lines to rule out a fault. Pass the whole log";
+const TOO_FEW_LINES: &str = "undecided: too few lines to rule out a fault. Add logs or metrics";
 
 const UNNAMED: &str = "the system: no line shows it, so no commands are printed. Pass the log from the server's start on";
 

@@ -46,7 +46,7 @@ const CHUNK: usize = 64;
 /// Arguments of `raftlab random`.
 #[derive(Clone, Debug, Args)]
 pub struct RandomArgs {
-    /// Number of seeds to try, counting up from --seed
+    /// Number of seeds to try, counting up from --seed. Some seeds have two runs
     #[arg(long, value_name = "N", default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     pub seeds: u64,
     /// How long to inject faults in each run

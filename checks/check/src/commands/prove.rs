@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 use raftlab_checker::gallery;
+use raftlab_checker::search::INTERRUPTED;
 use raftlab_cli::WriteOut;
 use raftlab_cli::console::fit;
 use raftlab_cli::rundir::RunDir;
@@ -32,6 +33,8 @@ absent  liveness is not covered";
 
 const PROOF_FAILS: &str = "the proof fails. This is a counterexample to induction: its first state satisfies the invariant, \
 but may not be reachable";
+
+const STOPPED_EARLY: &str = "interrupted before the end of the proof: run it again for a result";
 
 /// Proves the theorems. With `--without`, it leaves out one obligation, and shows where the proof then fails.
 pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> {
@@ -74,7 +77,7 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
         broken = counterexample(&proof, &solver, &say)?;
     }
 
-    let (verdict, why) = match (broken, open) {
+    let (verdict, mut why) = match (broken, open) {
         (Some(_), _) => (Verdict::Violated, PROOF_FAILS.into()),
         (None, Some(open)) => (
             Verdict::Incomplete,
@@ -82,6 +85,12 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
         ),
         (None, None) => examples(&proof, &solver)?,
     };
+
+    // After an interrupt, all queries remain open. That says nothing about them.
+    if verdict == Verdict::Incomplete && INTERRUPTED.load(Ordering::Relaxed) {
+        why = STOPPED_EARLY.into();
+    }
+
     if verdict == Verdict::Verified {
         list_theorems(&proof, &context.console.green("✔"), &say);
     }

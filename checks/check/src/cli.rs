@@ -340,7 +340,7 @@ const TIERS: Choices<Tier> = &[
     (
         "deep",
         Tier::Deep,
-        "Larger worlds. All checks take about twenty minutes and 4 GiB",
+        "Larger worlds. All checks take up to twenty minutes and 4 GiB",
     ),
     (
         "long",

@@ -68,7 +68,7 @@ pub enum Tier {
     /// Up to three minutes on two cores for all worlds.
     #[default]
     Quick,
-    /// About twenty minutes, and 4 GiB.
+    /// Up to twenty minutes and 4 GiB.
     Deep,
     /// No limit.
     Long,

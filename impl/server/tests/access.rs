@@ -1,6 +1,6 @@
 //! Attacks on the ports of live servers, by processes and web pages that do not have the cluster's key.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::{SocketAddr, TcpStream, UdpSocket};
 use std::os::unix::fs::PermissionsExt;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -105,8 +105,11 @@ fn a_server_of_another_version_is_refused_with_a_log_message() {
     );
 }
 
-/// The last datagram from one server to another.
-type Datagrams = BTreeMap<(NodeId, usize), Vec<u8>>;
+/// Number of datagrams that are kept for a replay. One would not do, because it may be a greeting without a message.
+const RECORDED: usize = 4;
+
+/// The last datagrams from one server to another.
+type Datagrams = BTreeMap<(NodeId, usize), VecDeque<Vec<u8>>>;
 
 /// Network between servers. It records the datagrams, and swaps every two of them.
 pub struct Network {
@@ -147,7 +150,10 @@ impl Network {
                     if let Some(datagram) = &arrived {
                         longest.fetch_max(datagram.len(), Ordering::Relaxed);
                         let from = Codec::sender(datagram).unwrap();
-                        last.lock().unwrap().insert((from, at), datagram.clone());
+                        let mut last = last.lock().unwrap();
+                        let recorded = last.entry((from, at)).or_default();
+                        recorded.push_front(datagram.clone());
+                        recorded.truncate(RECORDED);
                     }
 
                     // Hold a datagram back until the next one has overtaken it, or the read times out.
@@ -186,8 +192,8 @@ impl Network {
         self.longest.load(Ordering::Relaxed)
     }
 
-    /// Returns the last datagram that a server sent to another one.
-    fn last(&self, from: usize, to: usize) -> Vec<u8> {
+    /// Returns the last datagrams that a server sent to another one.
+    fn last(&self, from: usize, to: usize) -> VecDeque<Vec<u8>> {
         self.last.lock().unwrap()[&(NodeId(from as u64 + 1), to)].clone()
     }
 }
@@ -220,9 +226,11 @@ fn replayed_heartbeats_do_not_prevent_an_election() {
     let heartbeats = followers.map(|follower| network.last(leader, follower));
     let attacker = UdpSocket::bind("127.0.0.1:0").unwrap();
     let replay = |cluster: &Cluster, at: usize| {
-        attacker
-            .send_to(&heartbeats[at], cluster.peers[followers[at]])
-            .unwrap();
+        for datagram in &heartbeats[at] {
+            attacker
+                .send_to(datagram, cluster.peers[followers[at]])
+                .unwrap();
+        }
     };
     let next = wait_for("an election", || {
         (0..2).for_each(|at| replay(&cluster, at));

@@ -116,6 +116,7 @@ fn invalid_flags_and_files_are_reported_with_an_exit_code() {
 fn a_directory_of_another_server_is_refused() {
     let mut cluster = Cluster::start("foreign", &[]);
     cluster.request("/v1/kv", r#"{"op":"put","key":"k","value":"v"}"#);
+    cluster.wait_for_start(0);
     let (code, stderr) = run_to_end(
         cluster
             .command(0)
@@ -526,7 +527,7 @@ fn sigterm_stops_a_server_that_is_paused_or_has_a_stalled_disk() {
             .contains("the disk is stalled")
             .then_some(())
     });
-    assert_eq!(cluster.terminate(leader), Some(74));
+    assert_eq!(cluster.terminate_at_once(leader), Some(74));
 }
 
 /// Metrics that etcd has, too, must have the same names.

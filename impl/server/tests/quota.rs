@@ -173,7 +173,6 @@ fn clients_cannot_fill_a_small_disk() {
         2,
         cluster.command(2).args(["--quota-backend-bytes", "2GiB"]),
     );
-    wait_for("n3 to start", || cluster.status(2));
     assert_eq!(cluster.terminate(2), Some(0));
     let log = cluster.log(2);
     let warning = log

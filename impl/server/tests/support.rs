@@ -189,8 +189,19 @@ impl Cluster {
         child.wait().unwrap();
     }
 
-    /// Sends SIGTERM to a server, and returns its exit code.
+    /// Waits until a server answers. By then, it has locked its directory, and handles signals.
+    pub fn wait_for_start(&self, at: usize) {
+        wait_for("the start of a server", || self.status(at));
+    }
+
+    /// Sends SIGTERM to a server as soon as it has started, and returns its exit code.
     pub fn terminate(&mut self, at: usize) -> Option<i32> {
+        self.wait_for_start(at);
+        self.terminate_at_once(at)
+    }
+
+    /// Sends SIGTERM to a server that may still be starting, and returns its exit code.
+    pub fn terminate_at_once(&mut self, at: usize) -> Option<i32> {
         let child = self.children[at].as_ref().unwrap().id();
         let killed = Command::new("kill")
             .arg(child.to_string())

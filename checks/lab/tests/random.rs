@@ -123,6 +123,13 @@ fn random_runs_find_each_bug_in_a_procedure_and_pass_without_it() {
     }
 }
 
+/// In this plan, a majority returns with empty disks after two clusters have had the same initial members.
+#[test]
+fn the_operator_stops_an_old_cluster_that_empty_servers_would_take_for_their_own() {
+    let plan = Plan::with_procedures(216, Duration::from_secs(20));
+    assert_eq!(Trial::of(&plan, false).problem, None);
+}
+
 #[test]
 fn the_printed_command_repeats_a_failure_with_several_clusters() {
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("random-procedures");

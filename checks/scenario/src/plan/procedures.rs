@@ -422,6 +422,9 @@ impl Operator<'_> {
         let members = self.shuffled_members();
         let (survivors, lost) = members.split_at((members.len() - 1) / 2);
 
+        if self.repeats_earlier_founders() {
+            self.add(each("halt", &self.old_machines()));
+        }
         self.add("# A majority loses its disks, and returns before the survivors.\n");
         self.begin_cluster(&Procedure::NewCluster {
             servers: lost.to_vec(),
@@ -475,11 +478,17 @@ impl Operator<'_> {
         self.may_be_empty = !self.is_restored;
     }
 
+    /// Returns whether an earlier cluster had the same initial members as the present one.
+    ///
+    /// A server with an empty disk cannot tell two such clusters apart, and exits if the leader of the earlier one remembers
+    /// it. So the operator stops the old machines until the new cluster has been founded, as the guide says.
+    fn repeats_earlier_founders(&self) -> bool {
+        self.earlier_founders.contains(&self.founders)
+    }
+
     /// Starts a new cluster. Old machines may boot before it, or after it.
     fn start_among_old_machines(&mut self) {
-        // Beside an old cluster with the same initial members, a first start cannot be told from the loss of all disks.
-        // So the operator stops the old machines until the new cluster has been founded, as the guide says.
-        if self.earlier_founders.contains(&self.founders) {
+        if self.repeats_earlier_founders() {
             self.add(each("halt", &self.old_machines()) + "try start all\n");
             self.settle();
             return self.boot_old_machines();

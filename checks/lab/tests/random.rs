@@ -130,6 +130,13 @@ fn the_operator_stops_an_old_cluster_that_empty_servers_would_take_for_their_own
     assert_eq!(Trial::of(&plan, false).problem, None);
 }
 
+/// In this plan, a late copy of a message arrives just after its receiver has started from an old copy of its disk.
+#[test]
+fn an_old_message_does_not_get_past_the_guard_against_lost_data() {
+    let plan = Plan::with_procedures(5744, Duration::from_secs(20));
+    assert_eq!(Trial::of(&plan, false).problem, None);
+}
+
 #[test]
 fn the_printed_command_repeats_a_failure_with_several_clusters() {
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("random-procedures");

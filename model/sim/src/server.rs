@@ -152,6 +152,8 @@ pub struct SimulatedServer {
     pub leader_changes: u64,
     /// Number of successful starts, which is also the number of the latest incarnation.
     pub incarnations: u64,
+    /// Number of the first incarnation with the present disk; 0 if the server has never had another disk.
+    pub(crate) disk_since: u64,
     /// Number of times that the process ended because of an injected write failure.
     pub ends: u64,
     /// Reason why the server has refused to run since its last start, if an injected fault explains it.
@@ -207,6 +209,7 @@ impl SimulatedServer {
             refused: 0,
             leader_changes: 0,
             incarnations: 0,
+            disk_since: 0,
             ends: 0,
             refusal: None,
             failure: None,
@@ -469,6 +472,7 @@ impl SimulatedServer {
     pub(crate) fn replace_disk(&mut self, disk: MemoryDisk, log_is_damaged: bool) {
         self.is_wiped = disk.names().is_ok_and(|names| names.is_empty());
         self.disk = disk;
+        self.disk_since = self.incarnations + 1;
         self.log_complete_until = Time(0);
         self.excuses = Excuses {
             disk_is_replaced: true,

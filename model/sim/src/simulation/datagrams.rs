@@ -81,7 +81,10 @@ impl Simulation {
 
         // A datagram has its real size, but is encoded only now and then, as a test.
         let incarnation = server.incarnations;
-        let header = server.traffic.next(to, claims, self.now.0);
+        let header = Header {
+            receiver_incarnation: self.latest_incarnation(to),
+            ..server.traffic.next(to, claims, self.now.0)
+        };
         let bytes = wire::length(incarnation, &header, message);
         if bytes > wire::DATAGRAM_BYTES_MAX {
             return server.traffic.unsent();
@@ -137,6 +140,7 @@ impl Simulation {
     /// Sends a greeting to `to` at this address. It is lost if there is no address, or `to` no longer listens there.
     fn greet_at(&mut self, from: NodeId, to: NodeId, address: Option<HostPort>) {
         let header = Header {
+            receiver_incarnation: self.latest_incarnation(to),
             claims: self.claims(from, to),
             ..Header::default()
         };
@@ -173,6 +177,13 @@ impl Simulation {
             receiver.address.peer == *address && receiver.cluster.token == sender.cluster.token
         };
         self.servers.get(&to).is_none_or(accepts)
+    }
+
+    /// Returns the number of a server's latest start, which real servers learn from greetings; 0 before the first.
+    fn latest_incarnation(&self, id: NodeId) -> u64 {
+        self.servers
+            .get(&id)
+            .map_or(0, |server| server.incarnations)
     }
 
     /// Returns what the guard against lost data puts into the next datagram.
@@ -248,6 +259,8 @@ impl Simulation {
     /// Passes a message to the core, even if it is a replay or meant for an earlier incarnation.
     ///
     /// A real process rejects those ([`raftlab_node::wire`]), but Raft must be safe without that check.
+    /// The guard against lost data does rely on it: an old datagram knows nothing of the lost writes, and would be let in.
+    /// So a datagram is dropped if the receiver had another disk when it was sent.
     pub(super) fn deliver(&mut self, to: NodeId, received: Received) {
         let sender = self.servers.get(&received.from);
         let source = sender.map_or_else(
@@ -260,6 +273,9 @@ impl Simulation {
         let Some(running) = &mut server.incarnation else {
             return;
         };
+        if received.header.receiver_incarnation < server.disk_since {
+            return;
+        }
 
         if received.message.is_some() {
             // A decoded datagram has no length, so only the message is counted.

@@ -139,10 +139,11 @@ pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u
     let first_seed = common.seed.unwrap_or_else(random_seed);
     let began = Instant::now();
     console.print(&format!("seed    {first_seed}\n"));
+    let total = args.offsets().count() as u64;
     let without = None;
     let (tally, failed) = search(args, first_seed, without, |tally| {
         if !common.quiet {
-            console.note(&tally.line(began));
+            console.note(&tally.progress(total, began));
         }
     });
     let totals = tally.line(began);
@@ -204,6 +205,11 @@ fn print_verdict(verdict: Verdict, reason: &str, console: &Console) -> u8 {
 }
 
 impl RandomArgs {
+    /// Returns the distance of each seed to play from the first one.
+    fn offsets(&self) -> impl Iterator<Item = u64> {
+        (0..self.seeds).filter(|offset| self.shard.is_none_or(|shard| shard.contains(*offset)))
+    }
+
     /// Returns the command that plays this number of seeds again, from `first_seed` on, or one shard of them.
     fn command_line(&self, first_seed: u64, seeds: u64, shard: Option<Shard>) -> String {
         let duration = Time(self.duration);
@@ -232,8 +238,8 @@ fn search(
     without: Option<Planted>,
     progress: impl Fn(&Tally),
 ) -> (Tally, Option<Failed>) {
-    let seeds: Vec<u64> = (0..args.seeds)
-        .filter(|offset| args.shard.is_none_or(|shard| shard.contains(*offset)))
+    let seeds: Vec<u64> = args
+        .offsets()
         .map(|offset| first.wrapping_add(offset))
         .collect();
     // A planted defect is often found within the first few seeds, so smaller chunks waste less work.
@@ -500,6 +506,14 @@ impl Tally {
             console.print(&format!("ops     {}\n", counts(&self.procedures)));
         }
         console.print(&format!("checked {}\n", counts(&self.properties)));
+    }
+
+    /// Returns a line that says how many of `total` seeds are done.
+    fn progress(&self, total: u64, began: Instant) -> String {
+        let done = grouped(self.seeds);
+        let total = grouped(total);
+        let took = began.elapsed().as_secs_f64();
+        format!("{done} of {total} seeds in {took:.0} s")
     }
 
     /// Returns the totals in one line.

@@ -25,7 +25,7 @@ use self::search::{EngineArgs, SearchArgs};
 ///
 /// Each check covers one topic, such as elections or crashes, and has one or more worlds. A world is a small cluster with
 /// bounds, such as 3 servers, 2 terms and 1 crash. Without a command, `check` runs all checks in their small worlds,
-/// which takes two to three minutes on two cores.
+/// which takes two to four minutes on two cores.
 #[derive(Debug, Parser)]
 #[command(name = "check", version, after_help = EXAMPLES, max_term_width = 100)]
 pub struct Cli {
@@ -167,7 +167,7 @@ pub struct ProveArgs {
 #[derive(Clone, Debug, Args)]
 pub struct StepsArgs {
     /// Size of the bounds
-    #[arg(long, value_parser = one_of(TIERS), default_value = "quick")]
+    #[arg(long, value_parser = one_of(TIERS_OF_STEPS), default_value = "quick")]
     pub tier: Tier,
     /// Disable this rule of the core (see `check list rules`), and print the shortest execution that reveals the change
     #[arg(long, value_name = "RULE")]
@@ -335,7 +335,7 @@ const TIERS: Choices<Tier> = &[
     (
         "quick",
         Tier::Quick,
-        "Small worlds. All checks take two to three minutes on two cores",
+        "Small worlds. All checks take two to four minutes on two cores",
     ),
     (
         "deep",
@@ -347,6 +347,12 @@ const TIERS: Choices<Tier> = &[
         Tier::Long,
         "The largest worlds. Some of them fill all memory",
     ),
+];
+
+const TIERS_OF_STEPS: Choices<Tier> = &[
+    ("quick", Tier::Quick, "The bounds that `check` uses"),
+    ("deep", Tier::Deep, "Larger bounds"),
+    ("long", Tier::Long, "The largest bounds"),
 ];
 
 /// Returns a parser for a flag with few values.

@@ -53,7 +53,7 @@ pub(super) fn suite(context: &Context) -> Result<u8, Failure> {
     let welcome = format!(
         "Exploring every state that small Raft clusters can reach: {checks} checks, {worlds} worlds.\n\
          A world is a cluster with limits, such as 3 servers, 2 terms and 1 crash.\n\
-         This takes two to three minutes. Ctrl-C stops and shows the results so far.\n\n"
+         This takes two to four minutes. Ctrl-C stops and shows the results so far.\n\n"
     );
     context.print(WriteOut::Table, &welcome);
 

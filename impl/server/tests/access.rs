@@ -74,11 +74,7 @@ fn a_forged_datagram_leaves_the_leader_in_place() {
         wait_until_dropped(&cluster, at, "other_version");
         assert!(cluster.status(at).unwrap()["term"].as_u64().unwrap() < u64::MAX);
         // Only the first problem of a peer is logged within a minute, so the other one is missing here.
-        let log = cluster.log(at);
-        assert!(
-            log.contains("is not sealed with the cluster's key"),
-            "{log}"
-        );
+        cluster.wait_for_log(at, "is not sealed with the cluster's key");
     }
 
     cluster.request("/v1/kv", PUT);
@@ -94,15 +90,16 @@ fn a_server_of_another_version_is_refused_with_a_log_message() {
     };
     let datagram = unsealed(cluster_id("raftlab"), NodeId(1), &heartbeat);
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-    (0..100).for_each(|_| _ = socket.send_to(&datagram, cluster.peers[0]).unwrap());
-    wait_until_dropped(&cluster, 0, "other_version");
+
+    wait_for("ten dropped datagrams", || {
+        socket.send_to(&datagram, cluster.peers[0]).unwrap();
+        (dropped(&cluster, 0, "other_version")? >= 10).then_some(())
+    });
+
     let message = "n2 uses version 1 of the wire format, and this server uses version 6";
-    assert_eq!(
-        cluster.log(0).matches(message).count(),
-        1,
-        "{}",
-        cluster.log(0)
-    );
+    cluster.wait_for_log(0, message);
+    let log = cluster.log(0);
+    assert_eq!(log.matches(message).count(), 1, "{log}");
 }
 
 /// Number of datagrams that are kept for a replay. One would not do, because it may be a greeting without a message.

@@ -521,12 +521,7 @@ fn sigterm_stops_a_server_that_is_paused_or_has_a_stalled_disk() {
     assert_eq!(cluster.terminate(leader), Some(74));
     // The same happens while the server starts.
     cluster.start_one(leader);
-    wait_for("a start that waits for its disk", || {
-        cluster
-            .log(leader)
-            .contains("the disk is stalled")
-            .then_some(())
-    });
+    cluster.wait_for_log(leader, "the disk is stalled");
     assert_eq!(cluster.terminate_at_once(leader), Some(74));
 }
 

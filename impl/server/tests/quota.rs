@@ -287,11 +287,7 @@ fn only_a_real_loss_of_room_lowers_the_default_quota() {
     std::fs::write(&other_file, vec![1; 24 << 20]).unwrap();
     restart_all(&mut cluster);
     wait_for_quota(&cluster, 4);
-    assert!(
-        cluster.log(0).contains("WARN the quota is no longer 8MiB"),
-        "{}",
-        cluster.log(0)
-    );
+    cluster.wait_for_log(0, "WARN the quota is no longer 8MiB");
 }
 
 #[test]
@@ -315,7 +311,7 @@ fn servers_are_not_ready_while_full_disks_block_writes() {
     });
     for follower in 1..3 {
         wait_for_readiness(&cluster, follower, "the disk has no room");
-        assert!(cluster.log(follower).contains("WARN gave up a snapshot"));
+        cluster.wait_for_log(follower, "WARN gave up a snapshot");
     }
 
     disks.iter().for_each(SmallDisk::grow);

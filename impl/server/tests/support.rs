@@ -227,6 +227,12 @@ impl Cluster {
         std::fs::read_to_string(self.dir.join(format!("n{}.log", at + 1))).unwrap()
     }
 
+    /// Waits until the log of a server contains `text`. A server may write it after its metrics and status change.
+    pub fn wait_for_log(&self, at: usize, text: &str) {
+        let what = format!("`{text}` in the log of n{}", at + 1);
+        wait_for(&what, || self.log(at).contains(text).then_some(()));
+    }
+
     pub fn get(&self, at: usize, path: &str) -> Option<Answer> {
         let host = self.http[at];
         request(

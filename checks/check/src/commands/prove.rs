@@ -234,7 +234,8 @@ fn counterexample<'p>(
     say: &dyn Fn(String),
 ) -> Result<Option<&'p Statement>, Failure> {
     // One step rarely breaks a theorem, and it would take long to rule that out. So theorems get one short attempt.
-    let seconds_per_attempt = [(Keyword::Theorem, &[2][..]), (Keyword::Invariant, &[5, 15])];
+    // On a slow machine, the hardest known counterexample took z3 4.8 between 17 and 46 seconds, depending on the seed.
+    let seconds_per_attempt = [(Keyword::Theorem, &[2][..]), (Keyword::Invariant, &[5, 60])];
     for (keyword, attempts) in seconds_per_attempt {
         // Ask for a step after which some statement is false. A name with a prime is its value after the step.
         let after: Vec<_> = proof

@@ -22,7 +22,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use raftlab_core::NodeId;
+use raftlab_core::{NodeId, Refusal};
 use raftlab_node::api::{Code, ErrorDocument};
 use raftlab_node::metrics::Metrics;
 use raftlab_node::node::{Reply, Request, WAIT_MAX};
@@ -217,6 +217,10 @@ impl App {
         let (code, message) = match outcome {
             Ok(Reply::NotLeader(leader)) => return Err(self.not_leader(leader)),
             Ok(Reply::Transferring(to)) if !is_transfer => return Err(self.not_leader(Some(to))),
+            // This refusal ends by itself, soon after an election. Clients retry a request that was answered with `Busy`.
+            Ok(Reply::Refused(reason @ Refusal::NoCommitInTerm { .. })) => {
+                (Code::Busy, reason.to_string())
+            }
             Ok(Reply::Refused(reason)) => (Code::Refused, reason.to_string()),
             Ok(Reply::NoPeer(to)) => (
                 Code::Refused,

@@ -342,6 +342,31 @@ fn a_server_joins_becomes_leader_and_is_removed() {
     assert_eq!(members["members"].as_array().unwrap().len(), 3);
 }
 
+#[test]
+fn a_new_leader_tells_clients_to_retry_a_membership_change() {
+    let cluster = Cluster::start("new-leader", &["--chaos"]);
+    let successor = (cluster.wait_for_leader() + 1) % 3;
+    // Slow disks prolong the time between the election and the first commit.
+    let slow_disk = r#"{"fault":"disk","sync_delay_ms":40}"#;
+    for server in 0..3 {
+        cluster.wait_for_start(server);
+        let answer = cluster.post(server, "/v1/chaos", slow_disk).unwrap();
+        assert_eq!(answer.status, 200, "{}", answer.body);
+    }
+
+    let transfer = json!({"op": "move-leader", "to": format!("n{}", successor + 1)}).to_string();
+    let removal = r#"{"op":"remove","server":"n9"}"#;
+    let refusal = wait_for("a final answer from the new leader", || {
+        if let Some(leader) = cluster.leader().filter(|leader| *leader != successor) {
+            cluster.post(leader, "/v1/members", &transfer);
+        }
+        let answer = cluster.post(successor, "/v1/members", removal)?;
+        (answer.status == 409).then_some(answer.body)
+    });
+
+    assert!(refusal.contains("n9 is not a member"), "{refusal}");
+}
+
 /// Copies the files of a log.
 fn copy_log(from: &std::path::Path, to: &std::path::Path) {
     std::fs::create_dir_all(to).unwrap();

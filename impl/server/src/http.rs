@@ -217,8 +217,8 @@ impl App {
         let (code, message) = match outcome {
             Ok(Reply::NotLeader(leader)) => return Err(self.not_leader(leader)),
             Ok(Reply::Transferring(to)) if !is_transfer => return Err(self.not_leader(Some(to))),
-            // This refusal ends by itself, soon after an election. Clients retry a request that was answered with `Busy`.
-            Ok(Reply::Refused(reason @ Refusal::NoCommitInTerm { .. })) => {
+            // Clients retry a request that was answered with `Busy`.
+            Ok(Reply::Refused(reason)) if self.ends_with_first_commit(reason) => {
                 (Code::Busy, reason.to_string())
             }
             Ok(Reply::Refused(reason)) => (Code::Refused, reason.to_string()),
@@ -237,6 +237,16 @@ impl App {
             Ok(reply) => return Ok(reply),
         };
         Err(error_response(code, message))
+    }
+
+    /// Returns whether a refusal only means that the leader is new, and ends with the first commit of its term.
+    fn ends_with_first_commit(&self, refusal: Refusal) -> bool {
+        match refusal {
+            Refusal::NoCommitInTerm { .. } => true,
+            // An earlier leader may have committed this change already, and have told its client so.
+            Refusal::InFlight { at, .. } => at.term < self.handle.status().term,
+            _ => false,
+        }
     }
 
     /// Returns the error response for a request that a quota refuses. It names the limit, and says what to do.

@@ -346,25 +346,55 @@ fn a_server_joins_becomes_leader_and_is_removed() {
 fn a_new_leader_tells_clients_to_retry_a_membership_change() {
     let cluster = Cluster::start("new-leader", &["--chaos"]);
     let successor = (cluster.wait_for_leader() + 1) % 3;
-    // Slow disks prolong the time between the election and the first commit.
+    slow_down_disks(&cluster);
+
+    let transfer = json!({"op": "move-leader", "to": format!("n{}", successor + 1)}).to_string();
+    let refusal = wait_for("a final answer from the new leader", || {
+        if let Some(leader) = cluster.leader().filter(|leader| *leader != successor) {
+            cluster.post(leader, "/v1/members", &transfer);
+        }
+        final_refusal_of_a_removal(&cluster, successor)
+    });
+
+    assert!(refusal.contains("n9 is not a member"), "{refusal}");
+}
+
+/// commitIndex is volatile, so the first leader after a restart takes the latest change for one that is in progress.
+#[test]
+fn a_new_leader_tells_clients_to_retry_while_it_commits_an_earlier_change() {
+    let mut cluster = Cluster::start("earlier-change", &["--chaos"]);
+    let addition =
+        json!({"op": "add-learner", "server": "n4", "peer": free_udp(), "http": free_tcp()});
+    cluster.request("/v1/members", &addition.to_string());
+    for server in 0..3 {
+        cluster.kill(server);
+    }
+    for server in 0..3 {
+        cluster.start_one(server);
+    }
+    slow_down_disks(&cluster);
+
+    let refusal = wait_for("a final answer from the new leader", || {
+        (0..3).find_map(|server| final_refusal_of_a_removal(&cluster, server))
+    });
+
+    assert!(refusal.contains("n9 is not a member"), "{refusal}");
+}
+
+/// Slows down the disks of all three servers, which prolongs the time between an election and the first commit.
+fn slow_down_disks(cluster: &Cluster) {
     let slow_disk = r#"{"fault":"disk","sync_delay_ms":40}"#;
     for server in 0..3 {
         cluster.wait_for_start(server);
         let answer = cluster.post(server, "/v1/chaos", slow_disk).unwrap();
         assert_eq!(answer.status, 200, "{}", answer.body);
     }
+}
 
-    let transfer = json!({"op": "move-leader", "to": format!("n{}", successor + 1)}).to_string();
-    let removal = r#"{"op":"remove","server":"n9"}"#;
-    let refusal = wait_for("a final answer from the new leader", || {
-        if let Some(leader) = cluster.leader().filter(|leader| *leader != successor) {
-            cluster.post(leader, "/v1/members", &transfer);
-        }
-        let answer = cluster.post(successor, "/v1/members", removal)?;
-        (answer.status == 409).then_some(answer.body)
-    });
-
-    assert!(refusal.contains("n9 is not a member"), "{refusal}");
+/// Asks a server to remove n9, which is not a member. Returns the response if it is one that clients do not retry.
+fn final_refusal_of_a_removal(cluster: &Cluster, server: usize) -> Option<String> {
+    let answer = cluster.post(server, "/v1/members", r#"{"op":"remove","server":"n9"}"#)?;
+    (answer.status == 409).then_some(answer.body)
 }
 
 /// Copies the files of a log.

@@ -54,8 +54,9 @@ start() {
     wait_for has_started "$1"
 }
 
+# A server that has left the cluster ends by itself, at any moment. So `kill` may fail, and only the result counts.
 stop() {
-    if is_running "$1"; then kill "-${2:-TERM}" "$(<"n$1.pid")"; fi
+    if is_running "$1"; then kill "-${2:-TERM}" "$(<"n$1.pid")" || true; fi
     wait_for not is_running "$1"
     rm -f "n$1.pid"
 }

@@ -363,7 +363,7 @@ macro_rules! codes {
 
 codes! {
     NotLeader 421 false "This server is not the leader. Send the request to the leader. If its address is known, the status is 307 instead: a redirect."
-    Busy 503 false "Too many requests are waiting. Try again later."
+    Busy 503 false "Too many requests are waiting, the log is full, or a new leader cannot change the membership yet. Try again later."
     Stopping 503 false "The server is shutting down."
     Replaced 503 false "Another leader's entry replaced that of the command, which never takes effect. Send it again."
     Unknown 504 true "The request timed out, and may or may not take effect. In a session, send it again."

@@ -16,12 +16,12 @@ jobs:
       image: rust:1-bookworm
       # strace injects disk faults from outside.
       options: --cap-add SYS_PTRACE
-    timeout-minutes: 180
+    # From nothing, .ci/all has taken 171 minutes on two slow cores.
+    timeout-minutes: 300
     steps:
       - uses: actions/checkout@v4
       - run: rustup component add clippy rustfmt
-      - run: cargo install --locked cargo-deny
-      # For the diagnosis of real Consul, Nomad and Vault.
+      # For cargo-deny, and for the diagnosis of real Consul, Nomad and Vault.
       - uses: mamba-org/setup-micromamba@v2
       # Debian's Node.js is too old for the tools that check the page.
       - uses: actions/setup-node@v4

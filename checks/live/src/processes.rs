@@ -65,7 +65,8 @@ const ANSWERS_WITHIN: Duration = Duration::from_secs(1);
 /// Interval between two attempts while waiting for a server.
 const LOOKS_EVERY: Duration = Duration::from_millis(20);
 
-/// Maximum time from the start of a server to its first answer. It reads its log meanwhile.
+/// Maximum time from the start of a server to its first answer, unless it waits for a majority. It reads its log
+/// meanwhile.
 const STARTS_WITHIN: Duration = Duration::from_secs(15);
 
 /// The processes of a run. All clones are handles of the same ones.
@@ -232,8 +233,15 @@ impl<S: System> Processes<S> {
         }
     }
 
+    /// Returns whether more than half of the servers are running.
+    fn is_majority_up(&self) -> bool {
+        let servers = self.run.servers();
+        let running = servers.iter().filter(|server| self.is_up(**server));
+        running.count() > servers.len() / 2
+    }
+
     /// Checks that a server that has not answered yet may still do so.
-    fn check_still_starting(&self, name: NodeId, deadline: Instant) -> Result<(), Failure> {
+    fn check_still_starting(&self, name: NodeId, is_late: bool) -> Result<(), Failure> {
         if let Some(process) = self.process_of(name)
             && let Some(status) = process.exit_status()
         {
@@ -245,7 +253,7 @@ impl<S: System> Processes<S> {
             });
         }
 
-        if Instant::now() >= deadline {
+        if is_late {
             let seconds = STARTS_WITHIN.as_secs();
             let message =
                 format!("{name} is running, but has not answered for {seconds} s: see {name}.log");
@@ -463,7 +471,15 @@ impl<S: System> Lifecycle for Processes<S> {
             let deadline = Instant::now() + STARTS_WITHIN;
             let mut connection = self.connect(name)?;
             while self.observe(name, &mut connection).await.is_none() {
-                self.check_still_starting(name, deadline)?;
+                let is_late = Instant::now() >= deadline;
+                let is_worth_waiting = !is_late && self.is_majority_up();
+                if !is_worth_waiting && S::waits_for_majority(&self.server(name)?).await {
+                    let note = format!("· {name} serves no clients until it reaches a majority");
+                    self.run.add(Fact::Note(note));
+                    return S::repeat(self, name).await;
+                }
+
+                self.check_still_starting(name, is_late)?;
                 tokio::time::sleep(LOOKS_EVERY).await;
             }
 

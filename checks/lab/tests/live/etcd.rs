@@ -79,6 +79,25 @@ fn etcd_stops_after_a_failed_write() {
 }
 
 #[test]
+fn etcd_starts_while_the_other_servers_are_down() {
+    if can_run() {
+        let script = "up 3\nkill n1\nkill n2\nkill n3\nstart all\n\
+                      expect leader within 30s\nput x 1 as first\nexpect first done within 30s\ndown\n";
+        run_script(&fresh_dir("etcd-alone"), "alone", script, "etcd");
+    }
+}
+
+#[test]
+#[ignore = "waits for 15 s or more"]
+fn etcd_starts_while_it_is_cut_off() {
+    if can_run() {
+        let script = "up 3\nkill n1\nisolate n1\nstart n1\nheal\n\
+                      expect leader within 30s\nexpect all caught up within 30s\ndown\n";
+        run_script(&fresh_dir("etcd-cut-off"), "cut-off", script, "etcd");
+    }
+}
+
+#[test]
 #[ignore = "waits for 15 s or more"]
 fn a_drill_on_etcd_leaves_enough_files_for_a_diagnosis() {
     if can_run() {

@@ -34,7 +34,7 @@ pub use self::flags::{PROGRAM, last_value, pairs, program};
 use self::log::LogReader;
 use super::clients::{CHANGE_TIMEOUT, DEFAULT_SEED, options, written};
 use super::system::System;
-use super::{LOOKS_EVERY, ManagedServer, Processes, follow, nemesis, parent_death};
+use super::{ANSWERS_WITHIN, LOOKS_EVERY, ManagedServer, Processes, follow, nemesis, parent_death};
 use crate::clock::Moment;
 use crate::directory::JOURNALS;
 use raftlab_observe::EventLine;
@@ -323,6 +323,13 @@ impl System for Etcd {
             fsync_p99_us: syncs.p99_us,
             peers: peers_of(processes, name, &raft, &names),
         })
+    }
+
+    async fn waits_for_majority(server: &ManagedServer) -> bool {
+        // etcd serves clients only after it has committed an entry about itself. It answers on the port for its peers
+        // as soon as it has read its log.
+        let mut as_peer = ServerHandle::new(server.listens, ANSWERS_WITHIN);
+        as_peer.request(&HttpRequest::get("/version")).await.is_ok()
     }
 
     async fn follow(processes: Processes<Etcd>, name: NodeId) {

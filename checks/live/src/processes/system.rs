@@ -107,6 +107,11 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
         async { connection.status().await.ok() }
     }
 
+    /// Returns whether a new process that does not answer clients has started all the same, and waits for a majority.
+    fn waits_for_majority(_: &ManagedServer) -> impl Future<Output = bool> + Send {
+        async { false }
+    }
+
     /// Records the events of a server until the run ends.
     fn follow(processes: Processes<Self>, name: NodeId) -> impl Future<Output = ()> + Send;
 

@@ -10,6 +10,7 @@ use std::net::SocketAddr;
 use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
 use std::process::{Command, ExitStatus};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use fs_err as fs;
@@ -66,6 +67,8 @@ pub struct Etcd {
     syncs: Mutex<BTreeMap<NodeId, Syncs>>,
     /// Servers that were not added, because another change was in progress.
     refused: Mutex<BTreeSet<NodeId>>,
+    /// Server that stops after all others at the end of the run.
+    stops_last: OnceLock<NodeId>,
 }
 
 /// Latencies of a server's latest fsyncs.
@@ -158,6 +161,7 @@ impl System for Etcd {
             listed: Mutex::default(),
             syncs: Mutex::default(),
             refused: Mutex::default(),
+            stops_last: OnceLock::new(),
         })
     }
 
@@ -419,8 +423,10 @@ impl System for Etcd {
         let others: Vec<_> = others.filter_map(|(_, other)| other.incarnation).collect();
 
         // At the end of the run, stop the leader last. Otherwise it would try to transfer its leadership, and wait for
-        // servers that are stopping themselves.
-        if is_ending && processes.last_leader() == Some(server) {
+        // servers that are stopping themselves. A leader that is elected meanwhile must not wait, too: then neither
+        // would ever stop.
+        let is_leader = processes.last_leader() == Some(server);
+        if is_ending && is_leader && processes.system.stops_last.set(server).is_ok() {
             for other in &others {
                 other.ended().await;
             }

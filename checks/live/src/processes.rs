@@ -32,7 +32,7 @@ use std::time::{Duration, Instant};
 use fs_err as fs;
 use parking_lot::{Mutex, MutexGuard};
 use raftlab_client::client::ServerHandle;
-use raftlab_core::NodeId;
+use raftlab_core::{NodeId, Voters};
 use raftlab_node::api::StatusDocument;
 use raftlab_node::clock::monotonic_micros;
 use raftlab_node::event::{Event, EventKind};
@@ -235,9 +235,8 @@ impl<S: System> Processes<S> {
 
     /// Returns whether more than half of the servers are running.
     fn is_majority_up(&self) -> bool {
-        let servers = self.run.servers();
-        let running = servers.iter().filter(|server| self.is_up(**server));
-        running.count() > servers.len() / 2
+        let servers = Voters::new(self.run.servers());
+        servers.majority_satisfies(|server| self.is_up(server))
     }
 
     /// Checks that a server that has not answered yet may still do so.

@@ -167,8 +167,8 @@ pub trait Lifecycle {
     /// If the process does not start.
     fn start(&self, server: NodeId) -> Result<(), Failure>;
 
-    /// Waits until a started server answers, or cannot because it lacks a majority (etcd). When this returns, the
-    /// faults that its links and its clock had before a restart are in force again.
+    /// Waits until a started server answers. If it needs a majority for that, as etcd does, this may return earlier.
+    /// Afterwards, the faults that its links and its clock had before a restart are in force again.
     ///
     /// # Errors
     ///

@@ -107,7 +107,7 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
         async { connection.status().await.ok() }
     }
 
-    /// Returns whether a new process that does not answer clients has started all the same, and waits for a majority.
+    /// Returns whether a server that does not answer clients has finished its start, and is waiting for a majority.
     fn waits_for_majority(_: &ManagedServer) -> impl Future<Output = bool> + Send {
         async { false }
     }

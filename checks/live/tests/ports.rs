@@ -19,3 +19,18 @@ fn a_port_is_free_and_is_assigned_once() {
     let _holds = UdpSocket::bind(address).unwrap();
     assert!(!is_free(address));
 }
+
+/// Without reservations, about one round in ten would have a port in common.
+#[test]
+#[cfg(target_os = "linux")]
+fn two_runs_never_get_the_same_port() {
+    for _ in 0..200 {
+        let mut first_run = Ports::default();
+        let mut second_run = Ports::default();
+
+        let first: BTreeSet<_> = (0..50).map(|_| first_run.take().unwrap()).collect();
+        let second: BTreeSet<_> = (0..50).map(|_| second_run.take().unwrap()).collect();
+
+        assert_eq!(first.intersection(&second).next(), None);
+    }
+}

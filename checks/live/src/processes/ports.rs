@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, Hasher, RandomState};
+use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::ops::Range;
 
@@ -14,9 +15,15 @@ const RANGE: Range<u16> = 10_000..32_000;
 /// Maximum number of random ports that are tried for one address.
 const TRIES: usize = 1000;
 
-/// Assigns ports on loopback, each only once.
+/// A loopback address that no server uses. A run reserves a port by binding the same port at this address.
+const RESERVATIONS: Ipv4Addr = Ipv4Addr::new(127, 255, 255, 254);
+
+/// Assigns ports on loopback, each only once. On Linux, other runs avoid these ports until this value is dropped.
 #[derive(Debug, Default)]
-pub struct Ports(BTreeSet<u16>);
+pub struct Ports {
+    assigned: BTreeSet<u16>,
+    reservations: Vec<UdpSocket>,
+}
 
 impl Ports {
     /// Returns an address that is free for UDP and for TCP.
@@ -30,8 +37,16 @@ impl Ports {
                 RandomState::new().build_hasher().finish() % u64::from(RANGE.end - RANGE.start);
             let port = RANGE.start + u16::try_from(drawn).unwrap_or(0);
             let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-            if !self.0.contains(&port) && is_free(address) {
-                self.0.insert(port);
+
+            let reservation = match UdpSocket::bind((RESERVATIONS, port)) {
+                Ok(socket) => Some(socket),
+                Err(error) if error.kind() == ErrorKind::AddrInUse => continue,
+                // Some systems, such as macOS, have no other loopback address than 127.0.0.1.
+                Err(_) => None,
+            };
+            if !self.assigned.contains(&port) && is_free(address) {
+                self.assigned.insert(port);
+                self.reservations.extend(reservation);
                 return Ok(address);
             }
         }

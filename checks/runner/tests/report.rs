@@ -192,6 +192,20 @@ fn a_failover_begins_when_the_leader_loses_its_followers() {
     );
 }
 
+#[test]
+fn the_verdict_gives_no_duration_if_the_old_leader_led_until_the_election() {
+    let mut scene = Scene::new(3, 12);
+    scene.elect(400, 1, 1, &[2, 3]);
+    scene.members(500, 1, 1, &[], 0);
+    scene.fault(1000, "isolate n3");
+    scene.fault(3000, "heal");
+    scene.elect(3100, 3, 2, &[1, 2]);
+
+    let summary = report(scene.ended()).verdict.summary();
+
+    assert!(summary.contains("`isolate n3`; n3 takes over"), "{summary}");
+}
+
 /// Without a scenario, a person sends them. Those of a load are too many.
 #[test]
 fn single_requests_are_part_of_the_story() {

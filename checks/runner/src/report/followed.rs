@@ -81,6 +81,8 @@ fn first_failover(analysis: &Analysis) -> Option<String> {
     let first = caused.first()?;
 
     let successor = match (&first.next, first.took_us()) {
+        // The old leader led until the election, so there is no time without a leader to report.
+        (Some(next), Some(0)) => format!("; {} takes over", next.server),
         (Some(next), Some(took_us)) => {
             format!("; {} leads {} later", next.server, duration(took_us))
         }

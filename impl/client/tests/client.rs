@@ -1,7 +1,7 @@
 //! Tests of the client library against stubs.
 
 use std::fmt::Write as _;
-use std::io::Write as _;
+use std::io::{BufRead, BufReader, Write as _};
 use std::net::{SocketAddr, TcpListener};
 use std::time::Duration;
 
@@ -550,6 +550,14 @@ async fn events_are_complete_wherever_the_stream_is_split() {
     let server = ServerHandle::new(listener.local_addr().unwrap(), TIMEOUT);
     let serving = std::thread::spawn(move || {
         let mut stream = listener.accept().unwrap().0;
+
+        // Wait for the end of the request, because the client rejects a response that arrives earlier.
+        for line in BufReader::new(&stream).lines() {
+            if line.unwrap().is_empty() {
+                break;
+            }
+        }
+
         stream.write_all(response.as_bytes()).unwrap();
         stream
     });

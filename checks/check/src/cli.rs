@@ -10,22 +10,23 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, CommandFactory, Parser, Subcommand, ValueEnum};
 use raftlab_checker::catalogue::Tier;
+use raftlab_checker::search::{Engine, Plan};
 use raftlab_cli::Common;
 use raftlab_core::Body;
+use raftlab_units::Failure;
 
 pub use self::bounds::BoundsArgs;
 pub use self::node::NodeArgs;
 pub use self::search::engine_name;
-use self::search::{EngineArgs, SearchArgs};
+use self::search::{ENGINES, EngineArgs, SearchArgs};
 
 /// Checks the Raft core for bugs, by exploring every state that a small cluster can reach.
 ///
-/// If a state violates a property, such as "at most one leader per term", `check` prints the shortest execution that
-/// leads to it.
+/// If a state violates a property, such as "at most one leader per term", `check` prints the execution that leads to it.
 ///
-/// Each check covers one topic, such as elections or crashes, and has one or more worlds. A world is a small cluster with
-/// bounds, such as 3 servers, 2 terms and 1 crash. Without a command, `check` runs all checks in their small worlds,
-/// which takes two to four minutes on two cores.
+/// Without a command, `check` tests one server with all features on, and then explores the worlds of all checks. That
+/// takes under a minute on two cores. A check covers one topic, such as elections or crashes. A world is a small cluster
+/// with bounds, such as 3 servers, 2 terms and 1 crash.
 #[derive(Debug, Parser)]
 #[command(name = "check", version, after_help = EXAMPLES, max_term_width = 100)]
 pub struct Cli {
@@ -78,10 +79,10 @@ pub enum Command {
     /// follow in each step. This command proves that any cluster that follows them is safe, and `check steps` tests our
     /// implementation against the same conditions. It needs z3 or cvc5.
     Prove(ProveArgs),
-    /// Test that a server meets the proof obligations, on which `check prove` relies
+    /// Test one server under any input, against its properties and the obligations of `check prove`
     ///
-    /// This command gives one server every possible input within some bounds, and compares each of its steps with the
-    /// obligations in model/spec/OBLIGATIONS.md.
+    /// With all features on, this command tries a sample of the inputs, guided by what it has not seen yet. With few
+    /// features, it tries every input within small bounds. It also lets a leader repair long logs.
     Steps(StepsArgs),
     /// Check your own Raft implementation, written in any language
     ///
@@ -113,8 +114,6 @@ pub enum Listed {
     Properties,
     /// The situations that a search must reach to prove anything
     Witnesses,
-    /// For each pair of features, a world that tests both together
-    Matrix,
 }
 
 /// Arguments of `check run`.
@@ -147,9 +146,32 @@ pub struct WeakenArgs {
     /// Directory of the saved counterexamples, one for each rule
     #[arg(long, value_name = "DIR", default_value = "counterexamples")]
     pub gallery: PathBuf,
+    /// Search engine
+    #[arg(long, value_parser = one_of(ENGINES), default_value = "explorer", conflicts_with = "write")]
+    pub engine: Engine,
+    /// Turn off all reductions. stateright's engines then use no result of the explorer
+    #[arg(long, conflicts_with = "write")]
+    pub unreduced: bool,
     /// Search options. Each world is searched by one thread.
     #[command(flatten)]
-    pub engine: EngineArgs,
+    pub search: EngineArgs,
+}
+
+impl WeakenArgs {
+    /// Returns the plan of each search. Fails if the engine does not support one of the flags.
+    pub fn plan(&self) -> Result<Plan, Failure> {
+        let search = SearchArgs {
+            engine: self.engine,
+            common: self.search.clone(),
+            ..SearchArgs::default()
+        };
+        search.check_flags(1)?;
+
+        Ok(Plan {
+            engine: self.engine,
+            ..self.search.plan()
+        })
+    }
 }
 
 /// Arguments of `check prove`.
@@ -167,9 +189,9 @@ pub struct ProveArgs {
 #[derive(Clone, Debug, Args)]
 pub struct StepsArgs {
     /// Size of the bounds
-    #[arg(long, value_parser = one_of(TIERS_OF_STEPS), default_value = "quick")]
+    #[arg(long, value_parser = one_of(TIERS), default_value = "quick")]
     pub tier: Tier,
-    /// Disable this rule of the core (see `check list rules`), and print the shortest execution that reveals the change
+    /// Disable this rule of the core (see `check list rules`), and print an execution that reveals the change
     #[arg(long, value_name = "RULE")]
     pub without: Option<String>,
 }
@@ -335,24 +357,13 @@ const TIERS: Choices<Tier> = &[
     (
         "quick",
         Tier::Quick,
-        "Small worlds. All checks take two to four minutes on two cores",
+        "Small bounds. All checks take under a minute on two cores",
     ),
     (
         "deep",
         Tier::Deep,
-        "Larger worlds. All checks take up to twenty minutes and 4 GiB",
+        "Larger bounds. All checks take up to twenty minutes and 8 GiB",
     ),
-    (
-        "long",
-        Tier::Long,
-        "The largest worlds. Some of them fill all memory",
-    ),
-];
-
-const TIERS_OF_STEPS: Choices<Tier> = &[
-    ("quick", Tier::Quick, "The bounds that `check` uses"),
-    ("deep", Tier::Deep, "Larger bounds"),
-    ("long", Tier::Long, "The largest bounds"),
 ];
 
 /// Returns a parser for a flag with few values.

@@ -7,7 +7,7 @@ mod prove;
 mod random;
 mod replay;
 mod run;
-pub(crate) mod steps;
+mod steps;
 mod weaken;
 
 use std::hash::{BuildHasher, RandomState};

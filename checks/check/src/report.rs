@@ -1,27 +1,30 @@
 //! Results of searches as text, as a page and as JSON.
 
 mod coverage;
+mod main_properties;
+pub(crate) mod one_server;
 mod premises;
 
 use std::path::PathBuf;
 
 use comfy_table::{CellAlignment, presets};
-use raftlab_checker::catalogue::Check;
+use raftlab_checker::catalogue::{Check, Tier};
+use raftlab_checker::one_server::ServerResult;
 use raftlab_checker::search::{Engine, Plan, SearchResult, Violation, counted};
-use raftlab_cli::console::{self, Console, fit, wrap_list, wrap_words};
-use raftlab_explorer::{Coverage, Distribution, Level, Mode, Progress, Report, Spilled};
-use raftlab_model::{self as model, Lifetime, NO_GROWTH, RaftModel};
+use raftlab_cli::console::{self, Console, fit, text_width, wrap_list, wrap_words};
+use raftlab_explorer::{
+    Coverage, Distribution, Growth, Level, Limit, Mode, Progress, Report, Spilled,
+};
+use raftlab_model::{self as model, Lifetime, RaftModel};
 use raftlab_units::format::{grouped, size};
 use raftlab_units::{Failure, Verdict};
+use raftlab_viewer::draw;
 use raftlab_viewer::overview::{self, Part};
 use serde::Serialize;
 use serde_json::{Value, json};
 
+pub(crate) use self::main_properties::Refutation;
 use crate::cli::engine_name;
-use crate::commands::steps::RowReport;
-
-/// What `check steps` explores.
-pub(crate) const ONE_SERVER: &str = "one server under every input, against the proof obligations";
 
 /// Column in which the text of a line starts, after a label such as `search`.
 const TEXT_COLUMN: usize = 8;
@@ -29,17 +32,20 @@ const TEXT_COLUMN: usize = 8;
 /// Column in which the bounds of a world start, after the label and the name of the check.
 pub(crate) const BOUNDS_COLUMN: usize = 22;
 
-/// The part of `check steps` that is only sampled.
-const STEPS_LIMITS: &str = "sampled large clusters and long queues, on one server";
-
 /// The part of a server that the checks run.
 const SCOPE: &str =
     "scope   the core and its driver. `raftlab random` tests the server around them";
 
 /// Results of `check` and `check run`.
 pub(crate) struct Suite {
+    pub tier: Tier,
     pub worlds: Vec<WorldReport>,
-    pub rows: Vec<RowReport>,
+    /// Results of the checks of one server. Empty unless the run has all checks, with their own bounds.
+    pub servers: Vec<ServerResult>,
+    /// Counterexamples of the main properties, under the same condition.
+    pub refutations: Vec<Refutation>,
+    /// True if the run has ended before all its checks were made.
+    pub is_cut_short: bool,
     pub seconds: f64,
 }
 
@@ -88,7 +94,18 @@ enum PropertyKind {
 
 impl Suite {
     pub fn verdict(&self) -> Verdict {
-        WorldReport::worst(&self.worlds).worse(RowReport::worst(&self.rows))
+        let start = if self.is_cut_short {
+            Verdict::Incomplete
+        } else {
+            Verdict::Verified
+        };
+        let of_worlds = self.worlds.iter().map(WorldReport::verdict);
+        let of_servers = self.servers.iter().map(ServerResult::verdict);
+        let of_refutations = self.refutations.iter().map(Refutation::verdict);
+        of_worlds
+            .chain(of_servers)
+            .chain(of_refutations)
+            .fold(start, Verdict::worse)
     }
 
     /// Returns the worlds of each check.
@@ -106,7 +123,8 @@ impl Suite {
             "states": totals.states,
             "states_full": totals.full_states,
             "checks": checks,
-            "steps": self.rows,
+            "steps": self.servers.iter().map(one_server::json).collect::<Value>(),
+            "main_properties": self.main_json(),
         })
     }
 
@@ -125,54 +143,76 @@ impl Suite {
         table(["check", "worlds", "states", "seconds", "verdict"], rows)
     }
 
-    /// Returns the verdict of all checks.
+    /// Returns the verdict of all checks. After a whole run without a violation, the four main properties come first.
     pub fn summary(&self, console: &Console) -> String {
         let verdict = self.verdict();
-        let all = self.worlds.len();
-        let count = self
-            .worlds
-            .iter()
-            .filter(|world| world.verdict() == verdict)
-            .count();
-        // If no world has the overall verdict, it comes from the rows of `check steps`.
-        let worlds = match count {
-            0 => " (see `check steps`)".to_string(),
-            _ if count == all => String::new(),
-            _ => format!(" (in {count} of {all} worlds)"),
-        };
-        let headline = format!(
-            "VERDICT {}  {}{worlds}",
-            paint(verdict, console),
-            verdict.explanation()
-        );
-        let mut lines = vec![headline];
+        let shows_main = !self.refutations.is_empty() && verdict != Verdict::Violated;
 
-        // Repeat the first violation, because its details may have scrolled out of sight.
-        let violated = self
-            .worlds
-            .iter()
-            .find(|world| world.verdict() == Verdict::Violated);
-        if let Some(world) = violated {
-            lines.push(format!(
-                "        {}: {}",
-                world.check.name,
-                world.explanation()
-            ));
+        // The rows have their own columns, so they must not be wrapped.
+        let mut rows = String::new();
+        if shows_main {
+            rows = self.main_rows(|verdict| mark(verdict, console)).join("\n") + "\n\n";
         }
 
-        lines.extend(self.limits());
-        lines.push(format!("effort  {}", self.effort()));
-        fit(&(lines.join("\n") + "\n"))
+        let mut lines = vec![format!(
+            "VERDICT {}  {}",
+            paint(verdict, console),
+            self.explanation()
+        )];
+        if verdict == Verdict::Verified {
+            lines.extend(if shows_main {
+                self.main_limits()
+            } else {
+                self.limits()
+            });
+        }
+        rows + &fit(&(lines.join("\n") + "\n"))
     }
 
-    /// Returns the lines that say what `VERIFIED` rests on, and what it leaves out.
-    fn limits(&self) -> Vec<String> {
+    /// Explains the verdict in one sentence.
+    fn explanation(&self) -> String {
         let verdict = self.verdict();
-        let mut lines = coverage::lines(&self.worlds);
-        lines.extend(premises::lines(verdict, &self.results()));
         if verdict == Verdict::Verified {
-            if !self.rows.is_empty() {
-                lines.push(STEPS_LIMITS.to_string());
+            let states = grouped(WorldReport::total(&self.worlds).states);
+            let count = self.worlds.len();
+            return format!(
+                "no violation in {count} worlds with {states} states, in {:.0} s",
+                self.seconds
+            );
+        }
+
+        // Name the first cause, because its details may have scrolled out of sight.
+        let causes = self
+            .servers
+            .iter()
+            .filter(|result| result.verdict() == verdict);
+        if let Some(problem) = causes.flat_map(one_server::problems).next() {
+            return problem;
+        }
+        let mut causes = self
+            .worlds
+            .iter()
+            .filter(|world| world.verdict() == verdict);
+        match causes.next() {
+            Some(world) => format!("{}: {}", world.check.name, world.explanation()),
+            None => verdict.explanation().to_string(),
+        }
+    }
+
+    /// Returns the lines that say in detail what the verdict on the worlds rests on.
+    pub fn limits(&self) -> Vec<String> {
+        let verdict = self.verdict();
+        let results = self.results();
+        let mut lines = premises::lines(verdict, &results);
+
+        if verdict == Verdict::Verified {
+            if results
+                .iter()
+                .any(|result| result.setup.bounds.has_one_election())
+            {
+                lines.push(
+                    "lacks   split votes where a stable leader is replaced (one election)".into(),
+                );
             }
             lines.push(SCOPE.to_string());
         }
@@ -205,10 +245,20 @@ impl Suite {
             ..Part::default()
         }];
 
-        parts.extend(coverage::matrix(&self.worlds));
+        if !self.refutations.is_empty() && verdict != Verdict::Violated {
+            parts.push(Part {
+                title: "The four main properties".to_string(),
+                evidence: self.main_rows(|verdict| symbol(verdict).to_string()),
+                has_columns: true,
+                ..Part::default()
+            });
+        }
+        if !self.servers.is_empty() {
+            parts.push(steps_part(&self.servers));
+        }
         parts.extend(self.checks().map(check_part));
-        if !self.rows.is_empty() {
-            parts.push(steps_part(&self.rows));
+        if self.tier == Tier::Deep {
+            parts.extend(coverage::matrix(&self.worlds));
         }
         overview::page("Does Raft keep its promises?", &[], &parts)
     }
@@ -245,15 +295,18 @@ fn check_part(worlds: &[WorldReport]) -> Part {
 }
 
 /// Returns the part of the page about `check steps`.
-fn steps_part(rows: &[RowReport]) -> Part {
-    let summary = |row: &RowReport| {
-        let states = grouped(row.states);
-        format!("{:10} {states:>11} states  {}", row.verdict, row.bounds)
+fn steps_part(results: &[ServerResult]) -> Part {
+    let summary = |result: &ServerResult| {
+        let effort = one_server::effort(result);
+        format!("{:10} {effort:>16}  {}", result.verdict(), result.check)
     };
+    let verdicts = results.iter().map(ServerResult::verdict);
+
     Part {
-        title: format!("steps: {ONE_SERVER}"),
-        verdict: Some(RowReport::worst(rows)),
-        evidence: rows.iter().map(summary).collect(),
+        title: "steps: one server under any input".to_string(),
+        verdict: Some(verdicts.fold(Verdict::Verified, Verdict::worse)),
+        text: results.iter().flat_map(one_server::problems).collect(),
+        evidence: results.iter().map(summary).collect(),
         has_columns: true,
         ..Part::default()
     }
@@ -323,37 +376,47 @@ impl WorldReport {
         json
     }
 
-    /// Returns the result as text for people. With `only_problems`, it leaves out what holds and what was reached.
+    /// Returns the result in one line for people.
+    pub fn brief(&self, console: &Console) -> String {
+        let mark = mark(self.verdict(), console);
+        let states = grouped(self.totals().states);
+        fit(&format!("{mark} {states:>11} states  {}\n", self.bounds))
+    }
+
+    /// Returns the result as text for people. With `only_problems`, it leaves out what holds and what was reached, and
+    /// the verdict, which is then part of a summary.
     pub fn text(&self, plan: &Plan, only_problems: bool, console: &Console) -> String {
         let verdict = self.verdict();
-        let why = self.explanation();
-        let mut lines = Vec::new();
-
-        if verdict == Verdict::Violated {
-            lines.push(format!(
-                "{} {}",
-                mark(verdict, console),
-                wrap_words(&why, 2)
-            ));
-        }
         let bounds = wrap_list(&self.bounds, BOUNDS_COLUMN);
-        lines.push(format!("check   {:13} {bounds}", self.check.name));
+        let mut lines = vec![format!("check   {:13} {bounds}", self.check.name)];
+
+        let mut picture = String::new();
         if let Ok(result) = &self.result {
             lines.extend(search_lines(result, plan, only_problems, console));
+            if let Some(violation) = &result.violation {
+                picture = counterexample(violation);
+            }
         }
+        let head = fit(&(lines.join("\n") + "\n"));
 
-        let painted = paint(verdict, console);
-        lines.push(format!(
-            "VERDICT {painted}  {why}   exit {}",
-            verdict.exit()
-        ));
-        if let Ok(result) = &self.result {
-            lines.extend(premises::lines(verdict, &[result]));
+        let mut lines = Vec::new();
+        if !only_problems {
+            let painted = paint(verdict, console);
+            let why = self.explanation();
+            lines.push(format!(
+                "VERDICT {painted}  {why}   exit {}\n",
+                verdict.exit()
+            ));
+            let premises = self
+                .result
+                .iter()
+                .flat_map(|result| premises::lines(verdict, &[result]));
+            lines.extend(premises.map(|line| line + "\n"));
         }
         if let Some(path) = &self.trace {
-            lines.push(format!("trace   {}", path.display()));
+            lines.push(format!("trace   {}\n", path.display()));
         }
-        fit(&(lines.join("\n") + "\n")) + &console::rerun(&self.rerun)
+        head + &picture + &fit(&lines.concat()) + &console::rerun(&self.rerun)
     }
 
     /// Returns tables of levels and actions, for `--verbose`. Only the explorer has levels.
@@ -379,6 +442,32 @@ impl WorldReport {
         table(["depth", "states", "generated"], levels)
             + &table(["action", "enabled", "taken", "first depth"], actions)
     }
+}
+
+/// Draws the execution that violates a property, and lists all that happens in its last step.
+fn counterexample(violation: &Violation) -> String {
+    let Violation {
+        execution,
+        property,
+        ..
+    } = violation;
+    let stream = execution.stream(&format!("{} is violated.", property.name), Some(property));
+    let picture = draw::text(&stream, text_width());
+
+    let mut last_step = Vec::new();
+    if let Some(step) = execution.steps.last() {
+        let number = execution.steps.len();
+        last_step.push(format!("step {number:<2} {}\n", step.label));
+        let effects = execution.record(number - 1);
+        last_step.extend(effects.iter().map(|effect| format!("        {effect}\n")));
+    }
+    format!("\n{picture}\n{}", fit(&last_step.concat()))
+}
+
+/// Names the fields that kept growing in a search that was stopped, if there are any.
+fn growth(growing: &[Growth]) -> Option<String> {
+    let fields: Vec<_> = growing.iter().map(Growth::to_string).collect();
+    (!fields.is_empty()).then(|| fields.join("; "))
 }
 
 /// Returns the lines about a search that did not fail: how it was done, and what it found for each property.
@@ -448,6 +537,7 @@ fn counts(result: &SearchResult, plan: &Plan) -> Value {
         "spilled": report.spilled.as_ref().map(spilled_json),
         "processes": report.distribution.as_ref().map(processes_json),
         "limit": limit.map(|limit| format!("{limit:?}").to_lowercase()),
+        "is_endless": result.is_endless,
         "properties": properties(result),
         "actions": actions,
         "levels": levels,
@@ -630,21 +720,12 @@ fn explanation(result: &SearchResult) -> String {
     let verdict = result.verdict();
     let Some(violation) = &result.violation else {
         return match verdict {
-            Verdict::Incomplete => format!("no violation so far; {}", result.ending()),
+            Verdict::Incomplete => why_incomplete(result),
             Verdict::Vacuous => why_vacuous(result),
             _ => verdict.explanation().to_string(),
         };
     };
     let Violation { execution, why, .. } = violation;
-
-    // A state that grows without bound is no fault of Raft, but the search cannot finish.
-    if verdict == Verdict::Incomplete {
-        let repeated = match execution.most_repeated() {
-            Some(step) => format!("; it repeats {step}"),
-            None => String::new(),
-        };
-        return format!("no violation so far, but the search would never end: {why}{repeated}");
-    }
 
     let property = violation.property.name;
     let steps = execution.steps.len();
@@ -654,6 +735,16 @@ fn explanation(result: &SearchResult) -> String {
         ""
     };
     format!("{property} is violated after {steps} steps{shortest}: {why}")
+}
+
+/// Says why a search has stopped. If that was its size, the cause may be a field without a bound.
+fn why_incomplete(result: &SearchResult) -> String {
+    let text = format!("no violation so far; {}", result.ending());
+    let is_too_large = matches!(result.report.limit, Some(Limit::States | Limit::Memory));
+    match growth(&result.report.growing) {
+        Some(fields) if is_too_large => format!("{text}: {fields}"),
+        _ => text,
+    }
 }
 
 /// Says what a vacuous search has missed.
@@ -721,9 +812,6 @@ impl PropertyReport {
                 (doubtful, "NEVER REACHED; try larger bounds".into())
             }
             (PropertyKind::Sometimes, None) => ("·".into(), "not reached so far".into()),
-            (_, Some(depth)) if self.name == NO_GROWTH => {
-                (doubtful, format!("endless after {depth} steps"))
-            }
             (_, Some(depth)) => (console.red("✗"), format!("VIOLATED after {depth} steps")),
             (_, None) if !is_complete => ("·".into(), "not violated so far".into()),
             (PropertyKind::Liveness, None) => (
@@ -749,13 +837,23 @@ pub fn describe(progress: &Progress) -> String {
     )
 }
 
-/// Returns the colored symbol of a verdict: `✔`, `…` or `✗`.
-pub(crate) fn mark(verdict: Verdict, console: &Console) -> String {
+/// Returns the symbol of a verdict.
+fn symbol(verdict: Verdict) -> &'static str {
     match verdict {
-        Verdict::Verified | Verdict::ViolatedAsExpected => console.green("✔"),
-        Verdict::Incomplete => console.yellow("…"),
+        Verdict::Verified | Verdict::ViolatedAsExpected => "✔",
+        Verdict::Incomplete => "…",
+        Verdict::Violated | Verdict::Unexpected | Verdict::Vacuous | Verdict::Error => "✗",
+    }
+}
+
+/// Returns the symbol of a verdict in its color.
+pub(crate) fn mark(verdict: Verdict, console: &Console) -> String {
+    let symbol = symbol(verdict);
+    match verdict {
+        Verdict::Verified | Verdict::ViolatedAsExpected => console.green(symbol),
+        Verdict::Incomplete => console.yellow(symbol),
         Verdict::Violated | Verdict::Unexpected | Verdict::Vacuous | Verdict::Error => {
-            console.red("✗")
+            console.red(symbol)
         }
     }
 }

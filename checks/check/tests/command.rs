@@ -221,7 +221,7 @@ fn a_world_is_unreduced_by_its_flag_as_by_its_bounds() {
         );
         json(&output)["checks"][0].clone()
     };
-    let by_bounds = world(&["--world", "7"]);
+    let by_bounds = world(&["--world", "6"]);
     let flags = [
         "--world",
         "1",
@@ -271,7 +271,7 @@ fn the_verdict_says_which_premises_were_only_sampled() {
             .1
             .to_string()
     };
-    let one_world = verdict(&["--world", "3"]);
+    let one_world = verdict(&["--world", "2"]);
     assert!(
         one_world.contains("sampled the premises of term order"),
         "{one_world}"
@@ -382,27 +382,15 @@ fn a_search_can_be_saved_and_resumed() {
 /// The large worlds are seldom explored completely, so a mistake such as too many properties could stay unnoticed.
 #[test]
 fn every_large_world_can_be_searched() {
-    for tier in ["deep", "long"] {
-        let started = check(
-            tier,
-            &[
-                "run",
-                "all",
-                "--tier",
-                tier,
-                "--max-states",
-                "500",
-                "-w",
-                "simple",
-            ],
-        );
-        let lines = String::from_utf8_lossy(&started.stdout).into_owned();
-        assert_eq!(exit(&started), 3, "{lines}");
-        assert!(
-            lines.contains("INCOMPLETE") && !lines.contains("ERROR"),
-            "{lines}"
-        );
-    }
+    let flags = ["--tier", "deep", "--max-states", "500", "-w", "simple"];
+    let started = check("deep", &[&["run", "all"], &flags[..]].concat());
+
+    let lines = stdout(&started);
+    assert_eq!(exit(&started), 3, "{lines}");
+    assert!(
+        lines.contains("INCOMPLETE") && !lines.contains("ERROR"),
+        "{lines}"
+    );
 }
 
 /// Tables are restored by running the steps again, and the beginning of a term is one of them.
@@ -425,13 +413,19 @@ fn a_search_in_term_order_can_be_resumed() {
 }
 
 #[test]
-fn the_matrix_fits_into_a_narrow_terminal_and_explains_its_gaps() {
-    let text = stdout(&check("lists", &["list", "matrix"]));
+fn stateright_finds_a_counterexample_without_our_reductions() {
+    let flags = ["--engine", "stateright-bfs", "--unreduced"];
+    let found = check(
+        "second-opinion",
+        &[&["weaken", "one-vote-per-term"], &flags[..]].concat(),
+    );
+
+    let text = stdout(&found);
     assert!(
-        text.lines().all(|line| line.chars().count() <= 80),
+        text.contains("Election Safety is violated after 6"),
         "{text}"
     );
-    assert!(text.contains("*  it needs a second server"), "{text}");
+    assert!(stderr(&found).contains(&flags.join(" ")));
 }
 
 /// A search that continues on disk has the same result as one in memory.
@@ -1089,7 +1083,7 @@ fn random_walks_and_errors_fit_into_a_narrow_terminal() {
 
 #[test]
 fn lists_completions_and_manual_are_printed() {
-    for what in ["checks", "rules", "properties", "witnesses", "matrix"] {
+    for what in ["checks", "rules", "properties", "witnesses"] {
         let output = check("lists", &["list", what, "-w", "json"]);
         assert!(
             json(&output)["rows"]

@@ -114,8 +114,7 @@ fn the_solver_proves_the_theorems() {
 #[test]
 #[ignore = "needs a solver"]
 fn the_solver_finds_a_counterexample_without_each_obligation() {
-    let in_the_proof = OBLIGATIONS.iter().filter(|obligation| obligation.is_proved);
-    for name in in_the_proof.map(|obligation| obligation.name) {
+    for name in OBLIGATIONS.iter().map(|obligation| obligation.name) {
         let prove = |seed| run(&["prove", "--seed", seed, "--without", name]).0;
         if name == "commit-or-append" {
             // Without this obligation the proof fails too, but no small counterexample is known.

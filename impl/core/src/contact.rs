@@ -70,12 +70,18 @@ impl Raft {
         }
     }
 
-    /// Adds a pre-vote. Starts a real election once a majority has granted one.
+    /// Adds a pre-vote. Starts a real election once a majority has granted one, if this server may still campaign.
     fn count_pre_vote(&mut self, voter: NodeId, effects: &mut Effects) {
         let Role::PreCandidate { votes } = &mut self.role else {
             return;
         };
         votes.insert(voter);
+
+        // A snapshot that the host finished storing during the pre-vote may have taken this server's vote away.
+        if !guard!(self, PreCandidateStillVotes, self.may_campaign()) {
+            return self.become_follower(None, effects);
+        }
+
         if matches!(&self.role, Role::PreCandidate { votes } if self.is_majority(votes)) {
             self.start_election(false, effects);
         }

@@ -34,11 +34,11 @@ use crate::config::Limits;
 use crate::effects::{Effects, Timer};
 use crate::log::{Entry, Log};
 use crate::raft::{Raft, Role};
-use crate::types::{Index, NodeId, debug_as_display};
+use crate::types::{Index, NodeId};
 use crate::{guard, rule};
 
 /// A leader's knowledge of one follower, for the duration of one leadership.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Progress {
     /// matchIndex: highest index up to which the follower's log is known to match, on disk. It never decreases.
     pub match_index: Index,
@@ -370,5 +370,3 @@ impl fmt::Display for Progress {
         }
     }
 }
-
-debug_as_display!(Progress);

@@ -55,7 +55,7 @@
 //! | `durable.rs` | persistent state, and the records that change it |
 //! | `leader.rs`, `log.rs`, `message.rs`, `types.rs`, `quorum.rs` | basic types |
 //! | `rule.rs` | names of all rules, and the macros `guard!` and `rule!` that mark them in the code |
-//! | `weaken.rs`, `rename.rs` | for model checkers only: disabled rules, and renamed servers |
+//! | `weaken.rs`, `rename.rs`, `audit.rs` | for model checkers only: disabled rules, renamed servers, and a test of each field |
 //!
 //! # Invariants of this crate
 //!
@@ -93,6 +93,8 @@
 
 extern crate alloc;
 
+#[cfg(feature = "weaken")]
+mod audit;
 pub mod bytes;
 mod chunk;
 mod config;
@@ -123,6 +125,8 @@ mod types;
 #[cfg(feature = "weaken")]
 mod weaken;
 
+#[cfg(feature = "weaken")]
+pub use audit::Audit;
 pub use chunk::{Chunk, ChunkToSend, Stored};
 pub use config::{Config, ConfigError, Features, Lease, Limits, ReadMode};
 pub use driver::{Apply, Batch, Compaction, DiskIo, Driver, Options, Output, Timing, TimingError};

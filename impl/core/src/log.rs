@@ -31,7 +31,7 @@ pub enum Payload {
 }
 
 /// Log of a server: contiguous entries with terms that never decrease. It starts at index 1, or after a snapshot (§7).
-#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "Stored", into = "Stored")]
 pub struct Log {
     pub(crate) base: LogId,
@@ -287,4 +287,4 @@ pub(crate) fn bracketed(entries: &[Entry]) -> alloc::string::String {
     alloc::format!("[{}]", shown.join(" "))
 }
 
-debug_as_display!(Entry, Payload, Log);
+debug_as_display!(Entry, Payload);

@@ -23,11 +23,11 @@ use crate::flow::{Progress, waits_for_commit};
 use crate::leader::{QuorumCheck, Reads};
 use crate::log::Log;
 use crate::message::{Body, Message};
-use crate::types::{Index, LogId, NodeId, Span, Term, Time, debug_as_display};
+use crate::types::{Index, LogId, NodeId, Span, Term, Time};
 use crate::{guard, rule};
 
 /// A Raft server. It has no clock, disk or socket: it changes only in [`step`](Raft::step).
-#[derive(Clone, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Raft {
     pub(crate) config: Arc<Config>,
     /// currentTerm: the latest term that this server has seen. Each election starts a new one.
@@ -50,7 +50,7 @@ pub struct Raft {
 }
 
 /// The part of a leader's snapshot that a follower has received.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Incoming {
     /// Last entry that the snapshot covers.
     pub last: LogId,
@@ -523,5 +523,3 @@ impl fmt::Display for Incoming {
         )
     }
 }
-
-debug_as_display!(Raft, Incoming);

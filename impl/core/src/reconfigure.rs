@@ -199,11 +199,11 @@ impl Raft {
     /// Tells a server that its removal was just committed. If the leader itself is no longer a voter, it steps down
     /// (dissertation 4.2.2): until now it led, but did not count itself towards majorities.
     pub(crate) fn finish_change(&mut self, commit_before: Index, effects: &mut Effects) {
-        let Some(at) = self.latest_change().filter(|change| *change <= self.commit) else {
+        if self.configured_at().index > self.commit {
             return;
-        };
+        }
 
-        if at > commit_before {
+        if let Some(at) = self.latest_change().filter(|at| *at > commit_before) {
             let is_gone =
                 |server: &NodeId| self.membership().standing(*server) == Standing::NonMember;
             for server in self.membership_at(at.prev()).servers().filter(is_gone) {

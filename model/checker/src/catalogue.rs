@@ -11,13 +11,12 @@
 //! A search that never leaves the initial state finds no violation either. Each world therefore lists its **witnesses**:
 //! situations that the search must reach, such as "an entry was truncated". If one is missing, the verdict is VACUOUS.
 //!
-//! The [`matrix`] generates the worlds in which two features meet, and [`replaced`] those in which they meet a replaced
-//! leader. To add another world, write its bounds and its witnesses into the list below. `check run NAME` shows how many
-//! states it takes: all quick worlds together take up to three minutes on two cores. A world that does not fit moves down a
-//! [`Tier`].
+//! A world is here because it catches a known bug that nothing cheaper catches, or because it backs a claim, such as
+//! "five servers elect one leader" (`checks/bench/README.md` has the study). If a bug gets through, first ask which
+//! property of [one server](crate::one_server) it breaks: that check has all features on at once, and no world has.
 
+mod features;
 mod liveness;
-pub mod matrix;
 pub mod replaced;
 
 use std::sync::LazyLock;
@@ -43,12 +42,12 @@ pub struct Check {
     pub explores: &'static str,
     /// Reason to check it: what could go wrong.
     pub why: &'static str,
-    /// Worlds (small clusters with bounds) that take seconds each to explore.
+    /// Worlds (small clusters with bounds) that take about a second each to explore.
     pub quick: &'static [Scope],
     /// Larger worlds, which take up to some minutes each.
     pub deep: &'static [Scope],
-    /// Worlds that do not fit into the deep tier. Some need more memory than a machine has.
-    pub long: &'static [Scope],
+    /// World for random walks, if it is not the first one of the deep tier. It is too large for a search.
+    walked: Option<Scope>,
 }
 
 /// One world: the bounds of a small cluster, and what a search of its states must show.
@@ -65,20 +64,18 @@ pub struct Scope {
 /// Size of the worlds that a check explores.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Tier {
-    /// Up to three minutes on two cores for all worlds.
+    /// About a minute on two cores for everything.
     #[default]
     Quick,
-    /// Up to twenty minutes and 4 GiB.
+    /// Up to twenty minutes and 8 GiB.
     Deep,
-    /// No limit.
-    Long,
 }
 
-/// All checks: those below, and the generated ones.
+/// All checks: those below, and [`replaced`].
 pub static CHECKS: LazyLock<Vec<Check>> =
-    LazyLock::new(|| [BY_HAND, &[matrix::check(), replaced::check()]].concat());
+    LazyLock::new(|| [BY_HAND, &[replaced::check()]].concat());
 
-/// Checks whose worlds are picked by hand: they go deep into one subject, or have what the [`matrix`] lacks.
+/// Checks whose worlds are picked by hand.
 // A table: the bounds of a world on one line, its witnesses on the next.
 #[rustfmt::skip]
 const BY_HAND: &[Check] = &[
@@ -90,8 +87,6 @@ const BY_HAND: &[Check] = &[
             world("3 servers · terms <= 2",
                 &[LEADER_ELECTED, RIVAL_CANDIDATES, VOTE_CAST, SECOND_LEADER, TWO_LEADERS_AT_ONCE,
                   LEADER_STEPPED_DOWN, OLDER_TERM_NOT_COMMITTED]),
-            world("3 servers · terms <= 2 · timeouts <= 3 · unreduced",
-                &[SECOND_LEADER, ENTRY_TRUNCATED]),
             world("3 servers · terms <= 4",
                 &[SECOND_LEADER, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED, OLDER_TERM_COMMITTED,
                   OLDER_TERM_NOT_COMMITTED]),
@@ -100,8 +95,10 @@ const BY_HAND: &[Check] = &[
             world("3 servers · terms <= 5",
                 &[SECOND_LEADER, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED, OLDER_TERM_COMMITTED,
                   OLDER_TERM_NOT_COMMITTED]),
+            world("3 servers · terms <= 2 · timeouts <= 3 · unreduced",
+                &[SECOND_LEADER, ENTRY_TRUNCATED]),
         ],
-        long: &[],
+        walked: None,
     },
     Check {
         name: "election-5",
@@ -117,7 +114,7 @@ const BY_HAND: &[Check] = &[
             world("5 servers · terms <= 3 · timeouts <= 3",
                 &[RIVAL_CANDIDATES, SECOND_LEADER, ENTRY_TRUNCATED, OLDER_TERM_COMMITTED]),
         ],
-        long: &[],
+        walked: None,
     },
     Check {
         name: "replication",
@@ -136,8 +133,6 @@ const BY_HAND: &[Check] = &[
             world("3 servers · terms <= 2 · proposals <= 2",
                 &[TWO_COMMANDS_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED,
                   OLDER_TERM_COMMITTED]),
-            world("3 servers · terms <= 2 · proposals <= 1 · heartbeats <= 1 · entries per message <= 2",
-                &[COMMAND_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED, TWO_ENTRIES_MISSING]),
             world("2 servers · terms <= 3 · unreduced",
                 &[SECOND_LEADER, NEXT_INDEX_DECREMENTED]),
         ],
@@ -146,32 +141,28 @@ const BY_HAND: &[Check] = &[
                 &[COMMAND_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED,
                   OLDER_TERM_COMMITTED]),
         ],
-        long: &[],
+        walked: None,
     },
     Check {
         name: "replication-5",
         explores: "five servers replicate client commands",
         why: "an entry is committed, but fewer than three servers have stored it",
         quick: &[
+            world("5 servers · terms <= 1 · timeouts <= 1 · proposals <= 1",
+                &[COMMAND_COMMITTED, FOLLOWER_COMMITTED]),
+        ],
+        deep: &[
             world("5 servers · terms <= 2 · timeouts <= 2 · proposals <= 1",
                 &[SECOND_LEADER, COMMAND_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED, NEXT_INDEX_DECREMENTED,
                   OLDER_TERM_COMMITTED]),
         ],
-        deep: &[
-            world("5 servers · terms <= 1 · proposals <= 2",
-                &[RIVAL_CANDIDATES, COMMAND_COMMITTED, TWO_COMMANDS_COMMITTED, FOLLOWER_COMMITTED]),
-        ],
-        long: &[],
+        walked: None,
     },
     Check {
         name: "pipelining",
         explores: "leaders send entries without waiting for replies, within a window (dissertation 10.2.2)",
         why: "messages are lost or overtake each other, and a follower gets a gap, or nothing at all",
         quick: &[
-            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 2 · window <= 2",
-                &[TWO_ENTRIES_IN_FLIGHT, PIPELINE_REJECTED, SECOND_LEADER, ENTRY_TRUNCATED, OLDER_TERM_COMMITTED]),
-            world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 2 · heartbeats <= 1 · retries <= 1 · window <= 2",
-                &[TWO_ENTRIES_IN_FLIGHT, PIPELINE_REJECTED, TWO_COMMANDS_COMMITTED]),
             world("2 servers · terms <= 1 · timeouts <= 1 · proposals <= 4 · retries <= 1 · window <= 3 · first window <= 1 · unreduced",
                 &[WINDOW_GREW, WINDOW_HALVED, WINDOW_FULL, PIPELINE_REJECTED]),
             world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · announcements <= 1",
@@ -180,19 +171,19 @@ const BY_HAND: &[Check] = &[
                 &[MESSAGES_JOINED, REPLY_SUPERSEDED, TWO_COMMANDS_COMMITTED]),
             world("2 servers · terms <= 1 · timeouts <= 1 · proposals <= 3 · groups <= 1 · entries per message <= 2 · window <= 4",
                 &[MESSAGES_JOINED, REPLY_SUPERSEDED]),
-            world("2 servers · terms <= 2 · timeouts <= 2 · proposals <= 2 · groups <= 1 · crashes <= 1 · entries per message <= 2 · window <= 2 · buffered disk",
-                &[MESSAGES_JOINED, REPLY_SUPERSEDED, SECOND_LEADER, UNSYNCED_WRITES_LOST]),
-            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · crashes <= 1 · buffered disk · inline writes",
-                &[LEADER_WROTE_INLINE, COMMAND_COMMITTED, SECOND_LEADER, UNSYNCED_WRITES_LOST]),
             live_world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 2 · window <= 2",
                 &[TWO_ENTRIES_IN_FLIGHT, PIPELINE_REJECTED],
-                &[LEADER_EMERGES, MAJORITY_SUFFICES, NO_WINDOW_STAYS_CLOSED, FOLLOWERS_LEARN_OF_COMMIT]),
+                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, MAJORITY_SUFFICES, NO_WINDOW_STAYS_CLOSED, FOLLOWERS_LEARN_OF_COMMIT]),
         ],
         deep: &[
             world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 3 · window <= 2",
                 &[TWO_ENTRIES_IN_FLIGHT, WINDOW_FULL, PIPELINE_REJECTED, SECOND_LEADER, ENTRY_TRUNCATED]),
+            world("2 servers · terms <= 2 · timeouts <= 2 · proposals <= 2 · groups <= 1 · crashes <= 1 · entries per message <= 2 · window <= 2 · buffered disk",
+                &[MESSAGES_JOINED, REPLY_SUPERSEDED, SECOND_LEADER, UNSYNCED_WRITES_LOST]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · crashes <= 1 · buffered disk · inline writes",
+                &[LEADER_WROTE_INLINE, COMMAND_COMMITTED, SECOND_LEADER, UNSYNCED_WRITES_LOST]),
         ],
-        long: &[],
+        walked: None,
     },
     Check {
         name: "crash",
@@ -204,28 +195,17 @@ const BY_HAND: &[Check] = &[
             world("3 servers · terms <= 2 · timeouts <= 2 · crashes <= 1 · buffered disk",
                 &[SECOND_LEADER, LEADER_REELECTED, LEADER_CRASHED, UNSYNCED_WRITES_LOST, COMMIT_SURVIVED_CRASH,
                   ENTRY_TRUNCATED]),
+            world("2 servers · 1 initial voters · terms <= 2 · timeouts <= 2 · proposals <= 1 · changes <= 1 · buffered disk · unreduced",
+                &[COMMAND_COMMITTED, LEARNER_JOINED]),
+        ],
+        deep: &[
             world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · crashes <= 1 · buffered disk",
                 &[COMMAND_COMMITTED, SECOND_LEADER, LEADER_REELECTED, LEADER_CRASHED, UNSYNCED_WRITES_LOST,
                   COMMIT_SURVIVED_CRASH, ENTRY_TRUNCATED]),
-            world("2 servers · 1 initial voters · terms <= 2 · timeouts <= 2 · proposals <= 1 · changes <= 1 · buffered disk · unreduced",
-                &[COMMAND_COMMITTED, LEARNER_JOINED]),
-            world("2 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · buffered disk · unreduced",
-                &[COMMAND_COMMITTED, FOLLOWER_COMMITTED, SECOND_LEADER]),
-            world("3 servers · terms <= 1 · timeouts <= 1 · crashes <= 1 · buffered disk · unreduced",
-                &[LEADER_ELECTED, NOOP_COMMITTED, UNSYNCED_WRITES_LOST, COMMIT_SURVIVED_CRASH]),
-            world("3 servers · terms <= 4 · crashes <= 2",
-                &[LEADER_CRASHED, COMMIT_SURVIVED_CRASH, ENTRY_TRUNCATED, OLDER_TERM_COMMITTED]),
             world("3 servers · terms <= 4 · timeouts <= 4 · proposals <= 1 · crashes <= 1",
                 &[COMMAND_COMMITTED, LEADER_CRASHED, ENTRY_TRUNCATED, OLDER_TERM_COMMITTED, OLDER_TERM_NOT_COMMITTED]),
         ],
-        deep: &[
-            world("3 servers · terms <= 2 · proposals <= 2 · heartbeats <= 1 · crashes <= 1",
-                &[TWO_COMMANDS_COMMITTED, LEADER_CRASHED, COMMIT_SURVIVED_CRASH, ENTRY_TRUNCATED,
-                  NEXT_INDEX_DECREMENTED]),
-            world("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 3 · crashes <= 2",
-                &[TWO_COMMANDS_COMMITTED, LEADER_CRASHED, COMMIT_SURVIVED_CRASH, ENTRY_TRUNCATED, OLDER_TERM_COMMITTED]),
-        ],
-        long: &[],
+        walked: None,
     },
     Check {
         name: "crash-5",
@@ -240,31 +220,24 @@ const BY_HAND: &[Check] = &[
                 &[COMMAND_COMMITTED, FOLLOWER_COMMITTED, LEADER_CRASHED, UNSYNCED_WRITES_LOST,
                   COMMIT_SURVIVED_CRASH]),
         ],
-        long: &[
-            world("5 servers · terms <= 1 · proposals <= 2 · crashes <= 1",
-                &[TWO_COMMANDS_COMMITTED, FOLLOWER_COMMITTED, LEADER_CRASHED, COMMIT_SURVIVED_CRASH]),
-        ],
+        walked: None,
     },
     Check {
         name: "pre-vote",
         explores: "servers ask for pre-votes before an election (dissertation 9.6)",
         why: "a server that was cut off returns, and deposes a healthy leader",
         quick: &[
-            live_world("3 servers · terms <= 2 · timeouts <= 3 · pre-vote",
-                &[PRE_VOTE_WON, PRE_VOTE_ABANDONED, SECOND_LEADER, ENTRY_TRUNCATED],
-                &[LEADER_EMERGES, MAJORITY_SUFFICES, REJOIN_DOES_NOT_DISRUPT, DEAF_SERVER_CANNOT_DEPOSE,
-                  CUT_LINK_CANNOT_DEPOSE]),
+            live_world("3 servers · terms <= 1 · pre-vote",
+                &[PRE_VOTE_WON],
+                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, REJOIN_DOES_NOT_DISRUPT, CUT_LINK_CANNOT_DEPOSE]),
         ],
         deep: &[
-            world("3 servers · terms <= 2 · timeouts <= 3 · proposals <= 1 · crashes <= 1 · pre-vote",
-                &[PRE_VOTE_WON, PRE_VOTE_ABANDONED, LEADER_CONTACT_LOST, COMMAND_COMMITTED, SECOND_LEADER,
-                  ENTRY_TRUNCATED, COMMIT_SURVIVED_CRASH]),
+            live_world("3 servers · terms <= 2 · timeouts <= 3 · pre-vote",
+                &[PRE_VOTE_WON, PRE_VOTE_ABANDONED, SECOND_LEADER, ENTRY_TRUNCATED],
+                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, MAJORITY_SUFFICES, REJOIN_DOES_NOT_DISRUPT, DEAF_SERVER_CANNOT_DEPOSE,
+                  CUT_LINK_CANNOT_DEPOSE]),
         ],
-        long: &[
-            world("3 servers · terms <= 2 · proposals <= 1 · pre-vote",
-                &[PRE_VOTE_WON, PRE_VOTE_ABANDONED, LEADER_CONTACT_LOST, COMMAND_COMMITTED, SECOND_LEADER,
-                  ENTRY_TRUNCATED]),
-        ],
+        walked: None,
     },
     Check {
         name: "check-quorum",
@@ -273,124 +246,101 @@ const BY_HAND: &[Check] = &[
         quick: &[
             world("3 servers · terms <= 2 · timeouts <= 2 · buffered disk · check-quorum",
                 &[STEPPED_DOWN_IN_TERM, SECOND_LEADER, ENTRY_TRUNCATED]),
-            world("3 servers · terms <= 2 · timeouts <= 3 · crashes <= 1 · pre-vote · check-quorum · disregard-votes",
-                &[PRE_VOTE_WON, LEADER_CONTACT_LOST, SECOND_LEADER, ENTRY_TRUNCATED, COMMIT_SURVIVED_CRASH]),
             live_world("3 servers · terms <= 1 · proposals <= 1 · check-quorum",
                 &[STEPPED_DOWN_IN_TERM, COMMAND_COMMITTED],
-                &[LEADER_EMERGES, MAJORITY_SUFFICES, STALLED_DISK_REPLACED]),
-            // The settings that servers ship with.
-            world("3 servers · terms <= 1 · timeouts <= 2 · proposals <= 1 · crashes <= 1 · buffered disk · pre-vote · check-quorum",
-                &[PRE_VOTE_WON, STEPPED_DOWN_IN_TERM, COMMAND_COMMITTED, UNSYNCED_WRITES_LOST, COMMIT_SURVIVED_CRASH]),
+                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, MAJORITY_SUFFICES, STALLED_DISK_REPLACED]),
         ],
         deep: &[
-            world("3 servers · terms <= 2 · pre-vote · check-quorum · disregard-votes",
-                &[PRE_VOTE_WON, PRE_VOTE_ABANDONED, LEADER_CONTACT_LOST, STEPPED_DOWN_IN_TERM, SECOND_LEADER,
-                  ENTRY_TRUNCATED]),
-            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · crashes <= 1 · buffered disk · pre-vote · check-quorum",
-                &[PRE_VOTE_WON, STEPPED_DOWN_IN_TERM, COMMAND_COMMITTED, UNSYNCED_WRITES_LOST, COMMIT_SURVIVED_CRASH,
-                  SECOND_LEADER]),
+            world("3 servers · terms <= 2 · timeouts <= 3 · crashes <= 1 · pre-vote · check-quorum · disregard-votes",
+                &[PRE_VOTE_WON, LEADER_CONTACT_LOST, SECOND_LEADER, ENTRY_TRUNCATED, COMMIT_SURVIVED_CRASH]),
+            live_world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · check-quorum",
+                &[SECOND_LEADER, STEPPED_DOWN_IN_TERM],
+                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, MAJORITY_SUFFICES]),
             live_world("5 servers · terms <= 1 · timeouts <= 1 · pre-vote · check-quorum",
                 &[PRE_VOTE_WON, STEPPED_DOWN_IN_TERM],
                 &[ONE_LINK_LEADER_REPLACED]),
         ],
-        long: &[],
+        walked: None,
     },
     Check {
         name: "transfer",
         explores: "a leader transfers leadership to another server (dissertation 3.10)",
         why: "the old leader still accepts commands after the new one is elected",
         quick: &[
-            live_world("3 servers · terms <= 2 · timeouts <= 2 · transfers <= 1 · pre-vote · disregard-votes",
-                &[TRANSFERRED, TRANSFER_ABANDONED, SECOND_LEADER],
-                &[LEADER_EMERGES, TRANSFER_SUCCEEDS]),
             live_world("2 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · transfers <= 1 · pre-vote · disregard-votes",
                 &[TRANSFERRED, TRANSFER_ABANDONED, SECOND_LEADER],
-                &[LEADER_EMERGES, TRANSFER_SUCCEEDS]),
+                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, TRANSFER_SUCCEEDS]),
             world("3 servers · terms <= 3 · timeouts <= 3 · transfers <= 2",
                 &[TRANSFER_ABANDONED, SECOND_LEADER]),
-            live_world("3 servers · terms <= 2 · timeouts <= 2 · heartbeats <= 1 · transfers <= 2",
-                &[TRANSFER_REPLACED, TRANSFER_ABANDONED, SECOND_LEADER],
-                &[LEADER_EMERGES, TIMEOUT_NOW_RESENT]),
+            live_world("2 servers · terms <= 1 · timeouts <= 1",
+                &[LEADER_ELECTED],
+                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, TIMEOUT_NOW_RESENT]),
         ],
         deep: &[
-            world("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 1 · transfers <= 1",
-                &[TRANSFER_ABANDONED, COMMAND_COMMITTED, SECOND_LEADER, ENTRY_TRUNCATED]),
+            live_world("3 servers · terms <= 2 · timeouts <= 2 · transfers <= 1 · pre-vote · disregard-votes",
+                &[TRANSFERRED, TRANSFER_ABANDONED, SECOND_LEADER],
+                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, TRANSFER_SUCCEEDS]),
+            live_world("3 servers · terms <= 2 · timeouts <= 2 · heartbeats <= 1 · transfers <= 2",
+                &[TRANSFER_REPLACED, TRANSFER_ABANDONED, SECOND_LEADER],
+                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, TIMEOUT_NOW_RESENT]),
         ],
-        long: &[],
+        walked: None,
     },
     Check {
         name: "membership",
         explores: "servers join, become voters and leave, one change at a time (dissertation 4.1 to 4.3)",
         why: "two configurations elect two leaders",
         quick: &[
-            world("3 servers · 2 initial voters · terms <= 3 · timeouts <= 3 · changes <= 2",
-                &[LEARNER_JOINED, LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED, LEADER_REMOVED_ITSELF,
-                  NEW_SERVER_LED]),
             world("3 servers · terms <= 2 · timeouts <= 2 · changes <= 2 · entries per message <= 2",
-                &[VOTER_LEFT, TWO_CHANGES_COMMITTED, CHANGE_ROLLED_BACK, LEADER_REMOVED_ITSELF, SECOND_LEADER]),
-            world("4 servers · 3 initial voters · terms <= 2 · timeouts <= 2 · changes <= 1",
-                &[LEARNER_JOINED, VOTER_LEFT, CHANGE_COMMITTED, CHANGE_ROLLED_BACK, LEADER_REMOVED_ITSELF,
+                &[VOTER_LEFT, CHANGE_COMMITTED, TWO_CHANGES_COMMITTED, CHANGE_ROLLED_BACK, LEADER_REMOVED_ITSELF,
                   SECOND_LEADER]),
-            world("4 servers · terms <= 2 · timeouts <= 2 · changes <= 1",
-                &[VOTER_LEFT, CHANGE_COMMITTED, CHANGE_ROLLED_BACK, LEADER_REMOVED_ITSELF, SECOND_LEADER]),
-            world("3 servers · terms <= 2 · timeouts <= 2 · crashes <= 1 · changes <= 1",
-                &[VOTER_LEFT, CHANGE_COMMITTED, CHANGE_ROLLED_BACK, LEADER_REMOVED_ITSELF, COMMIT_SURVIVED_CRASH]),
             world("3 servers · 2 initial voters · terms <= 1 · timeouts <= 1 · crashes <= 1 · changes <= 2 · buffered disk",
                 &[LEARNER_JOINED, LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED, UNSYNCED_WRITES_LOST,
                   COMMIT_SURVIVED_CRASH]),
-            world("3 servers · terms <= 2 · timeouts <= 2 · transfers <= 1 · changes <= 1",
-                &[VOTER_LEFT, CHANGE_COMMITTED, SECOND_LEADER]),
             live_world("3 servers · 2 initial voters · terms <= 1 · timeouts <= 1 · changes <= 2 · disregard-votes",
                 &[LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED],
-                &[LEADER_EMERGES, MAJORITY_SUFFICES, MAJORITY_SUFFICES_WITHOUT_N1, LEADERSHIP_STABLE, READS_ANSWERED]),
+                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, MAJORITY_SUFFICES, MAJORITY_SUFFICES_WITHOUT_N1, LEADERSHIP_STABLE, READS_ANSWERED]),
             world("3 servers · terms <= 1 · timeouts <= 1 · changes <= 1 · unreduced",
                 &[VOTER_LEFT, CHANGE_COMMITTED]),
-            world("2 servers · terms <= 2 · timeouts <= 2 · heartbeats <= 1 · transfers <= 1 · changes <= 1 · reads <= 1 · lease reads (promise 3, drift 2)",
-                &[VOTER_LEFT, READ_WITHOUT_ROUND, LEASE_GIVEN_UP, SECOND_LEADER]),
-            live_world("3 servers · terms <= 2 · timeouts <= 2 · changes <= 1",
-                &[REMOVAL_TOLD, VOTER_LEFT, CHANGE_ROLLED_BACK],
-                &[REMOVED_SERVER_FALLS_SILENT, MAJORITY_SUFFICES_WITHOUT_N1]),
             live_world("3 servers · terms <= 1 · timeouts <= 1 · changes <= 1 · disregard-votes",
                 &[REMOVAL_TOLD, CHANGE_COMMITTED],
                 &[REMOVED_SERVER_FALLS_SILENT, REMOVED_SERVER_CANNOT_DEPOSE]),
-            live_world("2 servers · terms <= 2 · timeouts <= 2 · changes <= 4 · unreduced",
-                &[REMOVAL_TOLD, LEARNER_PROMOTED],
-                &[LEADER_EMERGES, REMOVED_SERVER_FALLS_SILENT]),
+            live_world("2 servers · terms <= 2 · timeouts <= 2 · changes <= 1 · disregard-votes",
+                &[SECOND_LEADER],
+                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, REMOVED_SERVER_FALLS_SILENT]),
         ],
         deep: &[
-            world("3 servers · terms <= 2 · timeouts <= 2 · changes <= 1 · reads <= 1",
-                &[VOTER_LEFT, CHANGE_COMMITTED, READ_AFTER_ROUND, READ_AT_REPLACED_LEADER]),
+            world("4 servers · terms <= 2 · timeouts <= 2 · changes <= 2",
+                &[VOTER_LEFT, CHANGE_COMMITTED, TWO_CHANGES_COMMITTED, CHANGE_ROLLED_BACK, LEADER_REMOVED_ITSELF,
+                  SECOND_LEADER]),
+            world("3 servers · 2 initial voters · terms <= 3 · timeouts <= 3 · changes <= 2",
+                &[LEARNER_JOINED, LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED, LEADER_REMOVED_ITSELF,
+                  NEW_SERVER_LED]),
+            world("4 servers · 3 initial voters · terms <= 2 · timeouts <= 2 · changes <= 1",
+                &[LEARNER_JOINED, VOTER_LEFT, CHANGE_COMMITTED, CHANGE_ROLLED_BACK, LEADER_REMOVED_ITSELF,
+                  SECOND_LEADER]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · crashes <= 1 · changes <= 1",
+                &[VOTER_LEFT, CHANGE_COMMITTED, CHANGE_ROLLED_BACK, LEADER_REMOVED_ITSELF, COMMIT_SURVIVED_CRASH]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · transfers <= 1 · changes <= 1",
+                &[VOTER_LEFT, CHANGE_COMMITTED, SECOND_LEADER]),
+            live_world("3 servers · terms <= 2 · timeouts <= 2 · changes <= 1",
+                &[REMOVAL_TOLD, VOTER_LEFT, CHANGE_ROLLED_BACK],
+                &[REMOVED_SERVER_FALLS_SILENT, MAJORITY_SUFFICES_WITHOUT_N1]),
             world("3 servers · terms <= 2 · timeouts <= 2 · changes <= 1 · reads <= 1 · clock ticks <= 1 · skew <= 1 · lease reads (promise 3, drift 2)",
                 &[VOTER_LEFT, CHANGE_COMMITTED, READ_WITHOUT_ROUND, SECOND_LEADER]),
-            live_world("3 servers · 2 initial voters · terms <= 2 · timeouts <= 2 · changes <= 2 · disregard-votes",
-                &[LEARNER_PROMOTED, VOTER_LEFT],
-                &[LEADER_EMERGES, MAJORITY_SUFFICES, MAJORITY_SUFFICES_WITHOUT_N1, LEADERSHIP_STABLE]),
             world("5 servers · 4 initial voters · terms <= 1 · timeouts <= 1 · changes <= 2",
                 &[LEARNER_JOINED, LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED, LEADER_REMOVED_ITSELF]),
         ],
-        long: &[
-            world("4 servers · 3 initial voters · terms <= 2 · timeouts <= 2 · changes <= 2",
-                &[LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED, CHANGE_ROLLED_BACK, LEADER_REMOVED_ITSELF,
-                  NEW_SERVER_LED]),
-            world("4 servers · terms <= 2 · timeouts <= 2 · changes <= 2",
-                &[VOTER_LEFT, TWO_CHANGES_COMMITTED, CHANGE_ROLLED_BACK, LEADER_REMOVED_ITSELF, SECOND_LEADER]),
-            world("3 servers · 2 initial voters · terms <= 2 · timeouts <= 2 · crashes <= 1 · changes <= 2 · buffered disk",
-                &[VOTER_LEFT, TWO_CHANGES_COMMITTED, CHANGE_ROLLED_BACK, NEW_SERVER_LED, UNSYNCED_WRITES_LOST,
-                  COMMIT_SURVIVED_CRASH]),
+        walked: Some(
             world("5 servers · 3 initial voters · terms <= 3 · timeouts <= 4 · crashes <= 2 · changes <= 8",
                 &[LEARNER_JOINED, LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED, CHANGE_ROLLED_BACK,
-                  LEADER_REMOVED_ITSELF, NEW_SERVER_LED, COMMIT_SURVIVED_CRASH, GREW_AND_SHRANK])
-        ],
+                  LEADER_REMOVED_ITSELF, NEW_SERVER_LED, COMMIT_SURVIVED_CRASH, GREW_AND_SHRANK])),
     },
     Check {
         name: "snapshots",
         explores: "servers compact logs and send snapshots to lagging followers (§7, dissertation 5)",
         why: "a snapshot replaces entries that it does not contain",
         quick: &[
-            world("2 servers · 1 initial voters · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1 · changes <= 2 · compactions <= 1 · unreduced",
-                &[LOG_COMPACTED, SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED, LEARNER_PROMOTED]),
-            world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1 · compactions <= 1 · unreduced",
-                &[LOG_COMPACTED, SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED]),
             world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · retries <= 1 · compactions <= 1",
                 &[LOG_COMPACTED, SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED, SNAPSHOT_REPLACED_LOG,
                   COMPACTED_SERVER_ELECTED, COMMITTED_AFTER_SNAPSHOT]),
@@ -398,21 +348,9 @@ const BY_HAND: &[Check] = &[
                 &[LOG_COMPACTED, SNAPSHOT_INSTALLED, RESTARTED_FROM_SNAPSHOT, UNSYNCED_WRITES_LOST]),
             world("3 servers · 2 initial voters · terms <= 1 · timeouts <= 1 · changes <= 2 · compactions <= 1",
                 &[LOG_COMPACTED, SNAPSHOT_INSTALLED, CHANGE_COMPACTED, CONFIGURATION_IN_SNAPSHOT, LEARNER_PROMOTED]),
-            world("3 servers · terms <= 2 · timeouts <= 2 · crashes <= 1 · compactions <= 1",
-                &[LOG_COMPACTED, SNAPSHOT_INSTALLED, RESTARTED_FROM_SNAPSHOT, COMPACTED_SERVER_ELECTED]),
-            live_world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1 · compactions <= 1",
-                &[LOG_COMPACTED, SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED],
-                &[LEADER_EMERGES, MAJORITY_SUFFICES]),
-            world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 2 · retries <= 2 · compactions <= 2",
-                &[LOG_COMPACTED, SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED]),
-            world("3 servers · terms <= 2 · timeouts <= 2 · retries <= 1 · compactions <= 2",
-                &[LOG_COMPACTED, SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED, COMPACTED_SERVER_ELECTED]),
             live_world("2 servers · 1 initial voters · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1 · crashes <= 1 · changes <= 1 · compactions <= 1 · window <= 2",
                 &[TWO_CHUNKS_IN_FLIGHT, CHUNK_REFUSED, SNAPSHOT_INSTALLED],
-                &[LEADER_EMERGES]),
-            live_world("2 servers · 1 initial voters · terms <= 1 · timeouts <= 1 · proposals <= 2 · retries <= 1 · changes <= 1 · compactions <= 2",
-                &[SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED],
-                &[LEADER_EMERGES]),
+                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP]),
             world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 2 · retries <= 1 · compactions <= 2 · kept entries <= 2",
                 &[KEPT_ENTRY_SENT, SNAPSHOT_INSTALLED]),
             world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1 · compactions <= 2 · failed snapshots <= 1 · automatic compaction",
@@ -421,30 +359,23 @@ const BY_HAND: &[Check] = &[
                 &[APPLIED_WHILE_SAVING, RESTARTED_FROM_SNAPSHOT, COMPACTED_SERVER_ELECTED]),
             live_world("3 servers · terms <= 1 · timeouts <= 1 · retries <= 1 · compactions <= 1 · automatic compaction",
                 &[LOG_COMPACTED, SNAPSHOT_INSTALLED],
-                &[LEADER_EMERGES, SNAPSHOT_ARRIVES_UNDER_LOAD]),
-            world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1 · compactions <= 1 · failed snapshots <= 1 · buffered disk",
-                &[STORED_SNAPSHOT_UNUSED, CHUNK_REFUSED, SNAPSHOT_INSTALLED]),
+                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, SNAPSHOT_ARRIVES_UNDER_LOAD]),
             live_world("2 servers · 1 initial voters · terms <= 1 · timeouts <= 1 · retries <= 1 · changes <= 1 · compactions <= 1 · failed snapshots <= 1 · buffered disk",
                 &[SNAPSHOT_INSTALLED],
-                &[LEADER_EMERGES]),
-            world("3 servers · terms <= 2 · timeouts <= 2 · retries <= 1 · compactions <= 1 · buffered disk · pre-vote",
-                &[STORED_WITHOUT_LEADER]),
+                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP]),
         ],
         deep: &[
             world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · retries <= 1 · compactions <= 2",
                 &[LOG_COMPACTED, SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED, SNAPSHOT_REPLACED_LOG,
                   COMPACTED_SERVER_ELECTED, COMMITTED_AFTER_SNAPSHOT]),
-            world("3 servers · terms <= 2 · timeouts <= 2 · retries <= 1 · crashes <= 1 · compactions <= 1 · buffered disk",
-                &[LOG_COMPACTED, SNAPSHOT_INSTALLED, RESTARTED_FROM_SNAPSHOT, COMPACTED_SERVER_ELECTED,
-                  UNSYNCED_WRITES_LOST]),
             world("3 servers · 2 initial voters · terms <= 2 · timeouts <= 2 · changes <= 2 · compactions <= 1",
                 &[LOG_COMPACTED, SNAPSHOT_INSTALLED, CHANGE_COMPACTED, CONFIGURATION_IN_SNAPSHOT, LEARNER_PROMOTED]),
+            world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1 · compactions <= 1 · failed snapshots <= 1 · buffered disk",
+                &[STORED_SNAPSHOT_UNUSED, CHUNK_REFUSED, SNAPSHOT_INSTALLED]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · retries <= 1 · compactions <= 1 · buffered disk · pre-vote",
+                &[STORED_WITHOUT_LEADER]),
         ],
-        long: &[
-            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · retries <= 1 · compactions <= 1 · pre-vote · check-quorum",
-                &[LOG_COMPACTED, SNAPSHOT_PART_RECEIVED, SNAPSHOT_INSTALLED, COMPACTED_SERVER_ELECTED,
-                  COMMITTED_AFTER_SNAPSHOT]),
-        ],
+        walked: None,
     },
     Check {
         name: "reads",
@@ -454,25 +385,16 @@ const BY_HAND: &[Check] = &[
             world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · reads <= 1",
                 &[READ_AFTER_ROUND, READ_WAITED_FOR_NOOP, READ_AT_REPLACED_LEADER, COMMAND_COMMITTED,
                   SECOND_LEADER, ENTRY_TRUNCATED]),
-            world("3 servers · terms <= 2 · timeouts <= 2 · reads <= 2",
-                &[READ_AFTER_ROUND, TWO_READS_AT_ONCE, READ_WAITED_FOR_NOOP, READ_AT_REPLACED_LEADER]),
-            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · reads <= 1 · log reads",
-                &[READ_THROUGH_LOG, COMMAND_COMMITTED, SECOND_LEADER, ENTRY_TRUNCATED]),
             world("3 servers · terms <= 1 · reads <= 2 · unreduced",
                 &[READ_AFTER_ROUND, TWO_READS_AT_ONCE, READ_WAITED_FOR_NOOP]),
+            world("3 servers · terms <= 2 · timeouts <= 2 · retries <= 1 · reads <= 1 · entries per message <= 2 · log reads",
+                &[READ_THROUGH_LOG, SECOND_LEADER]),
         ],
         deep: &[
             world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · reads <= 2",
                 &[READ_AFTER_ROUND, TWO_READS_AT_ONCE, READ_AT_REPLACED_LEADER, COMMAND_COMMITTED]),
-            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · crashes <= 1 · reads <= 1",
-                &[READ_AFTER_ROUND, READ_WAITED_FOR_NOOP, READ_AT_REPLACED_LEADER, COMMAND_COMMITTED,
-                  LEADER_CRASHED, COMMIT_SURVIVED_CRASH]),
         ],
-        long: &[
-            world("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 1 · reads <= 1",
-                &[READ_AFTER_ROUND, READ_WAITED_FOR_NOOP, READ_AT_REPLACED_LEADER, COMMAND_COMMITTED,
-                  OLDER_TERM_COMMITTED]),
-        ],
+        walked: None,
     },
     Check {
         name: "lease",
@@ -481,85 +403,70 @@ const BY_HAND: &[Check] = &[
         quick: &[
             world("3 servers · terms <= 2 · timeouts <= 2 · reads <= 1 · clock ticks <= 3 · skew <= 1 · lease reads (promise 3, drift 2)",
                 &[READ_WITHOUT_ROUND, LEASE_EXPIRED, READ_AT_REPLACED_LEADER, SECOND_LEADER]),
+            live_world("3 servers · terms <= 1 · timeouts <= 1 · reads <= 1 · lease reads (promise 3, drift 2)",
+                &[READ_WITHOUT_ROUND],
+                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, TRANSFER_SUCCEEDS, READS_ANSWERED, LEASE_ANSWERS_READS, DEAF_SERVER_CANNOT_DEPOSE]),
+        ],
+        deep: &[
             world("3 servers · terms <= 2 · timeouts <= 2 · transfers <= 1 · reads <= 1 · clock ticks <= 1 · skew <= 1 · lease reads (promise 3, drift 2)",
                 &[READ_WITHOUT_ROUND, LEASE_EXPIRED, LEASE_GIVEN_UP, SECOND_LEADER]),
             world("3 servers · terms <= 1 · timeouts <= 1 · crashes <= 1 · reads <= 1 · clock ticks <= 3 · skew <= 1 · lease reads (promise 3, drift 2)",
                 &[READ_WITHOUT_ROUND, LEASE_EXPIRED, PROMISE_KEPT_AFTER_RESTART, COMMIT_SURVIVED_CRASH]),
-            live_world("3 servers · terms <= 1 · timeouts <= 1 · reads <= 1 · lease reads (promise 3, drift 2)",
-                &[READ_WITHOUT_ROUND],
-                &[LEADER_EMERGES, TRANSFER_SUCCEEDS, READS_ANSWERED, LEASE_ANSWERS_READS, DEAF_SERVER_CANNOT_DEPOSE]),
             world("2 servers · terms <= 2 · timeouts <= 2 · heartbeats <= 1 · crashes <= 1 · reads <= 1 · clock ticks <= 3 · skew <= 1 · lease reads (promise 3, drift 2) · restarts with index reads",
                 &[READ_WITHOUT_ROUND, LEASE_EXPIRED, LONGER_PROMISE_KEPT, OLD_PROMISE_EXPIRED]),
-        ],
-        deep: &[
-            world("3 servers · terms <= 2 · timeouts <= 2 · crashes <= 1 · reads <= 1 · clock ticks <= 3 · skew <= 1 · lease reads (promise 3, drift 2) · restarts with lease reads (promise 4, drift 2)",
-                &[READ_WITHOUT_ROUND, LEASE_EXPIRED, PROMISE_KEPT_AFTER_RESTART, SECOND_LEADER]),
             world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · reads <= 1 · clock ticks <= 3 · skew <= 1 · lease reads (promise 3, drift 2)",
                 &[READ_WITHOUT_ROUND, LEASE_EXPIRED, READ_AT_REPLACED_LEADER, SECOND_LEADER, COMMAND_COMMITTED]),
         ],
-        long: &[
-            world("3 servers · terms <= 2 · timeouts <= 2 · heartbeats <= 1 · reads <= 1 · clock ticks <= 3 · skew <= 1 · lease reads (promise 3, drift 2)",
-                &[READ_WITHOUT_ROUND, LEASE_EXPIRED, READ_AT_REPLACED_LEADER, SECOND_LEADER]),
-            world("3 servers · terms <= 2 · timeouts <= 2 · reads <= 1 · clock ticks <= 5 · skew <= 2 · lease reads (promise 5, drift 4)",
-                &[READ_WITHOUT_ROUND, LEASE_EXPIRED, READ_AT_REPLACED_LEADER, SECOND_LEADER]),
-            world("3 servers · terms <= 2 · timeouts <= 2 · crashes <= 1 · reads <= 1 · clock ticks <= 3 · skew <= 1 · lease reads (promise 3, drift 2) · restarts with index reads",
-                &[READ_WITHOUT_ROUND, LEASE_EXPIRED, LONGER_PROMISE_KEPT, OLD_PROMISE_EXPIRED, SECOND_LEADER]),
-        ],
+        walked: None,
     },
     Check {
         name: "sessions",
         explores: "clients retry commands that were not answered (dissertation 6.3)",
         why: "a retried command is executed twice",
         quick: &[
+            world("1 servers · terms <= 2 · proposals <= 1 · resends <= 1 · crashes <= 1 · compactions <= 1",
+                &[DUPLICATE_SKIPPED, RETRY_AFTER_CRASH, RESTARTED_FROM_SNAPSHOT]),
+            world("1 servers · terms <= 2 · proposals <= 1 · resends <= 1 · crashes <= 1 · durable state machine",
+                &[APPLIED_ENTRY_SKIPPED, DUPLICATE_SKIPPED]),
             world("2 servers · terms <= 2 · timeouts <= 2 · proposals <= 4 · resends <= 1",
                 &[DUPLICATE_SKIPPED, RETRY_ANSWERED, RETRY_AT_NEW_LEADER, SECOND_LEADER]),
+        ],
+        deep: &[
             world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · resends <= 1 · crashes <= 1",
                 &[DUPLICATE_SKIPPED, RETRY_AT_NEW_LEADER, RETRY_AFTER_CRASH, LEADER_CRASHED, COMMIT_SURVIVED_CRASH,
                   ENTRY_TRUNCATED]),
-            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · resends <= 1 · crashes <= 1 · durable state machine",
-                &[APPLIED_ENTRY_SKIPPED, DUPLICATE_SKIPPED, LEADER_CRASHED]),
             world("3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1 · crashes <= 1 · compactions <= 1 · buffered disk · durable state machine",
                 &[APPLIED_ENTRY_SKIPPED, SNAPSHOT_INSTALLED, RESTARTED_FROM_SNAPSHOT, UNSYNCED_WRITES_LOST]),
         ],
-        deep: &[
-            world("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 1 · resends <= 1",
-                &[DUPLICATE_SKIPPED, RETRY_ANSWERED, RETRY_AT_NEW_LEADER, ENTRY_TRUNCATED, OLDER_TERM_COMMITTED]),
-            world("3 servers · terms <= 2 · timeouts <= 2 · proposals <= 1 · resends <= 2 · crashes <= 1",
-                &[DUPLICATE_SKIPPED, RETRY_ANSWERED, RETRY_AT_NEW_LEADER, RETRY_AFTER_CRASH, LEADER_CRASHED,
-                  ENTRY_TRUNCATED]),
-        ],
-        long: &[],
+        walked: None,
     },
     Check {
         name: "calm",
         explores: "faults stop, and the cluster recovers (bounded liveness)",
         why: "no leader is elected, although no more faults happen",
         quick: &[
-            live_world("3 servers · terms <= 2 · proposals <= 1",
-                &[SECOND_LEADER, COMMAND_COMMITTED, ENTRY_TRUNCATED],
-                &[LEADER_EMERGES, MAJORITY_SUFFICES]),
-            live_world("3 servers · terms <= 2 · timeouts <= 2 · disregard-votes",
-                &[SECOND_LEADER, LEADER_CONTACT_LOST],
-                &[LEADER_EMERGES, MAJORITY_SUFFICES, DEAF_SERVER_CANNOT_DEPOSE, LOST_ENTRIES_RESENT]),
+            live_world("3 servers · terms <= 2 · timeouts <= 2",
+                &[SECOND_LEADER, ENTRY_TRUNCATED],
+                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, MAJORITY_SUFFICES, CUT_OFF_SERVER_CATCHES_UP,
+                  HASTY_SERVER_DOES_NOT_BLOCK, LOST_ENTRIES_RESENT]),
             // With pre-vote, a leader outlasts the absence of a follower, and so does what it has measured.
             live_world("3 servers · terms <= 1 · timeouts <= 1 · automatic compaction · pre-vote · check-quorum",
                 &[PRE_VOTE_WON, STEPPED_DOWN_IN_TERM],
-                &[LEADER_EMERGES, TIMERS_FIRE_IN_TIME, BACKOFF_ENDS, SILENT_FOLLOWER_DOES_NOT_BLOCK]),
+                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, TIMERS_FIRE_IN_TIME, BACKOFF_ENDS, SILENT_FOLLOWER_DOES_NOT_BLOCK]),
             // Schedules count microseconds, so this promise lasts three election timeouts.
             live_world("2 servers · terms <= 1 · timeouts <= 1 · crashes <= 1 · lease reads (promise 3000000, drift 2) · restarts with index reads",
                 &[LONGER_PROMISE_KEPT],
-                &[LEADER_EMERGES, TIMERS_FIRE_IN_TIME]),
+                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, TIMERS_FIRE_IN_TIME]),
         ],
         deep: &[
-            live_world("3 servers · terms <= 2 · crashes <= 1",
-                &[SECOND_LEADER, LEADER_CRASHED, ENTRY_TRUNCATED],
-                &[LEADER_EMERGES, MAJORITY_SUFFICES]),
-        ],
-        long: &[
-            live_world("3 servers · terms <= 3 · timeouts <= 3 · proposals <= 1",
+            live_world("3 servers · terms <= 2 · proposals <= 1",
                 &[SECOND_LEADER, COMMAND_COMMITTED, ENTRY_TRUNCATED],
-                &[LEADER_EMERGES, MAJORITY_SUFFICES]),
+                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, MAJORITY_SUFFICES]),
+            live_world("3 servers · terms <= 2 · timeouts <= 2 · disregard-votes",
+                &[SECOND_LEADER, LEADER_CONTACT_LOST],
+                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, MAJORITY_SUFFICES, DEAF_SERVER_CANNOT_DEPOSE, LOST_ENTRIES_RESENT]),
         ],
+        walked: None,
     },
 ];
 
@@ -603,7 +510,6 @@ impl Check {
         match tier {
             Tier::Quick => self.quick,
             Tier::Deep => self.deep,
-            Tier::Long => self.long,
         }
     }
 
@@ -626,22 +532,14 @@ impl Check {
         }))
     }
 
-    /// Returns whether the [`matrix`] has generated the worlds.
-    pub fn is_generated(&self) -> bool {
-        self.name != replaced::NAME && BY_HAND.iter().all(|check| check.name != self.name)
-    }
-
-    /// Returns the world for random walks: the last one, which is among the largest.
+    /// Returns the world for random walks.
     pub fn walked(&self) -> Scope {
-        self.long
-            .last()
-            .copied()
-            .unwrap_or(self.deep[self.deep.len() - 1])
+        self.walked.unwrap_or(self.deep[0])
     }
 
-    /// Returns the worlds of all tiers.
+    /// Returns the worlds of both tiers.
     pub fn worlds(&self) -> impl Iterator<Item = &Scope> {
-        self.quick.iter().chain(self.deep).chain(self.long)
+        self.quick.iter().chain(self.deep)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use raftlab_core::{Command, Index, NodeId, Raft, Role, Standing, Timer};
 use raftlab_model::{
-    Action, Event, Property, RaftModel, Sent, Server, State, StepOutput, Tick, at, label,
+    Action, Event, Property, RaftModel, Sent, Server, State, StepOutput, at, label,
 };
 use raftlab_viewer::stream::EntryKind;
 
@@ -47,27 +47,6 @@ impl Transition {
             .filter(|reason| reason.is_decision)
             .map(|reason| reason.text.as_str())
     }
-
-    /// Returns whether a client or an operator causes the step.
-    fn is_request(&self) -> bool {
-        matches!(
-            self.at,
-            Some((
-                _,
-                Event::Tick(Tick::Propose | Tick::Resend(_) | Tick::Read(_) | Tick::Change(_))
-            ))
-        )
-    }
-
-    /// Describes the kind of the step. Deliveries of the same type of message are of one kind.
-    fn kind(&self) -> String {
-        match &self.at {
-            Some((_, Event::Deliver { message, .. })) => {
-                format!("the delivery of {}", message.body.name())
-            }
-            _ => format!("`{}`", self.label),
-        }
-    }
 }
 
 impl Execution {
@@ -90,21 +69,6 @@ impl Execution {
             execution.push(model, action)?;
         }
         Some(execution)
-    }
-
-    /// Describes the kind of step that is taken most often. In a tie, the kind that was taken last wins. Requests do
-    /// not count, because the bounds limit them. Returns `None` if no kind is repeated.
-    pub fn most_repeated(&self) -> Option<String> {
-        let kinds: Vec<String> = self
-            .steps
-            .iter()
-            .filter(|step| !step.is_request())
-            .map(Transition::kind)
-            .collect();
-        let count = |kind: &String| kinds.iter().filter(|other| *other == kind).count();
-
-        let most_frequent = kinds.iter().max_by_key(|kind| count(kind))?;
-        (count(most_frequent) > 1).then(|| most_frequent.clone())
     }
 
     /// Takes one more step. Returns `None` if it is not possible.

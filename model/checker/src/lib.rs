@@ -6,6 +6,8 @@
 //! | module | subject |
 //! |---|---|
 //! | [`catalogue`] | the checks: small clusters, and what a search of them must show |
+//! | [`one_server`] | the checks of a single server, under any input |
+//! | [`main_properties`] | the four properties that the verdict names |
 //! | [`gallery`] | the rules of Raft that can be disabled, and what breaks without each of them |
 //! | [`search`], [`walk`], [`mod@shrink`] | exhaustive search, random walks, and how to shorten what they find |
 //! | [`execution`], [`trace`] | one execution, step by step, and the file that records it |
@@ -17,7 +19,9 @@ pub mod catalogue;
 pub mod execution;
 pub mod explain;
 pub mod gallery;
+pub mod main_properties;
 pub use raftlab_explorer::memory;
+pub mod one_server;
 pub mod search;
 pub mod shrink;
 pub mod stream;

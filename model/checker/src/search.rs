@@ -4,22 +4,28 @@
 //! [`Report`], so that a verdict means the same with each of them.
 
 mod explorer;
+mod growth;
 mod stateright;
 
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use raftlab_core::DiskIo;
-use raftlab_explorer::{Cluster, Coverage, Limit, Mode, Progress, Reductions, Report};
-use raftlab_model::{Action, Disk, Kind, NO_GROWTH, Property, RaftModel, Setup};
+use raftlab_explorer::{
+    Cluster, Coverage, Explorable, Explorer, Limit, Mode, Progress, Reductions, Report,
+};
+use raftlab_model::{Action, Disk, Kind, Property, RaftModel, Setup};
 use raftlab_units::format::grouped;
 use raftlab_units::{Failure, Verdict};
 use serde::Serialize;
 use tracing::{info, info_span};
 
 use crate::execution::Execution;
+
+/// Number of states after which a search stops if it would never end.
+const ENDLESS_STATES_MAX: u64 = 100_000;
 
 /// A search engine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -46,6 +52,10 @@ pub struct Plan {
     pub without_symmetry: bool,
     /// Reductions that the explorer uses where they are sound. With them, depths are not those of real executions.
     pub reductions: Reductions,
+    /// True to report a violation as a reduced search has found it, and not to search for the shortest one.
+    pub takes_any_violation: bool,
+    /// Actions that stateright's engines take before they search. The explorer does not support this.
+    pub prefix: Vec<Action>,
     /// Method by which the explorer compares states.
     pub mode: Mode,
     /// Maximum number of steps from the initial state. States at this depth are tested but not expanded.
@@ -72,6 +82,39 @@ pub struct Plan {
     pub seed: u64,
 }
 
+impl Plan {
+    fn interrupt_flag(&self) -> &AtomicBool {
+        self.interrupt.as_deref().unwrap_or(&INTERRUPTED)
+    }
+
+    /// Returns whether work that began at `start` is interrupted, or out of time.
+    pub(crate) fn must_stop(&self, start: Instant) -> bool {
+        let is_late = self.timeout.is_some_and(|max| start.elapsed() >= max);
+        is_late || self.interrupt_flag().load(Ordering::Relaxed)
+    }
+
+    /// Returns the explorer with the threads and the limits of this plan.
+    pub(crate) fn limit<'a, S: Explorable>(&'a self, explorer: Explorer<'a, S>) -> Explorer<'a, S> {
+        let mut explorer = explorer
+            .threads(self.threads.max(1))
+            .interrupt(self.interrupt_flag());
+
+        if let Some(states) = self.max_states {
+            explorer = explorer.max_states(states);
+        }
+        if let Some(depth) = self.max_depth {
+            explorer = explorer.max_depth(depth);
+        }
+        if let Some(timeout) = self.timeout {
+            explorer = explorer.timeout(timeout);
+        }
+        if let Some(bytes) = self.max_memory {
+            explorer = explorer.max_memory(usize::try_from(bytes).unwrap_or(usize::MAX));
+        }
+        explorer
+    }
+}
+
 /// Result of a search.
 pub struct SearchResult {
     /// World that was searched, and properties that were tested.
@@ -79,6 +122,8 @@ pub struct SearchResult {
     /// Counts, and the reason why the search stopped early. With stateright's engines, it has no levels and no
     /// discoveries, and its memory is that of the whole process.
     pub report: Report<RaftModel>,
+    /// True if the search was stopped because it would never end. [`Report::growing`] names the fields that grow.
+    pub is_endless: bool,
     /// First violation, confirmed by a replay.
     pub violation: Option<Violation>,
     /// Situations that the search must reach, each with the depth at which it first did, or `None`.
@@ -149,10 +194,23 @@ pub fn search(
         }
     };
 
-    match plan.engine {
-        Engine::Explorer => explorer::search(setup, plan, &watch_and_log),
-        _ => stateright::search(setup, plan, &watch_and_log),
+    // If the search would never end, it still gets some time to find a violation, which would say more.
+    let growing = growth::endless_fields(&setup);
+    let mut plan = plan.clone();
+    if !growing.is_empty() {
+        let limit = plan.max_states.unwrap_or(u64::MAX);
+        plan.max_states = Some(limit.min(ENDLESS_STATES_MAX));
     }
+
+    let mut result = match plan.engine {
+        Engine::Explorer => explorer::search(setup, &plan, &watch_and_log)?,
+        _ => stateright::search(setup, &plan, &watch_and_log)?,
+    };
+    if !growing.is_empty() && result.report.limit == Some(Limit::States) {
+        result.is_endless = true;
+        result.report.growing = growing;
+    }
+    Ok(result)
 }
 
 /// A function that receives the progress of a search.
@@ -187,7 +245,6 @@ impl SearchResult {
     /// Returns the verdict.
     pub fn verdict(&self) -> Verdict {
         match &self.violation {
-            Some(violation) if violation.property.name == NO_GROWTH => Verdict::Incomplete,
             Some(_) => Verdict::Violated,
             None if !self.is_complete() => Verdict::Incomplete,
             None if self.is_vacuous() => Verdict::Vacuous,
@@ -256,6 +313,7 @@ impl SearchResult {
         match limit {
             None => "complete",
             Some(Limit::Violation) => "stopped at the first violation",
+            Some(Limit::States) if self.is_endless => "stopped because it would never end",
             Some(Limit::States | Limit::Walks) => "stopped at --max-states",
             Some(Limit::Depth) => "stopped at --max-depth",
             Some(Limit::Time) => "stopped at --timeout",

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use raftlab_checker::catalogue::{CHECKS, Check, Scope, Tier, matrix, replaced};
+use raftlab_checker::catalogue::{CHECKS, Check, Scope, Tier, named, replaced};
 use raftlab_checker::search::{Plan, search};
 use raftlab_core::Index;
-use raftlab_model::{Bounds, Disk, NetworkKind, RaftModel, Seen, Setup, WITNESSES};
+use raftlab_model::{Disk, NetworkKind, RaftModel, Seen, Setup, WITNESSES};
 use raftlab_units::Verdict;
 
 #[test]
@@ -54,28 +54,13 @@ fn every_check_has_both_tiers_and_all_kinds_of_worlds_are_covered() {
 fn the_checks_use_exactly_the_listed_witnesses() {
     let used = CHECKS
         .iter()
-        .flat_map(Check::worlds)
+        .flat_map(|check| check.worlds().copied().chain([check.walked()]))
         .flat_map(|scope| scope.witnesses);
     let used =
         used.filter(|witness| !matches!(witness.seen, Seen::AtOnce(_) | Seen::WithTwoLeaders(_)));
     let used: BTreeSet<_> = used.map(|witness| witness.name).collect();
     assert_eq!(used, WITNESSES.iter().map(|witness| witness.name).collect());
     assert_eq!(used.len(), WITNESSES.len(), "names are unique");
-}
-
-#[test]
-fn each_cell_of_the_matrix_has_a_world_or_a_reason() {
-    for (feature, cells) in matrix::FEATURES.iter().zip(matrix::cells()) {
-        for cell in cells {
-            assert_eq!(
-                cell.worlds.is_empty(),
-                cell.why_empty.is_some(),
-                "{} with {}",
-                feature.name,
-                cell.with
-            );
-        }
-    }
 }
 
 /// Otherwise the highest term is never reached.
@@ -123,7 +108,7 @@ fn a_stable_start_is_a_state_of_the_world_that_starts_from_nothing() {
 
 #[test]
 fn a_world_without_a_second_election_lacks_its_replaced_leader() {
-    let scope = replaced::GOALS[0].scopes[0];
+    let scope = named(replaced::NAME).unwrap().quick[0];
     let verdict = |max_timeouts| {
         let mut setup = scope.setup();
         setup.bounds.max_timeouts = Some(max_timeouts);
@@ -136,38 +121,12 @@ fn a_world_without_a_second_election_lacks_its_replaced_leader() {
 }
 
 #[test]
-fn a_world_contains_those_with_smaller_budgets_and_the_same_settings() {
-    let bounds = |text: &str| format!("3 servers · {text}").parse::<Bounds>().unwrap();
-    let large = bounds("terms <= 2 · timeouts <= 2 · proposals <= 1 · crashes <= 1");
-
-    for (other, is_contained) in [
-        ("terms <= 1 · timeouts <= 1 · crashes <= 1", true),
-        ("terms <= 2 · timeouts <= 2 · proposals <= 1", true),
-        ("terms <= 1 · timeouts <= 1 · crashes <= 2", false),
-        ("terms <= 1", false),
-        ("terms <= 1 · timeouts <= 1 · buffered disk", false),
-        ("terms <= 1 · timeouts <= 1 · unreduced", false),
+fn the_deep_tier_has_the_worlds_of_figure_8_and_of_the_membership_bug_of_2015() {
+    let deep: Vec<_> = CHECKS.iter().flat_map(|check| check.deep).collect();
+    for bounds in [
+        "3 servers · terms <= 4 · timeouts <= 4 · proposals <= 1 · crashes <= 1",
+        "4 servers · terms <= 2 · timeouts <= 2 · changes <= 2",
     ] {
-        assert_eq!(large.contains(&bounds(other)), is_contained, "{other}");
-    }
-
-    let stable = bounds("from a stable leader · terms <= 3 · timeouts <= 2");
-    assert!(!stable.contains(&bounds("terms <= 1 · timeouts <= 1")));
-}
-
-#[test]
-fn a_generated_world_is_left_out_only_if_a_larger_one_contains_it() {
-    let quick: Vec<_> = CHECKS.iter().flat_map(|check| check.quick).collect();
-    for (features, is_left_out) in [
-        ("crashes <= 1 · buffered disk", true),
-        ("proposals <= 1 · reads <= 1", true),
-        ("crashes <= 1 · check-quorum", false),
-    ] {
-        let text = format!("3 servers · terms <= 1 · timeouts <= 1 · {features}");
-        let pair: Bounds = text.parse().unwrap();
-
-        let is_listed = quick.iter().any(|scope| scope.bounds() == pair);
-        assert_eq!(is_listed, !is_left_out, "{features}");
-        assert!(quick.iter().any(|scope| scope.bounds().contains(&pair)));
+        assert!(deep.iter().any(|scope| scope.bounds == bounds), "{bounds}");
     }
 }

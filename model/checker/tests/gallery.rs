@@ -249,14 +249,14 @@ fn every_property_is_violated_by_some_trace() {
         "timers restart for a cause",
         "terms rise for a cause",
         "leaders step down for a cause",
-        "growth is bounded",
         "lost entries are sent again",
         "leadership is stable",
         "timers fire in time",
         "a backoff ends",
         "a silent follower does not block compaction",
         "a server that was cut off catches up",
-        "the latest configuration is in use",
+        "each follower catches up",
+        "derived state is correct",
     ];
     for property in Property::all() {
         assert!(

@@ -4,6 +4,7 @@ mod catalogue;
 mod engines;
 mod fuzz;
 mod gallery;
+mod one_server;
 mod reads;
 mod reductions;
 mod render;

@@ -147,10 +147,8 @@ long_test!(replies_at_once_reach_the_same_servers);
 
 fn term_order_reaches_the_same_servers_apart_from_their_past(share: Share) {
     let mut compared = 0;
-    for setup in share
-        .of_many(setups().filter(|setup| setup.why_not_in_term_order().is_none()))
-        .filter(is_small)
-    {
+    let in_term_order = setups().filter(|setup| setup.why_not_in_term_order().is_none());
+    for setup in share.of_many(in_term_order.filter(is_small)) {
         let bounds = &setup.bounds;
         let (full, expected) = reached(&setup, Reductions::default());
         let (reduced, servers) = reached(&setup, Reductions::ALL);

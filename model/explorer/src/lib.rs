@@ -143,3 +143,4 @@ pub use node::{Audit, Event, Network, Node, NodeState, Nodes, Replay, Value, Wit
 pub use panics::{catch_panic, panic_message};
 pub use plain::{Plain, PlainModel, explore_model};
 pub use raftlab_units::Verdict;
+pub use search::growth::growing_fields;

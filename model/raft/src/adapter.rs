@@ -27,7 +27,7 @@ use raftlab_explorer::{catch_panic, panic_message};
 pub use self::actor::{actor_id, node};
 use self::host::Reaction;
 use crate::bounds::Bounds;
-use crate::event::{Event, Label, Tick};
+use crate::event::{Event, Tick};
 use crate::host_bug::HostBug;
 use crate::property::{self, Property};
 use crate::server::{Server, StepViolation};
@@ -46,8 +46,6 @@ pub struct ServerActor {
     weakening: Option<Weakening>,
     /// The only step property to check, or `None` to check all.
     focus: Option<&'static Property>,
-    /// True to report a term, log or other number that grows without end, which would keep a search from finishing.
-    reports_growth: bool,
     /// State in which the server starts. `None` for a new server with an empty disk.
     start: Option<Box<Server>>,
     /// Values to try for `Tick::Read`, besides 0: the log index of the last command acknowledged before the read.
@@ -84,7 +82,6 @@ impl ServerActor {
             initial_voters: bounds.voters(),
             weakening,
             focus,
-            reports_growth: false,
             start: None,
             known: 1..=bounds.max_index().0,
         }
@@ -122,15 +119,6 @@ impl ServerActor {
     pub(crate) fn resuming(self, server: Server) -> ServerActor {
         ServerActor {
             start: Some(server.into()),
-            ..self
-        }
-    }
-
-    /// Returns this server, which now reports endless growth as a violation of [`NO_GROWTH`](property::NO_GROWTH).
-    #[must_use]
-    pub(crate) fn reporting_growth(self) -> ServerActor {
-        ServerActor {
-            reports_growth: true,
             ..self
         }
     }
@@ -214,9 +202,7 @@ impl ServerActor {
         } else {
             property::broken_step(self.focus, before, &server, restarted)
         };
-        server.violation = step_violation
-            .or(interface_violation)
-            .or_else(|| self.endless_growth(&server, event));
+        server.violation = step_violation.or(interface_violation);
         (server, output)
     }
 
@@ -244,52 +230,6 @@ impl ServerActor {
             Role::Candidate { .. } | Role::Leader { .. }
         );
         has_votes || self.bounds.unreduced || !self.can_wait_for_disk(server, event)
-    }
-
-    /// Returns a violation of [`NO_GROWTH`](property::NO_GROWTH) if `event` has made a number of the server so large
-    /// that only an endless repetition can explain it.
-    ///
-    /// The limits are higher than what any correct server needs. They allow a no-op and one more entry in each term,
-    /// and two rounds of heartbeats for each event that can cause one. They also allow one more term for each
-    /// configuration change, because a removed leader may hand over its leadership.
-    fn endless_growth(&self, server: &Server, event: &Event) -> Option<StepViolation> {
-        if !self.checks_growth() {
-            return None;
-        }
-
-        let bounds = &self.bounds;
-        let max_term = bounds.max_term + 1 + u64::from(bounds.max_config_changes);
-        let max_index = bounds.max_index().0 + bounds.max_term;
-        let causes_of_rounds = [
-            1,
-            bounds.max_reads,
-            bounds.max_heartbeats,
-            bounds.max_retries,
-        ];
-        let max_round = 2 * causes_of_rounds.map(u64::from).iter().sum::<u64>();
-
-        let raft = server.raft();
-        let round = raft.reads().map_or(0, |reads| reads.round.0);
-        let sizes = [
-            ("term", raft.term().0, max_term),
-            ("log", raft.log().last().index.0, max_index),
-            ("number of heartbeat rounds", round, max_round),
-        ];
-        let (what, size, _) = sizes.into_iter().find(|(_, size, limit)| size > limit)?;
-
-        let id = raft.id();
-        let label = Label(id, event);
-        Some(StepViolation {
-            property: property::NO_GROWTH,
-            why: format!("the {what} of {id} grows to {size} and beyond, last by `{label}`"),
-        })
-    }
-
-    fn checks_growth(&self) -> bool {
-        self.reports_growth
-            && self
-                .focus
-                .is_none_or(|focus| focus.name == property::NO_GROWTH)
     }
 
     /// Returns `server` as it would be if its core were recovered from disk now, and so lost its unsynced writes. A

@@ -281,27 +281,11 @@ impl Bounds {
         }
     }
 
-    /// Returns whether these bounds allow every execution that `other` allows. That is so if both have the same cluster,
-    /// start and settings, and no budget here is smaller.
-    pub fn contains(&self, other: &Bounds) -> bool {
-        let with_higher_budgets = Bounds {
-            max_term: self.max_term.max(other.max_term),
-            // `None` stands for no limit.
-            max_timeouts: Option::zip(self.max_timeouts, other.max_timeouts)
-                .map(|(here, there)| here.max(there)),
-            max_proposals: self.max_proposals.max(other.max_proposals),
-            max_heartbeats: self.max_heartbeats.max(other.max_heartbeats),
-            max_retries: self.max_retries.max(other.max_retries),
-            max_crashes: self.max_crashes.max(other.max_crashes),
-            max_transfers: self.max_transfers.max(other.max_transfers),
-            max_compactions: self.max_compactions.max(other.max_compactions),
-            max_failed_snapshots: self.max_failed_snapshots.max(other.max_failed_snapshots),
-            max_reads: self.max_reads.max(other.max_reads),
-            unreduced: self.unreduced || other.unreduced,
-            // The other budgets must be equal. Some of them, such as that for resends, change how servers are set up.
-            ..*other
-        };
-        with_higher_budgets == *self
+    /// Returns whether a stable leader can be replaced, but by only one election in each term. No vote is then split.
+    pub fn has_one_election(&self) -> bool {
+        let later_terms = self.max_term.saturating_sub(1);
+        let is_limited = |timeouts: u32| u64::from(timeouts) <= later_terms;
+        self.has_stable_leader && self.max_timeouts.is_some_and(is_limited)
     }
 
     /// Returns whether a server in this term may start an election.

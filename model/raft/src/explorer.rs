@@ -180,7 +180,7 @@ fn explored(property: &'static Property, servers: usize) -> ExplorerProperty<Raf
         Check::Liveness(schedule) => Reads::All(Box::new(|servers: &[&Server]| {
             schedule.holds(servers).is_ok()
         })),
-        Check::Step(_) | Check::Recovery(_) | Check::Core(_) | Check::NoPanic | Check::NoGrowth => {
+        Check::Step(_) | Check::Recovery(_) | Check::Core(_) | Check::NoPanic => {
             Reads::One(Box::new(|_, server: &Server| {
                 server
                     .violation

@@ -78,9 +78,9 @@ pub use event::{Action, Event, Fault, Label, Reconfiguration, Sent, Tick};
 pub use host_bug::{HostBug, replaces};
 pub use meters::{Counters, Kind};
 pub use property::{
-    COMPACTION, COUNT, Check, CheckResult, CoreStep, LIVENESS, Length, MEMBERSHIP, NO_GROWTH,
-    NO_PANIC, PROOF_OBLIGATIONS, PROPERTIES, Phase, Property, SESSIONS, Schedule,
-    restart_meets_obligations,
+    COMPACTION, CONFIGURATIONS_OVERLAP, COUNT, Check, CheckResult, CoreStep, DERIVED_STATE,
+    LIVENESS, Length, LongLogs, MEMBERSHIP, NO_PANIC, PROOF_OBLIGATIONS, PROPERTIES, Phase,
+    Property, SESSIONS, Schedule, Timeouts, restart_meets_obligations,
 };
 pub use raftlab_explorer::{catch_panic, panic_message};
 pub use raftlab_spec::ConfigScan;

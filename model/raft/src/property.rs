@@ -4,6 +4,7 @@
 
 mod causes;
 mod compaction;
+mod fields;
 mod flow;
 mod impossible;
 mod interface;
@@ -17,7 +18,7 @@ use raftlab_spec::obligation;
 
 pub use self::interface::CoreStep;
 pub(crate) use self::interface::{broken_interface, transfer_target, unanswered};
-pub use self::liveness::{LIVENESS, Length, Phase, Schedule};
+pub use self::liveness::{LIVENESS, Length, LongLogs, Phase, Schedule, Timeouts};
 pub use self::safety::restart_meets_obligations;
 use crate::server::{Observed, Server, StepViolation};
 
@@ -54,8 +55,6 @@ pub enum Check {
     Core(fn(&CoreStep) -> CheckResult),
     /// Holds if the core did not panic.
     NoPanic,
-    /// Holds if the server's term, log length and heartbeat rounds stay within the bounds of the search.
-    NoGrowth,
     /// Runs the cluster from the current state for a limited time, and checks that it made progress: bounded liveness.
     Liveness(&'static Schedule),
 }
@@ -78,9 +77,12 @@ impl Check {
 /// Name of the property that a panic in the core violates.
 pub const NO_PANIC: &str = "no panic";
 
-/// Name of the property that a server violates if, for example, its term or log grows without end. Then no search of
-/// its world would end. The verdict is INCOMPLETE, not VIOLATED: Raft does not forbid it.
-pub const NO_GROWTH: &str = "growth is bounded";
+/// Name of the property that each derived field equals its definition.
+pub const DERIVED_STATE: &str = "derived state is correct";
+
+/// Name of the property that the majorities of consecutive configurations in a log overlap.
+pub const CONFIGURATIONS_OVERLAP: &str = "configurations overlap";
+
 /// Name of the property that each step meets those in `OBLIGATIONS.md`.
 pub const PROOF_OBLIGATIONS: &str = "the proof obligations";
 
@@ -188,8 +190,14 @@ pub const PROPERTIES: &[Property] = &[
     Property {
         name: "persistent state is on disk",
         section: "§5.1, Figure 2",
-        statement: "once a disk has nothing left to write, it has the server's term, vote, log and snapshot",
-        check: Check::One(interface::disk_is_up_to_date),
+        statement: "once a disk has nothing left to write, it has the server's term, vote, log, snapshot and promise",
+        check: Check::One(fields::disk_is_up_to_date),
+    },
+    Property {
+        name: DERIVED_STATE,
+        section: "raftlab-core",
+        statement: "what follows from other fields, such as the configuration in use or the bytes in flight, equals its definition",
+        check: Check::One(fields::derived_state_is_correct),
     },
     Property {
         name: "acknowledgements are current",
@@ -200,7 +208,7 @@ pub const PROPERTIES: &[Property] = &[
     Property {
         name: "replies are true",
         section: "§5.3, Figure 2",
-        statement: "a server answers requests, acknowledges only entries that it has, keeps its promises, and ignores impossible or late inputs",
+        statement: "a server answers requests, acknowledges only entries that it has, lets its promises end, and ignores impossible or late inputs",
         check: Check::Core(interface::replies_are_true),
     },
     Property {
@@ -218,7 +226,7 @@ pub const PROPERTIES: &[Property] = &[
     Property {
         name: "windows are respected",
         section: "D 10.2.2",
-        statement: "a leader counts the bytes that a follower has not acknowledged, and sends more only while they do not fill its window",
+        statement: "a leader sends more to a follower only while the bytes that it has not acknowledged do not fill its window",
         check: Check::Core(flow::windows_are_respected),
     },
     Property {
@@ -251,12 +259,6 @@ pub const PROPERTIES: &[Property] = &[
         statement: "each step of the core meets the conditions that are proved to suffice for any size",
         check: Check::Core(safety::obeys_all),
     },
-    Property {
-        name: NO_GROWTH,
-        section: "raftlab-core",
-        statement: "terms, logs and heartbeat rounds grow only with the causes that the bounds limit, so the search ends",
-        check: Check::NoGrowth,
-    },
 ];
 
 /// Additional properties if configurations change.
@@ -272,7 +274,7 @@ pub const MEMBERSHIP: &[Property] = &[
         check: Check::All(membership::electing_quorums_overlap),
     },
     Property {
-        name: "configurations overlap",
+        name: CONFIGURATIONS_OVERLAP,
         section: "D 4.1, Figure 4.3",
         statement: "in any log, every majority of a configuration overlaps with every majority of the next one",
         check: Check::One(membership::configurations_overlap),
@@ -288,12 +290,6 @@ pub const MEMBERSHIP: &[Property] = &[
         section: "D 4.1",
         statement: "no log contains two uncommitted configurations",
         check: Check::All(membership::one_change_in_flight),
-    },
-    Property {
-        name: "the latest configuration is in use",
-        section: "§6, D 4.1",
-        statement: "a server uses the last configuration in its log or snapshot, and a leader sends to exactly its members",
-        check: Check::One(membership::latest_is_in_use),
     },
 ];
 
@@ -358,7 +354,7 @@ impl Property {
     pub fn is_of_a_step(&self) -> bool {
         matches!(
             self.check,
-            Check::Step(_) | Check::Recovery(_) | Check::Core(_) | Check::NoPanic | Check::NoGrowth
+            Check::Step(_) | Check::Recovery(_) | Check::Core(_) | Check::NoPanic
         )
     }
 
@@ -388,11 +384,9 @@ impl Property {
                 check(&observed)
             }
             Check::Liveness(schedule) => schedule.holds(servers),
-            Check::Step(_)
-            | Check::Recovery(_)
-            | Check::Core(_)
-            | Check::NoPanic
-            | Check::NoGrowth => self.stored_result(servers),
+            Check::Step(_) | Check::Recovery(_) | Check::Core(_) | Check::NoPanic => {
+                self.stored_result(servers)
+            }
         }
     }
 

@@ -74,6 +74,8 @@ pub struct RaftModel {
     pub(crate) limits: Arc<[u32]>,
     /// True if the world can be searched in term order.
     pub(crate) has_term_order: bool,
+    /// State from which stateright's engines search, if that is not the initial one.
+    after_prefix: Option<State>,
     counters: Arc<Counters>,
     /// Messages that a search must keep: those of the setup, and the dropped ones that had an effect in their test.
     must_keep: Arc<Mutex<Kept>>,
@@ -161,11 +163,6 @@ impl Setup {
     /// Returns the actor of the server `id`.
     fn actor(&self, id: NodeId) -> ServerActor {
         let actor = ServerActor::new(id, &self.bounds, self.weakening, self.focus);
-        if self.start.is_empty() {
-            return actor.reporting_growth();
-        }
-
-        // Do not report endless growth: a search that continues a recorded run may start with long logs.
         let Some(server) = self.start.iter().find(|server| server.raft().id() == id) else {
             return actor;
         };
@@ -206,10 +203,23 @@ impl RaftModel {
             inner,
             limits: budgets::limits(&setup.bounds).into(),
             has_term_order: setup.why_not_in_term_order().is_none(),
+            after_prefix: None,
             counters: Arc::new(Counters::new(setup.witnesses.len())),
             must_keep: Arc::new(Mutex::new(setup.kept.clone())),
             setup: setup.into(),
         }
+    }
+
+    /// Makes stateright's engines start after these actions. Returns `None` if one of them is not possible.
+    pub fn after_prefix(self, prefix: &[Action]) -> Option<RaftModel> {
+        let mut state = self.initial();
+        for action in prefix {
+            state = self.next(&state, action.clone())?;
+        }
+        Some(RaftModel {
+            after_prefix: Some(state),
+            ..self
+        })
     }
 
     /// Returns the messages that a search must keep. After a search by the explorer, these are more than
@@ -362,7 +372,7 @@ impl Model for RaftModel {
     type Action = Action;
 
     fn init_states(&self) -> Vec<State> {
-        vec![self.initial()]
+        vec![self.after_prefix.clone().unwrap_or_else(|| self.initial())]
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {

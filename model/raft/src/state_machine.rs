@@ -42,7 +42,12 @@ pub(crate) type Client = (NodeId, u64);
 pub(crate) const SESSIONS_MAX: usize = 2;
 
 impl StateMachine {
-    pub(crate) fn new() -> StateMachine {
+    /// Creates a state machine that has applied nothing.
+    #[expect(
+        clippy::new_without_default,
+        reason = "servers without retries have none"
+    )]
+    pub fn new() -> StateMachine {
         StateMachine {
             executed: Vec::new(),
             answered: Vec::new(),
@@ -86,7 +91,7 @@ impl StateMachine {
     }
 
     /// Applies a committed entry: a command is executed, and a no-op opens a session.
-    pub(crate) fn apply(&mut self, entry: &Entry, bug: Option<HostBug>) {
+    pub fn apply(&mut self, entry: &Entry, bug: Option<HostBug>) {
         let index = entry.id.index;
         match &entry.payload {
             Payload::Command(command) if client(command).is_some() => {

@@ -10,9 +10,8 @@ use raftlab_core::{
     Round, Rule, Span, Term,
 };
 use raftlab_model::{
-    Bounds, COMPACTION, Check, Event, HostBug, MEMBERSHIP, NO_GROWTH, NO_PANIC, PROPERTIES, Phase,
-    Property, RaftModel, Schedule, Server, ServerActor, Setup, State, StepViolation, Tick,
-    Weakening,
+    Bounds, COMPACTION, Check, Event, HostBug, MEMBERSHIP, NO_PANIC, PROPERTIES, Phase, Property,
+    RaftModel, Schedule, Server, ServerActor, Setup, State, StepViolation, Tick, Weakening,
 };
 use raftlab_testing::wording;
 use raftlab_testing::{Share, long_test};
@@ -129,6 +128,11 @@ const NEGATIVE_CONTROLS: &[(&str, Weakening, &str)] = &[
         "",
     ),
     (
+        "derived state is correct",
+        Weakening::Rule(Rule::ConfigAtAppend),
+        "timeouts <= 1 · changes <= 1",
+    ),
+    (
         "acknowledgements are current",
         Weakening::Rule(Rule::AcksOfThisTerm),
         "2 servers · terms <= 3",
@@ -150,8 +154,8 @@ const NEGATIVE_CONTROLS: &[(&str, Weakening, &str)] = &[
     ),
     (
         "windows are respected",
-        Weakening::Rule(Rule::RepliesOpenWindow),
-        "timeouts <= 1 · proposals <= 1",
+        Weakening::Rule(Rule::WindowLimitsSending),
+        "2 servers · terms <= 1 · timeouts <= 1 · proposals <= 3 · window <= 2",
     ),
     (
         "needed entries are kept",
@@ -199,11 +203,6 @@ const NEGATIVE_CONTROLS: &[(&str, Weakening, &str)] = &[
         "timeouts <= 1 · changes <= 2",
     ),
     (
-        "the latest configuration is in use",
-        Weakening::Rule(Rule::ConfigAtAppend),
-        "timeouts <= 1 · changes <= 1",
-    ),
-    (
         "snapshots match the state machine",
         Weakening::Rule(Rule::ChunksInOrder),
         "2 servers · 1 initial voters · timeouts <= 1 · proposals <= 1 · retries <= 1 · changes <= 1 · compactions <= 1",
@@ -223,11 +222,7 @@ fn bounds(causes: &str) -> Bounds {
 fn every_property_has_a_negative_control() {
     let controlled: Vec<_> = NEGATIVE_CONTROLS.iter().map(|(name, ..)| *name).collect();
     let all = PROPERTIES.iter().chain(MEMBERSHIP).chain(COMPACTION);
-    // No weakening makes a server grow without end.
-    let all: Vec<_> = all
-        .map(|property| property.name)
-        .filter(|name| *name != NO_GROWTH)
-        .collect();
+    let all: Vec<_> = all.map(|property| property.name).collect();
     assert_eq!(controlled, all);
 }
 
@@ -403,20 +398,6 @@ fn accepts_and_rejects(name: &str, good: &[Server], bad: &[Server]) {
     assert_eq!(check(good), Ok(()), "{name}: {good:?}");
     let why = check(bad).expect_err(name);
     assert!(why.contains("n1"), "{name} does not name the server: {why}");
-}
-
-#[test]
-fn growth_beyond_the_bounds_names_the_event() {
-    let model = RaftModel::new(Setup::new(bounds("terms <= 2")));
-    let n1 = &raftlab_explorer::System::model(&model).actors[0];
-    let timeout_in = |term| {
-        let (after, _) = n1.react(&server(1, term, &[]), &Event::Tick(Tick::Election));
-        after.violation
-    };
-    assert_eq!(timeout_in(1), None);
-    let StepViolation { property, why } = timeout_in(3).expect("term 4 is beyond the bounds");
-    assert_eq!(property, NO_GROWTH);
-    wording(&why);
 }
 
 #[test]

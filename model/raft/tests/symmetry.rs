@@ -14,9 +14,9 @@ use raftlab_core::{
 };
 use raftlab_explorer::Permutation;
 use raftlab_model::{
-    Bounds, Event, HostBug, NO_GROWTH, NO_PANIC, PROPERTIES, Property, RaftModel, Renaming,
-    SESSIONS, Seen, Server, ServerActor, Setup, State, StepOutput, WITNESSES, Weakening, Witness,
-    actor_id, is_dead, node,
+    Bounds, Event, HostBug, NO_PANIC, PROPERTIES, Property, RaftModel, Renaming, SESSIONS, Seen,
+    Server, ServerActor, Setup, State, StepOutput, WITNESSES, Weakening, Witness, actor_id,
+    is_dead, node,
 };
 use raftlab_testing::{Share, long_test};
 
@@ -532,8 +532,7 @@ fn servers_are_interchangeable_in_weakened_worlds(share: Share) {
         .iter()
         .chain(SESSIONS)
         .map(|property| property.name);
-    // No weakening makes a server grow without end.
-    let all: BTreeSet<_> = all.filter(|name| *name != NO_GROWTH).collect();
+    let all: BTreeSet<_> = all.collect();
     let is_everything = share == Share::All;
 
     let mut violated = audit_weakened(share, None);

@@ -22,10 +22,10 @@ const PROOF_PAGE: Page = Page {
     text: include_str!("../PROOF.md"),
 };
 
-/// Names for the servers and the messages of the small instance. `small.smt2` gives them their values.
+/// Names for the servers, the messages and a read of the small instance. `small.smt2` gives them their values.
 const SMALL_NAMES: Page = Page {
     name: "the small instance",
-    text: "```\nconstant n1, n2, n3: Server\nconstant INPUT, OUTPUT: Message\n```",
+    text: "```\nconstant n1, n2, n3: Server\nconstant INPUT, OUTPUT: Message\nconstant READ: Read\n```",
 };
 
 /// The statements of both pages.
@@ -77,6 +77,15 @@ impl Proof {
         self.specification
             .all(keyword)
             .filter(|statement| Some(&statement.name) != self.without.as_ref())
+    }
+
+    /// Returns whether the topic with this name lists a statement.
+    pub fn is_in_topic(&self, statement: &Statement, topic: &str) -> bool {
+        let members = self.specification.get(topic).value().map(Expr::parts);
+        members
+            .unwrap_or_default()
+            .iter()
+            .any(|member| member.reference() == Some(&statement.name))
     }
 
     /// Returns the verification conditions: everything that the solver must prove.
@@ -158,8 +167,8 @@ impl Proof {
     /// Returns a query for a step in the small instance that starts within the invariant, obeys the obligations, and
     /// makes the formula `wanted` true. Its commands print the expressions in `values`.
     ///
-    /// The small instance has the servers `n1` to `n3`, the numbers 0 to 3, eight entries, four snapshots, and the
-    /// messages `INPUT` and `OUTPUT`.
+    /// The small instance has the servers `n1` to `n3`, the numbers 0 to 3, eight entries, four snapshots, the
+    /// messages `INPUT` and `OUTPUT`, and two reads, of which one is `READ`.
     ///
     /// # Errors
     ///

@@ -8,6 +8,7 @@
 (define-fun |$NO_BYTES| () Bytes #b00)
 (define-fun |$INPUT| () Message #b0)
 (define-fun |$OUTPUT| () Message #b1)
+(define-fun |$READ| () Read #b0)
 (define-fun |$input| () Message |$INPUT|)
 ; A configuration is the set of its voters, with one bit for each server. At first, all three vote.
 (declare-fun changed (Entry) Config)
@@ -16,3 +17,5 @@
 (define-fun |$member| ((n Server) (q Servers)) Bool (= #b1 ((_ extract 0 0) (bvlshr (concat q #b0) (concat #b00 n)))))
 (define-fun |$isMajority| ((q Servers) (x Config)) Bool (bvugt (count (bvand q x)) (bvlshr (count x) #b001)))
 (define-fun |$adjacent| ((x Config) (y Config)) Bool (bvule (count (bvxor x y)) #b001))
+(define-fun |$sameVoters| ((x Config) (y Config)) Bool (= x y))
+(define-fun |$previous| ((k Number)) Number (ite (= k #b00) k (bvsub k #b01)))

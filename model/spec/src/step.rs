@@ -11,19 +11,19 @@ mod words;
 use std::cell::{Cell, OnceCell};
 
 use raftlab_core::{
-    Chunk, ChunkToSend, Durable, Effects, Input, Message, NodeId, Raft, Snapshot, Write,
+    Chunk, ChunkToSend, Durable, Effects, Input, Message, NodeId, Raft, Snapshot, Time, Write,
 };
 
 pub use self::log::ConfigScan;
 use self::log::{LogView, Slot};
 use self::message::Note;
 pub use self::obligation::OBLIGATIONS;
-use self::obligation::Words;
 
 /// Each obligation as a constant, and the trait through which the obligations read a step.
 #[allow(clippy::all, clippy::pedantic, reason = "generated code")]
 #[allow(
     missing_docs,
+    non_camel_case_types,
     unused_parens,
     unused_comparisons,
     reason = "generated code"
@@ -47,8 +47,6 @@ pub struct ProofObligation {
     pub section: &'static str,
     /// Names of the [`Rule`](raftlab_core::Rule)s in the core that uphold it.
     pub guards: &'static [&'static str],
-    /// True if the proof relies on this obligation. Otherwise the core is only checked against it.
-    pub is_proved: bool,
     check: fn(&Transition) -> bool,
 }
 
@@ -60,6 +58,8 @@ pub struct Transition<'a> {
     log: LogView<'a>,
     log_after: LogView<'a>,
     cause: Cause<'a>,
+    /// Reading of the server's clock. It is 0 unless the cause is an input.
+    now: Time,
     received: Note<'a>,
     sent: Vec<Note<'a>>,
     /// Chunks that the host must store.
@@ -90,15 +90,17 @@ impl ProofObligation {
 }
 
 impl<'a> Transition<'a> {
-    /// Describes one call of [`Raft::step`].
+    /// Describes one call of [`Raft::step`] at the time `now`.
     pub fn new(
         before: &'a Raft,
+        now: Time,
         input: &'a Input,
         after: &'a Raft,
         effects: &'a Effects,
     ) -> Transition<'a> {
         let mut step = Transition {
             cause: Cause::Input(input, effects),
+            now,
             ..Transition::between(before, after)
         };
         if let Input::Receive { from, message } = input {
@@ -119,6 +121,7 @@ impl<'a> Transition<'a> {
             log: LogView::of_server(before),
             log_after: LogView::of_server(after),
             cause: Cause::Unknown,
+            now: Time(0),
             received: Note::default(),
             sent: Vec::new(),
             stored: Vec::new(),
@@ -139,7 +142,7 @@ impl<'a> Transition<'a> {
 
     /// Describes a crash that can also undo compactions. `uncompacted` has the snapshot that is on the disk, and all
     /// entries that the server has had after it.
-    pub(crate) fn crash_before_compaction(
+    pub fn crash_before_compaction(
         before: &'a Raft,
         uncompacted: &'a Durable,
         after: &'a Raft,
@@ -158,7 +161,7 @@ impl<'a> Transition<'a> {
     }
 
     /// Adds messages to those that the step sends.
-    pub(crate) fn add_messages(&mut self, messages: impl Iterator<Item = &'a (NodeId, Message)>) {
+    pub fn add_messages(&mut self, messages: impl Iterator<Item = &'a (NodeId, Message)>) {
         let me = self.after.id();
         self.sent
             .extend(messages.map(|(to, message)| Note::of_message(me, *to, message)));
@@ -259,12 +262,6 @@ impl<'a> Transition<'a> {
             compared.find(|&index| self.log.slot(index) != self.log_after.slot(index));
         first_changed.map_or(end, |index| index - 1)
     }
-}
-
-/// Returns the voters of the latest configuration in a server's log or snapshot.
-pub(crate) fn latest_voters(raft: &Raft) -> Vec<NodeId> {
-    let step = &Transition::between(raft, raft);
-    step.voters(step.config()).flatten().collect()
 }
 
 /// Returns the numbers above `low`, up to and including `high`.

@@ -176,11 +176,5 @@ fn each_claim_of_the_proof_has_a_sentence() {
     for claim in claims.into_iter().flat_map(|keyword| proof.all(keyword)) {
         assert!(claim.text.ends_with('.'), "{}", claim.name);
     }
-    assert_eq!(
-        proof.all(Keyword::Obligation).count(),
-        OBLIGATIONS
-            .iter()
-            .filter(|obligation| obligation.is_proved)
-            .count()
-    );
+    assert_eq!(proof.all(Keyword::Obligation).count(), OBLIGATIONS.len());
 }

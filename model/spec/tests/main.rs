@@ -1,5 +1,4 @@
 //! Tests of the obligations, their translation, and the search of one server.
 
-mod guards;
 mod language;
 mod translation;

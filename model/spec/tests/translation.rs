@@ -83,7 +83,7 @@ impl Words for &Table {
         role_after(): Role, crashes(): bool, log_after(i): u64, term_at(i): u64, term_at_after(i): u64,
         last_index(): u64, last_index_after(): u64, unchanged(): u64, entry_term(e): u64,
         match_index(n): u64, match_index_after(n): u64, saved_index(): u64, config(): u64,
-        config_after(): u64, config_at(i): u64, config_index(): u64, is_config(e): bool,
+        same_voters(x, y): bool, config_at(i): u64, config_index(): u64, is_config(e): bool,
         config_in(e): u64, adjacent(x, y): bool, input(): u64, kind_of(m): Kind, sender(m): u64,
         receiver(m): u64, term_of(m): u64, prev_index(m): u64, prev_term(m): u64, end(m): u64,
         leader_commit(m): u64, entry(m, i): u64, applied_entry(i): u64, snapshot(): u64,
@@ -94,7 +94,11 @@ impl Words for &Table {
         incoming_index(): u64, incoming_index_after(): u64, incoming_length(): u64,
         incoming_length_after(): u64, is_whole(): bool, saved(): u64, saved_bytes(): u64,
         restores(): bool, restored_bytes(): u64, round(): u64, round_after(): u64, round_of(m): u64,
-        read_index(r): u64, read_index_after(r): u64, answer_index(r): u64, has_lease(): bool,;
+        read_index(r): u64, read_index_after(r): u64, answer_index(r): u64, promise_of(m): u64,
+            promise(): u64, promise_after(): u64, waits(): bool, waits_after(): bool, restarts_wait(): bool,
+            wait_ends(): bool, claims_transfer(m): bool, previous(k): u64, now(): u64, round_start(): u64,
+            round_start_after(): u64, promised(n): u64, promised_after(n): u64, may_lease(): bool,
+            may_lease_after(): bool, lease_end(): u64, lease_end_after(): u64, lease_from(k, span): u64,;
         sets:
         votes, votes_after, matched_after, sent, applied, confirmed, confirmed_after, in_round,
         in_round_after, logged, logged_after, answered,

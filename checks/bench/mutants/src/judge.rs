@@ -61,7 +61,7 @@ pub enum Ending {
     Incomplete,
     /// The search itself failed.
     Error,
-    /// The mutant makes the search endless. The report names the action that goes on for ever.
+    /// The mutant makes the search endless. The report names the field that grows.
     Endless,
     /// The search never reached a situation that the check requires to be reachable.
     Vacuous,
@@ -234,20 +234,20 @@ fn ending(report: &Value) -> (Ending, String) {
     let violated = failed().find(|property| property["kind"] != "sometimes");
 
     let reported = serde_json::from_value(report["verdict"].clone()).unwrap_or(Ending::Error);
-    let verdict = if reported == Ending::Incomplete && violated.is_some() {
+    let verdict = if report["is_endless"] == true {
         Ending::Endless
     } else {
         reported
     };
 
     let reason = match verdict {
-        Ending::Violated | Ending::Endless => violated.map(|property| &property["name"]),
+        Ending::Violated => violated.map(|property| &property["name"]),
         Ending::Vacuous => {
             let never_taken = list("actions").find(|action| action["taken"] == 0);
             let unreached = failed().next().or(never_taken);
             unreached.map(|unreached| &unreached["name"])
         }
-        Ending::Incomplete => report.get("limit"),
+        Ending::Incomplete | Ending::Endless => report.get("limit"),
         Ending::Verified | Ending::Error => report.get("error"),
     };
     let reason = reason.and_then(Value::as_str).unwrap_or_default();

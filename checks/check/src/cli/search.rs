@@ -12,7 +12,7 @@ use raftlab_units::Failure;
 use super::{Choices, SWITCH, one_of};
 use crate::commands::{invalid, read};
 
-const ENGINES: Choices<Engine> = &[
+pub(super) const ENGINES: Choices<Engine> = &[
     (
         "explorer",
         Engine::Explorer,
@@ -123,7 +123,7 @@ pub struct EngineArgs {
     #[arg(long, conflicts_with = "fingerprints")]
     pub exact: bool,
     /// Recognize visited states by 64-bit fingerprints. This takes less memory, but can miss a state, so the report gives
-    /// the probability of that. This is the default in the deep and long tiers
+    /// the probability of that. This is the default in the deep tier
     #[arg(long)]
     pub fingerprints: bool,
     /// Seed of the fingerprints: searches with different seeds miss different states. Implies --fingerprints
@@ -198,7 +198,7 @@ impl SearchArgs {
 
     /// Fails if a flag cannot take effect: it needs the explorer as the engine, a run of only one world, or an existing
     /// directory. Ignoring the flag would make the result misleading.
-    fn check_flags(&self, worlds: usize) -> Result<(), Failure> {
+    pub(super) fn check_flags(&self, worlds: usize) -> Result<(), Failure> {
         let first_given = |flags: &[(&'static str, bool)]| {
             flags
                 .iter()

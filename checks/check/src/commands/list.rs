@@ -1,10 +1,6 @@
-//! `check list`: lists the checks, rules, properties and witnesses, and where features meet.
-
-use std::cmp::Ordering;
-use std::fmt::Write;
+//! `check list`: lists the checks, rules, properties and witnesses.
 
 use comfy_table::{ColumnConstraint, Table, Width, presets};
-use raftlab_checker::catalogue::matrix::{self, FEATURES, SIZES};
 use raftlab_checker::catalogue::{CHECKS, Check};
 use raftlab_checker::gallery;
 use raftlab_cli::WriteOut;
@@ -38,13 +34,11 @@ pub(super) fn list(what: Listed, context: &Context) {
         Listed::Rules => rules(),
         Listed::Properties => properties(),
         Listed::Witnesses => witnesses(),
-        Listed::Matrix => feature_pairs(),
     };
 
     let text = match common.write_out {
         WriteOut::Json => format!("{:#}\n", list.json()),
         WriteOut::Simple => list.rows.iter().map(|row| row.join("\t") + "\n").collect(),
-        WriteOut::Table if is_short && what == Listed::Matrix => grid(),
         WriteOut::Table => format!("{}\n", list.table()),
     };
     console.print(&text);
@@ -58,12 +52,11 @@ pub(super) fn list(what: Listed, context: &Context) {
 fn hint(what: Listed) -> &'static str {
     match what {
         Listed::Checks => {
-            "`check run NAME` runs one of them. See also: check list rules, properties, witnesses, matrix"
+            "`check run NAME` runs one of them. See also: check list rules, properties, witnesses"
         }
         Listed::Rules => "`check weaken NAME` disables one of them and shows what breaks",
         Listed::Properties => "every check tests these properties in every state",
         Listed::Witnesses => "if a check misses one of its witnesses, its verdict is VACUOUS",
-        Listed::Matrix => "`check run features --world N` explores the world with this number",
     }
 }
 
@@ -126,11 +119,7 @@ fn checks() -> List {
 fn worlds() -> List {
     let mut list = List::new(&["check", "tier", "world", "bounds", "liveness", "about"]);
     for check in CHECKS.iter() {
-        let tiers = [
-            ("quick", check.quick),
-            ("deep", check.deep),
-            ("long", check.long),
-        ];
+        let tiers = [("quick", check.quick), ("deep", check.deep)];
 
         for (tier, scopes) in tiers {
             for (number, scope) in (1_usize..).zip(scopes) {
@@ -200,69 +189,4 @@ fn witnesses() -> List {
         list.push(&[witness.name, &checks.join(", ")]);
     }
     list
-}
-
-fn feature_pairs() -> List {
-    let mut list = List::new(&["feature", "with", "worlds"]);
-    for (feature, cells) in FEATURES.iter().zip(matrix::cells()) {
-        for cell in cells {
-            let numbers: Vec<_> = cell.worlds.iter().map(ToString::to_string).collect();
-            let worlds = numbers.join(", ");
-            list.push(&[feature.name, &cell.with, cell.why_empty.unwrap_or(&worlds)]);
-        }
-    }
-    list
-}
-
-/// Returns the matrix as a grid. A cell has the number of its first world, or a footnote that says why it has none.
-fn grid() -> String {
-    // There is a column for each size of cluster, and then one for each feature, which is named by a letter.
-    let letter = |index: usize| char::from(b'a' + u8::try_from(index).unwrap_or_default());
-    let sizes = SIZES.iter().map(|size| format!("{size:>4}"));
-    // A row has cells only for earlier features, so the last feature needs no column.
-    let letters = (0..FEATURES.len() - 1).map(|index| format!("{:>3}", letter(index)));
-    let head: String = sizes.chain(["  ".to_string()]).chain(letters).collect();
-    let mut lines = vec![
-        format!("{:18}{:17}with feature", "", "servers"),
-        format!("{:15}{head}", ""),
-    ];
-
-    let mut footnotes = Vec::new();
-    for (index, (feature, cells)) in FEATURES.iter().zip(matrix::cells()).enumerate() {
-        let mut line = format!("{} {:13}", letter(index), feature.name);
-        for (column, cell) in cells.into_iter().enumerate() {
-            let text = match cell.why_empty {
-                Some(why) => footnote_mark(&mut footnotes, why),
-                None => cell
-                    .worlds
-                    .first()
-                    .map(ToString::to_string)
-                    .unwrap_or_default(),
-            };
-            // The first column of the features is wider, because it includes the gap after the sizes.
-            let width = match column.cmp(&SIZES.len()) {
-                Ordering::Less => 4,
-                Ordering::Equal => 5,
-                Ordering::Greater => 3,
-            };
-            let _ = write!(line, "{text:>width$}");
-        }
-        lines.push(line);
-    }
-
-    lines.push(String::new());
-    for (stars, why) in (1..).zip(footnotes) {
-        lines.push(format!("{:3}{why}", "*".repeat(stars)));
-    }
-    lines.join("\n") + "\n"
-}
-
-/// Returns the stars that refer to the footnote with this text, which is added if it is new.
-fn footnote_mark<'a>(footnotes: &mut Vec<&'a str>, text: &'a str) -> String {
-    let known = footnotes.iter().position(|known| *known == text);
-    let index = known.unwrap_or(footnotes.len());
-    if known.is_none() {
-        footnotes.push(text);
-    }
-    "*".repeat(index + 1)
 }

@@ -28,7 +28,7 @@ const MEANING: &str = "the obligations are proved to suffice for any number of s
 code    meets the obligations within the local bounds of `check steps`, and is not itself proved
 trusts  the solver, the assumptions in model/spec/PROOF.md, the translation of the obligations and of the core's state, and that \
 a state machine can read back the bytes that it has saved
-reads   the obligations for ReadIndex and leases are only checked against the code, and not proved to suffice
+clocks  reads from a lease are safe only if clocks run through pauses, and drift apart by no more than is configured
 absent  liveness is not covered";
 
 const PROOF_FAILS: &str = "the proof fails. This is a counterexample to induction: its first state satisfies the invariant, \
@@ -147,25 +147,8 @@ fn obligation_named(name: &str) -> Result<&'static ProofObligation, Failure> {
     let obligation = ProofObligation::named(name).or(OBLIGATIONS
         .iter()
         .find(|obligation| obligation.guards.contains(&name)));
-    let obligation = obligation.ok_or_else(|| {
-        unknown_name(
-            "proof obligation",
-            name,
-            OBLIGATIONS.iter().map(|obligation| obligation.name),
-        )
-    })?;
-
-    if !obligation.is_proved {
-        let advice = match obligation.guards.first() {
-            Some(guard) => format!("check steps --without {guard}"),
-            None => "check steps".to_string(),
-        };
-        return Err(Failure::usage(format!(
-            "`{}` is an obligation for reads, which the proof does not cover: try `{advice}`",
-            obligation.name
-        )));
-    }
-    Ok(obligation)
+    let known = OBLIGATIONS.iter().map(|obligation| obligation.name);
+    obligation.ok_or_else(|| unknown_name("proof obligation", name, known))
 }
 
 /// Returns the failure for a mistake in the obligations or in the proof.
@@ -260,6 +243,7 @@ fn counterexample<'p>(
             .map(|(statement, _)| statement);
         let values = Values {
             specification: proof.specification(),
+            shows_reads: broken.is_some_and(|statement| proof.is_in_topic(statement, "reads")),
             by_expression: wanted.into_iter().zip(values).collect(),
         };
 

@@ -1,10 +1,13 @@
-//! `check` and `check run`: explores the worlds of the catalogue.
+//! `check` and `check run`: explores the worlds of the catalogue. A run of all checks also tests one server, and finds
+//! a counterexample of each main property.
 
 use std::path::PathBuf;
-use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Instant;
 
 use raftlab_checker::catalogue::{self, CHECKS, Check, Tier};
+use raftlab_checker::main_properties::{MAIN_PROPERTIES, MainProperty};
+use raftlab_checker::one_server::{Ending, ServerCheck, ServerResult};
 use raftlab_checker::search::{Engine, INTERRUPTED, Plan, Violation, search};
 use raftlab_checker::trace::{NO_RULE, Trace};
 use raftlab_cli::WriteOut;
@@ -12,18 +15,17 @@ use raftlab_cli::console::fit;
 use raftlab_cli::rundir::RunDir;
 use raftlab_explorer::{Mode, Progress};
 use raftlab_model::Setup;
-use raftlab_units::format::{float, grouped};
 use raftlab_units::{Failure, Verdict, exit};
 use raftlab_viewer::{BYTES_MAX, page_within};
 use rayon::prelude::*;
 
 use super::Context;
-use super::steps::{self, Output, RowReport};
 use crate::cli::{BoundsArgs, RunArgs};
-use crate::report::{ONE_SERVER, Suite, WorldReport, describe, mark};
+use crate::report::{Refutation, Suite, WorldReport, describe, one_server};
 
-/// Maximum number of worlds that are searched before their results are printed.
-const OVERLAP_MAX: usize = 20;
+/// Number of states after which the search of a quick world stops, unless a flag sets another limit or other bounds. It
+/// is far more than any of them has, so only a field without a bound gets that far.
+const QUICK_STATES_MAX: u64 = 20_000_000;
 
 /// One world to explore.
 struct Task {
@@ -31,100 +33,188 @@ struct Task {
     /// Position in the check's list of worlds, counted from 1.
     world: usize,
     setup: Setup,
-    /// True if the search is known to need little memory.
-    is_small: bool,
+}
+
+/// One piece of work of a run.
+enum Job {
+    Server(ServerCheck),
+    Refute(&'static MainProperty),
+    World(Box<Task>),
+}
+
+/// The result of a [`Job`].
+enum Done {
+    Server(ServerResult),
+    Refute(Refutation),
+    World(WorldReport),
+}
+
+/// The result of a check that can end a run.
+pub(super) trait Outcome {
+    fn verdict(&self) -> Verdict;
+
+    /// Returns whether a field has grown without end.
+    fn is_endless(&self) -> bool;
 }
 
 /// Everything that the searches of one command share.
 struct Run<'a> {
     context: &'a Context,
+    tier: Tier,
     plan: Plan,
     dir: RunDir,
-    /// True to print one line per check, and details only for problems.
+    /// True to print details only for problems.
     is_brief: bool,
-    /// True to search several small worlds at once. Each keeps only one thread busy.
-    overlaps: bool,
+    /// Number of jobs that have started, and of all.
+    started: AtomicUsize,
+    jobs: usize,
 }
 
-/// Runs all checks in their quick worlds.
+/// Runs all checks of the quick tier.
 pub(super) fn suite(context: &Context) -> Result<u8, Failure> {
-    let checks = CHECKS.len();
-    let worlds = CHECKS.iter().flat_map(|check| check.quick).count();
-    let welcome = format!(
-        "Exploring every state that small Raft clusters can reach: {checks} checks, {worlds} worlds.\n\
-         A world is a cluster with limits, such as 3 servers, 2 terms and 1 crash.\n\
-         This takes two to four minutes. Ctrl-C stops and shows the results so far.\n\n"
-    );
-    context.print(WriteOut::Table, &welcome);
+    let welcome = "Checking the Raft core: first one server, then every state of small clusters.\n\
+                   This takes up to a minute on two cores. Ctrl-C shows the results so far.\n\n";
+    context.print(WriteOut::Table, welcome);
 
     let args = RunArgs {
         check: "all".into(),
         ..RunArgs::default()
     };
-    let exit = run(&args, context)?;
-
-    context
-        .console
-        .note("next    `check weaken persist-vote` disables a rule, and shows what breaks");
-    Ok(exit)
+    run(&args, context)
 }
 
 /// Runs one check or all of them, optionally with other bounds.
 pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
-    let Context {
-        common, console, ..
-    } = context;
     let tasks = tasks(args)?;
     for task in &tasks {
         context.warn_if_trivial(&task.setup.bounds);
     }
-    let plan = plan(args, context.seed, tasks.len())?;
+    let mut plan = plan(args, context.seed, tasks.len())?;
+    let is_brief = tasks.len() > 1 && context.common.verbose == 0;
 
-    // Only the explorer has a brief output: stateright's engines search several worlds at once, which would mix up its
-    // lines.
-    let is_brief = tasks.len() > 1 && common.verbose == 0 && plan.engine == Engine::Explorer;
+    // One server and the counterexamples have bounds of their own, so they join only a run of everything.
+    let has_own_bounds = args.bounds == BoundsArgs::default();
+    let is_whole = args.check == "all"
+        && args.world.is_none()
+        && has_own_bounds
+        && plan.engine == Engine::Explorer;
+    let mut jobs = Vec::new();
+    if is_whole {
+        jobs.extend(ServerCheck::all(args.tier).into_iter().map(Job::Server));
+        jobs.extend(MAIN_PROPERTIES.iter().map(Job::Refute));
+    }
+    let small_jobs = jobs.len();
+    jobs.extend(tasks.into_iter().map(|task| Job::World(task.into())));
+
+    // Small worlds keep only one thread busy, so several are searched at once. So are all worlds of stateright's engines.
+    // A large world gets all threads, and all memory.
+    let is_small = args.tier == Tier::Quick && has_own_bounds;
+    let has_resources = args.search.threads.is_some() || args.search.common.max_memory.is_some();
     let overlaps =
-        is_brief && args.search.threads.is_none() && args.search.common.max_memory.is_none();
+        jobs.len() > 1 && (plan.engine != Engine::Explorer || (is_small && !has_resources));
+    if overlaps && plan.engine == Engine::Explorer {
+        plan.threads = 1;
+    }
+
     let run = Run {
         context,
+        tier: args.tier,
         plan,
-        dir: RunDir::create(common.out.as_deref(), "run")?,
+        dir: RunDir::create(context.common.out.as_deref(), "run")?,
         is_brief,
-        overlaps,
+        started: AtomicUsize::new(0),
+        jobs: jobs.len(),
     };
     let start = Instant::now();
+    let (together, alone) = jobs.split_at(if overlaps { jobs.len() } else { small_jobs });
+    let mut done = run_until_decided(together, true, |job| run.carry_out(job, is_small))?;
+    done.extend(run_until_decided(alone, false, |job| {
+        run.carry_out(job, is_small)
+    })?);
 
-    // `check steps` has bounds of its own, so it joins only a run of everything with the default bounds.
-    let is_whole =
-        args.check == "all" && args.world.is_none() && args.bounds == BoundsArgs::default();
-    let includes_steps = is_whole && run.plan.engine == Engine::Explorer;
-    let (worlds, rows) = if includes_steps {
-        run.explore_with_rows(&tasks, args.tier)?
-    } else {
-        (run.explore_all(&tasks)?, Vec::new())
-    };
-
-    let suite = Suite {
-        worlds,
-        rows,
-        seconds: start.elapsed().as_secs_f64(),
-    };
-    let page = run.dir.write("index.html", &suite.page())?;
-    if tasks.len() > 1 {
-        let table = if common.verbose > 0 {
-            suite.table()
-        } else {
-            String::new()
-        };
-        context.print(WriteOut::Table, &(table + &suite.summary(console)));
-    }
-    console.note(&format!("report  {}", page.display()));
+    let suite = run.collect(done, start);
+    run.print(&suite, is_whole)?;
     context.finish_allowing(
         &run.dir,
         suite.json(&run.plan),
         suite.verdict(),
         args.search.allow_incomplete,
     )
+}
+
+/// Runs the jobs, in parallel if they may overlap, and returns their results in the order of the jobs.
+///
+/// The first violation, or field without a bound, stops all other jobs. Only its own result and those of the jobs that had
+/// ended are returned. After Ctrl-C, the jobs that have not started are left out.
+pub(super) fn run_until_decided<J: Sync, R: Outcome + Send>(
+    jobs: &[J],
+    may_overlap: bool,
+    run: impl Fn(&J) -> Result<R, Failure> + Sync,
+) -> Result<Vec<R>, Failure> {
+    let decides = |result: &R| result.verdict() == Verdict::Violated || result.is_endless();
+    let attempt = |(position, job)| {
+        if INTERRUPTED.load(Ordering::Relaxed) {
+            return None;
+        }
+
+        let result = run(job);
+        if result.as_ref().map_or(true, decides) {
+            INTERRUPTED.store(true, Ordering::Relaxed);
+        }
+        Some(result.map(|result| (position, result)))
+    };
+
+    // `par_bridge` starts the jobs in their order, so those that find most come first.
+    let numbered = jobs.iter().enumerate();
+    let mut results: Vec<(usize, R)> = if may_overlap {
+        numbered
+            .par_bridge()
+            .filter_map(attempt)
+            .collect::<Result<_, _>>()?
+    } else {
+        numbered.filter_map(attempt).collect::<Result<_, _>>()?
+    };
+    results.sort_by_key(|(position, _)| *position);
+
+    // If several jobs have ended the run at once, a violation says more than growth does.
+    let violation = results
+        .iter()
+        .find(|(_, result)| result.verdict() == Verdict::Violated);
+    let decisive = violation.or(results.iter().find(|(_, result)| result.is_endless()));
+    if let Some(&(decisive, _)) = decisive {
+        results.retain(|(position, result)| {
+            *position == decisive || result.verdict() == Verdict::Verified
+        });
+    }
+    Ok(results.into_iter().map(|(_, result)| result).collect())
+}
+
+impl Outcome for ServerResult {
+    fn verdict(&self) -> Verdict {
+        ServerResult::verdict(self)
+    }
+
+    fn is_endless(&self) -> bool {
+        matches!(self.ending, Ending::Endless(_))
+    }
+}
+
+impl Outcome for Done {
+    fn verdict(&self) -> Verdict {
+        match self {
+            Done::Server(result) => result.verdict(),
+            Done::Refute(refutation) => refutation.verdict(),
+            Done::World(report) => report.verdict(),
+        }
+    }
+
+    fn is_endless(&self) -> bool {
+        match self {
+            Done::Server(result) => result.is_endless(),
+            Done::Refute(_) => false,
+            Done::World(report) => report.result.as_ref().is_ok_and(|result| result.is_endless),
+        }
+    }
 }
 
 /// Returns the plan for searching this number of worlds.
@@ -136,7 +226,7 @@ fn plan(args: &RunArgs, seed: u64, worlds: usize) -> Result<Plan, Failure> {
     }
 
     let mut plan = args.search.plan(seed, worlds)?;
-    // Beyond the quick tier, fingerprints are the default: with whole states, the largest deep world needs 4.5 GiB.
+    // In the deep tier, fingerprints are the default, because they take far less memory.
     if args.tier != Tier::Quick && !args.search.common.exact && plan.mode == Mode::Exact {
         plan.mode = Mode::Fingerprints { seed: 0 };
     }
@@ -162,10 +252,6 @@ fn tasks(args: &RunArgs) -> Result<Vec<Task>, Failure> {
             check.world(args.tier, first_world)?;
         }
 
-        let has_small_worlds =
-            args.tier == Tier::Quick || (args.tier == Tier::Deep && check.is_generated());
-        let is_small = has_small_worlds && args.bounds == BoundsArgs::default();
-
         let mut seen = Vec::new();
         for (world, scope) in (1..).zip(check.scopes(args.tier)) {
             if args.world.is_some_and(|wanted| wanted != world) {
@@ -185,135 +271,64 @@ fn tasks(args: &RunArgs) -> Result<Vec<Task>, Failure> {
                     bounds,
                     ..scope.setup()
                 },
-                is_small,
             });
         }
     }
     Ok(tasks)
 }
 
-/// Returns the end of a progress line, with an estimate from the time that the worlds so far took.
-fn time_left(elapsed: Duration, done: u64, all: u64) -> String {
-    if done < 5 {
-        return String::new();
-    }
-    let seconds = elapsed.as_secs_f64() / float(done) * float(all - done);
-    format!(" · about {seconds:.0} s left")
-}
-
 impl Run<'_> {
-    /// Explores the worlds, and searches the rows of `check steps`.
-    fn explore_with_rows(
-        &self,
-        tasks: &[Task],
-        tier: Tier,
-    ) -> Result<(Vec<WorldReport>, Vec<RowReport>), Failure> {
-        let output = if self.is_brief {
-            Output::Brief(self.context)
-        } else {
-            Output::Full(self.context)
-        };
-        let (worlds, rows) = if self.overlaps && tier == Tier::Quick {
-            self.explore_beside_rows(tasks, output)?
-        } else {
-            let worlds = self.explore_all(tasks)?;
-            (worlds, steps::search(tier, None, &self.plan, output)?)
-        };
-
-        self.print_check("steps", ONE_SERVER, RowReport::worst(&rows));
-        Ok((worlds, rows))
-    }
-
-    /// Explores the worlds while one more thread searches the quick rows of `check steps`. That saves time, because the
-    /// search of each world leaves a core idle for a while.
-    fn explore_beside_rows(
-        &self,
-        tasks: &[Task],
-        output: Output,
-    ) -> Result<(Vec<WorldReport>, Vec<RowReport>), Failure> {
-        let plan = Plan {
+    /// Carries out one job. `is_small` is true for the worlds of the quick tier with their own bounds.
+    fn carry_out(&self, job: &Job, is_small: bool) -> Result<Done, Failure> {
+        let number = self.started.fetch_add(1, Ordering::Relaxed) + 1;
+        let position = format!("{number} of {}", self.jobs);
+        let console = &self.context.console;
+        let on_one_thread = Plan {
             threads: 1,
             ..self.plan.clone()
         };
-        std::thread::scope(|scope| {
-            let searching = scope.spawn(|| steps::search(Tier::Quick, None, &plan, Output::Silent));
-            let worlds = self.explore_all(tasks)?;
 
-            let rows = searching
-                .join()
-                .expect("the search catches panics of the core")?;
-            for row in &rows {
-                output.row(row);
+        match job {
+            Job::Server(check) => {
+                console.progress(|| format!("{position} · one server · {check}"));
+                check.run(None, &on_one_thread).map(Done::Server)
             }
-            Ok((worlds, rows))
-        })
-    }
+            Job::Refute(property) => {
+                console.progress(|| format!("{position} · without {}", property.rule));
 
-    fn explore_all(&self, tasks: &[Task]) -> Result<Vec<WorldReport>, Failure> {
-        // The explorer uses all cores for each world, so it takes the worlds in order. stateright's engines gain little
-        // from a second thread, so they search several worlds in parallel.
-        if self.plan.engine == Engine::Explorer {
-            return self.explore_in_order(tasks);
-        }
-
-        let explore = |task: &Task| {
-            let report = self.explore(task, task.check.name)?;
-            self.print(&report);
-            Ok(report)
-        };
-        tasks.par_iter().map(explore).collect()
-    }
-
-    /// Explores one check after another, and prints the results in order.
-    fn explore_in_order(&self, tasks: &[Task]) -> Result<Vec<WorldReport>, Failure> {
-        let start = Instant::now();
-        let all = tasks.len() as u64;
-        let mut reports = Vec::new();
-
-        // Large worlds differ so much in size that one says nothing about the time of the next.
-        let can_estimate = tasks.iter().all(|task| task.is_small);
-
-        for worlds in tasks.chunk_by(|task, next| task.check.name == next.check.name) {
-            let Check { name, explores, .. } = worlds[0].check;
-            let first_report = reports.len();
-
-            // Each search may use all memory, so several run at once only if they are known to be small.
-            let at_once = if self.overlaps && worlds[0].is_small {
-                OVERLAP_MAX
-            } else {
-                1
-            };
-            for batch in worlds.chunks(at_once) {
-                let done = reports.len() as u64;
-                let estimate = if can_estimate {
-                    time_left(start.elapsed(), done, all)
-                } else {
-                    String::new()
+                // The deep tier has time for a second opinion.
+                let engine = match self.tier {
+                    Tier::Quick => Engine::Explorer,
+                    Tier::Deep => Engine::StaterightBfs,
                 };
-                let label = format!("{} of {all} · {name}{estimate} ·", done + 1);
-                let explored = batch
-                    .par_iter()
-                    .with_max_len(1)
-                    .map(|task| self.explore(task, &label));
-                for report in explored.collect::<Result<Vec<_>, _>>()? {
-                    self.print(&report);
-                    reports.push(report);
-                }
+                let result = property.refute(&Plan {
+                    engine,
+                    ..on_one_thread
+                })?;
+                Ok(Done::Refute(Refutation {
+                    property,
+                    engine,
+                    result,
+                }))
             }
-
-            if self.is_brief {
-                self.print_check(name, explores, WorldReport::worst(&reports[first_report..]));
+            Job::World(task) => {
+                let mut plan = self.plan.clone();
+                if is_small && plan.engine == Engine::Explorer {
+                    plan.max_states.get_or_insert(QUICK_STATES_MAX);
+                }
+                self.explore(task, &plan, &position).map(Done::World)
             }
         }
-        Ok(reports)
     }
 
-    /// Explores one world. `label` starts its progress line.
-    fn explore(&self, task: &Task, label: &str) -> Result<WorldReport, Failure> {
+    /// Explores one world. `position` says which of the jobs it is.
+    fn explore(&self, task: &Task, plan: &Plan, position: &str) -> Result<WorldReport, Failure> {
         let Task { check, setup, .. } = task;
-        let result = search(check.name, setup.clone(), &self.plan, &|progress| {
-            self.show_progress(label, progress);
-        });
+        let show = |progress: &Progress| {
+            let line = || format!("{position} · {} · {}", check.name, describe(progress));
+            self.context.console.progress(line);
+        };
+        let result = search(check.name, setup.clone(), plan, &show);
 
         // An internal error becomes the verdict of this world, and the run goes on. Any other failure would also end
         // the next search, so it ends the run.
@@ -351,39 +366,73 @@ impl Run<'_> {
         self.dir.write(&format!("{stem}.trace"), &trace.to_string())
     }
 
-    fn show_progress(&self, label: &str, progress: &Progress) {
-        self.context.console.progress(|| {
-            if self.is_brief {
-                format!("{label} {} states", grouped(progress.states))
-            } else {
-                format!("{label} {}", describe(progress))
+    /// Sorts the results of the jobs, which began at `start`, by their kind.
+    fn collect(&self, done: Vec<Done>, start: Instant) -> Suite {
+        let mut suite = Suite {
+            tier: self.tier,
+            worlds: Vec::new(),
+            servers: Vec::new(),
+            refutations: Vec::new(),
+            is_cut_short: done.len() < self.jobs,
+            seconds: start.elapsed().as_secs_f64(),
+        };
+
+        for result in done {
+            match result {
+                Done::Server(result) => suite.servers.push(result),
+                Done::Refute(refutation) => suite.refutations.push(refutation),
+                Done::World(report) => suite.worlds.push(report),
             }
-        });
-    }
-
-    /// Prints the line that sums up a check.
-    fn print_check(&self, name: &str, explores: &str, verdict: Verdict) {
-        let mark = mark(verdict, &self.context.console);
-        let line = format!("{mark} {name:13}  {explores}\n");
-        self.context.print(WriteOut::Table, &fit(&line));
-    }
-
-    fn print(&self, report: &WorldReport) {
-        let Context {
-            common, console, ..
-        } = self.context;
-        // After Ctrl-C, the remaining worlds end at once. They count as incomplete, but need no output.
-        let is_problem = !matches!(report.verdict(), Verdict::Verified | Verdict::Incomplete);
-        if !self.is_brief || (is_problem && !INTERRUPTED.load(Ordering::Relaxed)) {
-            let tables = if common.verbose > 0 {
-                report.tables()
-            } else {
-                String::new()
-            };
-            let text = report.text(&self.plan, self.is_brief, console);
-            self.context
-                .print(WriteOut::Table, &format!("{text}{tables}\n"));
         }
-        self.context.print(WriteOut::Simple, &report.line());
+        suite
+    }
+
+    /// Prints the results, and saves the page. Of a whole run, only problems and the summary are printed, unless the
+    /// output is verbose.
+    fn print(&self, suite: &Suite, is_whole: bool) -> Result<(), Failure> {
+        let context = self.context;
+        let console = &context.console;
+        let show = |text: &str| context.print(WriteOut::Table, text);
+        let is_problem = |verdict| !matches!(verdict, Verdict::Verified | Verdict::Incomplete);
+
+        for result in &suite.servers {
+            if !self.is_brief || is_problem(result.verdict()) || result.is_endless() {
+                show(&one_server::text(result, console));
+            }
+            context.print(WriteOut::Simple, &one_server::line(result));
+        }
+
+        for report in &suite.worlds {
+            if !self.is_brief || is_problem(report.verdict()) {
+                show(&report.text(&self.plan, self.is_brief, console));
+                if context.common.verbose > 0 {
+                    show(&report.tables());
+                }
+                show("\n");
+            } else if !is_whole {
+                show(&report.brief(console));
+            }
+            context.print(WriteOut::Simple, &report.line());
+        }
+
+        if self.jobs > 1 {
+            if context.common.verbose > 0 {
+                show(&suite.table());
+            }
+            if context.common.verbose > 0 && is_whole {
+                show(&fit(&(suite.limits().join("\n") + "\n\n")));
+            }
+            show(&suite.summary(console));
+        }
+
+        let page = self.dir.write("index.html", &suite.page())?;
+        console.note(&format!("report  {}", page.display()));
+        if is_whole && suite.verdict() == Verdict::Verified {
+            console.note("next    check weaken one-vote-per-term   see how a property fails");
+            if self.tier == Tier::Quick {
+                console.note("        check run all --tier deep        search larger worlds");
+            }
+        }
+        Ok(())
     }
 }

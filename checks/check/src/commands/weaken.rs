@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use raftlab_checker::gallery::{self, Counterexample, Experiment};
-use raftlab_checker::search::{Plan, SearchResult, search};
+use raftlab_checker::search::{Engine, Plan, SearchResult, search};
 use raftlab_checker::trace::{NO_RULE, Trace};
 use raftlab_cli::WriteOut;
 use raftlab_cli::console::{Console, rerun, text_width};
@@ -112,15 +112,23 @@ fn run_experiments(
     context: &Context,
 ) -> Result<Vec<RuleResult>, Failure> {
     // Each thread searches the world of one rule, so each search gets an equal share of the memory limit.
-    let mut plan = args.engine.plan();
-    if let Some(bytes) = &mut plan.max_memory {
+    let mut plan = args.plan()?;
+    // stateright's engines measure the memory of the whole process instead.
+    if plan.engine == Engine::Explorer
+        && let Some(bytes) = &mut plan.max_memory
+    {
         *bytes /= rayon::current_num_threads() as u64;
     }
+
+    let with_flags = |mut setup: Setup| {
+        setup.bounds.unreduced |= args.unreduced;
+        setup
+    };
 
     // First search each world with all rules enabled, only once even if several entries have the same world.
     let worlds: BTreeMap<_, _> = entries
         .iter()
-        .map(|entry| (WorldKey::of(entry), entry.with_rule()))
+        .map(|entry| (WorldKey::of(entry), with_flags(entry.with_rule())))
         .collect();
     let with_rules: BTreeMap<_, _> = worlds
         .into_par_iter()
@@ -137,7 +145,12 @@ fn run_experiments(
     let run = |&entry: &&'static Counterexample| {
         let experiment = Experiment {
             entry,
-            without_rule: search_with_progress(entry.name, entry.setup(), &plan, context)?,
+            without_rule: search_with_progress(
+                entry.name,
+                with_flags(entry.setup()),
+                &plan,
+                context,
+            )?,
             with_rule: &with_rules[&WorldKey::of(entry)],
         };
         Ok(RuleResult {

@@ -1,8 +1,6 @@
-//! Says which features were searched with a leader that gets replaced, and which were not.
+//! The part of the page that says which pairs of features were searched with a leader that gets replaced, and which were not.
 
-use raftlab_checker::catalogue::Tier;
-use raftlab_checker::catalogue::matrix::Feature;
-use raftlab_checker::catalogue::replaced::{self, GOALS, Goal};
+use raftlab_checker::catalogue::replaced::{self, FEATURES, Feature};
 use raftlab_units::Verdict;
 use raftlab_units::format::grouped;
 use raftlab_viewer::overview::Part;
@@ -19,38 +17,6 @@ fn verified<'w>(worlds: &'w [WorldReport], bounds: &str) -> Option<&'w WorldRepo
     matching.find(|world| world.verdict() == Verdict::Verified)
 }
 
-/// Returns the lines below a verdict. A goal counts only if each of its worlds is verified with its own bounds.
-pub(super) fn lines(worlds: &[WorldReport]) -> Vec<String> {
-    let is_covered = |goal: &&Goal| {
-        goal.scopes
-            .iter()
-            .all(|scope| verified(worlds, scope.bounds).is_some())
-    };
-    let (covered, left_out): (Vec<_>, Vec<_>) = GOALS.iter().partition(is_covered);
-    if covered.is_empty() {
-        return Vec::new();
-    }
-
-    let covered: Vec<_> = covered.iter().map(|goal| goal.words).collect();
-    let mut lines = vec![format!(
-        "covers  three servers, two terms and a command, while a stable leader is replaced and still believes that it \
-         leads: {}",
-        covered.join("; ")
-    )];
-
-    for (tier, flag) in [(Tier::Quick, ""), (Tier::Deep, " --tier deep")] {
-        let of_tier = left_out.iter().filter(|goal| goal.tier == tier);
-        let missing: Vec<_> = of_tier.map(|goal| goal.words).collect();
-        if !missing.is_empty() {
-            lines.push(format!(
-                "lacks   {}. `check run replaced{flag}` searches those",
-                missing.join("; ")
-            ));
-        }
-    }
-    lines
-}
-
 /// Returns the part of the page with the size of each pair's world, unless these worlds have no such pair.
 pub(super) fn matrix(worlds: &[WorldReport]) -> Option<Part> {
     let is_of_check = |world: &WorldReport| world.check.name == replaced::NAME;
@@ -58,7 +24,7 @@ pub(super) fn matrix(worlds: &[WorldReport]) -> Option<Part> {
         return None;
     }
 
-    let features = replaced::features();
+    let features = FEATURES;
     let cell = |first: &Feature, second: &Feature| {
         let Some(bounds) = replaced::bounds_of_pair(first, second) else {
             return String::new();

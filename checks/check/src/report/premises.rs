@@ -54,7 +54,6 @@ pub(super) fn lines(verdict: Verdict, results: &[&SearchResult]) -> Vec<String> 
 /// Returns the label of the line for an assumption of these searches, and its text.
 fn describe(assumption: Assumption, results: &[&SearchResult]) -> (&'static str, String) {
     let sampled = |text: &str| ("sampled", text.to_string());
-    let assumed = |text: &str| ("assumed", text.to_string());
 
     match assumption {
         Assumption::TermOrder => {
@@ -73,9 +72,20 @@ fn describe(assumption: Assumption, results: &[&SearchResult]) -> (&'static str,
         Assumption::EventsWait => sampled(
             "a follower's events can wait for its disk: tested one at a time, not several in one write",
         ),
-        Assumption::NoReturn => assumed("no removed server is added again"),
+        Assumption::NoReturn | Assumption::RetriesTogether => (
+            "assumed",
+            untested(assumption).unwrap_or_default().to_string(),
+        ),
+    }
+}
+
+/// Returns the text of an assumption that is not tested at all. Returns `None` for one that is tested on a sample.
+pub(super) fn untested(assumption: Assumption) -> Option<&'static str> {
+    match assumption {
+        Assumption::NoReturn => Some("no removed server is added again"),
         Assumption::RetriesTogether => {
-            assumed("a leader retries all its followers at the same moment")
+            Some("a leader retries all its followers at the same moment")
         }
+        Assumption::TermOrder | Assumption::Symmetry | Assumption::EventsWait => None,
     }
 }

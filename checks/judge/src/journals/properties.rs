@@ -83,7 +83,6 @@ pub fn when(property: &Property) -> When {
         Check::NoPanic => When::Replay,
         Check::Core(_) if WHOLE_LOG.contains(&property.name) => When::Never(CORE_STEPS),
         Check::Core(_) => When::CoreStep,
-        Check::NoGrowth => When::Never("it is about the bounds of a search"),
         Check::Liveness(_) => When::Never("a liveness property: it needs a period without faults"),
     }
 }

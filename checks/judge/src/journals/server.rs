@@ -271,7 +271,7 @@ impl ReplayedServer {
             if let Some(checks) = checks {
                 let core_step = CoreStep {
                     scan: Some(&self.config_scan),
-                    ..CoreStep::new(Some((&self.before, &step.input)), raft, effects)
+                    ..CoreStep::new(Some((&self.before, &step.input)), step.now, raft, effects)
                 };
                 checks.check_core_step(&core_step);
                 self.produced

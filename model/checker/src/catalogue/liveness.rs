@@ -1,6 +1,7 @@
 //! Names of the liveness properties, for the tables of worlds.
 
 pub const LEADER_EMERGES: &str = "a leader emerges";
+pub const FOLLOWERS_CATCH_UP: &str = "each follower catches up";
 pub const MAJORITY_SUFFICES: &str = "a majority suffices";
 pub const MAJORITY_SUFFICES_WITHOUT_N1: &str = "a majority suffices without n1";
 pub const CUT_OFF_SERVER_CATCHES_UP: &str = "a server that was cut off catches up";

@@ -57,6 +57,7 @@ impl Experiment<'_> {
             let value = match key.as_str() {
                 "rule" => format!("{name}  {section}: {statement}"),
                 "violates" => format!("{property}{earlier_violation}"),
+                "bounds" => self.without_rule.setup.bounds.to_string(),
                 "found" | "rule on" => continue,
                 _ => value.clone(),
             };

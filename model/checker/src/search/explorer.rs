@@ -12,7 +12,7 @@ use raftlab_units::Failure;
 use stateright::actor::Envelope;
 use tracing::warn;
 
-use super::{INTERRUPTED, Plan, SearchResult, Violation, Watch, failed};
+use super::{Plan, SearchResult, Violation, Watch, failed};
 use crate::execution::Execution;
 
 /// Time between two checkpoints, unless the plan has its own.
@@ -131,6 +131,7 @@ fn conclude(
     // Reductions distort the depths, so a search without them may find a shorter execution.
     if let Some((path, _)) = first
         && report.reductions.any()
+        && !plan.takes_any_violation
     {
         let unreduced = search(setup.clone(), &shortening(plan, path.len()), watch)?;
         if unreduced.violation.is_some() {
@@ -158,6 +159,7 @@ fn conclude(
     Ok(SearchResult {
         setup,
         report,
+        is_endless: false,
         violation,
         witnesses,
     })
@@ -232,26 +234,12 @@ fn planned<'a>(model: &'a RaftModel, plan: &'a Plan) -> Explorer<'a, RaftModel> 
     } else {
         plan.reductions
     };
-    let mut explorer = explore(model)
-        .threads(plan.threads.max(1))
+    let mut explorer = plan
+        .limit(explore(model))
         .mode(plan.mode)
         .reductions(reductions)
         .symmetry(symmetry)
-        .interrupt(plan.interrupt.as_deref().unwrap_or(&INTERRUPTED))
         .model_id(model_id(model.setup()));
-
-    if let Some(states) = plan.max_states {
-        explorer = explorer.max_states(states);
-    }
-    if let Some(depth) = plan.max_depth {
-        explorer = explorer.max_depth(depth);
-    }
-    if let Some(timeout) = plan.timeout {
-        explorer = explorer.timeout(timeout);
-    }
-    if let Some(bytes) = plan.max_memory {
-        explorer = explorer.max_memory(usize::try_from(bytes).unwrap_or(usize::MAX));
-    }
 
     if let Some(dir) = &plan.checkpoint {
         explorer = explorer.checkpoint(dir, plan.checkpoint_every.unwrap_or(CHECKPOINT_EVERY));

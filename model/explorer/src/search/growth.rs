@@ -8,7 +8,6 @@ use std::fmt::Debug;
 
 use crate::api::error::Error;
 use crate::api::growth::Growth;
-use crate::search::path::Hop;
 
 /// Maximum number of fields that are reported.
 const FIELDS_MAX: usize = 3;
@@ -27,8 +26,24 @@ enum Measure {
 /// Function that gets a position on a path, and the name and value of a part of the state there.
 type Visitor<'a> = &'a mut dyn FnMut(usize, &str, &dyn Debug);
 
+/// Returns up to three fields that rise in each third of a sequence of values, such as the states of a long execution.
+/// The names of the fields come from `Debug`, and start with `name`. The fastest one comes first.
+pub fn growing_fields<T: Debug>(name: &str, values: Vec<T>) -> Vec<Growth> {
+    if values.is_empty() {
+        return Vec::new();
+    }
+
+    let growing = find(&[values], |values, visit| {
+        for (position, value) in values.iter().enumerate() {
+            visit(position, name, value);
+        }
+        Ok(())
+    });
+    growing.unwrap_or_default()
+}
+
 /// Returns the fields that grow most along these paths. `follow` calls its visitor for the states of a path.
-pub(crate) fn find(
+pub(crate) fn find<Hop>(
     paths: &[Vec<Hop>],
     follow: impl Fn(&[Hop], Visitor) -> Result<(), Error>,
 ) -> Result<Vec<Growth>, Error> {

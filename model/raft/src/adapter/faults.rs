@@ -106,7 +106,7 @@ impl Reaction<'_> {
         let mut started_timers = Vec::new();
         self.server.driver =
             Driver::start_observed(config, disk, options, Time(0), |raft, effects| {
-                let step = CoreStep::new(None, raft, effects);
+                let step = CoreStep::new(None, Time(0), raft, effects);
                 self.violation = property::broken_interface(actor.focus, &step);
                 started_timers.clone_from(&effects.restart);
             });

@@ -2,7 +2,6 @@
 //! network and state machine. The order of all this is the driver's, as in real servers.
 
 use std::convert::Infallible;
-use std::fmt;
 
 use raftlab_core::{
     Apply, Batch, Body, Effects, Index, Input, Message, NodeId, Output, Payload, Raft, ReadId,
@@ -31,7 +30,7 @@ pub(super) struct Reaction<'a> {
     inputs: u32,
     /// Messages that the driver held before this step, or got in it. `None` if they are not recorded.
     owed: Option<Messages>,
-    /// First violation found during this step: a broken contract between core and host, or endless growth.
+    /// First violation of the contract between core and host during this step.
     pub(super) violation: Option<StepViolation>,
 }
 
@@ -269,9 +268,12 @@ impl<'a> Reaction<'a> {
 
     /// Passes `input` to the driver, with the time that the host believes it is, and checks the step of the core.
     pub(super) fn step(&mut self, input: Input) {
-        if self.is_endless(&input) {
-            return;
-        }
+        self.inputs += 1;
+        assert!(
+            self.inputs <= INPUTS_MAX,
+            "an event at {} never ends: {input:?}",
+            self.server.raft()
+        );
 
         let actor = self.actor;
         let now = self.now();
@@ -285,7 +287,7 @@ impl<'a> Reaction<'a> {
         self.server
             .driver
             .step_observed(now, input, |raft, effects| {
-                let step = CoreStep::new(Some((&before, &input_copy)), raft, effects);
+                let step = CoreStep::new(Some((&before, &input_copy)), now, raft, effects);
                 if self.violation.is_none() {
                     self.violation = property::broken_interface(actor.focus, &step);
                 }
@@ -323,33 +325,13 @@ impl<'a> Reaction<'a> {
             self.server.clock.due = self.server.clock.now.saturating_add(ticks);
         }
     }
-
-    /// Counts one more core input for this event. Returns whether there were so many that only an endless repetition can
-    /// explain it, which is then a violation of [`NO_GROWTH`](property::NO_GROWTH).
-    fn is_endless(&mut self, what: &dyn fmt::Debug) -> bool {
-        self.inputs += 1;
-        if self.inputs > INPUTS_MAX {
-            let raft = self.server.raft();
-            self.report_growth(format!("an event at {raft} never ends: {what:?}"));
-        }
-        self.inputs > INPUTS_MAX
-    }
-
-    fn report_growth(&mut self, why: String) {
-        if self.actor.checks_growth() {
-            self.violation.get_or_insert(StepViolation {
-                property: property::NO_GROWTH,
-                why,
-            });
-        }
-    }
 }
 
 /// The driver's output.
 impl Reaction<'_> {
     /// Carries out what the driver asks for, until it asks for nothing more. An atomic disk finishes at once.
     pub(super) fn carry_out(&mut self) {
-        while self.inputs <= INPUTS_MAX {
+        loop {
             let inputs_before = self.inputs;
             // Refused reads are ignored. Their clients would ask another server, which the model allows at any time.
             let Output {
@@ -420,12 +402,7 @@ impl Reaction<'_> {
         };
         let Some(write) = written else { return };
 
-        let before = self.server.disk.clone();
         self.server.disk.apply(&write);
-        if self.server.disk == before && self.actor.bug().is_none() {
-            let raft = self.server.raft();
-            self.report_growth(format!("{raft} rewrites data already on disk: {write}"));
-        }
         self.output.written.push(write);
     }
 }

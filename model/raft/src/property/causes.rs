@@ -55,7 +55,7 @@ pub fn timers_restart_for_a_cause(step: &CoreStep) -> CheckResult {
 }
 
 /// Returns whether `input` is an AppendEntries or a chunk from the current leader of `raft`.
-fn is_from_leader(input: &Input, raft: &Raft) -> bool {
+pub(super) fn is_from_leader(input: &Input, raft: &Raft) -> bool {
     let Some((from, message)) = received(input) else {
         return false;
     };

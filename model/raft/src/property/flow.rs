@@ -4,24 +4,13 @@ use raftlab_core::{Body, Entry, Flow, Index, Input, NodeId, Raft};
 
 use super::{CheckResult, CoreStep};
 
-/// Checks that a leader counts exactly the entries that a follower has not acknowledged, and sends entries and chunks
-/// only while the window is open.
+/// Checks that a leader sends entries and chunks only while the follower's window is open.
 pub fn windows_are_respected(step: &CoreStep) -> CheckResult {
     let raft = step.raft;
     let limit = raft.config().limits().window_bytes_max;
 
     for (peer, progress) in raft.all_progress() {
         let unacknowledged = |last| size_between(raft, progress.match_index, last);
-
-        // The leader's count must equal the size of the entries that it has sent and that are not acknowledged.
-        if let Flow::Replicate { in_flight } = progress.flow {
-            let size = unacknowledged(progress.next_index.prev());
-            if in_flight != size {
-                return Err(format!(
-                    "{raft} counts {in_flight} bytes on their way to {peer}, but there are {size}"
-                ));
-            }
-        }
 
         // If this step sends data to the follower, the window must still have been open before the last such message.
         let bytes_before_last = match progress.flow {

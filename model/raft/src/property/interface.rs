@@ -4,22 +4,25 @@ use std::collections::BTreeSet;
 use std::convert::Infallible;
 
 use raftlab_core::{
-    Answer, AppendResult, Body, Change, Effects, Flow, Index, Input, LeaseState, LogId, Membership,
-    Message, NodeId, Payload, Progress, Raft, ReadAt, ReadId, Refusal, Role, Span, Standing,
-    Stored, Timer,
+    Answer, AppendResult, Body, Change, Effects, Flow, Index, Input, LogId, Membership, Message,
+    NodeId, Payload, Progress, Raft, ReadAt, ReadId, Refusal, Role, Span, Standing, Stored, Time,
+    Timer,
 };
 use raftlab_spec::ConfigScan;
 
+use super::causes::is_from_leader;
 use super::impossible::ignores_impossible_cached;
 use super::membership::{members_below, previous_members};
 use super::{Check, CheckResult, PROPERTIES, Property};
-use crate::server::{Observed, StepViolation};
+use crate::server::StepViolation;
 
 /// One step of the core, as its host sees it.
 #[derive(Debug)]
 pub struct CoreStep<'a> {
     /// Core before the step, or `None` at the start of a process.
     pub before: Option<&'a Raft>,
+    /// Reading of the server's clock.
+    pub now: Time,
     /// Input, or `None` at the start of a process.
     pub input: Option<&'a Input>,
     /// Core after the step.
@@ -33,7 +36,7 @@ pub struct CoreStep<'a> {
 }
 
 impl<'a> CoreStep<'a> {
-    /// Describes a step that has led to the core `raft`, with these `effects`.
+    /// Describes a step that has led to the core `raft` at the time `now`, with these `effects`.
     ///
     /// `origin` is a pair: the core as it was before the step, and the input that it got. It is `None` at the start of
     /// a process, which has neither.
@@ -43,6 +46,7 @@ impl<'a> CoreStep<'a> {
     /// Panics if the effects release their messages without passing their writes to the disk.
     pub fn new(
         origin: Option<(&'a Raft, &'a Input)>,
+        now: Time,
         raft: &'a Raft,
         effects: &'a Effects,
     ) -> CoreStep<'a> {
@@ -61,6 +65,7 @@ impl<'a> CoreStep<'a> {
         let (before, input) = origin.unzip();
         CoreStep {
             before,
+            now,
             input,
             raft,
             effects,
@@ -282,7 +287,7 @@ fn records_acknowledgements(step: &CoreStep) -> CheckResult {
 pub fn replies_are_true(step: &CoreStep) -> CheckResult {
     replies_truly(step)?;
     replies_to_requests(step)?;
-    keeps_promises(step)?;
+    lets_old_promise_end(step)?;
 
     // Most steps deliver a message that changes nothing. They can skip the impossible inputs, because the step that led
     // to this state has already tried them.
@@ -344,54 +349,19 @@ fn replies_to_requests(step: &CoreStep) -> CheckResult {
     Ok(())
 }
 
-/// Checks the promises behind leases. A follower refuses to vote for as long as its reply promises, and stores that
-/// time. A leader does not rely on promises that were made under another configuration, or before a leadership
-/// transfer.
-fn keeps_promises(step: &CoreStep) -> CheckResult {
-    let Some(before) = step.before else {
-        return Ok(());
-    };
+/// Checks that a promise from before a restart can run out. It is longer than the configured one, so the server must not
+/// start its timer again for that long.
+fn lets_old_promise_end(step: &CoreStep) -> CheckResult {
     let raft = step.raft;
-
-    // A follower must back each promise with its leader-contact timer.
-    let restarts_timer = step.effects.restart.contains(&Timer::LeaderContact);
-    for (_, reply) in &step.sent {
-        let Body::AppendReply { promise, .. } = reply.body else {
-            continue;
-        };
-        if promise > Span(0) && (!restarts_timer || raft.promise() < promise) {
-            return Err(format!(
-                "{raft} sends {reply}, but will not withhold its vote for the promised time"
-            ));
-        }
-    }
-
-    // A promise that is longer than the configured one dates from before a restart. It must run out, so the server must
-    // not start its timer again for that long.
     let configured = raft.config().lease().map_or(Span(0), |lease| lease.promise);
-    let was_waiting = before.runs(Timer::LeaderContact);
+    let was_waiting = step
+        .before
+        .is_some_and(|before| before.runs(Timer::LeaderContact));
+    let restarts_timer = step.effects.restart.contains(&Timer::LeaderContact);
+
     if was_waiting && restarts_timer && raft.promise() > configured {
         return Err(format!(
             "{raft} renews a lease promise from before its restart instead of ending it"
-        ));
-    }
-
-    // The rest concerns a server that leads before and after the step.
-    let (Some(old), Some(new)) = (before.reads(), raft.reads()) else {
-        return Ok(());
-    };
-    if old.lease == LeaseState::GivenUp && new.lease != LeaseState::GivenUp {
-        return Err(format!(
-            "{raft} had given up its lease for a transfer, but may renew it in this term"
-        ));
-    }
-
-    // A change of voters ends the lease, unless a pending heartbeat round earns a new one from the new voters.
-    let has_new_voters = before.membership().voters() != raft.membership().voters();
-    if has_new_voters && old.open.is_none() && matches!(new.lease, LeaseState::Until(_)) {
-        return Err(format!(
-            "{raft} keeps a lease from its outdated configuration {}",
-            before.membership()
         ));
     }
     Ok(())
@@ -442,12 +412,12 @@ fn replies_truly(step: &CoreStep) -> CheckResult {
             Body::AppendReply { answer, .. } => match answer {
                 AppendResult::Accepted { matched } => {
                     // The follower must acknowledge one of the offered entries, and have all of them up to there. It
-                    // may also acknowledge a later index that it knew to be committed, as a follower of etcd does.
+                    // may also acknowledge an index that it knew to be committed, because every leader has that entry.
                     let is_committed = step.before.is_some_and(|before| matched <= before.commit());
                     let justifies =
                         |id: &LogId| id.index == matched || (is_committed && id.index < matched);
                     let mut acknowledged = offered.iter().filter(|id| id.index <= matched);
-                    offered.iter().any(justifies) && acknowledged.all(has)
+                    offered.iter().any(justifies) && (is_committed || acknowledged.all(has))
                 }
                 AppendResult::Rejected { hint, .. } => {
                     // The hint must be the last entry that can still match the leader's log.
@@ -497,9 +467,35 @@ fn offered_entries(input: &Input) -> Vec<LogId> {
 /// Checks that every request gets a true answer at once, and that every accepted read is later answered or refused.
 pub fn requests_are_answered(step: &CoreStep) -> CheckResult {
     answers_truly(step)?;
+    knows_its_leader_truly(step)?;
     keeps_reads(step)?;
     records_stored_chunks(step)?;
     compacts_only_committed(step.raft)
+}
+
+/// Checks the leader to which a follower redirects its clients. It must be a server that has sent entries or a snapshot in
+/// the follower's term.
+fn knows_its_leader_truly(step: &CoreStep) -> CheckResult {
+    let raft = step.raft;
+    let Role::Follower {
+        leader: Some(leader),
+        ..
+    } = *raft.role()
+    else {
+        return Ok(());
+    };
+
+    let was_known = step
+        .before
+        .is_some_and(|before| before.term() == raft.term() && before.leader() == Some(leader));
+    let has_sent = step.input.is_some_and(|input| is_from_leader(input, raft));
+    if leader != raft.id() && (was_known || has_sent) {
+        Ok(())
+    } else {
+        Err(format!(
+            "{raft} takes {leader} for its leader, without a cause"
+        ))
+    }
 }
 
 /// Checks that a follower records each report of its host about storing the snapshot that it is receiving. The host
@@ -704,33 +700,5 @@ fn keeps_reads(step: &CoreStep) -> CheckResult {
     Err(format!(
         "{} had the reads {before:?}, and keeps, answers or refuses {after:?}",
         step.raft.id()
-    ))
-}
-
-/// Checks that the disk has the persistent state of Figure 2, unless it is still writing. The term of a leader must be
-/// on its disk even then.
-pub fn disk_is_up_to_date(server: Observed) -> CheckResult {
-    let Observed {
-        raft, disk, after, ..
-    } = server;
-    if raft.is_leader() && disk.term < raft.term() {
-        return Err(format!(
-            "{raft} leads before its term is durable: its disk has term {}",
-            disk.term
-        ));
-    }
-    if !server.is_synced {
-        return Ok(());
-    }
-
-    let log = raft.log();
-    let has_same_vote = raft.term() == disk.term && raft.voted_for() == disk.voted_for;
-    let has_same_log = log.base() == disk.log.base()
-        && log.after(after, usize::MAX) == disk.log.after(after, usize::MAX);
-    if has_same_vote && has_same_log && raft.snapshot() == disk.snapshot.as_ref() {
-        return Ok(());
-    }
-    Err(format!(
-        "{raft} has no writes left, but its term, vote, log or snapshot differs on disk: {disk:?}"
     ))
 }

@@ -24,12 +24,14 @@
 //! Success within a limited time, from *every* state within the bounds, is strong evidence for liveness, but not a
 //! proof. All output therefore calls it "bounded liveness".
 
+mod long_logs;
 mod run;
 mod stopwatch;
 
 use raftlab_core::{Command, Input, LeaseState, NodeId, Raft, ReadId, Standing, Time, Timer};
 use raftlab_explorer::{catch_panic, panic_message};
 
+pub use self::long_logs::LongLogs;
 use self::run::Run;
 use super::membership::Electable;
 use super::{Check, CheckResult, Property, unanswered};
@@ -52,6 +54,8 @@ pub struct Phase {
     pub is_cut: fn(NodeId, NodeId) -> bool,
     /// Returns whether messages from the first server to the second take up to a heartbeat interval.
     pub is_slow: fn(NodeId, NodeId) -> bool,
+    /// Returns whether every third message from the first server to the second is lost.
+    pub is_lossy: fn(NodeId, NodeId) -> bool,
     /// Returns whether a server's disk is stalled.
     pub is_stalled: fn(NodeId) -> bool,
     /// Server whose election timeout is always the shortest, and less than half of the others'. `None` if all have the
@@ -59,9 +63,8 @@ pub struct Phase {
     pub hasty: Option<NodeId>,
     /// Whether each timeout is compared with its limits. The first phase decides this for the whole schedule.
     pub checks_timers: bool,
-    /// Whether the only timers that fire are the commit timer, and each follower's retry timer once. Such a phase shows
-    /// that the cluster need not wait for a heartbeat or an election.
-    pub only_one_retry: bool,
+    /// The timers that fire. All others start again when they are due.
+    pub timeouts: Timeouts,
     /// Whether a client keeps proposing commands to every server.
     pub proposes: bool,
     /// Returns the input that every leader gets at the start of the phase. The messages that it causes are subject to
@@ -69,6 +72,18 @@ pub struct Phase {
     pub request: Option<fn(&Raft) -> Input>,
     /// Duration of the phase.
     pub length: Length,
+}
+
+/// The timers that fire in a phase.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Timeouts {
+    /// All of them.
+    All,
+    /// All but the election timer. A new election would otherwise make up for a leader that neglects a follower.
+    NoElection,
+    /// The commit timer, and each follower's retry timer once. Such a phase shows that the cluster need not wait for a
+    /// heartbeat or an election.
+    OneRetry,
 }
 
 /// The duration of a phase.
@@ -139,10 +154,11 @@ const LOAD: u64 = 12 * PROPOSAL;
 const NO_FAULTS: Phase = Phase {
     is_cut: |_, _| false,
     is_slow: |_, _| false,
+    is_lossy: |_, _| false,
     is_stalled: |_| false,
     hasty: None,
     checks_timers: false,
-    only_one_retry: false,
+    timeouts: Timeouts::All,
     proposes: false,
     request: None,
     length: Length::UntilSettled,
@@ -161,10 +177,17 @@ const LOST_COMMAND: Phase = Phase {
 /// A phase that is long enough for one retry, and for announcing the commit that follows. A leader that has measured
 /// slow round trips may wait a whole election timeout before it retries.
 const ONE_RETRY: Phase = Phase {
-    only_one_retry: true,
+    timeouts: Timeouts::OneRetry,
     length: Length::Exactly(ELECTION + COMMIT),
     ..NO_FAULTS
 };
+/// A phase without faults and without elections. It is long enough for the longest backoff, and then for a heartbeat.
+const UNDER_ONE_LEADER: Phase = Phase {
+    timeouts: Timeouts::NoElection,
+    length: Length::Exactly(2 * ELECTION),
+    ..NO_FAULTS
+};
+
 /// A phase in which n3 is cut off while clients propose.
 const LOAD_WITHOUT_N3: Phase = Phase {
     is_cut: |from, to| is_one_of(from, to, NodeId(3)),
@@ -181,6 +204,15 @@ pub const LIVENESS: &[Property] = &[
         check: Check::Liveness(&Schedule {
             phases: &[NO_FAULTS],
             goal: |ends| others_follow_one_leader(ends, &[]),
+        }),
+    },
+    Property {
+        name: LongLogs::PROPERTY,
+        section: "§5.3, §7",
+        statement: "once faults stop, each follower gets its leader's whole log and commitIndex, without a new election",
+        check: Check::Liveness(&Schedule {
+            phases: &[UNDER_ONE_LEADER],
+            goal: followers_have_caught_up,
         }),
     },
     Property {
@@ -615,14 +647,41 @@ fn successor_leads(ends: &[Vec<Raft>]) -> CheckResult {
     };
 
     let next = successor(old_leader);
-    let new_leader = leader(last_phase(ends));
-    if new_leader.map(Raft::id) == Some(next) {
-        return Ok(());
-    }
+    let outcome = match leader(last_phase(ends)).map(Raft::id) {
+        Some(new_leader) if new_leader == next => return Ok(()),
+        Some(new_leader) => new_leader.to_string(),
+        None => "no server".to_string(),
+    };
     Err(format!(
-        "{} was asked to transfer leadership to {next}, but now {new_leader:?} leads",
+        "{} was asked to transfer leadership to {next}, but now {outcome} leads",
         old_leader.id()
     ))
+}
+
+/// Checks that, at the end, each member has the last entry and the commitIndex of the leader. Nothing is required if no
+/// server leads, because that takes an election.
+fn followers_have_caught_up(ends: &[Vec<Raft>]) -> CheckResult {
+    let servers = last_phase(ends);
+    let Some(leader) = leader(servers) else {
+        return Ok(());
+    };
+
+    let last = leader.log().last();
+    for follower in servers {
+        let is_member = leader.membership().standing(follower.id()) > Standing::NonMember;
+        let lags = follower.log().last() != last || follower.commit() < leader.commit();
+        if is_member && lags {
+            return Err(format!(
+                "{} leads with entries up to {last} and commitIndex {}, but {} stays at {} with commitIndex {}",
+                leader.id(),
+                leader.commit(),
+                follower.id(),
+                follower.log().last(),
+                follower.commit()
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Returns the servers at the end of the first phase.

@@ -1,9 +1,8 @@
 //! Properties that must hold while the configuration changes: the functions behind [`MEMBERSHIP`](crate::MEMBERSHIP).
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
-use raftlab_core::{Entry, Membership, NodeId, Payload, Raft, Role, Standing, Voters};
+use raftlab_core::{Membership, NodeId, Raft, Standing, Voters};
 
 use super::CheckResult;
 use crate::server::Observed;
@@ -195,34 +194,6 @@ pub fn voters_lead(server: Observed) -> CheckResult {
         "{id} leads term {term}, but is not a voter in {}",
         raft.membership()
     ))
-}
-
-/// Checks that the core uses the last configuration in its log, else that of its snapshot, else the initial one, and
-/// that a leader replicates to exactly the other members. Reads the entries themselves, not the core's list of changes.
-pub fn latest_is_in_use(server: Observed) -> CheckResult {
-    let raft = server.raft;
-    let of_entry = |entry: &Entry| match &entry.payload {
-        Payload::Membership(members) => Some(Arc::clone(members)),
-        Payload::Noop | Payload::Command(_) => None,
-    };
-    let in_log = raft.log().entries().iter().rev().find_map(of_entry);
-    let latest = in_log.as_deref().unwrap_or_else(|| members_below(raft));
-    if raft.membership() != latest {
-        return Err(format!(
-            "{raft} uses {}, but its latest configuration is {latest}",
-            raft.membership()
-        ));
-    }
-
-    let Role::Leader { peers, .. } = raft.role() else {
-        return Ok(());
-    };
-    let others: BTreeSet<_> = latest.servers().filter(|id| *id != raft.id()).collect();
-    if peers.keys().copied().eq(others) {
-        Ok(())
-    } else {
-        Err(format!("{raft} has wrong peers in {latest}"))
-    }
 }
 
 /// Returns whether the server is a voter of its latest configuration, or was one before a change that it does not

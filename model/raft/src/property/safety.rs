@@ -47,7 +47,7 @@ pub fn obeys_all(step: &CoreStep) -> CheckResult {
     let (Some(before), Some(input)) = (step.before, step.input) else {
         return Ok(());
     };
-    let transition = Transition::new(before, input, step.raft, step.effects);
+    let transition = Transition::new(before, step.now, input, step.raft, step.effects);
     meets_obligations(&transition.continuing(step.scan))
 }
 

@@ -157,7 +157,6 @@ impl<'a> Translator<'a> {
             let section = notes.split([';', ')']).next().unwrap_or_default();
             // After a split at the backquotes, every second piece is the name of a guard.
             let guards: Vec<&str> = notes.split('`').skip(1).step_by(2).collect();
-            let is_proved = obligation.keyword == Keyword::Obligation;
             let name = &obligation.name;
             let function = identifier(name);
             let constant = function.to_uppercase();
@@ -165,7 +164,7 @@ impl<'a> Translator<'a> {
             let _ = writeln!(
                 code,
                 "pub const {constant}: ProofObligation = ProofObligation {{ name: {name:?}, statement: {statement:?}, \
-                 section: {section:?}, guards: &{guards:?}, is_proved: {is_proved}, check: |step| {function}(step) }};"
+                 section: {section:?}, guards: &{guards:?}, check: |step| {function}(step) }};"
             );
             constants.push(constant);
             calls.push(format!("{function}(words)"));

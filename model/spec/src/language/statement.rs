@@ -7,14 +7,13 @@ use super::syntax::{
 use super::tokens::{Passage, Tokens, passages};
 use super::validate::validate;
 
-const KEYWORDS: [(&str, Keyword); 15] = [
+const KEYWORDS: [(&str, Keyword); 14] = [
     ("constant", Keyword::Constant),
     ("word", Keyword::Word),
     ("set", Keyword::Set),
     ("state", Keyword::State),
     ("let", Keyword::Let),
     ("obligation", Keyword::Obligation),
-    ("checked", Keyword::Checked),
     ("axiom", Keyword::Axiom),
     ("assume", Keyword::Assume),
     ("invariant", Keyword::Invariant),
@@ -141,7 +140,7 @@ impl Specification {
             return Err(place.error(message));
         }
 
-        let text = if keyword.is_obligation() {
+        let text = if keyword == Keyword::Obligation {
             &paragraph
         } else {
             &comment

@@ -95,10 +95,8 @@ pub enum Keyword {
     State,
     /// An abbreviation.
     Let,
-    /// The keyword `obligation`: a condition that each step must meet, and that the proof relies on.
+    /// A condition that each step must meet, and that the proof relies on.
     Obligation,
-    /// The keyword `checked`: an obligation that each step must meet, and about which nothing is proved.
-    Checked,
     /// A trusted fact about constants.
     Axiom,
     /// A trusted fact about each step.
@@ -285,18 +283,9 @@ impl Specification {
             .filter(move |statement| statement.keyword == keyword)
     }
 
-    /// Returns the obligations, proved or only checked, in the order of the pages.
+    /// Returns the obligations, in the order of the pages.
     pub fn obligations(&self) -> impl Iterator<Item = &Statement> {
-        self.statements
-            .iter()
-            .filter(|statement| statement.keyword.is_obligation())
-    }
-}
-
-impl Keyword {
-    /// Returns whether this is an obligation of either kind.
-    pub fn is_obligation(self) -> bool {
-        matches!(self, Keyword::Obligation | Keyword::Checked)
+        self.all(Keyword::Obligation)
     }
 }
 

@@ -17,7 +17,7 @@ pub(super) fn validate(specification: &mut Specification) -> Result<(), Error> {
     for statement in &specification.statements {
         found.push(times.check(statement)?);
         if let Some(value) = statement.value() {
-            let is_demanded = statement.keyword.is_obligation();
+            let is_demanded = statement.keyword == Keyword::Obligation;
             check_majorities(statement, value, is_demanded, &mut witnesses)?;
         }
     }
@@ -96,7 +96,7 @@ impl<'a> Times<'a> {
         let mut time = Time::Never;
         if let Some(name) = expr.reference() {
             let used = self.specification.get(name);
-            if used.keyword.is_obligation() {
+            if used.keyword == Keyword::Obligation {
                 return Err(within.place.error(format!(
                     "the obligation `{name}` cannot be part of a formula"
                 )));

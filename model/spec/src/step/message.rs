@@ -18,6 +18,8 @@ pub struct Note<'a> {
     pub(super) end: u64,
     pub(super) commit: u64,
     pub(super) round: u64,
+    pub(super) promise: u64,
+    pub(super) claims_transfer: bool,
     pub(super) entries: &'a [Entry],
     pub(super) piece: Piece<'a>,
 }
@@ -53,6 +55,8 @@ impl Default for Note<'_> {
             end: 0,
             commit: 0,
             round: 0,
+            promise: 0,
+            claims_transfer: false,
             entries: &[],
             piece: Piece::default(),
         }
@@ -69,8 +73,9 @@ impl<'a> Note<'a> {
         };
 
         match &message.body {
-            Body::RequestVote { last, .. } => Note {
+            Body::RequestVote { last, transfer } => Note {
                 kind: Kind::REQUEST,
+                claims_transfer: *transfer,
                 prev: *last,
                 ..note
             },
@@ -98,23 +103,29 @@ impl<'a> Note<'a> {
             Body::AppendReply {
                 answer: AppendResult::Accepted { matched },
                 round,
-                ..
+                promise,
             } => Note {
                 kind: Kind::ACK,
                 end: matched.0,
                 round: round.0,
+                promise: promise.0,
                 ..note
             },
             Body::AppendReply {
                 answer: AppendResult::Rejected { .. },
                 round,
-                ..
+                promise,
             } => Note {
                 kind: Kind::REJECTION,
                 round: round.0,
+                promise: promise.0,
                 ..note
             },
             Body::InstallSnapshot(chunk) => note.with_chunk(chunk),
+            Body::TimeoutNow => Note {
+                kind: Kind::TIMEOUT_NOW,
+                ..note
+            },
             _ => note,
         }
     }

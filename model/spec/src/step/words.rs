@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use raftlab_core::{
     Effects, Input, LeaseState, LogId, Membership, NodeId, OpenRound, Raft, ReadAt, ReadId,
-    ReadMode, Reads, Role, Snapshot, Stored,
+    ReadMode, Reads, Role, Snapshot, Stored, Timer,
 };
 
 use super::log::Slot;
@@ -143,16 +143,6 @@ impl<'step, 'a> Words for &'step Transition<'a> {
         self.config_at(self.last_index())
     }
 
-    fn config_after(self) -> Self::Config {
-        match self
-            .log_after
-            .latest_config(self.last_index_after(), self.scan)
-        {
-            Some((_, config)) => Some(config),
-            None => self.snapshot_after().config,
-        }
-    }
-
     fn config_at(self, index: u64) -> Self::Config {
         match self.log.latest_config(index, self.scan) {
             Some((_, config)) => Some(config),
@@ -186,6 +176,10 @@ impl<'step, 'a> Words for &'step Transition<'a> {
         let old: BTreeSet<_> = self.voters(old).collect();
         let new: BTreeSet<_> = self.voters(new).collect();
         old.symmetric_difference(&new).count() <= 1
+    }
+
+    fn same_voters(self, old: Self::Config, new: Self::Config) -> bool {
+        self.voters(old).eq(self.voters(new))
     }
 
     // Messages.
@@ -438,10 +432,92 @@ impl<'step, 'a> Words for &'step Transition<'a> {
         lowest_index(self.answers(), id)
     }
 
-    fn has_lease(self) -> bool {
-        let uses_leases = matches!(self.before.config().features().reads, ReadMode::Lease(_));
-        uses_leases
-            && reads(self.before).is_some_and(|reads| matches!(reads.lease, LeaseState::Until(_)))
+    // Leases.
+
+    fn promise_of(self, message: Self::Message) -> u64 {
+        message.promise
+    }
+
+    fn promise(self) -> u64 {
+        self.before.promise().0
+    }
+
+    fn promise_after(self) -> u64 {
+        self.after.promise().0
+    }
+
+    fn waits(self) -> bool {
+        waits(self.before)
+    }
+
+    fn waits_after(self) -> bool {
+        waits(self.after)
+    }
+
+    fn restarts_wait(self) -> bool {
+        self.effects()
+            .is_some_and(|effects| effects.restart.contains(&Timer::LeaderContact))
+    }
+
+    fn wait_ends(self) -> bool {
+        matches!(
+            self.cause,
+            Cause::Input(Input::Timeout(Timer::LeaderContact), _)
+        )
+    }
+
+    fn claims_transfer(self, message: Self::Message) -> bool {
+        message.claims_transfer
+    }
+
+    fn previous(self, term: u64) -> u64 {
+        term.saturating_sub(1)
+    }
+
+    fn now(self) -> u64 {
+        self.now.0
+    }
+
+    fn round_start(self) -> u64 {
+        round_start(self.before)
+    }
+
+    fn round_start_after(self) -> u64 {
+        round_start(self.after)
+    }
+
+    fn promised(self, server: Option<NodeId>) -> u64 {
+        promised(self.before, server)
+    }
+
+    fn promised_after(self, server: Option<NodeId>) -> u64 {
+        promised(self.after, server)
+    }
+
+    fn may_lease(self) -> bool {
+        may_lease(self.before)
+    }
+
+    fn may_lease_after(self) -> bool {
+        may_lease(self.after)
+    }
+
+    fn lease_end(self) -> u64 {
+        lease_end(self.before)
+    }
+
+    fn lease_end_after(self) -> u64 {
+        lease_end(self.after)
+    }
+
+    fn lease_from(self, start: u64, promise: u64) -> u64 {
+        let ReadMode::Lease(lease) = self.before.config().features().reads else {
+            return start;
+        };
+
+        // The drift limits the error of clocks only for as long as the leader's own setting.
+        let duration = promise.min(lease.promise.0).saturating_sub(lease.drift.0);
+        start.saturating_add(duration)
     }
 }
 
@@ -566,4 +642,42 @@ fn lowest_index(reads: impl Iterator<Item = ReadAt>, id: ReadId) -> u64 {
         .map(|read| read.index.0)
         .min()
         .unwrap_or(0)
+}
+
+fn waits(raft: &Raft) -> bool {
+    matches!(
+        raft.role(),
+        Role::Follower {
+            in_contact: true,
+            ..
+        }
+    )
+}
+
+/// Returns the time at which the open round started, or 0 if none is open. A round without a time counts as the latest
+/// possible, because the core would give it the time of a later step.
+fn round_start(raft: &Raft) -> u64 {
+    match open_round(raft) {
+        Some(round) => round.sent.map_or(u64::MAX, |sent| sent.0),
+        None => 0,
+    }
+}
+
+fn promised(raft: &Raft, server: Option<NodeId>) -> u64 {
+    let (Some(round), Some(server)) = (open_round(raft), server) else {
+        return 0;
+    };
+    round.confirmed.get(&server).map_or(0, |promise| promise.0)
+}
+
+fn may_lease(raft: &Raft) -> bool {
+    let uses_leases = matches!(raft.config().features().reads, ReadMode::Lease(_));
+    uses_leases && reads(raft).is_some_and(|reads| reads.lease != LeaseState::GivenUp)
+}
+
+fn lease_end(raft: &Raft) -> u64 {
+    match reads(raft).map(|reads| reads.lease) {
+        Some(LeaseState::Until(end)) => end.0,
+        _ => 0,
+    }
 }

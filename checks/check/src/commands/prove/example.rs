@@ -17,6 +17,8 @@ const KEY: &str = "2@1=x5 is entry 2, of term 1, with the command x5; {n1 n2} ar
 /// Values by the expressions of [`wanted`]. `true` is 1.
 pub(super) struct Values<'a> {
     pub specification: &'a Specification,
+    /// True to describe reads and leases, too. They have arbitrary values in a step that is about something else.
+    pub shows_reads: bool,
     pub by_expression: BTreeMap<String, usize>,
 }
 
@@ -37,6 +39,11 @@ pub(super) fn wanted() -> Vec<String> {
         "takenBytes",
         "savedBytes",
         "file",
+        "now",
+        "waitEnds",
+        "answered(READ)",
+        "answerIndex(READ)",
+        "CommittedBefore'(READ)",
     ];
     let mut all = of_step.map(String::from).to_vec();
     all.extend(snapshot_fields("saved"));
@@ -66,6 +73,9 @@ pub(super) fn wanted() -> Vec<String> {
             "bytesOf",
             "chunkStart",
             "chunkEnd",
+            "roundOf",
+            "promiseOf",
+            "claimsTransfer",
         ];
         all.extend(fields.map(|field| format!("{field}({message})")));
         all.extend(snapshot_fields(&format!("snapshotOf({message})")));
@@ -83,6 +93,12 @@ fn server_fields(server: &str, prime: &str) -> Vec<String> {
         "Bytes",
         "IncomingIndex",
         "IncomingLength",
+        "Round",
+        "RoundStart",
+        "Promise",
+        "Waits",
+        "MayLease",
+        "LeaseEnd",
     ];
     let mut fields = variables
         .map(|variable| format!("{variable}{prime}({server})"))
@@ -91,8 +107,12 @@ fn server_fields(server: &str, prime: &str) -> Vec<String> {
 
     for peer in SERVERS {
         fields.extend(
-            ["Votes", "Match"].map(|variable| format!("{variable}{prime}({server}, {peer})")),
+            ["Votes", "Match", "Confirmed", "Promised"]
+                .map(|variable| format!("{variable}{prime}({server}, {peer})")),
         );
+    }
+    for variable in ["InRound", "Logged", "ReadIndex"] {
+        fields.push(format!("{variable}{prime}({server}, READ)"));
     }
     for index in INDEXES {
         let entry = format!("Log{prime}({server}, {index})");
@@ -192,6 +212,10 @@ impl Values<'_> {
             ));
         }
 
+        if self.shows_reads {
+            events.extend(self.read_events());
+        }
+
         // Applying a committed entry is normal, so mention an applied entry only if the server has not committed it.
         for index in INDEXES {
             if !self.holds(&format!("applied({index})")) {
@@ -205,6 +229,54 @@ impl Values<'_> {
             }
         }
         events
+    }
+
+    /// Describes what the step has to do with reads and leases.
+    fn read_events(&self) -> Vec<String> {
+        let mut events = vec![format!("reads {} on its clock", self.number("now"))];
+        if self.holds("waitEnds") {
+            events.push("loses contact with its leader".into());
+        }
+        if self.holds("answered(READ)") {
+            events.push(format!(
+                "answers a read as of index {}; index {} was committed before the read arrived",
+                self.number("answerIndex(READ)"),
+                self.number("CommittedBefore'(READ)")
+            ));
+        }
+        events
+    }
+
+    /// Describes what a server knows of reads and leases. `prime` is [`BEFORE`] or [`AFTER`].
+    fn read_state(&self, server: &str, prime: &str) -> Vec<String> {
+        let value = |variable: &str| self.number(&format!("{variable}{prime}({server})"));
+        let of = |variable: &str, other: &str| {
+            self.number(&format!("{variable}{prime}({server}, {other})"))
+        };
+
+        let mut parts = Vec::new();
+        if value("Waits") == 1 && value("Promise") > 0 {
+            parts.push(format!("bound by a promise of {}", value("Promise")));
+        }
+        if self.listed("Role", value("Role")) != "LEADER" {
+            return parts;
+        }
+
+        let round = value("Round");
+        parts.push(format!("round {round} since {}", value("RoundStart")));
+        for peer in SERVERS {
+            if of("Confirmed", peer) == 1 {
+                let promise = of("Promised", peer);
+                parts.push(format!("confirmed by {peer} with a promise of {promise}"));
+            }
+        }
+        if value("MayLease") == 1 {
+            parts.push(format!("lease until {}", value("LeaseEnd")));
+        }
+        if of("InRound", "READ") == 1 || of("Logged", "READ") == 1 {
+            parts.push(format!("a read with readIndex {}", of("ReadIndex", "READ")));
+        }
+        parts
     }
 
     /// Describes the state of a server. `prime` is [`BEFORE`] or [`AFTER`].
@@ -250,6 +322,9 @@ impl Values<'_> {
                 value("IncomingIndex")
             ));
         }
+        if self.shows_reads {
+            parts.extend(self.read_state(server, prime));
+        }
         parts.join(", ")
     }
 
@@ -290,7 +365,8 @@ impl Values<'_> {
     fn message(&self, message: &str) -> Option<String> {
         let field = |name: &str| self.number(&format!("{name}({message})"));
         let prev = format!("{}@{}", field("prevIndex"), field("prevTerm"));
-        let body = match self.listed("Kind", field("kindOf")) {
+        let kind = self.listed("Kind", field("kindOf"));
+        let mut body = match kind {
             "REQUEST" => format!("RequestVote last={prev}"),
             "VOTE" => "VoteReply granted".to_string(),
             "APPEND" => {
@@ -302,8 +378,21 @@ impl Values<'_> {
             }
             "ACK" => format!("AppendReply accepted to {}", field("end")),
             "CHUNK" => format!("InstallSnapshot {}", self.chunk(message)),
+            "REJECTION" if self.shows_reads => "AppendReply rejected".to_string(),
+            "TIMEOUT_NOW" if self.shows_reads => "TimeoutNow".to_string(),
             _ => return None,
         };
+
+        if self.shows_reads {
+            if kind == "REQUEST" && field("claimsTransfer") == 1 {
+                body += " transfer";
+            }
+            for (name, number) in [("round", field("roundOf")), ("promise", field("promiseOf"))] {
+                if number > 0 {
+                    body = format!("{body} {name}={number}");
+                }
+            }
+        }
 
         let sender = server_name(field("sender"));
         let receiver = server_name(field("receiver"));

@@ -8,13 +8,13 @@ use std::hash::Hash;
 use std::rc::Rc;
 
 use raftlab_core::{
-    Apply, Batch, Driver, Input, Message, NodeId, Output, Raft, Role, Span, Term, Time, Timer,
-    Timing,
+    Apply, Batch, Body, Driver, Index, Input, Message, NodeId, Output, Raft, Role, Span, Term,
+    Time, Timer, Timing,
 };
 use siphasher::sip128::{Hasher128, SipHasher13};
 
 use super::stopwatch::Stopwatch;
-use super::{ELECTION, FIRST_PROPOSAL, HEARTBEAT, Length, MS, PROPOSAL, Phase, propose};
+use super::{ELECTION, FIRST_PROPOSAL, HEARTBEAT, Length, MS, PROPOSAL, Phase, Timeouts, propose};
 use crate::property::CheckResult;
 use crate::property::membership::Electable;
 use crate::server::Server;
@@ -60,6 +60,10 @@ pub(super) struct Run {
     now: u64,
     /// Changes of roles and terms, with their times, if an explanation is wanted.
     timeline: Option<Vec<String>>,
+    /// Receiver and index of each entry that has arrived. Recorded only with a timeline.
+    arrived: Vec<(NodeId, Index)>,
+    /// Number of messages that were sent on lossy links.
+    at_risk: u32,
 }
 
 /// The end of a phase, as far as it is known.
@@ -149,16 +153,14 @@ impl Host {
 
     /// Returns whether a timer that is due may fire in this phase, and counts it if it is a retry.
     fn lets_fire(&mut self, timer: Timer, phase: &Phase) -> bool {
-        if !phase.only_one_retry {
-            return true;
-        }
-        match timer {
-            Timer::Commit => true,
-            Timer::Retry(_) if !self.retried.contains(&timer) => {
+        match (phase.timeouts, timer) {
+            (Timeouts::All, _) | (Timeouts::OneRetry, Timer::Commit) => true,
+            (Timeouts::NoElection, _) => timer != Timer::Election,
+            (Timeouts::OneRetry, Timer::Retry(_)) if !self.retried.contains(&timer) => {
                 self.retried.push(timer);
                 true
             }
-            _ => false,
+            (Timeouts::OneRetry, _) => false,
         }
     }
 }
@@ -175,6 +177,12 @@ impl Run {
     /// Returns the recorded events.
     pub(super) fn into_timeline(self) -> Vec<String> {
         self.timeline.unwrap_or_default()
+    }
+
+    /// Returns how many entries up to the index `last` have arrived at a server, if the run has a timeline.
+    pub(super) fn entries_arrived(&self, server: NodeId, last: Index) -> u64 {
+        let counts = |(to, index): &&(NodeId, Index)| *to == server && *index <= last;
+        self.arrived.iter().filter(counts).count() as u64
     }
 
     /// Runs these servers through the phases. Returns the cores at the end of each phase.
@@ -382,15 +390,21 @@ impl Run {
         let &Phase {
             is_cut,
             is_slow,
+            is_lossy,
             is_stalled,
-            only_one_retry,
+            timeouts,
             ..
         } = phase;
         // The faults are functions, so their addresses stand for them.
-        let faults = [is_cut as usize, is_slow as usize, is_stalled as usize];
+        let faults = [
+            is_cut as usize,
+            is_slow as usize,
+            is_lossy as usize,
+            is_stalled as usize,
+        ];
 
         let mut hasher = SipHasher13::new();
-        (faults, only_one_retry, end, proposal, self).hash(&mut hasher);
+        (faults, timeouts, end, proposal, self).hash(&mut hasher);
         hasher.finish128().as_u128()
     }
 
@@ -429,7 +443,7 @@ impl Run {
     fn deliver_all(&mut self, phase: &Phase) -> CheckResult {
         let mut remaining = DELIVERIES_MAX;
         while let Some((from, to, message)) = self.in_flight.pop_front() {
-            if (phase.is_cut)(from, to) {
+            if self.loses(from, to, phase) {
                 continue;
             }
             if remaining == 0 {
@@ -445,7 +459,24 @@ impl Run {
         Ok(())
     }
 
+    /// Returns whether the next message on a link is lost.
+    fn loses(&mut self, from: NodeId, to: NodeId, phase: &Phase) -> bool {
+        if !(phase.is_lossy)(from, to) {
+            return (phase.is_cut)(from, to);
+        }
+        self.at_risk += 1;
+        self.at_risk.is_multiple_of(3)
+    }
+
     fn deliver(&mut self, id: NodeId, input: Input, phase: &Phase) {
+        if self.timeline.is_some()
+            && let Input::Receive { message, .. } = &input
+            && let Body::AppendEntries { entries, .. } = &message.body
+        {
+            let arrivals = entries.iter().map(|entry| (id, entry.id.index));
+            self.arrived.extend(arrivals);
+        }
+
         let Some(position) = self.rafts().position(|raft| raft.id() == id) else {
             return;
         };

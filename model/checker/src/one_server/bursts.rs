@@ -13,29 +13,23 @@ use std::fmt;
 use std::sync::Arc;
 
 use raftlab_core::{
-    AppendResult, Body, Change, Command, Config, Entry, Index, Input, LogId, Membership, Message,
-    NodeId, Payload, ReadId, Role, Round, Rule, Span, Term, Timer,
+    AppendResult, Body, Change, Command, Config, Entry, Features, Index, Input, LogId, Membership,
+    NodeId, Payload, ReadId, ReadMode, Role, Round, Rule, Span, Term, Timer, Voters,
 };
+use raftlab_explorer::walk::Rng;
 use raftlab_explorer::{catch_panic, panic_message};
-use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
 
-use super::Extra::{DefaultLimits, Leases, LogReads, PreVote};
-use super::host::reference;
-use super::{Broken, Event, Extra, Host, ME, Row};
+use super::host::{Host, receive, reference};
+use super::{Broken, Ending, Event, LEASES, ME, MustStop, SHIPPED_FEATURES, shipped_limits};
 
 /// Number of voters in the largest cluster. A real server accepts no more.
 pub const VOTERS_MAX: u64 = 100;
 /// Number of inputs in the longest burst. A real server lets 16,384 clients wait.
 pub const INPUTS_MAX: u64 = 20_000;
 
-/// Cluster sizes and settings. Their numbers have no common factor, so consecutive seeds have every combination.
+/// Cluster sizes and read modes. Their numbers have no common factor, so consecutive seeds have every combination.
 const VOTERS: [u64; 4] = [3, 19, 6, VOTERS_MAX];
-const SETTINGS: [&[Extra]; 3] = [
-    &[DefaultLimits, PreVote],
-    &[DefaultLimits, Leases],
-    &[DefaultLimits, LogReads],
-];
+const READ_MODES: [ReadMode; 3] = [ReadMode::Index, ReadMode::Lease(LEASES[0]), ReadMode::Log];
 
 /// Number of bursts in a walk.
 const BURSTS: usize = 24;
@@ -79,52 +73,60 @@ pub struct BurstViolation {
     pub step: u64,
     /// The event of the step.
     pub event: Event,
-    /// Obligations and premises that the step breaks. There are none if it panics.
+    /// Everything that the step breaks.
     pub broken: Vec<Broken>,
-    /// Message of the panic, if there was one.
-    pub panic: Option<String>,
 }
 
 struct Walk {
     host: Host,
     voters: u64,
-    random: ChaCha8Rng,
+    random: Rng,
     bursts: Vec<Burst>,
     /// Number of steps so far. It makes the ids of reads and of new members unique.
     steps: u64,
     checked_steps: u64,
 }
 
-/// Takes the walk with this seed, optionally with a disabled rule of the core. Returns the number of checked steps.
-///
-/// # Errors
-///
-/// Returns the first step that breaks an obligation or a premise, or panics.
-pub fn walk(seed: u64, without: Option<Rule>) -> Result<u64, Box<BurstViolation>> {
-    let row = Row {
-        voters: nth(&VOTERS, seed),
-        terms: 0,
-        entries: 0,
-        with: nth(&SETTINGS, seed),
-    };
-    let config = without.into_iter().fold(row.config(), Config::without);
-    let mut walk = Walk {
-        host: Host::new(&config.into()),
-        voters: row.voters,
-        random: ChaCha8Rng::seed_from_u64(seed),
-        bursts: Vec::new(),
-        steps: 0,
-        checked_steps: 0,
-    };
-
-    for _ in 0..BURSTS {
-        let burst = walk.next_burst();
-        walk.play(burst)?;
+/// Takes the first `walks` walks, optionally with a disabled rule of the core. Returns the number of checked steps.
+pub(super) fn run(walks: u64, without: Option<Rule>, must_stop: MustStop) -> (u64, Ending) {
+    let mut checked_steps = 0;
+    for number in 0..walks {
+        let mut walk = Walk::new(number, without);
+        for _ in 0..BURSTS {
+            if must_stop(checked_steps + walk.checked_steps) {
+                return (checked_steps, Ending::Stopped);
+            }
+            let burst = walk.next_burst();
+            if let Err(violation) = walk.play(burst) {
+                return (checked_steps + walk.checked_steps, Ending::Burst(violation));
+            }
+        }
+        checked_steps += walk.checked_steps;
     }
-    Ok(walk.checked_steps)
+    (checked_steps, Ending::Passed)
 }
 
 impl Walk {
+    fn new(number: u64, without: Option<Rule>) -> Walk {
+        let voters = nth(&VOTERS, number);
+        let features = Features {
+            reads: nth(&READ_MODES, number),
+            ..SHIPPED_FEATURES
+        };
+        let config = Config::new(ME, Voters::new((1..=voters).map(NodeId)));
+        let config = config.and_then(|config| config.with_limits(shipped_limits()));
+        let config = config.expect("the settings are valid").with(features);
+
+        Walk {
+            host: Host::new(&without.into_iter().fold(config, Config::without).into()),
+            voters,
+            random: Rng::for_walk(0, number),
+            bursts: Vec::new(),
+            steps: 0,
+            checked_steps: 0,
+        }
+    }
+
     /// Picks a random burst that suits the server's role. A burst that is listed twice is twice as likely.
     fn next_burst(&mut self) -> Burst {
         // Steps are too slow to check while this many reads wait, so let the followers' replies answer them first.
@@ -185,15 +187,16 @@ impl Walk {
             let is_checked =
                 number == length || (is_wanted && self.waiting_reads() <= READS_CHECKED_MAX);
 
-            let outcome = catch_panic(|| self.take_step(&event, is_checked));
-            if outcome.is_err() || !self.host.broken.is_empty() {
+            if let Err(panic) = catch_panic(|| self.take_step(&event, is_checked)) {
+                self.host.broken.push(Broken::panic(panic_message(&*panic)));
+            }
+            if !self.host.broken.is_empty() {
                 return Err(Box::new(BurstViolation {
                     voters: self.voters,
                     bursts: self.bursts.iter().map(Burst::to_string).collect(),
                     step: number,
                     event,
                     broken: self.host.broken.clone(),
-                    panic: outcome.err().map(|panic| panic_message(&*panic)),
                 }));
             }
         }
@@ -203,7 +206,8 @@ impl Walk {
     fn take_step(&mut self, event: &Event, is_checked: bool) {
         self.steps += 1;
         if !is_checked {
-            return self.host.take_unchecked(event);
+            drop(self.host.take_unchecked(event));
+            return;
         }
 
         self.checked_steps += 1;
@@ -286,7 +290,7 @@ impl Walk {
         let term = raft.term();
         let reply = if matches!(raft.role(), Role::PreCandidate { .. }) {
             Body::PreVoteReply {
-                asked: Term(term.0 + 1),
+                asked: term,
                 granted: true,
             }
         } else {
@@ -413,11 +417,12 @@ impl Walk {
     }
 
     fn below(&mut self, limit: u64) -> u64 {
-        self.random.next_u64() % limit
+        self.random
+            .below(usize::try_from(limit).unwrap_or(usize::MAX)) as u64
     }
 
     fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
-        nth(choices, self.random.next_u64())
+        self.random.one_of(choices)
     }
 }
 
@@ -469,11 +474,4 @@ impl fmt::Display for Burst {
 fn nth<T: Copy>(choices: &[T], number: u64) -> T {
     let position = number % choices.len() as u64;
     choices[usize::try_from(position).expect("a position is below a length")]
-}
-
-fn receive(from: NodeId, term: Term, body: Body) -> Event {
-    Event::Input(Input::Receive {
-        from,
-        message: Message { term, body },
-    })
 }

@@ -6,15 +6,17 @@
 use std::sync::Arc;
 
 use raftlab_core::{
-    AppendResult, Body, Change, Chunk, Command, Entry, Index, Input, LogId, Membership, Message,
-    NodeId, Payload, ReadId, ReadMode, Round, Span, Term, Timer, Voters,
+    AppendResult, Body, Change, Chunk, Command, Entry, Features, Index, Input, LogId, Membership,
+    Message, NodeId, Payload, ReadId, ReadMode, Round, Span, Term, Time, Timer, Voters,
 };
 
-use super::Extra::{
-    AnyRequest, Changes, Join, LargeNumbers, Leases, LogReads, PreVote, Queue, Reads, Snapshots,
-};
 use super::host::reference;
-use super::{Event, LEASES, ME, READS_MAX, ROUNDS_MAX, Row};
+use super::rows::Extra::{Changes, Leases, PreVote, Queue, Reads, Snapshots};
+use super::rows::{READS_MAX, ROUNDS_MAX, Row};
+use super::{Event, LEASES, ME};
+
+/// Time to which a leader's clock can move. A lease that was earned at time 0 has just ended then.
+const LATER: Time = Time(3);
 
 /// Length of each snapshot, in chunks of one byte.
 const CHUNKS: u64 = 2;
@@ -36,18 +38,20 @@ pub(super) fn all(row: &Row) -> Vec<Event> {
         }
     }
     if row.has(Leases) {
-        events.push(Event::Wait);
-        events.push(Event::RestartWith(ReadMode::Index));
-        events.extend(LEASES.map(|lease| Event::RestartWith(ReadMode::Lease(lease))));
-    }
-    if row.has(LargeNumbers) {
-        events.push(Event::SkipRounds);
+        events.push(Event::WaitUntil(LATER));
+        let [long, short] = LEASES.map(ReadMode::Lease);
+        for reads in [ReadMode::Index, long, short] {
+            events.push(Event::RestartWith(Features {
+                reads,
+                ..row.config().features()
+            }));
+        }
     }
     events.extend(local_inputs(row).into_iter().map(Event::Input));
 
     // Every message of every term can come from every peer. The first server is the one under test.
     let configs = configurations(row);
-    for term in row.numbers(row.terms).map(Term) {
+    for term in (0..=row.terms).map(Term) {
         for body in bodies(row, term, &configs) {
             for from in servers(row).skip(1) {
                 let message = Message {
@@ -61,14 +65,9 @@ pub(super) fn all(row: &Row) -> Vec<Event> {
     events
 }
 
-/// Returns the voters, and the servers that can join.
+/// Returns the voters, and the server that can join.
 fn servers(row: &Row) -> impl Iterator<Item = NodeId> + use<> {
-    let spare = row
-        .has(AnyRequest)
-        .then_some([row.voters + 1, row.voters + 2].map(NodeId));
-    row.initial_voters()
-        .chain(row.newcomer())
-        .chain(spare.into_iter().flatten())
+    (1..=row.voters + u64::from(row.has(Changes))).map(NodeId)
 }
 
 /// Returns the timeouts, and the requests of clients, operators and the host.
@@ -91,7 +90,7 @@ fn local_inputs(row: &Row) -> Vec<Input> {
     if row.has(PreVote) || row.has(Leases) {
         inputs.extend(servers(row).map(Input::Transfer));
     }
-    if row.has(Reads) || row.has(LogReads) {
+    if row.has(Reads) {
         inputs.extend((1..=READS_MAX).map(|id| Input::Read(ReadId(id))));
     }
 
@@ -108,22 +107,6 @@ fn local_inputs(row: &Row) -> Vec<Input> {
         let far_away = Membership::of(Voters::new([ME, NodeId(row.voters + 1)]));
         inputs.push(Input::Reconfigure(Change::To(far_away)));
     }
-    if row.has(Join)
-        && let Some(newcomer) = row.newcomer()
-    {
-        let changes = [
-            Change::AddLearner(newcomer),
-            Change::Promote(newcomer),
-            Change::Remove(ME),
-        ];
-        inputs.extend(changes.map(Input::Reconfigure));
-    }
-    if row.has(AnyRequest) {
-        for config in all_configurations(row) {
-            inputs.push(Input::Reconfigure(Change::To(config)));
-        }
-    }
-
     if row.has(Snapshots) {
         for through in (1..=row.entries).map(Index) {
             inputs.push(Input::Compact {
@@ -136,24 +119,9 @@ fn local_inputs(row: &Row) -> Vec<Input> {
     inputs
 }
 
-/// Returns every way in which each server can be a voter, a learner, or no member.
-fn all_configurations(row: &Row) -> Vec<Membership> {
-    let mut all = vec![Membership::default()];
-    for server in servers(row) {
-        for others in all.clone() {
-            let voters = Voters::new(others.voters().iter().chain([server]));
-            all.push(Membership::of(voters).with_learners(others.learners()));
-            let learners = others.learners().chain([server]);
-            all.push(others.clone().with_learners(learners));
-        }
-    }
-    all
-}
-
 /// Returns the configurations that a leader can send. The first one is the initial configuration.
 ///
-/// If a server can join, another configuration has that server as a voter. With `Changes`, it can also be a learner,
-/// and any one voter can be removed or demoted.
+/// With `Changes`, one more server can be a voter or a learner, and any one voter can be removed or demoted.
 fn configurations(row: &Row) -> Vec<Arc<Membership>> {
     let voters = || row.initial_voters();
     let initial = Membership::of(Voters::new(voters()));
@@ -166,8 +134,6 @@ fn configurations(row: &Row) -> Vec<Arc<Membership>> {
             configs.push(others.with_learners([leaving]));
         }
         configs.push(initial.with_learners(servers(row)));
-    }
-    if row.newcomer().is_some() {
         configs.push(Membership::of(Voters::new(servers(row))));
     }
     configs.into_iter().map(Arc::new).collect()
@@ -178,10 +144,7 @@ fn bodies(row: &Row, term: Term, configs: &[Arc<Membership>]) -> Vec<Body> {
     // These are all entries that a message of this term can refer to.
     let mut ids = vec![LogId::ZERO];
     for index in (1..=row.entries).map(Index) {
-        let entry_terms = row
-            .numbers(row.terms)
-            .filter(|entry_term| (1..=term.0).contains(entry_term));
-        ids.extend(entry_terms.map(|entry_term| LogId::new(Term(entry_term), index)));
+        ids.extend((1..=term.0).map(|entry_term| LogId::new(Term(entry_term), index)));
     }
 
     let mut bodies = Vec::new();
@@ -241,7 +204,7 @@ fn append_replies(row: &Row, ids: &[LogId]) -> Vec<Body> {
         &[Span(0)]
     };
     let mut replies = Vec::new();
-    for round in row.numbers(last_round).map(Round) {
+    for round in (0..=last_round).map(Round) {
         for &promise in promises {
             replies.extend(answers.iter().map(|&answer| Body::AppendReply {
                 answer,

@@ -1,7 +1,7 @@
 //! One driver with a slow disk, and the checks of each of its events.
 //!
 //! In the obligations, a step and its writes are one. On a slow disk, a crash can lose the writes of several steps. The
-//! [`PREMISES`] say that no other server has seen these steps, so they can be struck from the execution. A leader's steps
+//! premises below say that no other server has seen these steps, so they can be struck from the execution. A leader's steps
 //! are seen at once, and the obligation `crash-keeps-log` says what it may lose. `checks/PROPERTIES.md` has the whole
 //! argument.
 
@@ -11,54 +11,61 @@ use std::sync::Arc;
 
 use raftlab_core::{
     Apply, Batch, Body, Chunk, Config, Driver, Durable, Effects, Entry, Features, Index, Input,
-    Membership, Message, Names, NodeId, Options, Output, Payload, Raft, ReadAt, ReadMode, Role,
-    Snapshot, Stored, Time, Timer, Write,
+    Membership, Message, Names, NodeId, Options, Output, Payload, Raft, ReadAt, ReadId, ReadMode,
+    Role, Snapshot, Stored, Term, Time, Timer, Write,
 };
 
-use super::FAR;
-use super::lease::{LeaseHistory, LeaseTransition};
-use crate::step::Transition;
+use raftlab_model::{CoreStep, DERIVED_STATE, NO_PANIC, Observed};
+use raftlab_spec::Transition;
 
-/// Time after [`Event::Wait`]. A lease that was earned at time 0 has just ended then.
-const LATER: Time = Time(3);
+use super::properties::{self, History};
+use super::{FAR, calm};
 
-/// The name and the statement of an obligation or premise.
-pub type Broken = (&'static str, &'static str);
+/// A property, obligation or premise that does not hold.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Broken {
+    /// Its name.
+    pub name: &'static str,
+    /// What it demands, or what was found in its place.
+    pub why: String,
+}
 
-const WRITES_MATCH_STATE: Broken = (
+impl Broken {
+    pub(super) fn panic(message: String) -> Broken {
+        Broken {
+            name: NO_PANIC,
+            why: message,
+        }
+    }
+}
+
+/// The name and the statement of a guarantee that the driver must give for the obligations to apply with a slow disk.
+type Premise = (&'static str, &'static str);
+
+const WRITES_MATCH_STATE: Premise = (
     "writes-match-state",
-    "With its pending writes, the disk has the server's term, vote, log and snapshot.",
+    "With its pending writes, the disk has every stored field of the server.",
 );
-const EFFECTS_WAIT_FOR_DISK: Broken = (
+const EFFECTS_WAIT_FOR_DISK: Premise = (
     "effects-wait-for-disk",
     "Each effect comes from the core, and only a leader's leave before all earlier writes are on disk.",
 );
-const APPLY_IN_ORDER: Broken = (
+const APPLY_IN_ORDER: Premise = (
     "apply-in-order",
     "The state machine gets each entry once and in order, and a read only after its readIndex.",
 );
-const LEADER_CAN_CRASH: Broken = (
+const LEADER_CAN_CRASH: Premise = (
     "leader-can-crash",
     "If a leader crashed now and lost its pending writes, that would meet the obligations.",
 );
-const WRITES_CANNOT_TEAR: Broken = (
+const WRITES_CANNOT_TEAR: Premise = (
     "writes-cannot-tear",
     "A step writes its term and vote first, and then at most one record of its log.",
 );
-const CHUNKS_ARE_PASSED_ON: Broken = (
+const CHUNKS_ARE_PASSED_ON: Premise = (
     "chunks-are-passed-on",
     "The host gets chunks as the core has produced them, and reports a whole snapshot as its last chunk describes it.",
 );
-
-/// The guarantees that the driver must give for the obligations to apply to a server with a slow disk.
-pub const PREMISES: [Broken; 6] = [
-    WRITES_MATCH_STATE,
-    EFFECTS_WAIT_FOR_DISK,
-    APPLY_IN_ORDER,
-    LEADER_CAN_CRASH,
-    WRITES_CANNOT_TEAR,
-    CHUNKS_ARE_PASSED_ON,
-];
 
 /// Something that happens to the server.
 #[derive(Clone, Debug)]
@@ -78,12 +85,29 @@ pub enum Event {
         /// True if the state machine is durable by itself.
         keeps_applied: bool,
     },
-    /// The server crashes, loses its unfinished batch, and restarts with another way to read.
-    RestartWith(ReadMode),
-    /// A leader's clock moves on.
-    Wait,
+    /// The server crashes, loses its unfinished batch, and restarts with these features.
+    RestartWith(Features),
+    /// A leader's clock moves on to this time.
+    WaitUntil(Time),
     /// A leader finishes 2^32 rounds of heartbeats.
     SkipRounds,
+    /// A leader's disk finishes, its timers fire, and its followers accept everything, until it has nothing left to do.
+    Calm,
+}
+
+/// The effects of a step that its states before and after do not show.
+#[derive(Debug, Default)]
+pub struct StepDetails {
+    /// Records that the core wants written.
+    pub writes: Vec<Write>,
+    /// Messages that the core has produced, each with its receiver.
+    pub produced: Vec<(NodeId, Message)>,
+    /// What the driver has released to the host.
+    pub output: Output,
+    /// Writes that a crash loses, if the step is one, or if what is broken is about a crash after the step.
+    pub lost: Vec<Write>,
+    /// The core after such a crash.
+    pub restarted: Option<Raft>,
 }
 
 /// A server, its disk and its state machine.
@@ -99,8 +123,9 @@ pub struct Host {
     /// Number of steps whose effects wait behind the batch, without those of a leader that only write.
     queued: usize,
     now: Time,
-    leases: LeaseHistory,
-    /// Obligations and premises that the last event has broken.
+    /// What the state machine has applied. `None` if only the obligations and the fields are checked.
+    history: Option<History>,
+    /// Everything that the last event has broken.
     pub broken: Vec<Broken>,
 }
 
@@ -128,28 +153,62 @@ pub(super) fn reference(index: Index) -> Arc<[u8]> {
     index.0.to_le_bytes().into()
 }
 
+/// Returns the event in which a message arrives.
+pub(super) fn receive(from: NodeId, term: Term, body: Body) -> Event {
+    Event::Input(Input::Receive {
+        from,
+        message: Message { term, body },
+    })
+}
+
 impl Host {
+    /// Creates a new server, whose steps are checked against the obligations and their premises.
     pub(super) fn new(config: &Arc<Config>) -> Host {
-        Host::start(config, Durable::default(), Index(0))
+        Host::start(config, Durable::default(), Index(0), None)
+    }
+
+    /// Creates a new server, whose steps are also checked against every property of one server. That is slower.
+    pub(super) fn with_all_properties(config: &Arc<Config>) -> Host {
+        Host::start(config, Durable::default(), Index(0), Some(History::new()))
     }
 
     /// Starts a server from `disk`, and checks its first effects. Its state machine has the entries up to `applied`.
-    fn start(config: &Arc<Config>, disk: Durable, applied: Index) -> Host {
+    fn start(
+        config: &Arc<Config>,
+        disk: Durable,
+        applied: Index,
+        history: Option<History>,
+    ) -> Host {
         let options = Options {
             applied,
             ..Options::default()
         };
+        let mut broken = Vec::new();
+        let check_recovery = |raft: &Raft, effects: &Effects| {
+            if history.is_some() {
+                let step = CoreStep::new(None, Time(0), raft, effects);
+                broken.extend(properties::broken_by_core(&step));
+            }
+        };
+        let driver = Driver::start_observed(
+            config.clone(),
+            disk.clone(),
+            options,
+            Time(0),
+            check_recovery,
+        );
+
         let mut host = Host {
             config: config.clone(),
-            driver: Driver::start(config.clone(), disk.clone(), options, Time(0)),
+            driver,
             disk: disk.into(),
             writing: None,
             chunks: Vec::new(),
             applied,
             queued: 0,
             now: Time(0),
-            leases: LeaseHistory::default(),
-            broken: Vec::new(),
+            history,
+            broken,
         };
 
         // The only visible effect that a start may have is to restore the snapshot from the disk.
@@ -163,7 +222,7 @@ impl Host {
 
         host.carry_out(output);
         host.require(host.applied >= host.disk.log.base().index, APPLY_IN_ORDER);
-        host.require(host.writes_match_state(), WRITES_MATCH_STATE);
+        host.check_fields();
         host
     }
 
@@ -181,8 +240,27 @@ impl Host {
         self.applied
     }
 
-    pub(super) fn has_chunks(&self) -> bool {
-        !self.chunks.is_empty()
+    /// Returns the chunks that wait for the disk, oldest first.
+    pub(super) fn chunks(&self) -> &[Chunk] {
+        &self.chunks
+    }
+
+    pub(super) fn now(&self) -> Time {
+        self.now
+    }
+
+    /// Returns whether a read with this id waits for its answer.
+    pub(super) fn has_read(&self, id: ReadId) -> bool {
+        let Some(reads) = self.raft().reads() else {
+            return false;
+        };
+        let is_in_round = reads.open.iter().any(|open| open.reads.contains(&id));
+        is_in_round || reads.waiting.contains(&id) || reads.logged.iter().any(|read| read.id == id)
+    }
+
+    /// Returns the number of batches that are being written or wait for the disk.
+    pub(super) fn batches(&self) -> usize {
+        self.driver.unsynced().count()
     }
 
     /// Returns the vote on the disk, and then those that wait for it.
@@ -250,6 +328,7 @@ impl Host {
                 .iter()
                 .map(|chunk| chunk.renamed(names))
                 .collect(),
+            history: self.history.clone(),
             broken: self.broken.clone(),
             ..*self
         }
@@ -270,16 +349,24 @@ impl Host {
                 written,
                 keeps_applied,
             } => self.crash(&self.config, *written, *keeps_applied),
-            Event::RestartWith(reads) => {
-                let features = Features {
-                    reads: *reads,
-                    ..self.config.features()
-                };
-                let config = (*self.config).clone().with(features);
+            Event::RestartWith(features) => {
+                let config = (*self.config).clone().with(*features);
                 let keeps_applied = false;
                 self.crash(&config.into(), no_records, keeps_applied)
             }
-            Event::Wait => is_leader(self.raft()).then_some(Host { now: LATER, ..next }),
+            Event::WaitUntil(now) => {
+                let is_possible = is_leader(self.raft()) && self.now < *now;
+                is_possible.then_some(Host { now: *now, ..next })
+            }
+            Event::Calm => {
+                let undone = calm::settle(&mut next);
+                next.broken.extend(undone);
+                next.check_fields();
+                if !is_leader(next.raft()) {
+                    next.now = Time(0);
+                }
+                is_leader(self.raft()).then_some(next)
+            }
             Event::SkipRounds => {
                 next.driver.raft_mut().skip_rounds(FAR);
                 Some(next)
@@ -306,7 +393,8 @@ impl Host {
     }
 
     /// Takes an input or finishes a write, without the copies that the obligations need. Other events are ignored.
-    pub(super) fn take_unchecked(&mut self, event: &Event) {
+    /// Returns the driver's output, which is already carried out.
+    pub(super) fn take_unchecked(&mut self, event: &Event) -> Output {
         let input = match event {
             Event::Input(input) => Some(input.clone()),
             Event::Sync => self.finish_write(),
@@ -314,14 +402,18 @@ impl Host {
             | Event::FailToStore
             | Event::Crash { .. }
             | Event::RestartWith(_)
-            | Event::Wait
-            | Event::SkipRounds => None,
+            | Event::WaitUntil(_)
+            | Event::SkipRounds
+            | Event::Calm => None,
         };
-        let Some(input) = input else { return };
+        let Some(input) = input else {
+            return Output::default();
+        };
 
         self.driver.step(self.now, input);
         let output = self.driver.output();
-        self.carry_out(output);
+        self.carry_out(output.clone());
+        output
     }
 
     /// Passes an input to the driver, and checks the step against the obligations and the premises. Returns the server
@@ -337,14 +429,20 @@ impl Host {
             });
         let output = next.driver.output();
 
-        // Many inputs are ignored. That is no step, so there is nothing to check.
+        if self.history.is_some() {
+            let step = CoreStep::new(Some((self.raft(), input)), self.now, next.raft(), &effects);
+            let broken_properties = properties::broken_by_core(&step);
+            next.broken.extend(broken_properties);
+        }
+
+        // Many inputs are ignored. That is no step, so there is nothing more to check.
         if output == Output::default() && next == *self {
             return None;
         }
 
         // Check the obligations. The driver can join several AppendEntries into one, so check those that it releases as
         // well as those that the core has produced.
-        let mut step = Transition::new(self.raft(), input, next.raft(), &effects);
+        let mut step = Transition::new(self.raft(), self.now, input, next.raft(), &effects);
         step.add_messages(output.messages.iter().filter(|sent| has_entries(sent)));
         let broken_obligations = broken(&step);
         next.broken.extend(broken_obligations);
@@ -364,17 +462,6 @@ impl Host {
             && output.chunks_to_store == effects.chunks_to_store;
         next.require(has_same_chunks, CHUNKS_ARE_PASSED_ON);
 
-        // Check the leases.
-        let lease_step = LeaseTransition {
-            before: self.raft(),
-            after: next.driver.raft(),
-            now: self.now,
-            input,
-            effects: &effects,
-            output: &output,
-        };
-        next.broken.extend(next.leases.record(&lease_step));
-        next.check_promise();
         // Only a leader reads its clock. Reset that of any other server, so that equal states do not differ by it.
         if !is_leader(next.raft()) {
             next.now = Time(0);
@@ -390,7 +477,7 @@ impl Host {
         // These two checks copy the disk, so they are skipped if the driver has not changed.
         let is_changed = next.driver != self.driver;
         if is_changed {
-            next.require(next.writes_match_state(), WRITES_MATCH_STATE);
+            next.check_fields();
         }
         if is_changed && leads {
             let leader = if is_leader(next.raft()) {
@@ -400,22 +487,98 @@ impl Host {
             };
             next.require(next.can_crash_as(leader), LEADER_CAN_CRASH);
         }
+        if let (Some(before), Some(after)) = (self.observed(), next.observed()) {
+            let broken_properties = properties::broken_by_step(before, input, after);
+            next.broken.extend(broken_properties);
+        }
         (is_changed || next != *self).then_some(next)
     }
 
-    /// Records a violation if the server or its disk has forgotten a promise.
-    fn check_promise(&mut self) {
-        let forgotten = self
-            .leases
-            .check_memory(self.driver.raft(), self.disk.promise);
-        self.broken.extend(forgotten);
+    /// Returns the view that properties read, if they are checked.
+    fn observed(&self) -> Option<Observed<'_>> {
+        let history = self.history.as_ref()?;
+        Some(Observed {
+            raft: self.raft(),
+            disk: &self.disk,
+            ghosts: history.ghosts(),
+            applied: self.applied,
+            machine: Some(history.machine()),
+            after: Index(0),
+            is_synced: self.pending().next().is_none(),
+            history: None,
+        })
     }
 
     /// Records a premise as broken, unless it `holds`.
-    fn require(&mut self, holds: bool, premise: Broken) {
-        if !holds && !self.broken.contains(&premise) {
-            self.broken.push(premise);
+    fn require(&mut self, holds: bool, premise: Premise) {
+        let (name, statement) = premise;
+        if !holds && !self.broken.iter().any(|broken| broken.name == name) {
+            self.broken.push(Broken {
+                name,
+                why: statement.to_string(),
+            });
         }
+    }
+
+    /// Compares each stored field with the disk and its pending writes, and each derived one with its definition.
+    fn check_fields(&mut self) {
+        let disk = with_writes(&self.disk, self.pending());
+        let audit = self.driver.audit(Some(&disk));
+
+        if let Some(field) = audit.differs_from_disk {
+            let (name, _) = WRITES_MATCH_STATE;
+            let why =
+                format!("even with its pending writes, the disk lacks the server's `{field}`");
+            self.broken.push(Broken { name, why });
+        }
+        if let Some(field) = audit.differs_from_definition {
+            let name = DERIVED_STATE;
+            let why = format!("`{field}` differs from its definition");
+            self.broken.push(Broken { name, why });
+        }
+    }
+
+    /// Returns the effects of the event that has led from this server to `next`.
+    pub(super) fn details(&self, event: &Event, next: &Host) -> StepDetails {
+        let mut details = StepDetails::default();
+        let mut host = self.clone();
+
+        let input = match event {
+            Event::Input(input) => Some(input.clone()),
+            Event::Sync => host.finish_write(),
+            Event::Store => host.store_chunk(),
+            Event::FailToStore => host.chunks.first().map(Chunk::failed),
+            Event::Crash { .. } | Event::RestartWith(_) => {
+                let written = match event {
+                    Event::Crash { written, .. } => *written,
+                    _ => 0,
+                };
+                details.lost = self.pending().skip(written).cloned().collect();
+                details.restarted = Some(next.raft().clone());
+                None
+            }
+            Event::WaitUntil(_) | Event::SkipRounds | Event::Calm => None,
+        };
+
+        if let Some(input) = input {
+            host.driver.step_observed(self.now, input, |_, effects| {
+                details.writes = effects.writes().to_vec();
+                details.produced = effects.messages().cloned().collect();
+            });
+            details.output = host.driver.output();
+        }
+
+        let (about_a_crash, _) = LEADER_CAN_CRASH;
+        if next
+            .broken
+            .iter()
+            .any(|broken| broken.name == about_a_crash)
+        {
+            let (restarted, _) = Raft::recover(next.config.clone(), (*next.disk).clone());
+            details.lost = next.pending().cloned().collect();
+            details.restarted = Some(restarted);
+        }
+        details
     }
 
     /// Puts the current batch on the disk, and returns its confirmation.
@@ -471,6 +634,10 @@ impl Host {
         self.chunks.extend(output.chunks_to_store);
 
         for apply in output.apply {
+            if let Some(history) = &mut self.history {
+                history.record(&apply);
+            }
+
             match apply {
                 Apply::Entry(entry) => {
                     self.require(entry.id.index.0 == self.applied.0 + 1, APPLY_IN_ORDER);
@@ -491,17 +658,8 @@ impl Host {
         }
     }
 
-    fn writes_match_state(&self) -> bool {
-        let disk = with_writes(&self.disk, self.pending());
-        let raft = self.raft();
-        disk.term == raft.term()
-            && disk.voted_for == raft.voted_for()
-            && disk.snapshot.as_ref() == raft.snapshot()
-            && disk.log == *raft.log()
-    }
-
     /// Returns the writes that are not on disk yet, in order.
-    fn pending(&self) -> impl Iterator<Item = &Write> {
+    pub(super) fn pending(&self) -> impl Iterator<Item = &Write> {
         let in_progress = self.writing.iter().flat_map(Batch::writes);
         let next_batch = self.driver.unsynced().skip(1).flat_map(Effects::writes);
         in_progress.chain(next_batch)
@@ -552,9 +710,11 @@ impl Host {
             Index(0)
         };
 
-        let mut next = Host::start(config, disk, applied);
-        next.leases = self.leases.after_crash();
-        next.check_promise();
+        let history = match &self.history {
+            Some(_) if !keeps_applied => Some(History::new()),
+            history => history.clone(),
+        };
+        let mut next = Host::start(config, disk, applied, history);
 
         // If writes were pending, the steps behind them are struck from the execution. The state before the crash is
         // then that of an earlier step, which is what the restart has recovered from the disk.
@@ -607,29 +767,72 @@ impl fmt::Display for Event {
                 write!(f, "is asked to transfer leadership to {to}")
             }
             Event::Input(input) => write!(f, "{input:?}"),
-            Event::RestartWith(ReadMode::Lease(lease)) => {
-                write!(f, "restarts with promises of {}", lease.promise)
+            Event::RestartWith(features) => {
+                write!(
+                    f,
+                    "crashes, and restarts with {}",
+                    describe_features(*features)
+                )
             }
-            Event::RestartWith(_) => f.write_str("restarts without leases"),
-            Event::Wait => write!(f, "its clock moves on to {}", LATER.0),
+            Event::WaitUntil(time) => write!(f, "its clock moves on to {}", time.0),
             Event::SkipRounds => write!(f, "finishes {FAR} rounds of heartbeats"),
+            Event::Calm => f.write_str(
+                "its disk works, its timers fire, and its followers accept all that it sends",
+            ),
             Event::Sync => f.write_str("its disk finishes a write"),
             Event::Store => f.write_str("its disk stores a chunk"),
             Event::FailToStore => f.write_str("its disk fails to store a chunk"),
-            Event::Crash { written, .. } => {
-                write!(
-                    f,
-                    "crashes and restarts, with {written} more records on disk"
-                )
+            Event::Crash {
+                written,
+                keeps_applied,
+            } => {
+                f.write_str("crashes and restarts")?;
+                if *written > 0 {
+                    write!(f, ", after {written} of its pending writes")?;
+                }
+                if *keeps_applied {
+                    f.write_str("; its state machine survives")?;
+                }
+                Ok(())
             }
         }
     }
 }
 
+/// Lists the features that are on, such as `pre-vote · index reads`.
+pub fn describe_features(features: Features) -> String {
+    let switches = [
+        (features.pre_vote, "pre-vote"),
+        (features.check_quorum, "check-quorum"),
+        (features.disregard_votes, "disregard-votes"),
+    ];
+    let mut names = Vec::new();
+    for (is_on, name) in switches {
+        if is_on {
+            names.push(name.to_string());
+        }
+    }
+
+    names.push(match features.reads {
+        ReadMode::Log => "log reads".into(),
+        ReadMode::Index => "index reads".into(),
+        ReadMode::Lease(lease) => format!(
+            "lease reads (promise {}, drift {})",
+            lease.promise.0, lease.drift.0
+        ),
+    });
+    names.join(" · ")
+}
+
 fn broken(step: &Transition) -> Vec<Broken> {
-    step.broken()
-        .map(|obligation| (obligation.name, obligation.statement))
-        .collect()
+    let mut broken = Vec::new();
+    for obligation in step.broken() {
+        broken.push(Broken {
+            name: obligation.name,
+            why: obligation.statement.to_string(),
+        });
+    }
+    broken
 }
 
 fn is_leader(raft: &Raft) -> bool {

@@ -2,7 +2,7 @@
 
 use raftlab_core::{Command, Message, Names, NodeId, Progress, Role, Span, Standing};
 
-use super::Host;
+use super::host::Host;
 
 /// New names for the peers that vote at the start.
 struct Order<'a> {

@@ -1,0 +1,97 @@
+//! The properties of the model that speak of one server, applied to a server without a cluster.
+//!
+//! There is no list of them here. Each property says what it reads, so a new one is checked on one server at once.
+
+use std::sync::Arc;
+
+use raftlab_core::{Apply, Entry, Index, Input, LogId, Payload};
+use raftlab_model::{
+    CONFIGURATIONS_OVERLAP, Check, CoreStep, DERIVED_STATE, Ghosts, Observed, PROOF_OBLIGATIONS,
+    Property, StateMachine,
+};
+
+use super::Broken;
+
+/// The entries that a state machine has applied, and its sessions.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct History {
+    ghosts: Arc<Ghosts>,
+    machine: Arc<StateMachine>,
+}
+
+impl History {
+    pub fn new() -> History {
+        History {
+            ghosts: Arc::default(),
+            machine: StateMachine::new().into(),
+        }
+    }
+
+    pub fn ghosts(&self) -> &Ghosts {
+        &self.ghosts
+    }
+
+    pub fn machine(&self) -> &StateMachine {
+        &self.machine
+    }
+
+    /// Gives the state machine its work. Snapshots have no content here, so the entries that one adds count as no-ops.
+    pub fn record(&mut self, work: &Apply) {
+        match work {
+            Apply::Entry(entry) => self.apply(entry.clone()),
+            Apply::Restore(snapshot) => {
+                let applied = self.ghosts.applied.len() as u64;
+                for index in applied + 1..=snapshot.last.index.0 {
+                    self.apply(Entry {
+                        id: LogId::new(snapshot.last.term, Index(index)),
+                        payload: Payload::Noop,
+                    });
+                }
+            }
+            Apply::Read(_) | Apply::TakeSnapshot(_) => {}
+        }
+    }
+
+    fn apply(&mut self, entry: Entry) {
+        Arc::make_mut(&mut self.machine).apply(&entry, None);
+        Arc::make_mut(&mut self.ghosts).applied.push(entry);
+    }
+}
+
+/// Returns the properties that a step of the core violates.
+pub(super) fn broken_by_core(step: &CoreStep) -> Vec<Broken> {
+    broken(|property| match property.check {
+        Check::Core(check) => check(step),
+        _ => Ok(()),
+    })
+}
+
+/// Returns the properties of a server's states that it violates in a step, or after it.
+pub(super) fn broken_by_step(before: Observed, input: &Input, after: Observed) -> Vec<Broken> {
+    broken(|property| match property.check {
+        // A follower copies whatever its leader sends, and here that can be any configuration. So this property is asked
+        // only of those that an operator makes the server append.
+        Check::One(check) if property.name == CONFIGURATIONS_OVERLAP => {
+            let is_own_change = matches!(input, Input::Reconfigure(_)) && check(before).is_ok();
+            if is_own_change { check(after) } else { Ok(()) }
+        }
+        Check::One(check) => check(after),
+        Check::Step(check) | Check::Recovery(check) => check(before, after),
+        _ => Ok(()),
+    })
+}
+
+/// Returns the properties for which `judge` fails, except the two that the host checks in any case.
+fn broken(judge: impl Fn(&Property) -> Result<(), String>) -> Vec<Broken> {
+    let mut broken = Vec::new();
+    for property in Property::all() {
+        let name = property.name;
+        if name != PROOF_OBLIGATIONS
+            && name != DERIVED_STATE
+            && let Err(why) = judge(property)
+        {
+            broken.push(Broken { name, why });
+        }
+    }
+    broken
+}

@@ -1,0 +1,93 @@
+//! Notices before a search that it would never end.
+//!
+//! Bounds limit the causes, such as timeouts and commands. Without a further cause, a correct cluster soon runs out of
+//! new states. So if a random walk finds hundreds of new states in a row without any cause, some field grows without
+//! end, whichever field that is. A walk can miss growth that needs a rare state. A limit on states or memory then stops
+//! the search, and the explorer names the fields that have grown on its deepest paths.
+
+use std::collections::HashSet;
+
+use raftlab_explorer::walk::Rng;
+use raftlab_explorer::{Growth, System, growing_fields};
+use raftlab_model::{Action, RaftModel, Setup, State};
+use stateright::Model;
+
+const WALKS: u64 = 4;
+
+/// Number of steps after which a walk gives up. Only very large bounds allow that many.
+const WALK_MAX: usize = 3_000;
+
+/// Number of steps without a cause that count as endless, for each server and each term.
+const STEPS_MAX: u64 = 60;
+
+/// Returns the fields that grow without end in this world. Returns none for a world with a disabled rule, whose search is
+/// meant to end at a violation.
+pub(super) fn endless_fields(setup: &Setup) -> Vec<Growth> {
+    if setup.weakening.is_some() {
+        return Vec::new();
+    }
+
+    let model = RaftModel::new(setup.clone());
+    let Some(states) = (0..WALKS).find_map(|number| endless_walk(&model, number)) else {
+        return Vec::new();
+    };
+
+    // The servers have the same code, so one of them is enough to name the fields.
+    for position in 0..setup.bounds.servers {
+        let server = states.iter().map(|state| state.servers()[position]);
+        let growing = growing_fields(&format!("n{}", position + 1), server.collect());
+        if !growing.is_empty() {
+            return growing;
+        }
+    }
+    Vec::new()
+}
+
+/// Walks from new state to new state. Returns the states since the last cause if there are too many of them, and `None`
+/// if the walk comes to an end.
+fn endless_walk(model: &RaftModel, number: u64) -> Option<Vec<State>> {
+    let bounds = &model.setup().bounds;
+    let steps_max = STEPS_MAX
+        .saturating_mul(bounds.max_term.max(2))
+        .saturating_mul(bounds.servers as u64);
+    let mut random = Rng::for_walk(0, number);
+
+    let mut state = model.initial();
+    let mut visited = HashSet::from([state.clone()]);
+    let mut since_cause = Vec::new();
+    for _ in 0..WALK_MAX {
+        let (action, next) = new_successor(model, &state, &visited, &mut random)?;
+        if model.cause(&action).is_some() {
+            since_cause.clear();
+        }
+        since_cause.push(next.clone());
+        if since_cause.len() as u64 > steps_max {
+            return Some(since_cause);
+        }
+
+        visited.insert(next.clone());
+        state = next;
+    }
+    None
+}
+
+/// Returns a random action that leads to a state which is not among the `visited` ones, with that state.
+fn new_successor(
+    model: &RaftModel,
+    state: &State,
+    visited: &HashSet<State>,
+    random: &mut Rng,
+) -> Option<(Action, State)> {
+    let mut actions = Vec::new();
+    model.actions(state, &mut actions);
+
+    while !actions.is_empty() {
+        let action = actions.swap_remove(random.below(actions.len()));
+        if let Some(next) = model.next(state, action.clone())
+            && !visited.contains(&next)
+        {
+            return Some((action, next));
+        }
+    }
+    None
+}

@@ -1,0 +1,64 @@
+//! The checks of one server notice when a guard of the core is missing.
+
+use raftlab_checker::catalogue::Tier;
+use raftlab_checker::one_server::rows::{Extra, Row};
+use raftlab_checker::one_server::{Ending, ServerCheck, ServerResult};
+use raftlab_checker::search::Plan;
+use raftlab_core::Rule;
+use raftlab_spec::OBLIGATIONS;
+use raftlab_units::Verdict;
+
+fn run(check: ServerCheck, without: Option<Rule>) -> ServerResult {
+    check.run(without, &Plan::default()).unwrap()
+}
+
+/// Returns the first violation that the checks of the default tier find without a guard.
+fn first_violation(guard: Rule) -> ServerResult {
+    let checks = ServerCheck::all(Tier::Quick).into_iter();
+    let mut results = checks.map(|check| run(check, Some(guard)));
+    let violation = results.find(|result| result.verdict() == Verdict::Violated);
+    violation.unwrap_or_else(|| panic!("nothing breaks without {}", guard.name()))
+}
+
+#[test]
+fn every_guard_that_an_obligation_names_is_missed() {
+    for guard in OBLIGATIONS.iter().flat_map(|obligation| obligation.guards) {
+        first_violation(Rule::named(guard).expect(guard));
+    }
+}
+
+/// This bug was in version 0.2.0. In a cluster, it takes four features at once.
+#[test]
+fn a_server_that_campaigns_after_its_demotion_is_noticed() {
+    let violation = first_violation(Rule::PreCandidateStillVotes);
+    assert!(matches!(violation.ending, Ending::Steps(_)));
+}
+
+#[test]
+fn long_bursts_notice_a_missing_guard() {
+    let guards = [
+        (Rule::MajorityCommits, "majority-commits"),
+        (Rule::RoundAfterRead, "round-after-read"),
+    ];
+    for (guard, obligation) in guards {
+        let broken = run(ServerCheck::Bursts(12), Some(guard)).broken();
+        assert!(broken.contains(&obligation), "{broken:?}");
+    }
+}
+
+/// Threads find the states in any order, so the count is the same only if each state has exactly one representative.
+#[test]
+fn a_row_has_the_same_states_on_any_number_of_threads() {
+    for with in [&[Extra::Queue][..], &[Extra::Changes]] {
+        let check = ServerCheck::Row(Row::new(3, 2, 1, with));
+
+        let counts = [1, 4].map(|threads| {
+            let plan = Plan {
+                threads,
+                ..Plan::default()
+            };
+            check.run(None, &plan).unwrap().count
+        });
+        assert_eq!(counts[0], counts[1], "{with:?}");
+    }
+}

@@ -1,0 +1,35 @@
+//! Properties of a server's fields. The core's [`Audit`](raftlab_core::Audit) says which are stored and which derived.
+
+use super::CheckResult;
+use crate::server::Observed;
+
+/// Checks that the disk has every stored field, unless it is still writing. The term of a leader must be on its disk even
+/// then.
+pub fn disk_is_up_to_date(server: Observed) -> CheckResult {
+    let Observed { raft, disk, .. } = server;
+    if raft.is_leader() && disk.term < raft.term() {
+        return Err(format!(
+            "{raft} leads before its term is durable: its disk has term {}",
+            disk.term
+        ));
+    }
+    if !server.is_synced {
+        return Ok(());
+    }
+
+    match raft.audit(Some(disk)).differs_from_disk {
+        Some(field) => Err(format!(
+            "{raft} has no writes left, but its `{field}` differs on disk"
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Checks that every derived field equals its definition.
+pub fn derived_state_is_correct(server: Observed) -> CheckResult {
+    let raft = server.raft;
+    match raft.audit(None).differs_from_definition {
+        Some(field) => Err(format!("in {raft}, `{field}` differs from its definition")),
+        None => Ok(()),
+    }
+}

@@ -10,7 +10,7 @@
 //! | [`rows`] | all, within small bounds | few at a time | the proof obligations, and the fields |
 //! | [`bursts`] | a sample, at the sizes of production | as in production | the proof obligations, and the fields |
 //!
-//! One more check has two servers, and needs no search either: [`LongLogs`].
+//! The session table is sampled on its own. One more check has two servers, and needs no search either: [`LongLogs`].
 
 pub mod bursts;
 mod calm;
@@ -19,6 +19,7 @@ mod inputs;
 mod properties;
 pub mod rows;
 pub mod sample;
+mod sessions;
 mod symmetry;
 
 use std::fmt;
@@ -30,6 +31,8 @@ use raftlab_explorer::{Growth, catch_panic, panic_message};
 use raftlab_model::LongLogs;
 use raftlab_units::format::grouped;
 use raftlab_units::{Failure, Verdict};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 use self::bursts::BurstViolation;
 use self::host::Host;
@@ -88,6 +91,8 @@ pub enum ServerCheck {
     Bursts(u64),
     /// Every case of [`LongLogs`].
     LongLogs,
+    /// Random clients of one session table.
+    Sessions,
 }
 
 /// Result of a [`ServerCheck`].
@@ -118,8 +123,8 @@ pub enum Ending {
     Steps(Box<StepsViolation>),
     /// A step within a burst is a violation.
     Burst(Box<BurstViolation>),
-    /// A follower is not repaired in this case, for this reason.
-    Follower(LongLogs, String),
+    /// The case with this description is a violation.
+    Case(String, Broken),
 }
 
 /// An execution of one server whose last step breaks something, or panics.
@@ -145,7 +150,7 @@ impl ServerCheck {
 
         let mut checks: Vec<_> = Campaign::all(tier).map(ServerCheck::Sample).collect();
         if tier == Tier::Quick {
-            checks.push(ServerCheck::LongLogs);
+            checks.extend([ServerCheck::Sessions, ServerCheck::LongLogs]);
         }
         checks.extend(rows.iter().copied().map(ServerCheck::Row));
         checks.push(ServerCheck::Bursts(walks));
@@ -173,6 +178,7 @@ impl ServerCheck {
             ServerCheck::Row(row) => row.search(without, plan)?,
             ServerCheck::Bursts(walks) => bursts::run(walks, without, &must_stop),
             ServerCheck::LongLogs => check_long_logs(without, &must_stop),
+            ServerCheck::Sessions => sessions::run(&must_stop),
         };
         Ok(ServerResult {
             check: self,
@@ -183,6 +189,12 @@ impl ServerCheck {
     }
 }
 
+/// Returns a value after it was saved and loaded again, or `None` if one of the two fails.
+fn reloaded<T: Serialize + DeserializeOwned>(value: &T) -> Option<T> {
+    let bytes = serde_json::to_vec(value).ok()?;
+    serde_json::from_slice(&bytes).ok()
+}
+
 fn check_long_logs(without: Option<Rule>, must_stop: MustStop) -> (u64, Ending) {
     let mut count = 0;
     for case in LongLogs::all() {
@@ -191,7 +203,8 @@ fn check_long_logs(without: Option<Rule>, must_stop: MustStop) -> (u64, Ending) 
         }
         count += 1;
         if let Err(why) = case.check(without) {
-            return (count, Ending::Follower(case, why));
+            let name = LongLogs::PROPERTY;
+            return (count, Ending::Case(case.to_string(), Broken { name, why }));
         }
     }
     (count, Ending::Passed)
@@ -204,7 +217,7 @@ impl ServerResult {
             Ending::Passed => Verdict::Verified,
             Ending::Stopped | Ending::Endless(_) => Verdict::Incomplete,
             Ending::Missed(_) => Verdict::Vacuous,
-            Ending::Steps(_) | Ending::Burst(_) | Ending::Follower(..) => Verdict::Violated,
+            Ending::Steps(_) | Ending::Burst(_) | Ending::Case(..) => Verdict::Violated,
         }
     }
 
@@ -213,7 +226,7 @@ impl ServerResult {
         let broken = match &self.ending {
             Ending::Steps(violation) => &violation.broken,
             Ending::Burst(violation) => &violation.broken,
-            Ending::Follower(..) => return vec![LongLogs::PROPERTY],
+            Ending::Case(_, broken) => return vec![broken.name],
             Ending::Passed | Ending::Stopped | Ending::Endless(_) | Ending::Missed(_) => {
                 return Vec::new();
             }
@@ -273,6 +286,7 @@ impl fmt::Display for ServerCheck {
                 grouped(bursts::INPUTS_MAX)
             ),
             ServerCheck::LongLogs => f.write_str("sampled: a leader repairs a long log"),
+            ServerCheck::Sessions => f.write_str("sampled: the session table"),
         }
     }
 }

@@ -133,6 +133,7 @@ impl Suite {
             match result.check {
                 ServerCheck::Bursts(_) => parts.push("large clusters and long queues".into()),
                 ServerCheck::LongLogs => parts.push("the repair of long logs".into()),
+                ServerCheck::Sessions => parts.push("sessions".into()),
                 ServerCheck::Sample(_) | ServerCheck::Row(_) => {}
             }
         }

@@ -21,7 +21,7 @@ const EVENT_CHARS_MAX: usize = 160;
 /// Returns the count of a result with its unit, such as `5,301 states`.
 pub(crate) fn effort(result: &ServerResult) -> String {
     let unit = match result.check {
-        ServerCheck::Sample(_) | ServerCheck::Bursts(_) => "steps",
+        ServerCheck::Sample(_) | ServerCheck::Bursts(_) | ServerCheck::Sessions => "steps",
         ServerCheck::Row(_) => "states",
         ServerCheck::LongLogs => "cases",
     };
@@ -34,7 +34,7 @@ pub(crate) fn text(result: &ServerResult, console: &Console) -> String {
     let mut lines = match &result.ending {
         Ending::Steps(violation) => steps(violation),
         Ending::Burst(violation) => burst(violation),
-        Ending::Follower(case, _) => vec![format!("case    {case}")],
+        Ending::Case(case, _) => vec![format!("case    {case}")],
         Ending::Passed | Ending::Stopped | Ending::Endless(_) | Ending::Missed(_) => {
             vec![format!(
                 "{mark} {:62} {:>14}",
@@ -71,9 +71,7 @@ pub(crate) fn problems(result: &ServerResult) -> Vec<String> {
             );
             describe(&violation.broken, place)
         }
-        Ending::Follower(_, why) => {
-            vec![format!("`{}` is broken: {why}", result.broken().concat())]
-        }
+        Ending::Case(_, Broken { name, why }) => vec![format!("`{name}` is broken: {why}")],
         Ending::Missed(situation) => vec![format!("never reached: {situation}")],
         Ending::Endless(growing) => {
             let fields = growth(growing).unwrap_or("its states keep growing in number".into());

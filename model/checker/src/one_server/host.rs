@@ -10,16 +10,16 @@ use std::fmt;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Apply, Batch, Body, Chunk, Config, Driver, Durable, Effects, Entry, Features, Index, Input,
-    Membership, Message, Names, NodeId, Options, Output, Payload, Raft, ReadAt, ReadId, ReadMode,
-    Role, Snapshot, Stored, Term, Time, Timer, Write,
+    Apply, Batch, Body, Chunk, Compaction, Config, Driver, Durable, Effects, Entry, Features,
+    Index, Input, Membership, Message, Names, NodeId, Options, Output, Payload, Raft, ReadAt,
+    ReadId, ReadMode, Role, Snapshot, Span, Stored, Term, Time, Timer, Timing, Write,
 };
 
 use raftlab_model::{CoreStep, DERIVED_STATE, NO_PANIC, Observed};
 use raftlab_spec::Transition;
 
 use super::properties::{self, History};
-use super::{FAR, calm};
+use super::{FAR, calm, reloaded};
 
 /// A property, obligation or premise that does not hold.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -46,6 +46,10 @@ const WRITES_MATCH_STATE: Premise = (
     "writes-match-state",
     "With its pending writes, the disk has every stored field of the server.",
 );
+const DISK_SURVIVES_SAVING: Premise = (
+    "disk-survives-saving",
+    "What a server stores is the same after it is serialized and read back.",
+);
 const EFFECTS_WAIT_FOR_DISK: Premise = (
     "effects-wait-for-disk",
     "Each effect comes from the core, and only a leader's leave before all earlier writes are on disk.",
@@ -66,6 +70,17 @@ const CHUNKS_ARE_PASSED_ON: Premise = (
     "chunks-are-passed-on",
     "The host gets chunks as the core has produced them, and reports a whole snapshot as its last chunk describes it.",
 );
+const SNAPSHOTS_WHEN_DUE: Premise = (
+    "snapshots-when-due",
+    "The host is asked for a snapshot of exactly what it has applied, and a follower asks once its log has grown enough.",
+);
+const TIMERS_RUN_FROM_START: Premise = (
+    "timers-run-from-start",
+    "After a restart, each timer runs from the moment of the restart.",
+);
+
+/// Growth of the log at which the driver of the sample asks for a snapshot.
+const COMPACTION_BYTES: u64 = 3 * Entry::OVERHEAD_BYTES;
 
 /// Something that happens to the server.
 #[derive(Clone, Debug)]
@@ -120,6 +135,8 @@ pub struct Host {
     /// Chunks of a snapshot that wait for the disk.
     chunks: Vec<Chunk>,
     applied: Index,
+    /// Size of the entries that were applied since the last snapshot was asked for or restored. Only the sample counts it.
+    grown_bytes: u64,
     /// Number of steps whose effects wait behind the batch, without those of a leader that only write.
     queued: usize,
     now: Time,
@@ -181,6 +198,9 @@ impl Host {
     ) -> Host {
         let options = Options {
             applied,
+            compaction: history
+                .is_some()
+                .then_some(Compaction::Bytes(COMPACTION_BYTES)),
             ..Options::default()
         };
         let mut broken = Vec::new();
@@ -205,6 +225,7 @@ impl Host {
             writing: None,
             chunks: Vec::new(),
             applied,
+            grown_bytes: 0,
             queued: 0,
             now: Time(0),
             history,
@@ -636,6 +657,11 @@ impl Host {
         for apply in output.apply {
             if let Some(history) = &mut self.history {
                 history.record(&apply);
+                self.grown_bytes = match &apply {
+                    Apply::Entry(entry) => self.grown_bytes + entry.size(),
+                    Apply::Read(_) => self.grown_bytes,
+                    Apply::Restore(_) | Apply::TakeSnapshot(_) => 0,
+                };
             }
 
             match apply {
@@ -652,10 +678,22 @@ impl Host {
                     self.applied = snapshot.last.index;
                 }
                 Apply::Read(read) => self.require(read.index <= self.applied, APPLY_IN_ORDER),
-                // This host has not asked the driver to decide about snapshots, so such a request is always an error.
-                Apply::TakeSnapshot(_) => self.require(false, APPLY_IN_ORDER),
+                // Compaction is an event of its own here, so the host turns the request down.
+                Apply::TakeSnapshot(through) => {
+                    self.require(through == self.applied, SNAPSHOTS_WHEN_DUE);
+                    self.driver.snapshot_failed();
+                }
             }
         }
+        self.require(!self.is_snapshot_overdue(), SNAPSHOTS_WHEN_DUE);
+    }
+
+    /// Returns whether the log has grown by more than any snapshot may wait for. A leader may wait for its followers.
+    fn is_snapshot_overdue(&self) -> bool {
+        let raft = self.raft();
+        let last_length = raft.snapshot().map_or(0, |snapshot| snapshot.length);
+        let has_grown = self.grown_bytes >= COMPACTION_BYTES.max(last_length);
+        has_grown && !raft.is_leader() && raft.can_compact(self.applied)
     }
 
     /// Returns the writes that are not on disk yet, in order.
@@ -714,7 +752,14 @@ impl Host {
             Some(_) if !keeps_applied => Some(History::new()),
             history => history.clone(),
         };
+        // Saving is slow, so only the sample does it.
+        let is_intact = history.is_none() || reloaded(&disk).as_ref() == Some(&disk);
         let mut next = Host::start(config, disk, applied, history);
+        next.require(is_intact, DISK_SURVIVES_SAVING);
+        next.require(
+            next.history.is_none() || next.starts_timers_on_time(),
+            TIMERS_RUN_FROM_START,
+        );
 
         // If writes were pending, the steps behind them are struck from the execution. The state before the crash is
         // then that of an earlier step, which is what the restart has recovered from the disk.
@@ -730,6 +775,17 @@ impl Host {
             WRITES_MATCH_STATE,
         );
         Some(next)
+    }
+
+    /// Returns whether no timer would be due at once if this server started with real timers, on a clock that is far ahead.
+    fn starts_timers_on_time(&self) -> bool {
+        let options = Options {
+            timing: Timing::new(Span(10), Span(100)).ok(),
+            ..Options::default()
+        };
+        let now = Time(FAR);
+        let driver = Driver::start(self.config.clone(), (*self.disk).clone(), options, now);
+        driver.next_due().is_none_or(|due| due >= now)
     }
 
     /// Returns whether the obligations allow that `leader`, whose effects have left, now loses all pending writes.

@@ -594,7 +594,9 @@ fn answers_truly(step: &CoreStep) -> CheckResult {
         (Input::Transfer(to), Some(Answer::StaysLeader)) => {
             *to == raft.id() && raft.is_leader() && !raft.runs(Timer::Transfer)
         }
-        (Input::Reconfigure(_), Some(Answer::Refused(refusal))) => is_true_refusal(raft, refusal),
+        (Input::Reconfigure(change), Some(Answer::Refused(refusal))) => {
+            is_true_refusal(raft, change, refusal)
+        }
         (Input::Read(_), Some(Answer::Reading))
         | (Input::Compact { .. }, Some(Answer::NotCompacted { .. })) => true,
         _ => false,
@@ -639,13 +641,17 @@ fn distance(from: &Membership, to: &Membership) -> usize {
     servers.into_iter().map(changes_of).sum()
 }
 
-/// Returns whether all new voters of `to`, the latest configuration, have every committed entry. After a round of
-/// replication, they need only those of that round.
-fn is_ready(leader: &Raft, change: &Change, to: &Membership) -> bool {
-    let required = match change {
+/// Returns the last entry that a new voter must have: every committed one, or only those of its round of replication.
+fn required_of_new_voter(leader: &Raft, change: &Change) -> Index {
+    match change {
         Change::PromoteAfterRound { through, .. } => leader.commit().min(*through),
         _ => leader.commit(),
-    };
+    }
+}
+
+/// Returns whether all new voters of `to`, the latest configuration, have the entries that they need.
+fn is_ready(leader: &Raft, change: &Change, to: &Membership) -> bool {
+    let required = required_of_new_voter(leader, change);
     let previous = previous_members(leader);
     let has_all = |id| {
         leader
@@ -658,7 +664,7 @@ fn is_ready(leader: &Raft, change: &Change, to: &Membership) -> bool {
 }
 
 /// Returns whether the reason for which `raft` has refused a configuration change is true of its state.
-fn is_true_refusal(raft: &Raft, refusal: Refusal) -> bool {
+fn is_true_refusal(raft: &Raft, change: &Change, refusal: Refusal) -> bool {
     let voters = raft.membership().voters();
     let commit = raft.commit();
     let standing = |id| raft.membership().standing(id);
@@ -670,9 +676,10 @@ fn is_true_refusal(raft: &Raft, refusal: Refusal) -> bool {
         Refusal::NotALearner(id) => standing(id) != Standing::Learner,
         Refusal::NotAVoter(id) => standing(id) != Standing::Voter,
         Refusal::Behind { learner, .. } => {
+            let required = required_of_new_voter(raft, change);
             let lags = raft
                 .progress(learner)
-                .is_some_and(|progress| progress.match_index < commit);
+                .is_some_and(|progress| progress.match_index < required);
             lags && standing(learner) == Standing::Learner
         }
         Refusal::LastVoter(id) => voters.len() == 1 && voters.contains(id),

@@ -35,6 +35,9 @@ const FOLLOWER_TERMS: [u64; 3] = [4, 6, 8];
 /// Term of all servers at the start.
 const TERM: Term = Term(9);
 
+/// Duration of an outage in which a leader retries more often than a number has bits.
+const LONG_OUTAGE: u64 = 100 * ELECTION;
+
 /// One leader and one follower, and the link between them.
 #[derive(Clone, Copy, Debug)]
 pub struct LongLogs {
@@ -56,6 +59,7 @@ pub struct LongLogs {
 enum Link {
     Working,
     Cut,
+    CutForLong,
     Lossy,
 }
 
@@ -89,9 +93,17 @@ impl LongLogs {
         all_snapshots.sort_unstable();
         all_snapshots.dedup();
 
+        // A long outage takes long to run, and what the follower had before makes no difference to it.
+        let is_empty = shared + conflicting == 0;
+        let cut = if is_empty {
+            Link::CutForLong
+        } else {
+            Link::Cut
+        };
+
         let mut cases = Vec::new();
         for snapshots in all_snapshots {
-            for link in [Link::Working, Link::Cut, Link::Lossy] {
+            for link in [Link::Working, cut, Link::Lossy] {
                 cases.extend([false, true].map(|has_small_limits| LongLogs {
                     shared,
                     missing,
@@ -239,6 +251,11 @@ impl Link {
                 is_cut: is_of_follower,
                 ..working
             },
+            Link::CutForLong => Phase {
+                is_cut: is_of_follower,
+                length: Length::Exactly(LONG_OUTAGE),
+                ..working
+            },
             Link::Lossy => Phase {
                 is_lossy: is_of_follower,
                 ..working
@@ -267,6 +284,7 @@ impl fmt::Display for LongLogs {
         match self.link {
             Link::Working => f.write_str(", and no message is lost."),
             Link::Cut => write!(f, ", while {FOLLOWER} is cut off for three seconds."),
+            Link::CutForLong => write!(f, ", while {FOLLOWER} is cut off for 100 seconds."),
             Link::Lossy => write!(
                 f,
                 ", while the links of {FOLLOWER} lose every third message for three seconds."

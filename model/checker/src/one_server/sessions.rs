@@ -1,0 +1,180 @@
+//! The session table, compared with a record that forgets nothing (dissertation 6.3).
+//!
+//! The clients of a cluster search have one command in progress, and its table holds two sessions. Here, random clients
+//! have several commands in progress, repeat old ones in any order, and fill tables of several sizes.
+
+use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
+
+use raftlab_core::{Index, Request, Sequence, SessionId, SessionOutcome, Sessions};
+use raftlab_explorer::walk::Rng;
+use raftlab_explorer::{catch_panic, panic_message};
+
+use super::{Broken, Ending, MustStop, reloaded};
+
+const PROPERTY: &str = "exactly once";
+
+const WALKS: u64 = 300;
+const ENTRIES_PER_WALK: u64 = 100;
+
+/// Number of commands that a client may have in progress, and of answered ones that may arrive again.
+const WINDOW: u64 = 3;
+
+/// Everything that has happened in an open session.
+struct Record {
+    last_used: Index,
+    /// The client has said that it has the responses to all lower numbers.
+    acknowledged: Sequence,
+    responses: BTreeMap<Sequence, Index>,
+}
+
+/// A table and the records of its sessions. The response to a command is the index at which it was executed.
+struct Walk {
+    table: Sessions<Index>,
+    sessions_max: usize,
+    open: BTreeMap<SessionId, Record>,
+    /// All sessions so far, the expired ones too.
+    opened: Vec<SessionId>,
+    random: Rng,
+}
+
+/// Runs all walks. Returns the number of entries that were applied, and the ending.
+pub(super) fn run(must_stop: MustStop) -> (u64, Ending) {
+    let mut count = 0;
+    for number in 0..WALKS {
+        if must_stop(count) {
+            return (count, Ending::Stopped);
+        }
+
+        let mut walk = Walk::new(number);
+        for at in (1..=ENTRIES_PER_WALK).map(Index) {
+            count += 1;
+            let outcome = catch_panic(|| walk.apply(at));
+            if let Err(why) = outcome.unwrap_or_else(|panic| Err(panic_message(&*panic))) {
+                let case = format!("a table of {} sessions, at entry {at}", walk.sessions_max);
+                let name = PROPERTY;
+                return (count, Ending::Case(case, Broken { name, why }));
+            }
+        }
+    }
+    (count, Ending::Passed)
+}
+
+impl Walk {
+    fn new(number: u64) -> Walk {
+        let mut random = Rng::for_walk(0, number);
+        let sessions_max = random.one_of(&[1, 2, 3, 4, 7]);
+        Walk {
+            table: Sessions::new(NonZeroUsize::new(sessions_max).expect("no size is 0")),
+            sessions_max,
+            open: BTreeMap::new(),
+            opened: Vec::new(),
+            random,
+        }
+    }
+
+    /// Applies a random entry, and then saves and loads the table, as a snapshot does.
+    fn apply(&mut self, at: Index) -> Result<(), String> {
+        if self.opened.is_empty() || self.random.one_of(&[true, false, false, false]) {
+            self.open_session(at)?;
+        } else {
+            let request = self.next_request();
+            self.execute(at, request)?;
+        }
+
+        if reloaded(&self.table).as_ref() == Some(&self.table) {
+            Ok(())
+        } else {
+            Err("the table differs after it is saved and loaded".into())
+        }
+    }
+
+    fn open_session(&mut self, at: Index) -> Result<(), String> {
+        let expected = self.next_to_expire();
+        let opened = self.table.open(at);
+        if opened.expired != expected {
+            let expired = opened.expired;
+            return Err(format!("{expired:?} expires in place of {expected:?}"));
+        }
+
+        self.open.retain(|session, _| Some(*session) != expected);
+        let record = Record {
+            last_used: at,
+            acknowledged: Sequence(0),
+            responses: BTreeMap::new(),
+        };
+        self.open.insert(opened.session, record);
+        self.opened.push(opened.session);
+        Ok(())
+    }
+
+    /// Returns the session that must make room for a new one, as [`Sessions::open`] documents it.
+    fn next_to_expire(&self) -> Option<SessionId> {
+        if self.open.len() < self.sessions_max {
+            return None;
+        }
+
+        let (unused, used): (Vec<_>, Vec<_>) = self
+            .open
+            .iter()
+            .partition(|(_, record)| record.responses.is_empty());
+        let oldest = if 2 * unused.len() >= self.sessions_max {
+            unused.first()
+        } else {
+            used.iter().min_by_key(|(_, record)| record.last_used)
+        };
+        oldest.map(|(session, _)| **session)
+    }
+
+    /// Returns a new command or a repeated one, from one of the latest sessions.
+    fn next_request(&mut self) -> Request {
+        let first_recent = self.opened.len().saturating_sub(self.sessions_max + 1);
+        let session = self.random.one_of(&self.opened[first_recent..]);
+        let record = self.open.get(&session);
+        let acknowledged = record.map_or(0, |record| record.acknowledged.0);
+
+        let nearby: Vec<_> = (acknowledged.saturating_sub(WINDOW)..=acknowledged + WINDOW)
+            .map(Sequence)
+            .collect();
+        let sequence = self.random.one_of(&nearby);
+        Request {
+            session,
+            sequence,
+            unanswered: self.random.one_of(&nearby).min(sequence),
+        }
+    }
+
+    fn execute(&mut self, at: Index, request: Request) -> Result<(), String> {
+        let outcome = self.table.apply(at, request, || at);
+
+        let expected = match self.open.get_mut(&request.session) {
+            Some(record) => record.outcome(at, request),
+            None => SessionOutcome::Expired,
+        };
+        if outcome == expected {
+            Ok(())
+        } else {
+            Err(format!(
+                "{request:?} is {outcome:?}, but must be {expected:?}"
+            ))
+        }
+    }
+}
+
+impl Record {
+    /// Notes a request, and returns its correct outcome.
+    fn outcome(&mut self, at: Index, request: Request) -> SessionOutcome<'_, Index> {
+        self.last_used = at;
+        self.acknowledged = self.acknowledged.max(request.unanswered);
+        if request.sequence < self.acknowledged {
+            return SessionOutcome::Discarded;
+        }
+
+        let response = self.responses.entry(request.sequence).or_insert(at);
+        if *response == at {
+            SessionOutcome::Executed(response)
+        } else {
+            SessionOutcome::Repeated(response)
+        }
+    }
+}

@@ -6,7 +6,7 @@ usage() {
     cat <<'END'
 Usage: run.sh PATCH [BUG...]
 
-  PATCH   round-1, round-2, round-3, planted, attack-1 or attack-2
+  PATCH   round-1, round-2, round-3, planted, attack-1, attack-2 or attack-3
   BUG     number of a bug in that table of README.md; all if absent
 
 The build takes about ten minutes, and each bug that nothing catches three more.
@@ -22,7 +22,7 @@ case $patch in
     --help | -h) usage; exit 0 ;;
     round-1 | round-2) last=30 ;;
     round-3 | planted) last=4 ;;
-    attack-1 | attack-2) last=10 ;;
+    attack-1 | attack-2 | attack-3) last=10 ;;
     *) wrong "there is no patch \`$patch\`" ;;
 esac
 shift
@@ -41,11 +41,14 @@ cargo build --quiet --bin check --bin raftlab
 
 # is_harmless NUMBER: whether the bug has a test of its harm, and passes it.
 is_harmless() {
-    [[ $patch != planted ]] &&
-        cargo test --quiet -p raftlab-node --test main "real_bugs::bug_$1" >/dev/null 2>&1
+    case $patch in
+        planted) false ;;
+        attack-3) cargo test --quiet -p raftlab-core --test harm "bug_$1" ;;
+        *) cargo test --quiet -p raftlab-node --test main "real_bugs::bug_$1" ;;
+    esac >/dev/null 2>&1
 }
 if [[ $patch != planted ]] && ! is_harmless ''; then
-    echo "the tests fail without any bug: run \`cargo test -p raftlab-node real_bugs\` in $copy" >&2
+    echo "the tests fail without any bug: run \`cargo test -p raftlab-core -p raftlab-node bug_\` in $copy" >&2
     exit 70
 fi
 

@@ -1,18 +1,20 @@
 //! The last screen of `check`: the four main properties, and the limits of the verdict. It fits into 80 × 24.
 
+use std::borrow::Borrow;
 use std::collections::BTreeSet;
 
 use raftlab_checker::catalogue::Tier;
 use raftlab_checker::main_properties::MainProperty;
 use raftlab_checker::one_server::ServerCheck;
 use raftlab_checker::search::{Assumption, Engine, SearchResult};
+use raftlab_cli::console::wrap_list;
 use raftlab_model::Bounds;
 use raftlab_spec::OBLIGATIONS;
 use raftlab_units::Verdict;
 use raftlab_units::format::grouped;
 use serde_json::{Value, json};
 
-use super::{Suite, premises};
+use super::{Suite, TEXT_COLUMN, premises};
 use crate::cli::engine_name;
 
 /// Widths of the columns with the name of a property, and with its largest world.
@@ -108,15 +110,15 @@ impl Suite {
             .flat_map(|result| result.assumptions())
             .collect();
 
-        let mut lines = vec![format!("sampled {}", self.sampled(&assumptions).join("; "))];
+        let mut lines = vec![labelled("sampled", &self.sampled(&assumptions))];
         let assumed: Vec<_> = assumptions
             .iter()
             .filter_map(|assumption| premises::untested(*assumption))
             .collect();
         if !assumed.is_empty() {
-            lines.push(format!("assumed in some worlds: {}", assumed.join("; ")));
+            lines.push(labelled("assumed", &assumed));
         }
-        lines.push(format!("lacks   {}", self.gaps().join("; ")));
+        lines.push(labelled("lacks", &self.gaps()));
         lines.extend(self.second_opinion());
         lines
     }
@@ -206,6 +208,12 @@ impl Suite {
         };
         self.refutations.iter().map(row).collect()
     }
+}
+
+/// Returns a label and a list, wrapped so that the items stay clear of the labels' column.
+fn labelled(label: &str, items: &[impl Borrow<str>]) -> String {
+    let list = wrap_list(&items.join(" · "), TEXT_COLUMN);
+    format!("{label:TEXT_COLUMN$}{list}")
 }
 
 /// Describes a world by as many of its main bounds as fit into the column, such as `3 servers, 2 terms, 1 crash`.

@@ -51,7 +51,7 @@ impl StateMachine {
         StateMachine {
             executed: Vec::new(),
             answered: Vec::new(),
-            sessions: Sessions::new(NonZeroUsize::new(SESSIONS_MAX).expect("not zero")),
+            sessions: Sessions::new(const { NonZeroUsize::new(SESSIONS_MAX).expect("not zero") }),
             clients: BTreeMap::new(),
             fails: false,
         }

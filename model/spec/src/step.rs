@@ -107,6 +107,7 @@ impl<'a> Transition<'a> {
             step.received = Note::of_message(*from, before.id(), message);
         }
 
+        step.log_after = LogView::after_step(before, after);
         step.add_messages(effects.messages());
         step.add_chunks(&effects.chunks_to_send, &effects.chunks_to_store);
         step

@@ -71,6 +71,16 @@ impl<'a> LogView<'a> {
         }
     }
 
+    /// Returns the entries after a step. A leader that steps down drops those behind its snapshot, but may have sent some
+    /// in the same step. They are committed, so they are still part of its log.
+    pub fn after_step(before: &'a Raft, after: &'a Raft) -> LogView<'a> {
+        let mut view = LogView::of_server(after);
+        if !after.is_leader() && after.log().base() == before.log().base() {
+            view.kept = LogView::of_server(before).kept;
+        }
+        view
+    }
+
     pub fn of_log(log: &'a Log) -> LogView<'a> {
         LogView { log, kept: None }
     }

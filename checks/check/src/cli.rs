@@ -362,7 +362,7 @@ const TIERS: Choices<Tier> = &[
     (
         "deep",
         Tier::Deep,
-        "Larger bounds. All checks take up to twenty minutes and 8 GiB",
+        "Larger bounds, which take many minutes and some gigabytes",
     ),
 ];
 

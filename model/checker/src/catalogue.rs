@@ -67,7 +67,7 @@ pub enum Tier {
     /// About a minute on two cores for everything.
     #[default]
     Quick,
-    /// Up to twenty minutes and 8 GiB.
+    /// Meant to fit into twenty minutes and 8 GiB.
     Deep,
 }
 

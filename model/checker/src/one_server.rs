@@ -115,9 +115,9 @@ pub enum Ending {
     Passed,
     /// A limit or an interrupt has stopped it.
     Stopped,
-    /// It had far more states than its bounds explain, and these fields kept growing.
+    /// The search found far more states than its bounds explain, and these fields kept growing.
     Endless(Vec<Growth>),
-    /// It has never reached this situation, so it proves little.
+    /// The check has never reached this situation, so it proves little.
     Missed(&'static str),
     /// The last of these steps is a violation.
     Steps(Box<StepsViolation>),

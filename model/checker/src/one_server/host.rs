@@ -26,7 +26,7 @@ use super::{FAR, calm, reloaded};
 pub struct Broken {
     /// Its name.
     pub name: &'static str,
-    /// What it demands, or what was found in its place.
+    /// Its statement, or a description of the violation.
     pub why: String,
 }
 
@@ -117,7 +117,7 @@ pub struct StepDetails {
     pub writes: Vec<Write>,
     /// Messages that the core has produced, each with its receiver.
     pub produced: Vec<(NodeId, Message)>,
-    /// What the driver has released to the host.
+    /// Output that the driver has released to the host.
     pub output: Output,
     /// Writes that a crash loses, if the step is one, or if what is broken is about a crash after the step.
     pub lost: Vec<Write>,
@@ -140,7 +140,7 @@ pub struct Host {
     /// Number of steps whose effects wait behind the batch, without those of a leader that only write.
     queued: usize,
     now: Time,
-    /// What the state machine has applied. `None` if only the obligations and the fields are checked.
+    /// Entries that the state machine has applied. `None` if only the obligations and the fields are checked.
     history: Option<History>,
     /// Everything that the last event has broken.
     pub broken: Vec<Broken>,

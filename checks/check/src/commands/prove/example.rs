@@ -231,7 +231,7 @@ impl Values<'_> {
         events
     }
 
-    /// Describes what the step has to do with reads and leases.
+    /// Describes the step's effects on reads and leases.
     fn read_events(&self) -> Vec<String> {
         let mut events = vec![format!("reads {} on its clock", self.number("now"))];
         if self.holds("waitEnds") {

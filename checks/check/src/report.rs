@@ -740,7 +740,8 @@ fn explanation(result: &SearchResult) -> String {
 /// Says why a search has stopped. If that was its size, the cause may be a field without a bound.
 fn why_incomplete(result: &SearchResult) -> String {
     let text = format!("no violation so far; {}", result.ending());
-    let is_too_large = matches!(result.report.limit, Some(Limit::States | Limit::Memory));
+    let is_too_large =
+        result.is_endless || matches!(result.report.limit, Some(Limit::States | Limit::Memory));
     match growth(&result.report.growing) {
         Some(fields) if is_too_large => format!("{text}: {fields}"),
         _ => text,

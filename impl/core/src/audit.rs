@@ -12,20 +12,22 @@
 //! | volatile | a crash may lose it, and nothing else determines it | none here: the properties limit how it changes |
 //!
 //! **Rule.** Every struct is taken apart field by field, and an unused variable is an error. So a new field does not
-//! compile until its author has decided which kind it is.
+//! compile until its author has decided which kind it is. An answer that only the host asks for, such as
+//! [`Raft::is_removed`], counts as derived: no step of the core would show that it is wrong.
 
 #![deny(unused_variables)]
 
 use alloc::collections::BTreeSet;
 
-use crate::driver::Driver;
+use crate::driver::timers::Link;
+use crate::driver::{Driver, Growth, Timers};
 use crate::durable::Durable;
-use crate::flow::{Flow, Progress};
-use crate::leader::{QuorumCheck, Reads};
+use crate::flow::{Flow, Progress, Window};
+use crate::leader::{OpenRound, QuorumCheck, Reads};
 use crate::log::{Entry, Log, Payload, is_continuation};
-use crate::membership::Membership;
-use crate::raft::{Raft, Role};
-use crate::types::LogId;
+use crate::membership::{Membership, Standing};
+use crate::raft::{Incoming, Raft, Role};
+use crate::types::{Index, LogId};
 
 /// The fields of a server that have failed their tests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -66,10 +68,28 @@ impl Driver {
             growth,
             timers,
         } = self;
+        let mut audit = raft.audit(disk);
 
-        volatile((disk_io, applied_before));
-        volatile((ready, writing, waiting, growth, timers));
-        raft.audit(disk)
+        if let Some(Growth {
+            compaction,
+            applied,
+            entries,
+            bytes,
+            is_saving,
+        }) = growth
+        {
+            let holds_nothing_back = writing.is_none() && waiting.is_none();
+            if holds_nothing_back {
+                audit.derived("growth.applied", *applied == raft.commit);
+            }
+            volatile((compaction, entries, bytes, is_saving));
+        }
+        if let Some(timers) = timers {
+            audit_timers(timers, raft, &mut audit);
+        }
+
+        volatile((disk_io, applied_before, ready));
+        audit
     }
 }
 
@@ -110,11 +130,36 @@ impl Raft {
         let end_of_snapshot = snapshot.as_ref().map_or(LogId::ZERO, |own| own.last);
         audit.derived("log.base", log.base == end_of_snapshot);
         audit_log(log, &mut audit);
-        audit.derived("membership", self.membership() == self.latest_membership());
+        self.audit_members(&mut audit);
         self.audit_role(role, &mut audit);
 
-        volatile((config, incoming, commit, removed_at));
+        if let Some(Incoming {
+            last,
+            received,
+            stored,
+        }) = incoming
+        {
+            volatile((last, received, stored));
+        }
+        volatile((config, commit, removed_at));
         audit
+    }
+
+    fn audit_members(&self, audit: &mut Audit) {
+        let mut configurations = self.configurations();
+        let (changed_at, latest) = configurations.next().expect("there is an initial one");
+        audit.derived("membership", self.membership() == latest);
+
+        let minority = latest.voters().len().saturating_sub(1) / 2;
+        audit.derived("membership.tolerates", latest.tolerates() == minority);
+
+        let is_member = |members: &Membership| members.standing(self.id()) != Standing::NonMember;
+        let was_member = configurations
+            .next()
+            .is_some_and(|(_, previous)| is_member(previous));
+        let has_left = was_member && !is_member(latest) && changed_at <= self.commit;
+        let is_removed = has_left || self.was_told_of_removal();
+        audit.derived("is_removed", self.is_removed() == is_removed);
     }
 
     fn audit_role(&self, role: &Role, audit: &mut Audit) {
@@ -137,7 +182,7 @@ impl Raft {
                     },
             } => {
                 // A leader replicates to exactly the other members.
-                let mut others: BTreeSet<_> = self.latest_membership().servers().collect();
+                let mut others: BTreeSet<_> = self.membership().servers().collect();
                 others.remove(&self.id());
                 audit.derived("peers", peers.keys().eq(&others));
 
@@ -151,24 +196,34 @@ impl Raft {
                     audit_progress(progress, kept.as_deref(), &self.log, audit);
                 }
 
+                if let Some(OpenRound {
+                    index,
+                    reads,
+                    confirmed,
+                    sent,
+                }) = open
+                {
+                    volatile((index, reads, confirmed, sent));
+                }
                 volatile((own_match, heard, awaited, transfer));
-                volatile((round, open, waiting, logged, lease));
+                volatile((round, waiting, logged, lease));
             }
         }
     }
 
-    /// Returns the last configuration among the entries, else that of the snapshot, else the initial one.
-    fn latest_membership(&self) -> &Membership {
-        for entry in self.log.entries.iter().rev() {
-            if let Payload::Membership(membership) = &entry.payload {
-                return membership;
-            }
-        }
+    /// Returns each configuration with its index, the latest first. The last is that of the snapshot, or the initial one.
+    fn configurations(&self) -> impl Iterator<Item = (Index, &Membership)> {
+        let entries = self.log.entries.iter().rev();
+        let in_log = entries.filter_map(|entry| match &entry.payload {
+            Payload::Membership(membership) => Some((entry.id.index, &**membership)),
+            _ => None,
+        });
 
-        match &self.snapshot {
+        let below_log = match &self.snapshot {
             Some(snapshot) => &snapshot.membership,
             None => self.config.initial_membership(),
-        }
+        };
+        in_log.chain([(self.log.base.index, below_log)])
     }
 }
 
@@ -194,7 +249,7 @@ fn audit_progress(progress: &Progress, kept: Option<&Log>, log: &Log, audit: &mu
         match_index,
         next_index,
         flow,
-        window,
+        window: Window { bytes, threshold },
         lacks_commit,
     } = progress;
 
@@ -210,5 +265,50 @@ fn audit_progress(progress: &Progress, kept: Option<&Log>, log: &Log, audit: &mu
         Flow::Snapshot { held, sent } => volatile((held, sent)),
     }
 
-    volatile((window, lacks_commit));
+    volatile((bytes, threshold, lacks_commit));
+}
+
+fn audit_timers(timers: &Timers, raft: &Raft, audit: &mut Audit) {
+    let Timers {
+        timing,
+        seed,
+        deadlines,
+        links,
+        now,
+    } = timers;
+
+    // Exactly the running timers have a deadline, and exactly the followers have a link.
+    let has_deadline = |timer| deadlines.iter().any(|(_, timed)| *timed == timer);
+    let is_each_timed = raft.timers().all(has_deadline);
+    let has_no_others = deadlines.len() == raft.timers().count();
+    audit.derived("timers.deadlines", is_each_timed && has_no_others);
+
+    let followers = raft.all_progress().map(|(peer, _)| peer);
+    audit.derived("timers.links", links.keys().copied().eq(followers));
+
+    for (link, (_, progress)) in links.values().zip(raft.all_progress()) {
+        audit_link(link, progress, audit);
+    }
+    volatile((timing, seed, now));
+}
+
+fn audit_link(link: &Link, progress: &Progress, audit: &mut Audit) {
+    let Link {
+        round_trip,
+        measured,
+        next_index,
+        retries,
+        heard,
+        reached,
+        advanced,
+    } = link;
+
+    let held = match progress.flow {
+        Flow::Snapshot { held, .. } => held,
+        Flow::Probe | Flow::Replicate { .. } => 0,
+    };
+    audit.derived("link.reached", *reached == (progress.match_index, held));
+    audit.derived("link.next_index", *next_index == progress.next_index);
+
+    volatile((round_trip, measured, retries, heard, advanced));
 }

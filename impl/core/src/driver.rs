@@ -25,7 +25,7 @@
 
 mod compaction;
 mod output;
-mod timers;
+pub(crate) mod timers;
 
 use alloc::boxed::Box;
 use alloc::sync::Arc;
@@ -66,7 +66,7 @@ pub struct Driver {
 }
 
 /// Settings of a [`Driver`].
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Options {
     /// Durations of the timers. With `None`, no timer is ever [due](Driver::due), and the caller passes in timeouts as
     /// it likes: a model checker tries all orders, and a replay has them in its journal.

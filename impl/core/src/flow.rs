@@ -77,9 +77,9 @@ pub enum Flow {
 /// that overflows a queue on the way is lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Window {
-    bytes: u64,
+    pub(crate) bytes: u64,
     /// Size up to which the window doubles in each round trip. Above it, it grows by an eighth.
-    threshold: u64,
+    pub(crate) threshold: u64,
 }
 
 impl Window {

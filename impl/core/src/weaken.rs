@@ -171,6 +171,13 @@ impl Driver {
         self.sort(now, effects);
     }
 
+    /// Returns the time at which a timer is due, or `None` if it has no deadline.
+    pub fn deadline(&self, timer: Timer) -> Option<Time> {
+        let mut deadlines = self.timers.as_ref()?.deadlines.iter();
+        let (due, _) = deadlines.find(|(_, running)| *running == timer)?;
+        Some(*due)
+    }
+
     /// Starts a timer again at the time `now`, without telling the core that it was due.
     pub fn skip_timeout(&mut self, now: Time, timer: Timer) {
         let effects = Effects {

@@ -92,10 +92,10 @@ impl MainProperty {
             return search(self.rule, setup, &plan, &|_| ());
         }
 
-        // The search for a shortest execution takes long. So take any, and remove the steps that it does not need.
+        // Where the search for a shortest execution takes long, take any, and remove the steps that it does not need.
         let plan = Plan {
             reductions: Reductions::ALL,
-            takes_any_violation: true,
+            takes_any_violation: self.prefix > 0,
             ..plan.clone()
         };
         let mut result = search(self.rule, setup, &plan, &|_| ())?;

@@ -14,6 +14,9 @@
 
 pub mod bursts;
 mod calm;
+mod duties;
+mod event;
+mod group;
 mod host;
 mod inputs;
 mod properties;
@@ -35,8 +38,9 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use self::bursts::BurstViolation;
+pub use self::event::{Event, describe_features};
 use self::host::Host;
-pub use self::host::{Broken, Event, StepDetails, describe_features};
+pub use self::host::{Broken, StepDetails};
 use self::rows::Row;
 use self::sample::Campaign;
 use crate::catalogue::Tier;
@@ -189,10 +193,10 @@ impl ServerCheck {
     }
 }
 
-/// Returns a value after it was saved and loaded again, or `None` if one of the two fails.
+/// Returns a value after it was written and read again in the format of the servers, or `None` if one of the two fails.
 fn reloaded<T: Serialize + DeserializeOwned>(value: &T) -> Option<T> {
-    let bytes = serde_json::to_vec(value).ok()?;
-    serde_json::from_slice(&bytes).ok()
+    let bytes = postcard::to_stdvec(value).ok()?;
+    postcard::from_bytes(&bytes).ok()
 }
 
 fn check_long_logs(without: Option<Rule>, must_stop: MustStop) -> (u64, Ending) {

@@ -160,7 +160,7 @@ pub struct Violation {
     pub shortest: bool,
 }
 
-/// Flag that Ctrl-C sets. While it is true, every search stops.
+/// Flag that stops every search while it is true. Ctrl-C sets it, and so does the first violation of a run.
 pub static INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
 /// Searches a world. `name` is for the log, and `watch` receives the progress.
@@ -202,13 +202,22 @@ pub fn search(
         plan.max_states = Some(limit.min(ENDLESS_STATES_MAX));
     }
 
+    let watches_depth = plan.engine == Engine::Explorer && plan.max_depth.is_none();
+    if watches_depth {
+        plan.max_depth = Some(growth::depth_max(&setup.bounds));
+    }
+
     let mut result = match plan.engine {
         Engine::Explorer => explorer::search(setup, &plan, &watch_and_log)?,
         _ => stateright::search(setup, &plan, &watch_and_log)?,
     };
-    if !growing.is_empty() && result.report.limit == Some(Limit::States) {
-        result.is_endless = true;
-        result.report.growing = growing;
+    match result.report.limit {
+        Some(Limit::States) if !growing.is_empty() => {
+            result.is_endless = true;
+            result.report.growing = growing;
+        }
+        Some(Limit::Depth) => result.is_endless = watches_depth,
+        _ => {}
     }
     Ok(result)
 }
@@ -313,7 +322,7 @@ impl SearchResult {
         match limit {
             None => "complete",
             Some(Limit::Violation) => "stopped at the first violation",
-            Some(Limit::States) if self.is_endless => "stopped because it would never end",
+            Some(_) if self.is_endless => "stopped because it would never end",
             Some(Limit::States | Limit::Walks) => "stopped at --max-states",
             Some(Limit::Depth) => "stopped at --max-depth",
             Some(Limit::Time) => "stopped at --timeout",

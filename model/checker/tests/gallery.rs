@@ -257,6 +257,7 @@ fn every_property_is_violated_by_some_trace() {
         "a server that was cut off catches up",
         "each follower catches up",
         "derived state is correct",
+        "servers do their part",
     ];
     for property in Property::all() {
         assert!(

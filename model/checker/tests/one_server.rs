@@ -62,3 +62,16 @@ fn a_row_has_the_same_states_on_any_number_of_threads() {
         assert_eq!(counts[0], counts[1], "{with:?}");
     }
 }
+
+/// Safety does not need these guards, so no obligation speaks of them.
+#[test]
+fn the_sample_notices_a_neglected_duty() {
+    let guards = [
+        (Rule::CompactionWaitsForTransfer, "snapshots-when-due"),
+        (Rule::TimeoutNowRepeated, "servers do their part"),
+    ];
+    for (guard, duty) in guards {
+        let broken = first_violation(guard).broken();
+        assert!(broken.contains(&duty), "{broken:?}");
+    }
+}

@@ -214,6 +214,12 @@ impl Bounds {
         (1..=self.servers as u64).map(NodeId)
     }
 
+    /// Returns an upper limit on the number of causes in one execution, such as timeouts, commands and crashes.
+    pub fn causes(&self) -> u64 {
+        let limits = crate::budgets::limits(self).into_iter().map(u64::from);
+        limits.fold(self.max_term, u64::saturating_add)
+    }
+
     /// Returns the voters of the initial configuration.
     pub fn voters(&self) -> Voters {
         Voters::new(self.ids().take(self.initial_voters.unwrap_or(self.servers)))

@@ -80,7 +80,7 @@ pub use meters::{Counters, Kind};
 pub use property::{
     COMPACTION, CONFIGURATIONS_OVERLAP, COUNT, Check, CheckResult, CoreStep, DERIVED_STATE,
     LIVENESS, Length, LongLogs, MEMBERSHIP, NO_PANIC, PROOF_OBLIGATIONS, PROPERTIES, Phase,
-    Property, SESSIONS, Schedule, Timeouts, restart_meets_obligations,
+    Property, SESSIONS, Schedule, Stopwatch, Timeouts, restart_meets_obligations,
 };
 pub use raftlab_explorer::{catch_panic, panic_message};
 pub use raftlab_spec::ConfigScan;

@@ -10,6 +10,7 @@ mod impossible;
 mod interface;
 mod liveness;
 mod membership;
+mod progress;
 mod safety;
 mod sessions;
 
@@ -18,7 +19,7 @@ use raftlab_spec::obligation;
 
 pub use self::interface::CoreStep;
 pub(crate) use self::interface::{broken_interface, transfer_target, unanswered};
-pub use self::liveness::{LIVENESS, Length, LongLogs, Phase, Schedule, Timeouts};
+pub use self::liveness::{LIVENESS, Length, LongLogs, Phase, Schedule, Stopwatch, Timeouts};
 pub use self::safety::restart_meets_obligations;
 use crate::server::{Observed, Server, StepViolation};
 
@@ -258,6 +259,12 @@ pub const PROPERTIES: &[Property] = &[
         section: "Figure 2",
         statement: "each step of the core meets the conditions that are proved to suffice for any size",
         check: Check::Core(safety::obeys_all),
+    },
+    Property {
+        name: "servers do their part",
+        section: "Figure 2",
+        statement: "a server votes, campaigns, accepts entries and serves its followers whenever nothing speaks against it",
+        check: Check::Core(progress::servers_do_their_part),
     },
 ];
 

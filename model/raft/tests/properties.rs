@@ -183,6 +183,11 @@ const NEGATIVE_CONTROLS: &[(&str, Weakening, &str)] = &[
         "",
     ),
     (
+        "servers do their part",
+        Weakening::Rule(Rule::RetryAsksForReply),
+        "timeouts <= 1 · proposals <= 1 · retries <= 1",
+    ),
+    (
         "electing quorums overlap",
         Weakening::Rule(Rule::OneServerAtATime),
         "timeouts <= 1 · changes <= 1",
@@ -263,10 +268,7 @@ fn a_timer_outside_its_limits_is_reported() {
     assert_eq!(timed.holds(&initial.servers()), Ok(()));
 
     // With n1 as the hasty server, its timer is early. Without any server of that name, all timers are late.
-    for (hasty, expected) in [
-        (1, "must run for at least 1000 ms"),
-        (9, "has not fired after 2000 ms"),
-    ] {
+    for hasty in [1, 9] {
         let phase = Phase {
             hasty: Some(NodeId(hasty)),
             ..timed.phases[0]
@@ -276,7 +278,7 @@ fn a_timer_outside_its_limits_is_reported() {
             ..*timed
         };
         let why = schedule.holds(&initial.servers()).unwrap_err();
-        assert!(why.contains(expected), "{why}");
+        assert!(why.contains("must run for 1000 to 2000 ms"), "{why}");
     }
 }
 

@@ -23,10 +23,6 @@ use super::Context;
 use crate::cli::{BoundsArgs, RunArgs};
 use crate::report::{Refutation, Suite, WorldReport, describe, one_server};
 
-/// Number of states after which the search of a quick world stops, unless a flag sets another limit or other bounds. It
-/// is far more than any of them has, so only a field without a bound gets that far.
-const QUICK_STATES_MAX: u64 = 20_000_000;
-
 /// One world to explore.
 struct Task {
     check: &'static Check,
@@ -127,10 +123,8 @@ pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
     };
     let start = Instant::now();
     let (together, alone) = jobs.split_at(if overlaps { jobs.len() } else { small_jobs });
-    let mut done = run_until_decided(together, true, |job| run.carry_out(job, is_small))?;
-    done.extend(run_until_decided(alone, false, |job| {
-        run.carry_out(job, is_small)
-    })?);
+    let mut done = run_until_decided(together, true, |job| run.carry_out(job))?;
+    done.extend(run_until_decided(alone, false, |job| run.carry_out(job))?);
 
     let suite = run.collect(done, start);
     run.print(&suite, is_whole)?;
@@ -278,8 +272,7 @@ fn tasks(args: &RunArgs) -> Result<Vec<Task>, Failure> {
 }
 
 impl Run<'_> {
-    /// Carries out one job. `is_small` is true for the worlds of the quick tier with their own bounds.
-    fn carry_out(&self, job: &Job, is_small: bool) -> Result<Done, Failure> {
+    fn carry_out(&self, job: &Job) -> Result<Done, Failure> {
         let number = self.started.fetch_add(1, Ordering::Relaxed) + 1;
         let position = format!("{number} of {}", self.jobs);
         let console = &self.context.console;
@@ -311,24 +304,18 @@ impl Run<'_> {
                     result,
                 }))
             }
-            Job::World(task) => {
-                let mut plan = self.plan.clone();
-                if is_small && plan.engine == Engine::Explorer {
-                    plan.max_states.get_or_insert(QUICK_STATES_MAX);
-                }
-                self.explore(task, &plan, &position).map(Done::World)
-            }
+            Job::World(task) => self.explore(task, &position).map(Done::World),
         }
     }
 
     /// Explores one world. `position` says which of the jobs it is.
-    fn explore(&self, task: &Task, plan: &Plan, position: &str) -> Result<WorldReport, Failure> {
+    fn explore(&self, task: &Task, position: &str) -> Result<WorldReport, Failure> {
         let Task { check, setup, .. } = task;
         let show = |progress: &Progress| {
             let line = || format!("{position} · {} · {}", check.name, describe(progress));
             self.context.console.progress(line);
         };
-        let result = search(check.name, setup.clone(), plan, &show);
+        let result = search(check.name, setup.clone(), &self.plan, &show);
 
         // An internal error becomes the verdict of this world, and the run goes on. Any other failure would also end
         // the next search, so it ends the run.

@@ -7,7 +7,7 @@ use raftlab_checker::catalogue::Tier;
 use raftlab_checker::main_properties::MainProperty;
 use raftlab_checker::one_server::ServerCheck;
 use raftlab_checker::search::{Assumption, Engine, SearchResult};
-use raftlab_cli::console::wrap_list;
+use raftlab_cli::console::{wrap_list, wrap_words};
 use raftlab_model::Bounds;
 use raftlab_spec::OBLIGATIONS;
 use raftlab_units::Verdict;
@@ -178,7 +178,7 @@ impl Suite {
         }
 
         let mut line = format!(
-            "checker {} found the four failures, without reductions",
+            "{} found the four failures, without reductions",
             engine_name(engine)
         );
         for Refutation { property, .. } in &self.refutations {
@@ -190,7 +190,8 @@ impl Suite {
                 );
             }
         }
-        Some(line)
+        let text = wrap_words(&line, TEXT_COLUMN);
+        Some(format!("{:TEXT_COLUMN$}{text}", "checker"))
     }
 
     pub(super) fn main_json(&self) -> Value {

@@ -34,12 +34,12 @@ pub enum Compaction {
 /// Entries that the state machine was given since the last snapshot began.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Growth {
-    compaction: Compaction,
-    applied: Index,
-    entries: u64,
-    bytes: u64,
+    pub(crate) compaction: Compaction,
+    pub(crate) applied: Index,
+    pub(crate) entries: u64,
+    pub(crate) bytes: u64,
     /// True while the host takes a snapshot.
-    is_saving: bool,
+    pub(crate) is_saving: bool,
 }
 
 impl Growth {

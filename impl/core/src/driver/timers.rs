@@ -92,33 +92,33 @@ impl Timing {
 /// Deadlines of the running timers, and what they are computed from.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Timers {
-    timing: Timing,
+    pub(crate) timing: Timing,
     /// State of the generator of election timeouts.
-    seed: u64,
-    deadlines: Vec<(Time, Timer)>,
+    pub(crate) seed: u64,
+    pub(crate) deadlines: Vec<(Time, Timer)>,
     /// Measurements of each follower, while this server leads.
-    links: BTreeMap<NodeId, Link>,
+    pub(crate) links: BTreeMap<NodeId, Link>,
     /// Time of the last step.
-    now: Time,
+    pub(crate) now: Time,
 }
 
 /// Measurements of the way to a follower's disk and back.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-struct Link {
+pub struct Link {
     /// Moving averages of the round trip and of its deviation, in microseconds; `None` before the first measurement.
-    round_trip: Option<(u64, u64)>,
+    pub(crate) round_trip: Option<(u64, u64)>,
     /// Entry whose round trip is being measured, and when it was sent.
-    measured: Option<(Index, Time)>,
+    pub(crate) measured: Option<(Index, Time)>,
     /// nextIndex after the last step.
-    next_index: Index,
+    pub(crate) next_index: Index,
     /// Number of retries since the follower's last message.
-    retries: u32,
+    pub(crate) retries: u32,
     /// Time of the follower's last message, or of the election.
-    heard: Time,
+    pub(crate) heard: Time,
     /// matchIndex, and the bytes of a snapshot that the follower had, after the last step.
-    reached: (Index, u64),
+    pub(crate) reached: (Index, u64),
     /// Time at which that last grew.
-    advanced: Time,
+    pub(crate) advanced: Time,
 }
 
 impl Driver {

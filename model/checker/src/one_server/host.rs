@@ -6,20 +6,20 @@
 //! argument.
 
 use std::convert::Infallible;
-use std::fmt;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Apply, Batch, Body, Chunk, Compaction, Config, Driver, Durable, Effects, Entry, Features,
-    Index, Input, Membership, Message, Names, NodeId, Options, Output, Payload, Raft, ReadAt,
-    ReadId, ReadMode, Role, Snapshot, Span, Stored, Term, Time, Timer, Timing, Write,
+    Answer, Apply, Batch, Body, Chunk, Config, DiskIo, Driver, Durable, Effects, Entry, Index,
+    Input, Membership, Message, Names, NodeId, Options, Output, Payload, Raft, ReadAt, ReadId,
+    Role, Snapshot, Stored, Term, Time, Write,
 };
 
 use raftlab_model::{CoreStep, DERIVED_STATE, NO_PANIC, Observed};
 use raftlab_spec::Transition;
 
+use super::duties::Duties;
 use super::properties::{self, History};
-use super::{FAR, calm, reloaded};
+use super::{Event, FAR, calm, group, reloaded};
 
 /// A property, obligation or premise that does not hold.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -56,7 +56,7 @@ const EFFECTS_WAIT_FOR_DISK: Premise = (
 );
 const APPLY_IN_ORDER: Premise = (
     "apply-in-order",
-    "The state machine gets each entry once and in order, and a read only after its readIndex.",
+    "The state machine gets each entry once and in order, a read only after its readIndex, and saves exactly what it has applied.",
 );
 const LEADER_CAN_CRASH: Premise = (
     "leader-can-crash",
@@ -70,45 +70,6 @@ const CHUNKS_ARE_PASSED_ON: Premise = (
     "chunks-are-passed-on",
     "The host gets chunks as the core has produced them, and reports a whole snapshot as its last chunk describes it.",
 );
-const SNAPSHOTS_WHEN_DUE: Premise = (
-    "snapshots-when-due",
-    "The host is asked for a snapshot of exactly what it has applied, and a follower asks once its log has grown enough.",
-);
-const TIMERS_RUN_FROM_START: Premise = (
-    "timers-run-from-start",
-    "After a restart, each timer runs from the moment of the restart.",
-);
-
-/// Growth of the log at which the driver of the sample asks for a snapshot.
-const COMPACTION_BYTES: u64 = 3 * Entry::OVERHEAD_BYTES;
-
-/// Something that happens to the server.
-#[derive(Clone, Debug)]
-pub enum Event {
-    /// A message, a timeout or a request.
-    Input(Input),
-    /// The disk finishes its batch.
-    Sync,
-    /// The disk stores the oldest chunk that waits.
-    Store,
-    /// The disk fails to store that chunk.
-    FailToStore,
-    /// The server crashes and restarts.
-    Crash {
-        /// Number of records of the unfinished batch that have reached the disk.
-        written: usize,
-        /// True if the state machine is durable by itself.
-        keeps_applied: bool,
-    },
-    /// The server crashes, loses its unfinished batch, and restarts with these features.
-    RestartWith(Features),
-    /// A leader's clock moves on to this time.
-    WaitUntil(Time),
-    /// A leader finishes 2^32 rounds of heartbeats.
-    SkipRounds,
-    /// A leader's disk finishes, its timers fire, and its followers accept everything, until it has nothing left to do.
-    Calm,
-}
 
 /// The effects of a step that its states before and after do not show.
 #[derive(Debug, Default)]
@@ -129,21 +90,27 @@ pub struct StepDetails {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Host {
     config: Arc<Config>,
+    options: Options,
     driver: Driver,
     disk: Arc<Durable>,
     writing: Option<Batch>,
     /// Chunks of a snapshot that wait for the disk.
     chunks: Vec<Chunk>,
     applied: Index,
-    /// Size of the entries that were applied since the last snapshot was asked for or restored. Only the sample counts it.
-    grown_bytes: u64,
     /// Number of steps whose effects wait behind the batch, without those of a leader that only write.
     queued: usize,
     now: Time,
-    /// Entries that the state machine has applied. `None` if only the obligations and the fields are checked.
-    history: Option<History>,
+    /// `None` if only the obligations and the fields are checked.
+    records: Option<Records>,
     /// Everything that the last event has broken.
     pub broken: Vec<Broken>,
+}
+
+/// The part of the past that the checks of the sample read.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Records {
+    history: History,
+    duties: Duties,
 }
 
 /// An effect that other servers or clients can see.
@@ -181,54 +148,56 @@ pub(super) fn receive(from: NodeId, term: Term, body: Body) -> Event {
 impl Host {
     /// Creates a new server, whose steps are checked against the obligations and their premises.
     pub(super) fn new(config: &Arc<Config>) -> Host {
-        Host::start(config, Durable::default(), Index(0), None)
+        Host::start(
+            config,
+            Options::default(),
+            Durable::default(),
+            Time(0),
+            None,
+        )
     }
 
-    /// Creates a new server, whose steps are also checked against every property of one server. That is slower.
-    pub(super) fn with_all_properties(config: &Arc<Config>) -> Host {
-        Host::start(config, Durable::default(), Index(0), Some(History::new()))
+    /// Creates a new server, whose steps are also checked against every property of one server, and against the
+    /// [duties](Duties) of its driver. That is slower.
+    pub(super) fn with_all_properties(config: &Arc<Config>, options: Options) -> Host {
+        let history = Some(History::new());
+        Host::start(config, options, Durable::default(), Time(0), history)
     }
 
-    /// Starts a server from `disk`, and checks its first effects. Its state machine has the entries up to `applied`.
+    /// Starts a server from `disk` at the time `now`, and checks its first effects. With the `history` of its state
+    /// machine, all properties are checked.
     fn start(
         config: &Arc<Config>,
+        options: Options,
         disk: Durable,
-        applied: Index,
+        now: Time,
         history: Option<History>,
     ) -> Host {
-        let options = Options {
-            applied,
-            compaction: history
-                .is_some()
-                .then_some(Compaction::Bytes(COMPACTION_BYTES)),
-            ..Options::default()
-        };
         let mut broken = Vec::new();
         let check_recovery = |raft: &Raft, effects: &Effects| {
             if history.is_some() {
-                let step = CoreStep::new(None, Time(0), raft, effects);
+                let step = CoreStep::new(None, now, raft, effects);
                 broken.extend(properties::broken_by_core(&step));
             }
         };
-        let driver = Driver::start_observed(
-            config.clone(),
-            disk.clone(),
-            options,
-            Time(0),
-            check_recovery,
-        );
+        let driver =
+            Driver::start_observed(config.clone(), disk.clone(), options, now, check_recovery);
 
+        let records = history.map(|history| Records {
+            history,
+            duties: Duties::new(options, now, driver.raft()),
+        });
         let mut host = Host {
             config: config.clone(),
+            options,
             driver,
             disk: disk.into(),
             writing: None,
             chunks: Vec::new(),
-            applied,
-            grown_bytes: 0,
+            applied: options.applied,
             queued: 0,
-            now: Time(0),
-            history,
+            now,
+            records,
             broken,
         };
 
@@ -250,6 +219,16 @@ impl Host {
     /// Returns the core.
     pub fn raft(&self) -> &Raft {
         self.driver.raft()
+    }
+
+    pub(super) fn driver(&self) -> &Driver {
+        &self.driver
+    }
+
+    /// Returns whether the host was asked for a snapshot, and has not reported back.
+    pub(super) fn is_saving(&self) -> bool {
+        let records = self.records.as_ref();
+        records.is_some_and(|records| records.duties.is_saving())
     }
 
     pub(super) fn is_writing(&self) -> bool {
@@ -349,7 +328,7 @@ impl Host {
                 .iter()
                 .map(|chunk| chunk.renamed(names))
                 .collect(),
-            history: self.history.clone(),
+            records: self.records.clone(),
             broken: self.broken.clone(),
             ..*self
         }
@@ -362,8 +341,6 @@ impl Host {
             ..self.clone()
         };
 
-        // Only `Sync` confirms that records have reached the disk.
-        let no_records = 0;
         match event {
             // These events bypass the driver.
             Event::Crash {
@@ -372,8 +349,9 @@ impl Host {
             } => self.crash(&self.config, *written, *keeps_applied),
             Event::RestartWith(features) => {
                 let config = (*self.config).clone().with(*features);
+                let written = 0;
                 let keeps_applied = false;
-                self.crash(&config.into(), no_records, keeps_applied)
+                self.crash(&config.into(), written, keeps_applied)
             }
             Event::WaitUntil(now) => {
                 let is_possible = is_leader(self.raft()) && self.now < *now;
@@ -383,55 +361,86 @@ impl Host {
                 let undone = calm::settle(&mut next);
                 next.broken.extend(undone);
                 next.check_fields();
-                if !is_leader(next.raft()) {
-                    next.now = Time(0);
-                }
                 is_leader(self.raft()).then_some(next)
             }
             Event::SkipRounds => {
                 next.driver.raft_mut().skip_rounds(FAR);
                 Some(next)
             }
+            Event::Group(events) => {
+                // The properties and the duties are about single steps.
+                let bare = Host {
+                    records: None,
+                    ..next.clone()
+                };
+                next.broken = group::check(bare, events);
+                (!next.broken.is_empty()).then_some(next)
+            }
+            Event::FailToSave => {
+                next.records.as_mut()?.duties.end_snapshot();
+                next.driver.snapshot_failed();
+                Some(next)
+            }
 
             // Each of the other events becomes an input for the driver.
-            Event::Input(input) => self.step(next, input, no_records),
-            Event::Sync => {
-                let confirmed_records = self.writing.as_ref()?.writes().len();
-                let confirmation = next.finish_write()?;
-                self.step(next, &confirmation, confirmed_records)
-            }
-            Event::Store => {
-                let report = next.store_chunk()?;
-                self.step(next, &report, no_records)
-            }
-            Event::FailToStore => {
-                // The chunks behind the one that fails are dropped, too.
-                let chunks = std::mem::take(&mut next.chunks);
-                let report = chunks.first()?.failed();
-                self.step(next, &report, no_records)
+            Event::Input(_) | Event::Sync | Event::Store | Event::FailToStore => {
+                let input = next.input_of(event)?;
+                self.step(next, &input)
             }
         }
     }
 
-    /// Takes an input or finishes a write, without the copies that the obligations need. Other events are ignored.
-    /// Returns the driver's output, which is already carried out.
-    pub(super) fn take_unchecked(&mut self, event: &Event) -> Output {
-        let input = match event {
+    /// Returns the input that an event causes, if it causes one. If that is a report of the disk, the disk does the work.
+    pub(super) fn input_of(&mut self, event: &Event) -> Option<Input> {
+        match event {
             Event::Input(input) => Some(input.clone()),
             Event::Sync => self.finish_write(),
-            Event::Store
-            | Event::FailToStore
+            Event::Store => self.store_chunk(),
+            Event::FailToStore => {
+                // The chunks behind the one that fails are dropped, too.
+                let chunks = std::mem::take(&mut self.chunks);
+                chunks.first().map(Chunk::failed)
+            }
+            Event::Group(_)
+            | Event::FailToSave
             | Event::Crash { .. }
             | Event::RestartWith(_)
             | Event::WaitUntil(_)
             | Event::SkipRounds
             | Event::Calm => None,
-        };
-        let Some(input) = input else {
+        }
+    }
+
+    /// Takes the input that an event causes, without the copies that the obligations need. Returns the driver's output,
+    /// which is already carried out.
+    pub(super) fn take_unchecked(&mut self, event: &Event) -> Output {
+        let Some(input) = self.input_of(event) else {
             return Output::default();
         };
 
-        self.driver.step(self.now, input);
+        self.feed(&input, |_, _| {});
+        self.take_output()
+    }
+
+    /// Passes an input to the driver, and shows `observer` the core after it, with its effects. Returns the answer.
+    pub(super) fn feed(
+        &mut self,
+        input: &Input,
+        observer: impl FnOnce(&Raft, &Effects),
+    ) -> Option<Answer> {
+        let now = self.now;
+        let records = &mut self.records;
+        self.driver
+            .step_observed(now, input.clone(), |raft, effects| {
+                if let Some(records) = records {
+                    records.duties.note_step(now, input, raft, effects);
+                }
+                observer(raft, effects);
+            })
+    }
+
+    /// Takes the driver's output, carries it out, and returns it.
+    pub(super) fn take_output(&mut self) -> Output {
         let output = self.driver.output();
         self.carry_out(output.clone());
         output
@@ -441,16 +450,21 @@ impl Host {
     /// afterwards, or `None` if nothing has changed.
     ///
     /// `next` is the copy of this server that takes the step. If the input is a report of the disk, that copy's disk
-    /// has already done the work. `confirmed_records` is the number of records whose write the input confirms.
-    fn step(&self, mut next: Host, input: &Input, confirmed_records: usize) -> Option<Host> {
+    /// has already done the work.
+    fn step(&self, mut next: Host, input: &Input) -> Option<Host> {
+        let confirmed_records = match (input, &self.writing) {
+            (Input::Persisted(_), Some(batch)) => batch.writes().len(),
+            _ => 0,
+        };
+        if !self.driver.accepts_input() && confirmed_records == 0 {
+            return None;
+        }
+
         let mut effects = Effects::default();
-        next.driver
-            .step_observed(self.now, input.clone(), |_, observed| {
-                effects = observed.clone();
-            });
+        next.feed(input, |_, observed| effects = observed.clone());
         let output = next.driver.output();
 
-        if self.history.is_some() {
+        if self.records.is_some() {
             let step = CoreStep::new(Some((self.raft(), input)), self.now, next.raft(), &effects);
             let broken_properties = properties::broken_by_core(&step);
             next.broken.extend(broken_properties);
@@ -462,9 +476,11 @@ impl Host {
         }
 
         // Check the obligations. The driver can join several AppendEntries into one, so check those that it releases as
-        // well as those that the core has produced.
+        // well as those that the core has produced. With inline writes, it releases those of an earlier step.
         let mut step = Transition::new(self.raft(), self.now, input, next.raft(), &effects);
-        step.add_messages(output.messages.iter().filter(|sent| has_entries(sent)));
+        if self.options.disk_io == DiskIo::Parallel {
+            step.add_messages(output.messages.iter().filter(|sent| has_entries(sent)));
+        }
         let broken_obligations = broken(&step);
         next.broken.extend(broken_obligations);
 
@@ -483,8 +499,9 @@ impl Host {
             && output.chunks_to_store == effects.chunks_to_store;
         next.require(has_same_chunks, CHUNKS_ARE_PASSED_ON);
 
-        // Only a leader reads its clock. Reset that of any other server, so that equal states do not differ by it.
-        if !is_leader(next.raft()) {
+        // Without deadlines, only a leader reads its clock. Reset that of any other server, so that equal states do not
+        // differ by it.
+        if self.options.timing.is_none() && !is_leader(next.raft()) {
             next.now = Time(0);
         }
 
@@ -517,7 +534,7 @@ impl Host {
 
     /// Returns the view that properties read, if they are checked.
     fn observed(&self) -> Option<Observed<'_>> {
-        let history = self.history.as_ref()?;
+        let history = &self.records.as_ref()?.history;
         Some(Observed {
             raft: self.raft(),
             disk: &self.disk,
@@ -564,24 +581,16 @@ impl Host {
         let mut details = StepDetails::default();
         let mut host = self.clone();
 
-        let input = match event {
-            Event::Input(input) => Some(input.clone()),
-            Event::Sync => host.finish_write(),
-            Event::Store => host.store_chunk(),
-            Event::FailToStore => host.chunks.first().map(Chunk::failed),
-            Event::Crash { .. } | Event::RestartWith(_) => {
-                let written = match event {
-                    Event::Crash { written, .. } => *written,
-                    _ => 0,
-                };
-                details.lost = self.pending().skip(written).cloned().collect();
-                details.restarted = Some(next.raft().clone());
-                None
-            }
-            Event::WaitUntil(_) | Event::SkipRounds | Event::Calm => None,
-        };
+        if let Event::Crash { .. } | Event::RestartWith(_) = event {
+            let written = match event {
+                Event::Crash { written, .. } => *written,
+                _ => 0,
+            };
+            details.lost = self.pending().skip(written).cloned().collect();
+            details.restarted = Some(next.raft().clone());
+        }
 
-        if let Some(input) = input {
+        if let Some(input) = host.input_of(event) {
             host.driver.step_observed(self.now, input, |_, effects| {
                 details.writes = effects.writes().to_vec();
                 details.produced = effects.messages().cloned().collect();
@@ -651,19 +660,18 @@ impl Host {
 
     /// Passes the driver's output to the disk and the state machine.
     fn carry_out(&mut self, output: Output) {
+        if let Some(Records { history, duties }) = &mut self.records {
+            for apply in &output.apply {
+                history.record(apply);
+            }
+            self.broken
+                .extend(duties.check(&self.driver, self.now, &output));
+        }
+
         self.writing = output.batch.or(self.writing.take());
         self.chunks.extend(output.chunks_to_store);
 
         for apply in output.apply {
-            if let Some(history) = &mut self.history {
-                history.record(&apply);
-                self.grown_bytes = match &apply {
-                    Apply::Entry(entry) => self.grown_bytes + entry.size(),
-                    Apply::Read(_) => self.grown_bytes,
-                    Apply::Restore(_) | Apply::TakeSnapshot(_) => 0,
-                };
-            }
-
             match apply {
                 Apply::Entry(entry) => {
                     self.require(entry.id.index.0 == self.applied.0 + 1, APPLY_IN_ORDER);
@@ -678,22 +686,11 @@ impl Host {
                     self.applied = snapshot.last.index;
                 }
                 Apply::Read(read) => self.require(read.index <= self.applied, APPLY_IN_ORDER),
-                // Compaction is an event of its own here, so the host turns the request down.
                 Apply::TakeSnapshot(through) => {
-                    self.require(through == self.applied, SNAPSHOTS_WHEN_DUE);
-                    self.driver.snapshot_failed();
+                    self.require(through == self.applied, APPLY_IN_ORDER);
                 }
             }
         }
-        self.require(!self.is_snapshot_overdue(), SNAPSHOTS_WHEN_DUE);
-    }
-
-    /// Returns whether the log has grown by more than any snapshot may wait for. A leader may wait for its followers.
-    fn is_snapshot_overdue(&self) -> bool {
-        let raft = self.raft();
-        let last_length = raft.snapshot().map_or(0, |snapshot| snapshot.length);
-        let has_grown = self.grown_bytes >= COMPACTION_BYTES.max(last_length);
-        has_grown && !raft.is_leader() && raft.can_compact(self.applied)
     }
 
     /// Returns the writes that are not on disk yet, in order.
@@ -747,19 +744,23 @@ impl Host {
         } else {
             Index(0)
         };
+        let options = Options {
+            applied,
+            ..self.options
+        };
 
-        let history = match &self.history {
-            Some(_) if !keeps_applied => Some(History::new()),
-            history => history.clone(),
+        let history = match &self.records {
+            Some(records) if keeps_applied => Some(records.history.clone()),
+            Some(_) => Some(History::new()),
+            None => None,
         };
         // Saving is slow, so only the sample does it.
         let is_intact = history.is_none() || reloaded(&disk).as_ref() == Some(&disk);
-        let mut next = Host::start(config, disk, applied, history);
+        // A clock without deadlines starts again, so that equal states do not differ by it.
+        let now = options.timing.map_or(Time(0), |_| self.now);
+
+        let mut next = Host::start(config, options, disk, now, history);
         next.require(is_intact, DISK_SURVIVES_SAVING);
-        next.require(
-            next.history.is_none() || next.starts_timers_on_time(),
-            TIMERS_RUN_FROM_START,
-        );
 
         // If writes were pending, the steps behind them are struck from the execution. The state before the crash is
         // then that of an earlier step, which is what the restart has recovered from the disk.
@@ -777,17 +778,6 @@ impl Host {
         Some(next)
     }
 
-    /// Returns whether no timer would be due at once if this server started with real timers, on a clock that is far ahead.
-    fn starts_timers_on_time(&self) -> bool {
-        let options = Options {
-            timing: Timing::new(Span(10), Span(100)).ok(),
-            ..Options::default()
-        };
-        let now = Time(FAR);
-        let driver = Driver::start(self.config.clone(), (*self.disk).clone(), options, now);
-        driver.next_due().is_none_or(|due| due >= now)
-    }
-
     /// Returns whether the obligations allow that `leader`, whose effects have left, now loses all pending writes.
     fn can_crash_as(&self, leader: &Raft) -> bool {
         let is_no_compaction = |write: &&Write| !matches!(write, Write::Snapshot(_));
@@ -796,88 +786,6 @@ impl Host {
         let crash = Transition::crash_before_compaction(leader, &uncompacted, &restarted);
         crash.broken().next().is_none()
     }
-}
-
-impl fmt::Display for Event {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Event::Input(Input::Receive { from, message }) => {
-                write!(f, "receives from {from}{message}")
-            }
-            Event::Input(Input::Compact { through, .. }) => {
-                write!(f, "compacts its log up to {through}")
-            }
-            Event::Input(Input::Timeout(Timer::Retry(peer))) => {
-                write!(f, "its retry timer for {peer} fires")
-            }
-            Event::Input(Input::Timeout(Timer::LeaderContact)) => {
-                f.write_str("loses contact with its leader")
-            }
-            Event::Input(Input::Timeout(timer)) => {
-                write!(f, "its {} timer fires", format!("{timer:?}").to_lowercase())
-            }
-            Event::Input(Input::Propose(_)) => f.write_str("receives a command from a client"),
-            Event::Input(Input::Read(id)) => write!(f, "receives the read {id} from a client"),
-            Event::Input(Input::Reconfigure(change)) => write!(f, "is asked to {change}"),
-            Event::Input(Input::Transfer(to)) => {
-                write!(f, "is asked to transfer leadership to {to}")
-            }
-            Event::Input(input) => write!(f, "{input:?}"),
-            Event::RestartWith(features) => {
-                write!(
-                    f,
-                    "crashes, and restarts with {}",
-                    describe_features(*features)
-                )
-            }
-            Event::WaitUntil(time) => write!(f, "its clock moves on to {}", time.0),
-            Event::SkipRounds => write!(f, "finishes {FAR} rounds of heartbeats"),
-            Event::Calm => f.write_str(
-                "its disk works, its timers fire, and its followers accept all that it sends",
-            ),
-            Event::Sync => f.write_str("its disk finishes a write"),
-            Event::Store => f.write_str("its disk stores a chunk"),
-            Event::FailToStore => f.write_str("its disk fails to store a chunk"),
-            Event::Crash {
-                written,
-                keeps_applied,
-            } => {
-                f.write_str("crashes and restarts")?;
-                if *written > 0 {
-                    write!(f, ", after {written} of its pending writes")?;
-                }
-                if *keeps_applied {
-                    f.write_str("; its state machine survives")?;
-                }
-                Ok(())
-            }
-        }
-    }
-}
-
-/// Lists the features that are on, such as `pre-vote · index reads`.
-pub fn describe_features(features: Features) -> String {
-    let switches = [
-        (features.pre_vote, "pre-vote"),
-        (features.check_quorum, "check-quorum"),
-        (features.disregard_votes, "disregard-votes"),
-    ];
-    let mut names = Vec::new();
-    for (is_on, name) in switches {
-        if is_on {
-            names.push(name.to_string());
-        }
-    }
-
-    names.push(match features.reads {
-        ReadMode::Log => "log reads".into(),
-        ReadMode::Index => "index reads".into(),
-        ReadMode::Lease(lease) => format!(
-            "lease reads (promise {}, drift {})",
-            lease.promise.0, lease.drift.0
-        ),
-    });
-    names.join(" · ")
 }
 
 fn broken(step: &Transition) -> Vec<Broken> {

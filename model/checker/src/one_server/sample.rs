@@ -21,8 +21,11 @@ mod traits;
 use std::fmt;
 use std::sync::Arc;
 
-use raftlab_core::{Config, Entry, Features, Limits, NodeId, ReadMode, Rule, Voters};
+use raftlab_core::{
+    Compaction, Config, DiskIo, Entry, Features, Limits, NodeId, Options, ReadMode, Rule, Voters,
+};
 use raftlab_explorer::walk::Rng;
+use raftlab_model::Stopwatch;
 
 use self::events::Generator;
 use self::traits::Seen;
@@ -67,6 +70,8 @@ enum Variant {
     Joining,
     /// Small limits, and ids that are 2^32 apart. Terms and rounds can also jump by that much.
     LargeNumbers,
+    /// Small limits, and a simpler host: it waits for each write, and compacts after a number of entries.
+    InlineWrites,
 }
 
 /// A state that was new when a walk reached it.
@@ -94,7 +99,7 @@ impl Campaign {
             (4, Variant::SmallLimits, lease),
             (2, Variant::Joining, ReadMode::Log),
             (5, Variant::LargeNumbers, ReadMode::Index),
-            (3, Variant::SmallLimits, ReadMode::Log),
+            (3, Variant::InlineWrites, ReadMode::Log),
         ];
         let (steps, first_seed) = match tier {
             Tier::Quick => (150_000, 0),
@@ -114,7 +119,7 @@ impl Campaign {
     /// Takes the walks, optionally with a disabled rule of the core. Returns the number of checked steps.
     pub(super) fn run(self, without: Option<Rule>, must_stop: MustStop) -> (u64, Ending) {
         let config = Arc::new(without.into_iter().fold(self.config(), Config::without));
-        let start = Host::with_all_properties(&config);
+        let start = Host::with_all_properties(&config, self.options());
 
         let (steps, ending) = self.explore(&start, DEPTH_MAX, must_stop);
         let Ending::Steps(first) = ending else {
@@ -211,6 +216,23 @@ impl Campaign {
         (0..self.voters + 2).map(id).collect()
     }
 
+    fn options(self) -> Options {
+        let (disk_io, compaction) = if self.variant == Variant::InlineWrites {
+            (DiskIo::Inline, Compaction::Entries(3))
+        } else {
+            (
+                DiskIo::Parallel,
+                Compaction::Bytes(3 * Entry::OVERHEAD_BYTES),
+            )
+        };
+        Options {
+            timing: Some(Stopwatch::timing()),
+            disk_io,
+            compaction: Some(compaction),
+            ..Options::default()
+        }
+    }
+
     fn config(self) -> Config {
         let features = Features {
             pre_vote: true,
@@ -222,7 +244,7 @@ impl Campaign {
         let entry = Entry::OVERHEAD_BYTES;
         let limits = match self.variant {
             Variant::ShippedLimits => shipped_limits(),
-            Variant::SmallLimits | Variant::Joining | Variant::LargeNumbers => Limits {
+            _ => Limits {
                 message_entries: 3,
                 message_bytes: 2 * entry + 10,
                 chunk_bytes: 1,
@@ -303,6 +325,7 @@ impl fmt::Display for Campaign {
             Variant::ShippedLimits => " · real limits",
             Variant::Joining => " · joining",
             Variant::LargeNumbers => " · large numbers",
+            Variant::InlineWrites => " · inline writes",
         };
         write!(f, "{} voter{plural} · {reads}{variant}", self.voters)
     }

@@ -10,15 +10,41 @@ use raftlab_core::{Index, Request, Sequence, SessionId, SessionOutcome, Sessions
 use raftlab_explorer::walk::Rng;
 use raftlab_explorer::{catch_panic, panic_message};
 
-use super::{Broken, Ending, MustStop, reloaded};
+use super::{Broken, Ending, FAR, MustStop, reloaded};
 
 const PROPERTY: &str = "exactly once";
 
 const WALKS: u64 = 300;
-const ENTRIES_PER_WALK: u64 = 100;
 
-/// Number of commands that a client may have in progress, and of answered ones that may arrive again.
-const WINDOW: u64 = 3;
+/// Number of answered commands that may arrive again.
+const LATE_MAX: u64 = 3;
+
+/// The kind of traffic in one walk.
+#[derive(Clone, Copy)]
+struct Traffic {
+    entries: u64,
+    /// One in this many entries opens a session.
+    opens_every: usize,
+    /// Number of commands that a client may have in progress.
+    window: u64,
+    /// Distance between the indexes of two entries. Those between them have no session.
+    distance: u64,
+}
+
+const SMALL: Traffic = Traffic {
+    entries: 100,
+    opens_every: 4,
+    window: 3,
+    distance: 1,
+};
+
+/// Traffic that exceeds any likely cap on responses, and any likely limit on idle time. One in twenty walks has it.
+const LARGE: Traffic = Traffic {
+    entries: 1_500,
+    opens_every: 400,
+    window: 5_000,
+    distance: FAR,
+};
 
 /// Everything that has happened in an open session.
 struct Record {
@@ -32,6 +58,7 @@ struct Record {
 struct Walk {
     table: Sessions<Index>,
     sessions_max: usize,
+    traffic: Traffic,
     open: BTreeMap<SessionId, Record>,
     /// All sessions so far, the expired ones too.
     opened: Vec<SessionId>,
@@ -47,7 +74,8 @@ pub(super) fn run(must_stop: MustStop) -> (u64, Ending) {
         }
 
         let mut walk = Walk::new(number);
-        for at in (1..=ENTRIES_PER_WALK).map(Index) {
+        for entry in 1..=walk.traffic.entries {
+            let at = Index(entry * walk.traffic.distance);
             count += 1;
             let outcome = catch_panic(|| walk.apply(at));
             if let Err(why) = outcome.unwrap_or_else(|panic| Err(panic_message(&*panic))) {
@@ -67,6 +95,7 @@ impl Walk {
         Walk {
             table: Sessions::new(NonZeroUsize::new(sessions_max).expect("no size is 0")),
             sessions_max,
+            traffic: if number % 20 == 19 { LARGE } else { SMALL },
             open: BTreeMap::new(),
             opened: Vec::new(),
             random,
@@ -75,17 +104,36 @@ impl Walk {
 
     /// Applies a random entry, and then saves and loads the table, as a snapshot does.
     fn apply(&mut self, at: Index) -> Result<(), String> {
-        if self.opened.is_empty() || self.random.one_of(&[true, false, false, false]) {
+        if self.opened.is_empty() || self.random.below(self.traffic.opens_every) == 0 {
             self.open_session(at)?;
         } else {
             let request = self.next_request();
             self.execute(at, request)?;
         }
+        self.check_answers()?;
 
         if reloaded(&self.table).as_ref() == Some(&self.table) {
             Ok(())
         } else {
             Err("the table differs after it is saved and loaded".into())
+        }
+    }
+
+    /// Checks what the table tells its host.
+    fn check_answers(&mut self) -> Result<(), String> {
+        let request = self.next_request();
+        let record = self.open.get(&request.session);
+        let has_response =
+            record.is_some_and(|record| record.kept().any(|kept| *kept == request.sequence));
+        let kept_responses = self.open.values().flat_map(Record::kept).count();
+
+        let is_right = self.table.is_open(request.session) == record.is_some()
+            && self.table.has_response(request) == has_response
+            && self.table.kept_responses() == kept_responses;
+        if is_right {
+            Ok(())
+        } else {
+            Err("the table is wrong about which sessions and responses it has".into())
         }
     }
 
@@ -133,15 +181,20 @@ impl Walk {
         let record = self.open.get(&session);
         let acknowledged = record.map_or(0, |record| record.acknowledged.0);
 
-        let nearby: Vec<_> = (acknowledged.saturating_sub(WINDOW)..=acknowledged + WINDOW)
-            .map(Sequence)
-            .collect();
-        let sequence = self.random.one_of(&nearby);
+        // Any command in the window can arrive, but a client acknowledges only a few at a time.
+        let oldest = acknowledged.saturating_sub(LATE_MAX);
+        let sequence = self.between(oldest, acknowledged + self.traffic.window);
+        let unanswered = self.between(oldest, acknowledged + LATE_MAX);
         Request {
             session,
             sequence,
-            unanswered: self.random.one_of(&nearby).min(sequence),
+            unanswered: unanswered.min(sequence),
         }
+    }
+
+    fn between(&mut self, lowest: u64, highest: u64) -> Sequence {
+        let count = usize::try_from(highest - lowest + 1).expect("windows are small");
+        Sequence(lowest + self.random.below(count) as u64)
     }
 
     fn execute(&mut self, at: Index, request: Request) -> Result<(), String> {
@@ -162,6 +215,12 @@ impl Walk {
 }
 
 impl Record {
+    /// Returns the numbers of the commands whose responses the client may still need.
+    fn kept(&self) -> impl Iterator<Item = &Sequence> {
+        let numbers = self.responses.keys();
+        numbers.filter(|number| **number >= self.acknowledged)
+    }
+
     /// Notes a request, and returns its correct outcome.
     fn outcome(&mut self, at: Index, request: Request) -> SessionOutcome<'_, Index> {
         self.last_used = at;

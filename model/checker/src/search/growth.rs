@@ -1,15 +1,16 @@
-//! Notices before a search that it would never end.
+//! Notices that a search would never end.
 //!
 //! Bounds limit the causes, such as timeouts and commands. Without a further cause, a correct cluster soon runs out of
-//! new states. So if a random walk finds hundreds of new states in a row without any cause, some field grows without
-//! end, whichever field that is. A walk can miss growth that needs a rare state. A limit on states or memory then stops
-//! the search, and the explorer names the fields that have grown on its deepest paths.
+//! new states. So hundreds of new states in a row mean that some field grows without end, whichever field that is.
+//!
+//! A search can show that in two ways. Growth that needs a rare state leads it along a few endless paths, so it soon passes
+//! [`depth_max`]. Growth that is common makes it too wide to get that deep, but then a random walk finds such a path.
 
 use std::collections::HashSet;
 
 use raftlab_explorer::walk::Rng;
 use raftlab_explorer::{Growth, System, growing_fields};
-use raftlab_model::{Action, RaftModel, Setup, State};
+use raftlab_model::{Action, Bounds, RaftModel, Setup, State};
 use stateright::Model;
 
 const WALKS: u64 = 4;
@@ -20,8 +21,18 @@ const WALK_MAX: usize = 3_000;
 /// Number of steps without a cause that count as endless, for each server and each term.
 const STEPS_MAX: u64 = 60;
 
-/// Returns the fields that grow without end in this world. Returns none for a world with a disabled rule, whose search is
-/// meant to end at a violation.
+/// Number of steps that one cause may need at each server, with a wide margin.
+const STEPS_PER_CAUSE: u64 = 20;
+
+/// Returns a depth that only a search without end reaches. It is several times that of any world in the catalogue.
+pub(super) fn depth_max(bounds: &Bounds) -> u32 {
+    let steps = STEPS_PER_CAUSE * bounds.servers as u64;
+    let depth = steps.saturating_mul(bounds.causes()).max(200);
+    depth.try_into().unwrap_or(u32::MAX)
+}
+
+/// Returns the fields that a random walk finds to grow without end in this world. Returns none for a world with a
+/// disabled rule, whose search is meant to end at a violation.
 pub(super) fn endless_fields(setup: &Setup) -> Vec<Growth> {
     if setup.weakening.is_some() {
         return Vec::new();

@@ -272,7 +272,8 @@ pub struct Report<S: Explorable> {
     pub differences: Vec<Difference>,
     /// True if a [resumed](crate::Explorer::resume) search was repeated from the start.
     pub is_repeated: bool,
-    /// Fields that kept growing, if the exploration ran out of time, memory or states, or was interrupted.
+    /// Fields that kept growing, if the exploration ran out of time, memory or states, was interrupted, or reached
+    /// a depth limit of 100 or more.
     pub growing: Vec<Growth>,
     /// Counts for each level.
     pub levels: Vec<Level>,

@@ -16,6 +16,8 @@ use crate::search::path::Hop;
 use crate::search::tally::Tally;
 use crate::sort::sort_short;
 
+/// Depth from which a search that ends at its depth limit is examined for fields that grow.
+const SUSPICIOUS_DEPTH: u32 = 100;
 /// Number of paths to the deepest states that are examined for fields that grow.
 const SAMPLED_PATHS: usize = 16;
 /// Number of steps of such a path that are examined.
@@ -215,10 +217,12 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
 
     /// Returns paths to some states of the last complete level, if the search may be endless.
     pub(super) fn deepest_paths(&self) -> Result<Vec<Vec<Hop>>, Error> {
-        if matches!(
-            self.limits.reached(),
-            None | Some(Limit::Violation | Limit::Depth)
-        ) {
+        let may_be_endless = match self.limits.reached() {
+            None | Some(Limit::Violation) => false,
+            Some(Limit::Depth) => self.levels.depth() >= SUSPICIOUS_DEPTH,
+            Some(_) => true,
+        };
+        if !may_be_endless {
             return Ok(Vec::new());
         }
 

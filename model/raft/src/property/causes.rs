@@ -67,21 +67,11 @@ pub(super) fn is_from_leader(input: &Input, raft: &Raft) -> bool {
 }
 
 /// Checks that a server raises its term only to the term of a message, or by one for an election that it may start.
-/// Also checks that a voter that has lost its leader starts an election or a pre-vote when its election timer fires.
 pub fn terms_rise_for_a_cause(step: &CoreStep) -> CheckResult {
     let (Some(before), Some(input)) = (step.before, step.input) else {
         return Ok(());
     };
     let raft = step.raft;
-
-    let times_out = *input == Input::Timeout(Timer::Election);
-    let must_campaign = times_out
-        && before.membership().voters().contains(raft.id())
-        && !before.is_removed()
-        && !before.runs(Timer::LeaderContact);
-    if must_campaign && matches!(raft.role(), Role::Follower { .. }) {
-        return Err(format!("{before} starts no election when its timer fires"));
-    }
 
     // A server may enter the term of any message but a pre-vote.
     let mut known_term = before.term();
@@ -92,6 +82,7 @@ pub fn terms_rise_for_a_cause(step: &CoreStep) -> CheckResult {
     }
 
     // It may go one term further if it starts an election.
+    let times_out = *input == Input::Timeout(Timer::Election);
     let may_campaign = match received(input) {
         None => times_out && (!raft.config().features().pre_vote || wins_pre_vote_alone(before)),
         Some((from, message)) => match message.body {
@@ -116,7 +107,7 @@ fn wins_pre_vote_alone(raft: &Raft) -> bool {
 }
 
 /// Returns whether `raft` is a pre-candidate that has a majority once `voter` grants its pre-vote.
-fn wins_pre_vote(raft: &Raft, voter: NodeId) -> bool {
+pub(super) fn wins_pre_vote(raft: &Raft, voter: NodeId) -> bool {
     let Role::PreCandidate { votes } = raft.role() else {
         return false;
     };

@@ -308,21 +308,11 @@ fn replies_to_requests(step: &CoreStep) -> CheckResult {
         return Ok(());
     };
 
-    let features = before.config().features();
-    let disregards_votes = features.disregard_votes || features.lease().is_some();
-    let protects_leader = match before.role() {
-        Role::Leader { .. } => disregards_votes,
-        Role::Follower {
-            in_contact: true, ..
-        } => disregards_votes || before.promise() > Span(0),
-        _ => false,
-    };
-
     // Decide whether the message needs a reply, and whether it may change the server.
     let has_leader = before.is_leader() || before.runs(Timer::LeaderContact);
     let is_outdated = is_request(&message.body) && message.term < before.term();
     let is_pre_vote = matches!(message.body, Body::PreVote { .. });
-    let is_disregarded = protects_leader
+    let is_disregarded = disregards_votes(before)
         && matches!(
             message.body,
             Body::RequestVote {
@@ -347,6 +337,19 @@ fn replies_to_requests(step: &CoreStep) -> CheckResult {
         return Err(format!("{message} changes {before} to {}", step.raft));
     }
     Ok(())
+}
+
+/// Returns whether a server protects its leader from requests for votes (dissertation 4.2.3, 6.4.1).
+pub(super) fn disregards_votes(raft: &Raft) -> bool {
+    let features = raft.config().features();
+    let is_enabled = features.disregard_votes || features.lease().is_some();
+    match raft.role() {
+        Role::Leader { .. } => is_enabled,
+        Role::Follower {
+            in_contact: true, ..
+        } => is_enabled || raft.promise() > Span(0),
+        _ => false,
+    }
 }
 
 /// Checks that a promise from before a restart can run out. It is longer than the configured one, so the server must not

@@ -33,6 +33,7 @@ use raftlab_explorer::{catch_panic, panic_message};
 
 pub use self::long_logs::LongLogs;
 use self::run::Run;
+pub use self::stopwatch::Stopwatch;
 use super::membership::Electable;
 use super::{Check, CheckResult, Property, unanswered};
 use crate::server::Server;
@@ -544,7 +545,7 @@ pub const LIVENESS: &[Property] = &[
         }),
     },
     Property {
-        name: "timers fire in time",
+        name: Stopwatch::PROPERTY,
         section: "§5.2, §5.6, D 6.4.1",
         statement: "under load, on slow and cut links, each timer fires within its limits after its last start, and election timeouts vary",
         check: Check::Liveness(&Schedule {

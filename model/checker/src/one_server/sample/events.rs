@@ -11,13 +11,20 @@ use raftlab_core::{
     Membership, NodeId, Payload, Raft, ReadId, ReadMode, Role, Round, Span, Term, Time, Timer,
     Voters,
 };
+use raftlab_explorer::catch_panic;
 use raftlab_explorer::walk::Rng;
+use raftlab_model::Stopwatch;
 
+use crate::one_server::duties::STUCK_AFTER;
 use crate::one_server::host::{Host, receive, reference};
 use crate::one_server::{Event, FAR, LEASES};
 
 /// Commands of clients. The first two belong to one session, and the last fills a small message by itself.
 const COMMANDS: [&[u8]; 5] = [b"a1", b"a2", b"b1", b"c1", b"LARGE-VALUE"];
+
+/// One in this many events is a group, of at most that many events.
+const GROUP_EVERY: usize = 16;
+const GROUP_MAX: usize = 5;
 
 /// A kind of event: its weights, and the function that draws one.
 struct Kind {
@@ -32,7 +39,7 @@ const fn kind(weights: [usize; 4], draw: fn(&mut Generator, &Host) -> Option<Eve
 }
 
 /// All kinds of event. Each is possible in every role, but likely only where it has an effect.
-const KINDS: [Kind; 20] = [
+const KINDS: [Kind; 21] = [
     kind([30, 30, 40, 30], |_, host| {
         host.is_writing().then_some(Event::Sync)
     }),
@@ -40,7 +47,10 @@ const KINDS: [Kind; 20] = [
     kind([4, 2, 2, 2], Generator::crash),
     kind([20, 4, 4, 16], Generator::timeout),
     kind([6, 6, 6, 8], Generator::compaction),
-    kind([0, 0, 0, 6], Generator::passing_time),
+    kind([2, 1, 1, 2], |_, host| {
+        host.is_saving().then_some(Event::FailToSave)
+    }),
+    kind([0, 0, 0, 7], Generator::passing_time),
     kind([0, 0, 0, 5], |_, _| Some(Event::Calm)),
     kind([1, 1, 1, 10], |generator, _| {
         Some(Event::Input(Input::Propose(generator.command())))
@@ -92,6 +102,19 @@ impl Generator {
 
     /// Returns an event that can happen to the server now. It may have no effect.
     pub fn event(&mut self, host: &Host) -> Event {
+        loop {
+            let event = if self.one_in(GROUP_EVERY) {
+                self.group(host)
+            } else {
+                (self.kind(host).draw)(self, host)
+            };
+            if let Some(event) = event {
+                return event;
+            }
+        }
+    }
+
+    fn kind(&mut self, host: &Host) -> &'static Kind {
         let role = match host.raft().role() {
             Role::Follower { .. } => 0,
             Role::PreCandidate { .. } => 1,
@@ -99,14 +122,9 @@ impl Generator {
             Role::Leader { .. } => 3,
         };
 
-        loop {
-            let weights = KINDS.iter().zip(self.factors);
-            let weights = weights.map(|(kind, factor)| kind.weights[role] * factor);
-            let chosen = self.random.weighted_index(weights).unwrap_or_default();
-            if let Some(event) = (KINDS[chosen].draw)(self, host) {
-                return event;
-            }
-        }
+        let weights = KINDS.iter().zip(self.factors);
+        let weights = weights.map(|(kind, factor)| kind.weights[role] * factor);
+        &KINDS[self.random.weighted_index(weights).unwrap_or_default()]
     }
 }
 
@@ -176,8 +194,38 @@ impl Generator {
         if self.jump == FAR && self.one_in(4) {
             return Some(Event::SkipRounds);
         }
-        let later = host.now().0 + self.random.one_of(&[1, 1, 2, 3]);
-        Some(Event::WaitUntil(Time(later)))
+
+        // A lease lasts for a few ticks of the clock, and the driver's patience for some election timeouts.
+        let pause = if self.one_in(5) {
+            self.random.one_of(&[1, 3, STUCK_AFTER]) * Stopwatch::ELECTION.0
+        } else {
+            self.random.one_of(&[1, 1, 2, 3])
+        };
+        Some(Event::WaitUntil(Time(host.now().0 + pause)))
+    }
+
+    /// Returns some events, each of which suits the server as the earlier ones leave it.
+    fn group(&mut self, host: &Host) -> Option<Event> {
+        let mut ahead = host.clone();
+        let mut events = Vec::new();
+        let mut kind = self.kind(host);
+
+        for _ in 0..GROUP_MAX {
+            // Events of one kind have the effects that the driver joins.
+            if self.one_in(2) {
+                kind = self.kind(&ahead);
+            }
+            if let Some(event) = (kind.draw)(self, &ahead)
+                && let Some(input) = ahead.input_of(&event)
+            {
+                events.push(event);
+                // A panic is reported when the group is tested.
+                if catch_panic(|| ahead.feed(&input, |_, _| {})).is_err() {
+                    break;
+                }
+            }
+        }
+        (!events.is_empty()).then_some(Event::Group(events))
     }
 
     fn change(&mut self, host: &Host) -> Option<Event> {

@@ -350,12 +350,12 @@ impl Run {
         is_possible
     }
 
-    /// Moves the clock forward. Fails if that passes the latest time at which some timer must fire.
+    /// Moves the clock forward. Fails if a timer has a wrong deadline.
     fn advance_to(&mut self, time: u64) -> CheckResult {
         self.now = self.now.max(time);
         for host in &self.hosts {
             if let Some(stopwatch) = &host.stopwatch {
-                stopwatch.check_none_is_late(Time(self.now), &host.driver)?;
+                stopwatch.check(&host.driver)?;
             }
         }
         Ok(())
@@ -377,8 +377,8 @@ impl Run {
                 continue;
             }
 
-            if let Some(stopwatch) = &mut host.stopwatch {
-                stopwatch.check_timeout(now, timer, host.driver.raft().id())?;
+            if let (Some(stopwatch), Timer::Election) = (&mut host.stopwatch, timer) {
+                stopwatch.note_election_timeout(now, host.driver.raft().id())?;
             }
             host.inputs.push_back(Input::Timeout(timer));
             self.carry_out(position, phase);

@@ -1,4 +1,4 @@
-//! Measures how long the timers of one server really run, and compares that with what [`Timer`] documents.
+//! Compares the deadlines of one server's timers with what [`Timer`] documents.
 //!
 //! Progress alone says little about timers. A cluster still elects leaders if election timeouts vary by only a
 //! microsecond, or if a follower ends its promise early, which makes a read from a lease stale.
@@ -8,7 +8,7 @@
 
 use std::ops::RangeInclusive;
 
-use raftlab_core::{Driver, NodeId, Raft, Span, Time, Timer};
+use raftlab_core::{Driver, NodeId, Raft, Span, Time, Timer, Timing};
 
 use super::{ELECTION, HEARTBEAT, MS};
 use crate::property::CheckResult;
@@ -20,15 +20,15 @@ const SAMPLE: usize = 12;
 const SPREAD_MIN: u64 = ELECTION / 10;
 
 /// The timers that run at one server, as its core has asked for them.
-#[derive(Clone, Hash)]
-pub(super) struct Stopwatch {
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Stopwatch {
     running: Vec<Running>,
     /// Durations of the latest election timeouts in microseconds, until they fill a sample.
     election_timeouts: Vec<u64>,
 }
 
 /// A timer that runs.
-#[derive(Clone, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Running {
     timer: Timer,
     started: Time,
@@ -37,8 +37,20 @@ struct Running {
 }
 
 impl Stopwatch {
+    /// Name of the property that a stopwatch tests.
+    pub const PROPERTY: &str = "timers fire in time";
+
+    /// Minimum election timeout of the servers that it can time.
+    pub const ELECTION: Span = Span(ELECTION);
+
+    /// Returns the settings that those servers must have.
+    #[expect(clippy::missing_panics_doc, reason = "the settings are constants")]
+    pub fn timing() -> Timing {
+        Timing::new(Span(HEARTBEAT), Span(ELECTION)).expect("heartbeats are more frequent")
+    }
+
     /// Returns a stopwatch for a server whose timers all start at the time `now`.
-    pub(super) fn start(now: Time, raft: &Raft) -> Stopwatch {
+    pub fn start(now: Time, raft: &Raft) -> Stopwatch {
         let running = raft
             .timers()
             .map(|timer| Running::start(now, timer, raft.promise()))
@@ -50,7 +62,7 @@ impl Stopwatch {
     }
 
     /// Records a step of the core, which has asked to start the timers in `restart`.
-    pub(super) fn note_step(&mut self, now: Time, raft: &Raft, restart: &[Timer]) {
+    pub fn note_step(&mut self, now: Time, raft: &Raft, restart: &[Timer]) {
         for &timer in restart {
             self.running.retain(|running| running.timer != timer);
             self.running
@@ -59,58 +71,46 @@ impl Stopwatch {
         self.running.retain(|running| raft.runs(running.timer));
     }
 
-    /// Checks that no timer should have fired before `now`, and that a host that wakes up late still gets a timeout.
-    pub(super) fn check_none_is_late(&self, now: Time, driver: &Driver) -> CheckResult {
+    /// Checks the deadlines that the driver has set.
+    ///
+    /// # Errors
+    ///
+    /// Names a timer whose duration is outside its limits, or that the driver would not report at its deadline.
+    pub fn check(&self, driver: &Driver) -> CheckResult {
         let id = driver.raft().id();
+        let mut deadlines = Vec::new();
+
         for running in &self.running {
-            let longest = *running.limits.end();
-            if now > running.started.after(Span(longest)) {
+            let Some(due) = driver.deadline(running.timer) else {
+                return Err(format!("{} never fires", name(running.timer, id)));
+            };
+            let duration = due.0.saturating_sub(running.started.0);
+            if !running.limits.contains(&duration) {
                 return Err(format!(
-                    "{} has not fired after {} ms",
+                    "{} runs for {} ms, but must run for {} to {} ms",
                     name(running.timer, id),
-                    longest / MS
+                    duration / MS,
+                    running.limits.start() / MS,
+                    running.limits.end() / MS
                 ));
             }
+            deadlines.push(due);
         }
 
-        // A real host wakes up a little after the deadline, and the driver must still report a timer as due then.
-        let is_forgotten = driver
-            .next_due()
-            .is_some_and(|due| driver.due(due.after(Span(MS))).is_none());
-        if is_forgotten {
-            return Err(format!(
-                "no timer of {id} is due if its host wakes up 1 ms after the deadline"
-            ));
+        match deadlines.into_iter().min() {
+            Some(first) if !reports_timeout_at(first, driver) => Err(format!(
+                "{id} does not report its next timeout at the time of its deadline"
+            )),
+            _ => Ok(()),
         }
-        Ok(())
     }
 
-    /// Checks that a timer of server `id` does not fire too early. A timer that has stopped may fire: the core ignores it.
-    pub(super) fn check_timeout(&mut self, now: Time, timer: Timer, id: NodeId) -> CheckResult {
-        let Some(index) = self
-            .running
-            .iter()
-            .position(|running| running.timer == timer)
-        else {
-            return Ok(());
-        };
-        let Running {
-            started, limits, ..
-        } = self.running.remove(index);
-        let duration = now.0 - started.0;
-        if duration < *limits.start() {
-            return Err(format!(
-                "{} fires after {} ms, but must run for at least {} ms",
-                name(timer, id),
-                duration / MS,
-                limits.start() / MS
-            ));
-        }
-
-        if timer == Timer::Election {
-            self.check_spread(duration, id)
-        } else {
-            Ok(())
+    /// Records that the election timer of server `id` fires, and checks that its timeouts vary.
+    pub(super) fn note_election_timeout(&mut self, now: Time, id: NodeId) -> CheckResult {
+        let mut running = self.running.iter();
+        match running.find(|running| running.timer == Timer::Election) {
+            Some(election) => self.check_spread(now.0 - election.started.0, id),
+            None => Ok(()),
         }
     }
 
@@ -155,6 +155,18 @@ impl Running {
             limits,
         }
     }
+}
+
+/// Returns whether the driver reports a timer with the deadline `first` no earlier than that, and also to a host that wakes
+/// up late.
+fn reports_timeout_at(first: Time, driver: &Driver) -> bool {
+    let deadline_of_due = |now| driver.due(now).and_then(|timer| driver.deadline(timer));
+    let is_early = first > Time(0) && driver.due(Time(first.0 - 1)).is_some();
+    let is_reported = [first, first.after(Span(ELECTION))]
+        .into_iter()
+        .all(|now| deadline_of_due(now) == Some(first));
+
+    driver.next_due() == Some(first) && is_reported && !is_early
 }
 
 /// Returns the name of a timer of server `id`, for an explanation.

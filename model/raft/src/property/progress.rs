@@ -1,0 +1,256 @@
+//! What a server *must* do in one step.
+//!
+//! The proof obligations only forbid, so a server that does nothing meets them all. The liveness properties notice such a
+//! server, but only with the few features of their worlds. The duties here are about one step, so they are checked with all
+//! features on. Each names a case in which every correct design acts, and leaves the other cases open.
+
+use raftlab_core::{
+    AppendResult, Body, Entry, Index, Input, LogId, Message, NodeId, Raft, Role, Timer,
+    is_continuation,
+};
+
+use super::causes::wins_pre_vote;
+use super::interface::disregards_votes;
+use super::membership::previous_members;
+use super::{CheckResult, CoreStep, transfer_target};
+
+/// A duty in words, if the step has neglected one.
+type Neglected = Option<&'static str>;
+
+/// Checks that a server votes, campaigns, accepts entries and serves its followers whenever nothing speaks against it.
+pub fn servers_do_their_part(step: &CoreStep) -> CheckResult {
+    let (Some(before), Some(input)) = (step.before, step.input) else {
+        return Ok(());
+    };
+
+    let neglected = match input {
+        Input::Timeout(timer) if before.runs(*timer) => after_timeout(before, *timer, step),
+        Input::Receive { from, message } if *from != before.id() => {
+            after_message(before, *from, message, step)
+        }
+        _ => None,
+    };
+    match neglected {
+        Some(duty) => Err(format!("{before} does not {duty}")),
+        None => Ok(()),
+    }
+}
+
+/// Returns the `duty` unless it `is_done`.
+fn require(is_done: bool, duty: &'static str) -> Neglected {
+    (!is_done).then_some(duty)
+}
+
+/// Returns the `duty` if it `applies`, unless it `is_done`.
+fn require_if(applies: bool, is_done: bool, duty: &'static str) -> Neglected {
+    require(is_done || !applies, duty)
+}
+
+fn after_timeout(before: &Raft, timer: Timer, step: &CoreStep) -> Neglected {
+    let raft = step.raft;
+    match timer {
+        Timer::Election => require_if(
+            should_campaign(before) && !before.runs(Timer::LeaderContact),
+            asks_all_voters(step),
+            "ask all voters when its election timer fires",
+        ),
+        Timer::Heartbeat => {
+            let reaches_all = raft.peers().all(|peer| step.replicates_to(peer));
+            let lacks_heartbeat = require(reaches_all, "send a heartbeat to each follower");
+            lacks_heartbeat.or(tells_successor(step))
+        }
+        Timer::Retry(peer) => require(step.replicates_to(peer), "ask its follower again"),
+        Timer::Commit | Timer::LeaderContact | Timer::Transfer => require(
+            !raft.runs(timer),
+            "end what it was waiting for when the timer fires",
+        ),
+        // `leaders step down for a cause` says what must happen.
+        Timer::Quorum => None,
+    }
+}
+
+fn after_message(before: &Raft, from: NodeId, message: &Message, step: &CoreStep) -> Neglected {
+    if message.term < before.term() {
+        return None;
+    }
+    let is_new_term = message.term > before.term();
+    let may_follow = is_new_term || !before.is_leader();
+
+    match &message.body {
+        Body::RequestVote { last, transfer } => {
+            let has_free_vote =
+                before.leader().is_none() && before.voted_for().is_none_or(|vote| vote == from);
+            let listens = *transfer || !disregards_votes(before);
+            require_if(
+                (is_new_term || has_free_vote) && listens && *last >= before.log().last(),
+                step.sends(from, |body| *body == Body::VoteReply { granted: true }),
+                "vote for a candidate whose log is up-to-date",
+            )
+        }
+        Body::PreVote { last } => {
+            let has_leader = before.is_leader() || before.runs(Timer::LeaderContact);
+            let should_grant = !has_leader && *last >= before.log().last();
+            let grants = step.sends(from, |body| {
+                matches!(body, Body::PreVoteReply { granted: true, .. })
+            });
+            let duty = "grant a pre-vote exactly if it has no leader and the log is up-to-date";
+            require(grants == should_grant, duty)
+        }
+        Body::AppendEntries {
+            prev,
+            entries,
+            commit,
+            ..
+        } if may_follow => follows_entries(before, from, *prev, entries, *commit, step),
+        Body::InstallSnapshot(chunk) if may_follow => {
+            let is_needed = chunk.last.index > before.log().last().index
+                && chunk.last.term <= message.term
+                && chunk.end() <= chunk.length;
+            let reacts = !step.effects.chunks_to_store.is_empty() || step.sends(from, |_| true);
+            require_if(is_needed, reacts, "store or answer a chunk")
+        }
+        _ if is_new_term => None,
+        body => after_reply_or_order(before, from, body, step),
+    }
+}
+
+/// Returns the duty after a message of the server's own term that needs no answer.
+fn after_reply_or_order(before: &Raft, from: NodeId, body: &Body, step: &CoreStep) -> Neglected {
+    let raft = step.raft;
+    match (body, raft.role()) {
+        (Body::PreVoteReply { asked, granted }, _) => require_if(
+            *granted
+                && *asked == before.term()
+                && wins_pre_vote(before, from)
+                && should_campaign(before),
+            asks_all_voters(step),
+            "start an election after it has won the pre-vote",
+        ),
+        (Body::VoteReply { granted }, Role::Candidate { votes }) => {
+            let voters = raft.membership().voters();
+            let has_won = votes.contains(&raft.id())
+                && voters.majority_satisfies(|voter| voter == from || votes.contains(&voter));
+            require_if(*granted, votes.contains(&from) && !has_won, "count a vote")
+        }
+        (Body::TimeoutNow, _) => require_if(
+            before.leader() == Some(from) && should_campaign(before),
+            raft.term() > before.term() && asks_all_voters(step),
+            "start an election when its leader tells it to",
+        ),
+        (Body::AppendReply { .. } | Body::SnapshotReply { .. }, Role::Leader { quorum, .. }) => {
+            let match_index = |raft: &Raft| raft.progress(from).map(|peer| peer.match_index);
+            let is_successor = transfer_target(raft) == Some(from);
+            if is_successor && match_index(before) < match_index(raft) {
+                return tells_successor(step);
+            }
+            require_if(
+                raft.runs(Timer::Quorum) && raft.progress(from).is_some(),
+                quorum.heard.contains(&from),
+                "count a follower that replies as alive",
+            )
+        }
+        _ => None,
+    }
+}
+
+/// Returns the duty of a follower that gets entries at the end of its log, or beyond it.
+fn follows_entries(
+    before: &Raft,
+    leader: NodeId,
+    prev: LogId,
+    entries: &[Entry],
+    leader_commit: Index,
+    step: &CoreStep,
+) -> Neglected {
+    let raft = step.raft;
+    let end = entries.last().map_or(prev, |entry| entry.id);
+    if !is_continuation(prev, entries) || end.term > raft.term() {
+        return None;
+    }
+
+    let last = before.log().last();
+    let features = raft.config().features();
+    let tracks_contact =
+        features.pre_vote || features.disregard_votes || features.lease().is_some();
+    let replies = step.sends(leader, |body| matches!(body, Body::AppendReply { .. }));
+    let accepted = AppendResult::Accepted { matched: end.index };
+    let accepts = step.sends(
+        leader,
+        |body| matches!(body, Body::AppendReply { answer, .. } if *answer == accepted),
+    );
+
+    let duties = [
+        require_if(
+            prev.index > last.index,
+            replies,
+            "reject entries after a gap",
+        ),
+        require_if(
+            prev == last,
+            accepts,
+            "accept entries that continue its log",
+        ),
+        require_if(
+            accepts,
+            raft.commit() >= leader_commit.min(end.index),
+            "commit what its leader has committed",
+        ),
+        require_if(
+            replies,
+            raft.leader() == Some(leader) && (raft.runs(Timer::LeaderContact) || !tracks_contact),
+            "note that it has heard from its leader",
+        ),
+    ];
+    duties.into_iter().flatten().next()
+}
+
+/// Returns the duty of a leader whose successor may have the whole log.
+fn tells_successor(step: &CoreStep) -> Neglected {
+    let raft = step.raft;
+    let successor = transfer_target(raft)?;
+    require_if(
+        raft.progress(successor)?.match_index == raft.log().last().index,
+        step.sends(successor, |body| *body == Body::TimeoutNow),
+        "tell its successor to start an election",
+    )
+}
+
+/// Returns whether a server is a voter, or was one before a change that is not committed (dissertation 4.2.2).
+fn should_campaign(raft: &Raft) -> bool {
+    let id = raft.id();
+    let mut changes = raft.log().changes();
+    let is_changing = changes
+        .next_back()
+        .is_some_and(|(at, _)| at > raft.commit());
+    let is_leaving = is_changing && previous_members(raft).voters().contains(id);
+
+    (raft.membership().voters().contains(id) || is_leaving) && !raft.is_removed()
+}
+
+/// Returns whether the server campaigns after the step, and has asked each other voter for a vote or a pre-vote.
+fn asks_all_voters(step: &CoreStep) -> bool {
+    let raft = step.raft;
+    let is_request = |body: &Body| match raft.role() {
+        Role::PreCandidate { .. } => matches!(body, Body::PreVote { .. }),
+        _ => matches!(body, Body::RequestVote { .. }),
+    };
+
+    let campaigns = !matches!(raft.role(), Role::Follower { .. });
+    let mut voters = raft.membership().voters().iter();
+    campaigns && voters.all(|voter| voter == raft.id() || step.sends(voter, is_request))
+}
+
+impl CoreStep<'_> {
+    /// Returns whether the step sends a message to this server for which `is_wanted` is true.
+    fn sends(&self, to: NodeId, is_wanted: impl Fn(&Body) -> bool) -> bool {
+        let mut sent = self.sent.iter();
+        sent.any(|(receiver, message)| *receiver == to && is_wanted(&message.body))
+    }
+
+    /// Returns whether the step sends AppendEntries or a chunk to this server.
+    fn replicates_to(&self, peer: NodeId) -> bool {
+        let mut chunks = self.effects.chunks_to_send.iter();
+        chunks.any(|chunk| chunk.to == peer)
+            || self.sends(peer, |body| matches!(body, Body::AppendEntries { .. }))
+    }
+}

@@ -52,6 +52,9 @@ const ME: NodeId = NodeId(1);
 /// Distance between numbers that look equal if they are cut to 32 bits or fewer, or are used to select a bit.
 const FAR: u64 = 1 << 32;
 
+/// Minimum election timeout of a server that has deadlines, in microseconds.
+const ELECTION: u64 = 1_000_000;
+
 /// Lease with which a server starts, and a shorter one with which it can restart.
 const LEASES: [Lease; 2] = [
     Lease {
@@ -193,10 +196,14 @@ impl ServerCheck {
     }
 }
 
-/// Returns a value after it was written and read again in the format of the servers, or `None` if one of the two fails.
-fn reloaded<T: Serialize + DeserializeOwned>(value: &T) -> Option<T> {
-    let bytes = postcard::to_stdvec(value).ok()?;
-    postcard::from_bytes(&bytes).ok()
+/// Returns whether a value is the same after it was written and read again, in the binary format of the servers and in
+/// JSON. The two take different paths through serde.
+fn survives_saving<T: Serialize + DeserializeOwned + PartialEq>(value: &T) -> bool {
+    let through_postcard = || postcard::from_bytes(&postcard::to_stdvec(value).ok()?).ok();
+    let through_json = || serde_json::from_slice(&serde_json::to_vec(value).ok()?).ok();
+
+    let copies: [Option<T>; 2] = [through_postcard(), through_json()];
+    copies.iter().all(|copy| copy.as_ref() == Some(value))
 }
 
 fn check_long_logs(without: Option<Rule>, must_stop: MustStop) -> (u64, Ending) {

@@ -227,7 +227,7 @@ pub const PROPERTIES: &[Property] = &[
     Property {
         name: "windows are respected",
         section: "D 10.2.2",
-        statement: "a leader sends more to a follower only while the bytes that it has not acknowledged do not fill its window",
+        statement: "a leader sends more to a follower only while its window has room; the window grows with replies, and shrinks with losses",
         check: Check::Core(flow::windows_are_respected),
     },
     Property {

@@ -11,7 +11,7 @@ use raftlab_core::{
 };
 use raftlab_model::{CheckResult, Stopwatch};
 
-use super::Broken;
+use super::{Broken, ELECTION};
 
 const SNAPSHOTS_WHEN_DUE: &str = "snapshots-when-due";
 const CHUNKS_CONTINUE: &str = "chunks-continue";
@@ -20,6 +20,9 @@ const FOLLOWERS_ARE_TRACKED: &str = "followers-are-tracked";
 /// Numbers of election timeouts without a message, and without progress, after which a follower is surely stalled.
 const SILENT_AFTER: u64 = 2;
 pub(super) const STUCK_AFTER: u64 = 20;
+
+/// Number of election timeouts that a follower which answers may surely take to load a snapshot.
+pub(super) const LOADING_MAX: u64 = 8;
 
 /// The record of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -47,11 +50,12 @@ struct Follower {
 }
 
 impl Duties {
-    /// Begins the record of a server that has started at the time `now`.
+    /// Begins the record of a server that has started at the time `now`, and has deadlines.
     pub fn new(options: Options, now: Time, raft: &Raft) -> Duties {
+        let timing = options.timing.expect("the server has deadlines");
         Duties {
             options,
-            stopwatch: Stopwatch::start(now, raft),
+            stopwatch: Stopwatch::start(timing, now, raft),
             followers: BTreeMap::new(),
             applied: options.applied,
             grown_entries: 0,
@@ -227,7 +231,8 @@ impl Duties {
 
 impl Follower {
     fn is_advancing(&self, now: Time) -> bool {
-        timeouts_between(self.heard_at.min(self.advanced_at), now) == 0
+        timeouts_between(self.heard_at, now) == 0
+            && timeouts_between(self.advanced_at, now) <= LOADING_MAX
     }
 
     fn is_stalled(&self, now: Time) -> bool {
@@ -245,5 +250,5 @@ fn position(progress: &Progress) -> (Index, u64) {
 
 /// Returns the number of whole election timeouts between two times.
 fn timeouts_between(earlier: Time, later: Time) -> u64 {
-    (later.0 - earlier.0) / Stopwatch::ELECTION.0
+    (later.0 - earlier.0) / ELECTION
 }

@@ -13,7 +13,7 @@ use raftlab_core::{
 use raftlab_model::CheckResult;
 
 use super::host::Host;
-use super::{Broken, Event, reloaded};
+use super::{Broken, Event, survives_saving};
 
 const NAME: &str = "driver-loses-nothing";
 
@@ -151,10 +151,12 @@ impl Account {
 fn compare_lists(owed: &mut Account, got: &mut Account) -> CheckResult {
     owed.reads.sort_unstable();
     got.reads.sort_unstable();
-    let saved_writes = reloaded(&got.writes).unwrap_or_default();
 
     let lists = [
-        ("writes", owed.writes == saved_writes),
+        (
+            "writes",
+            owed.writes == got.writes && survives_saving(&got.writes),
+        ),
         ("answers to reads", owed.reads == got.reads),
         ("refusals of reads", owed.refused == got.refused),
         ("chunks to send", owed.chunks_to_send == got.chunks_to_send),
@@ -186,7 +188,7 @@ fn compare_messages(owed: &[Sent], got: &[Sent], limits: &Limits) -> CheckResult
         if !fits(&message.body, limits) {
             return Err(format!("{message} to {to} exceeds the limits of a message"));
         }
-        if reloaded(message).as_ref() != Some(message) {
+        if !survives_saving(message) {
             return Err(format!(
                 "{message} differs after it is serialized and read back"
             ));

@@ -19,7 +19,7 @@ use raftlab_spec::Transition;
 
 use super::duties::Duties;
 use super::properties::{self, History};
-use super::{Event, FAR, calm, group, reloaded};
+use super::{Event, FAR, calm, group, survives_saving};
 
 /// A property, obligation or premise that does not hold.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -49,6 +49,10 @@ const WRITES_MATCH_STATE: Premise = (
 const DISK_SURVIVES_SAVING: Premise = (
     "disk-survives-saving",
     "What a server stores is the same after it is serialized and read back.",
+);
+const SETTINGS_ARE_KEPT: Premise = (
+    "settings-are-kept",
+    "Setting the limits or the features of a server changes none of its other settings.",
 );
 const EFFECTS_WAIT_FOR_DISK: Premise = (
     "effects-wait-for-disk",
@@ -161,7 +165,14 @@ impl Host {
     /// [duties](Duties) of its driver. That is slower.
     pub(super) fn with_all_properties(config: &Arc<Config>, options: Options) -> Host {
         let history = Some(History::new());
-        Host::start(config, options, Durable::default(), Time(0), history)
+        let mut host = Host::start(config, options, Durable::default(), Time(0), history);
+
+        let unchanged = Config::clone(config);
+        let with_same_features = unchanged.clone().with(config.features());
+        let with_same_limits = unchanged.clone().with_limits(*config.limits());
+        let is_kept = with_same_features == unchanged && with_same_limits == Ok(unchanged);
+        host.require(is_kept, SETTINGS_ARE_KEPT);
+        host
     }
 
     /// Starts a server from `disk` at the time `now`, and checks its first effects. With the `history` of its state
@@ -664,8 +675,11 @@ impl Host {
             for apply in &output.apply {
                 history.record(apply);
             }
-            self.broken
-                .extend(duties.check(&self.driver, self.now, &output));
+            for neglected in duties.check(&self.driver, self.now, &output) {
+                if !self.broken.contains(&neglected) {
+                    self.broken.push(neglected);
+                }
+            }
         }
 
         self.writing = output.batch.or(self.writing.take());
@@ -755,7 +769,7 @@ impl Host {
             None => None,
         };
         // Saving is slow, so only the sample does it.
-        let is_intact = history.is_none() || reloaded(&disk).as_ref() == Some(&disk);
+        let is_intact = history.is_none() || survives_saving(&disk);
         // A clock without deadlines starts again, so that equal states do not differ by it.
         let now = options.timing.map_or(Time(0), |_| self.now);
 

@@ -22,15 +22,15 @@ use std::fmt;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Compaction, Config, DiskIo, Entry, Features, Limits, NodeId, Options, ReadMode, Rule, Voters,
+    Compaction, Config, DiskIo, Entry, Features, Limits, NodeId, Options, ReadMode, Rule, Span,
+    Timing, Voters,
 };
 use raftlab_explorer::walk::Rng;
-use raftlab_model::Stopwatch;
 
 use self::events::Generator;
 use self::traits::Seen;
 use super::host::Host;
-use super::{Ending, Event, FAR, LEASES, ME, MustStop, StepsViolation, shipped_limits};
+use super::{ELECTION, Ending, Event, FAR, LEASES, ME, MustStop, StepsViolation, shipped_limits};
 use crate::catalogue::Tier;
 use crate::shrink::shrink;
 
@@ -139,6 +139,11 @@ impl Campaign {
 
     /// Takes walks from states that are at most `depth_max` events away from `start`, until one finds a violation.
     fn explore(self, start: &Host, depth_max: usize, must_stop: MustStop) -> (u64, Ending) {
+        if !start.broken.is_empty() {
+            let broken = start.broken[0].clone();
+            return (0, Ending::Case("the server starts".into(), broken));
+        }
+
         let mut generator = self.generator();
         let mut random = Rng::for_walk(self.seed, 1);
         let mut seen = Seen::default();
@@ -225,8 +230,10 @@ impl Campaign {
                 Compaction::Bytes(3 * Entry::OVERHEAD_BYTES),
             )
         };
+        let heartbeats_per_election = if self.voters % 2 == 1 { 10 } else { 3 };
+        let heartbeat = Span(ELECTION / heartbeats_per_election);
         Options {
-            timing: Some(Stopwatch::timing()),
+            timing: Timing::new(heartbeat, Span(ELECTION)).ok(),
             disk_io,
             compaction: Some(compaction),
             ..Options::default()

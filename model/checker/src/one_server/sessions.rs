@@ -10,7 +10,7 @@ use raftlab_core::{Index, Request, Sequence, SessionId, SessionOutcome, Sessions
 use raftlab_explorer::walk::Rng;
 use raftlab_explorer::{catch_panic, panic_message};
 
-use super::{Broken, Ending, FAR, MustStop, reloaded};
+use super::{Broken, Ending, FAR, MustStop, survives_saving};
 
 const PROPERTY: &str = "exactly once";
 
@@ -112,7 +112,7 @@ impl Walk {
         }
         self.check_answers()?;
 
-        if reloaded(&self.table).as_ref() == Some(&self.table) {
+        if survives_saving(&self.table) {
             Ok(())
         } else {
             Err("the table differs after it is saved and loaded".into())
@@ -198,7 +198,16 @@ impl Walk {
     }
 
     fn execute(&mut self, at: Index, request: Request) -> Result<(), String> {
-        let outcome = self.table.apply(at, request, || at);
+        let mut has_executed = false;
+        let outcome = self.table.apply(at, request, || {
+            has_executed = true;
+            at
+        });
+        if has_executed != matches!(outcome, SessionOutcome::Executed(_)) {
+            return Err(format!(
+                "{request:?} is {outcome:?}, but that is not what has happened"
+            ));
+        }
 
         let expected = match self.open.get_mut(&request.session) {
             Some(record) => record.outcome(at, request),

@@ -29,6 +29,12 @@ pub fn timers_restart_for_a_cause(step: &CoreStep) -> CheckResult {
         ));
     }
 
+    // Only time or a new term ends the contact with a leader.
+    let loses_contact = before.runs(Timer::LeaderContact) && !raft.runs(Timer::LeaderContact);
+    if loses_contact && raft.term() == before.term() && !matches!(input, Input::Timeout(_)) {
+        return Err(format!("{before} forgets its leader after {input:?}"));
+    }
+
     for &timer in &step.effects.restart {
         // A restart needs a cause only if it delays a running timer. It does not if the timer starts or stops in this
         // step, or has just fired.
@@ -41,9 +47,11 @@ pub fn timers_restart_for_a_cause(step: &CoreStep) -> CheckResult {
             Timer::LeaderContact => hears_leader,
             Timer::Transfer => transfer_target(before) != transfer_target(raft),
             Timer::Heartbeat | Timer::Quorum | Timer::Commit => false,
-            // Flow control may restart a retry timer as it sees fit. The liveness properties check that the leader
-            // still retries in time.
-            Timer::Retry(_) => true,
+            // A steady stream of commands, or of replies from others, must not postpone a retry.
+            Timer::Retry(peer) => match input {
+                Input::Receive { from, .. } => *from == peer,
+                _ => matches!(input, Input::Compact { .. }),
+            },
         };
         if !has_cause {
             return Err(format!(
@@ -73,6 +81,8 @@ pub fn terms_rise_for_a_cause(step: &CoreStep) -> CheckResult {
     };
     let raft = step.raft;
 
+    counts_only_granted_pre_votes(before, input, raft)?;
+
     // A server may enter the term of any message but a pre-vote.
     let mut known_term = before.term();
     if let Some((_, message)) = received(input)
@@ -98,6 +108,35 @@ pub fn terms_rise_for_a_cause(step: &CoreStep) -> CheckResult {
         return Ok(());
     }
     Err(format!("{before} enters term {term} after {input:?}"))
+}
+
+/// Checks that a pre-candidate counts only itself, and those who have granted a pre-vote in this term.
+fn counts_only_granted_pre_votes(before: &Raft, input: &Input, raft: &Raft) -> CheckResult {
+    let Role::PreCandidate { votes } = raft.role() else {
+        return Ok(());
+    };
+
+    let granted = Body::PreVoteReply {
+        asked: raft.term(),
+        granted: true,
+    };
+    let grants = |voter| {
+        received(input).is_some_and(|(from, message)| from == voter && message.body == granted)
+    };
+    let had_granted = |voter| {
+        let is_counted =
+            matches!(before.role(), Role::PreCandidate { votes } if votes.contains(&voter));
+        is_counted && before.term() == raft.term()
+    };
+
+    for &voter in votes {
+        if voter != raft.id() && !grants(voter) && !had_granted(voter) {
+            return Err(format!(
+                "{raft} counts a pre-vote of {voter} after {input:?}"
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Returns whether the server's own pre-vote is a majority.
@@ -168,6 +207,19 @@ pub fn leaders_step_down_for_a_cause(step: &CoreStep) -> CheckResult {
         if !has_replied_before && Some(*id) != replier {
             return Err(format!("{raft} counts {id} as alive after {input:?}"));
         }
+    }
+
+    // The next check waits for writes that are unfinished at this one, and for no others.
+    let last = raft.log().last().index;
+    let awaits_right_write = match new_quorum.awaited {
+        _ if !is_quorum_check => new_quorum.awaited == quorum.awaited,
+        Some(index) => index <= last && (index > *own_match || *own_match == last),
+        None => *own_match == last,
+    };
+    if !awaits_right_write {
+        return Err(format!(
+            "{raft} is wrong about the writes that its disk owes"
+        ));
     }
 
     if fails_check {

@@ -1,11 +1,84 @@
 //! Properties of flow control. Safety does not need them, but a leader that violates them floods its followers, or stalls.
 
-use raftlab_core::{Body, Entry, Flow, Index, Input, NodeId, Raft};
+use raftlab_core::{Body, Entry, Flow, Index, Input, NodeId, Progress, Raft};
 
 use super::{CheckResult, CoreStep};
 
-/// Checks that a leader sends entries and chunks only while the follower's window is open.
+/// Checks that a leader adapts each follower's window, and sends only what fits into it.
 pub fn windows_are_respected(step: &CoreStep) -> CheckResult {
+    sends_within_window(step)?;
+    sends_within_snapshot(step)?;
+
+    let Some(before) = step.before else {
+        return Ok(());
+    };
+    for (peer, progress) in step.raft.all_progress() {
+        if let Some(old) = before.progress(peer)
+            && let Some(fault) = fault_of_window(before, &old, progress)
+        {
+            return Err(format!("in {}, the window of {peer} {fault}", step.raft));
+        }
+    }
+    Ok(())
+}
+
+/// Says what is wrong with the way in which a window has changed, if anything is. It may grow and shrink at any rate.
+fn fault_of_window(before: &Raft, old: &Progress, new: &Progress) -> Option<&'static str> {
+    let limits = before.config().limits();
+    let is_within_limits = new.window.is_open(limits.window_bytes_min - 1)
+        && !new.window.is_open(limits.window_bytes_max);
+    if !is_within_limits {
+        return Some("has left its limits");
+    }
+
+    let Flow::Replicate { in_flight } = old.flow else {
+        return None;
+    };
+    let was_full = !old.window.is_open(in_flight);
+    let was_smallest = !old.window.is_open(limits.window_bytes_min);
+    let was_largest = old.window.is_open(limits.window_bytes_max - 1);
+    let is_acknowledged = size_between(before, old.match_index, new.match_index) > 0;
+
+    match new.flow {
+        Flow::Replicate { .. } if was_full && is_acknowledged && !was_largest => {
+            (new.window <= old.window).then_some("was full and acknowledged, but does not grow")
+        }
+        Flow::Probe if !was_smallest => {
+            (new.window >= old.window).then_some("does not shrink after a loss")
+        }
+        _ => None,
+    }
+}
+
+/// Checks that each chunk lies within the snapshot and the limit, and that a new snapshot is sent from its first byte.
+fn sends_within_snapshot(step: &CoreStep) -> CheckResult {
+    let raft = step.raft;
+    for chunk in &step.effects.chunks_to_send {
+        let fits = chunk.length <= raft.config().limits().chunk_bytes
+            && chunk.offset + chunk.length <= chunk.snapshot.length;
+        if !fits {
+            return Err(format!(
+                "{raft} sends {} bytes from offset {} of the snapshot {}",
+                chunk.length, chunk.offset, chunk.snapshot
+            ));
+        }
+    }
+
+    let is_new = step
+        .before
+        .is_some_and(|before| before.log().base() != raft.log().base());
+    for (peer, progress) in raft.all_progress() {
+        if is_new && matches!(progress.flow, Flow::Snapshot { held, .. } if held > 0) {
+            return Err(format!(
+                "{raft} assumes that {peer} has a part of its new snapshot"
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Checks that a leader sends entries and chunks only while the follower's window is open.
+fn sends_within_window(step: &CoreStep) -> CheckResult {
     let raft = step.raft;
     let limit = raft.config().limits().window_bytes_max;
 

@@ -70,9 +70,16 @@ fn inputs_to_ignore(raft: &Raft) -> impl Iterator<Item = Input> {
 /// Returns the news of a removal from before the server's latest configuration, which may have added it again. A search
 /// would need several changes to get there.
 fn late_removal(raft: &Raft) -> Option<Body> {
-    let (latest_change, _) = raft.log().changes().last()?;
-    let index = latest_change.prev();
-    let term = raft.log().term_at(index)?;
+    // A configuration in the snapshot can be as late as the snapshot's last entry.
+    let base = raft.log().base();
+    let latest_change = raft.log().changes().last();
+    let configured_at = latest_change.map_or(base.index, |(index, _)| index);
+    if configured_at == Index(0) {
+        return None;
+    }
+
+    let index = configured_at.prev();
+    let term = raft.log().term_at(index).unwrap_or(base.term);
     Some(Body::Removed {
         at: LogId::new(term, index),
     })

@@ -5,8 +5,8 @@
 //! features on. Each names a case in which every correct design acts, and leaves the other cases open.
 
 use raftlab_core::{
-    AppendResult, Body, Entry, Index, Input, LogId, Message, NodeId, Raft, Role, Timer,
-    is_continuation,
+    AppendResult, Body, Chunk, Entry, Index, Input, LogId, Message, NodeId, Raft, Role, Standing,
+    Timer, is_continuation,
 };
 
 use super::causes::wins_pre_vote;
@@ -26,11 +26,11 @@ pub fn servers_do_their_part(step: &CoreStep) -> CheckResult {
     let neglected = match input {
         Input::Timeout(timer) if before.runs(*timer) => after_timeout(before, *timer, step),
         Input::Receive { from, message } if *from != before.id() => {
-            after_message(before, *from, message, step)
+            after_message(before, *from, message, step).or(tells_if_removed(*from, message, step))
         }
         _ => None,
     };
-    match neglected {
+    match neglected.or(announces_commit(before, step)) {
         Some(duty) => Err(format!("{before} does not {duty}")),
         None => Ok(()),
     }
@@ -102,13 +102,7 @@ fn after_message(before: &Raft, from: NodeId, message: &Message, step: &CoreStep
             commit,
             ..
         } if may_follow => follows_entries(before, from, *prev, entries, *commit, step),
-        Body::InstallSnapshot(chunk) if may_follow => {
-            let is_needed = chunk.last.index > before.log().last().index
-                && chunk.last.term <= message.term
-                && chunk.end() <= chunk.length;
-            let reacts = !step.effects.chunks_to_store.is_empty() || step.sends(from, |_| true);
-            require_if(is_needed, reacts, "store or answer a chunk")
-        }
+        Body::InstallSnapshot(chunk) if may_follow => follows_snapshot(before, from, chunk, step),
         _ if is_new_term => None,
         body => after_reply_or_order(before, from, body, step),
     }
@@ -202,6 +196,68 @@ fn follows_entries(
         ),
     ];
     duties.into_iter().flatten().next()
+}
+
+/// Returns the duty of a follower that gets a chunk of a snapshot which ends beyond its log.
+fn follows_snapshot(before: &Raft, leader: NodeId, chunk: &Chunk, step: &CoreStep) -> Neglected {
+    let is_needed = chunk.last.index > before.log().last().index
+        && chunk.last.term <= step.raft.term()
+        && chunk.end() <= chunk.length;
+    if !is_needed {
+        return None;
+    }
+
+    let incoming = before
+        .incoming()
+        .filter(|_| before.term() == step.raft.term());
+    let is_next = match incoming {
+        Some(incoming) if incoming.last > chunk.last => false,
+        Some(incoming) if incoming.last == chunk.last => {
+            chunk.offset == incoming.received && !chunk.data.is_empty()
+        }
+        _ => chunk.offset == 0 && (!chunk.data.is_empty() || chunk.length == 0),
+    };
+
+    let stores = !step.effects.chunks_to_store.is_empty();
+    if is_next {
+        require(stores, "store the next chunk of a snapshot")
+    } else {
+        require(stores || step.sends(leader, |_| true), "answer a chunk")
+    }
+}
+
+/// Returns the duty towards a candidate that a committed change has removed (dissertation 4.2.3).
+fn tells_if_removed(candidate: NodeId, message: &Message, step: &CoreStep) -> Neglected {
+    let raft = step.raft;
+    if !matches!(
+        message.body,
+        Body::RequestVote { .. } | Body::PreVote { .. }
+    ) {
+        return None;
+    }
+
+    let is_committed = match raft.log().changes().next_back() {
+        Some((at, _)) => at <= raft.commit(),
+        None => raft.snapshot().is_some(),
+    };
+    require_if(
+        is_committed && raft.membership().standing(candidate) == Standing::NonMember,
+        step.sends(candidate, |body| matches!(body, Body::Removed { .. })),
+        "tell a candidate that it is removed",
+    )
+}
+
+/// Returns the duty of a leader to tell each follower of a commit, or to remember that it has not.
+fn announces_commit(before: &Raft, step: &CoreStep) -> Neglected {
+    let has_committed = step.raft.commit() > before.commit();
+    step.raft.all_progress().find_map(|(peer, progress)| {
+        let lacked_commit = before.progress(peer).is_some_and(|old| old.lacks_commit);
+        require_if(
+            has_committed || lacked_commit,
+            progress.lacks_commit || step.replicates_to(peer),
+            "tell a follower of a commit",
+        )
+    })
 }
 
 /// Returns the duty of a leader whose successor may have the whole log.

@@ -13,11 +13,10 @@ use raftlab_core::{
 };
 use raftlab_explorer::catch_panic;
 use raftlab_explorer::walk::Rng;
-use raftlab_model::Stopwatch;
 
-use crate::one_server::duties::STUCK_AFTER;
+use crate::one_server::duties::{LOADING_MAX, STUCK_AFTER};
 use crate::one_server::host::{Host, receive, reference};
-use crate::one_server::{Event, FAR, LEASES};
+use crate::one_server::{ELECTION, Event, FAR, LEASES};
 
 /// Commands of clients. The first two belong to one session, and the last fills a small message by itself.
 const COMMANDS: [&[u8]; 5] = [b"a1", b"a2", b"b1", b"c1", b"LARGE-VALUE"];
@@ -196,8 +195,8 @@ impl Generator {
         }
 
         // A lease lasts for a few ticks of the clock, and the driver's patience for some election timeouts.
-        let pause = if self.one_in(5) {
-            self.random.one_of(&[1, 3, STUCK_AFTER]) * Stopwatch::ELECTION.0
+        let pause = if self.one_in(4) {
+            self.random.one_of(&[1, 3, LOADING_MAX, STUCK_AFTER]) * ELECTION
         } else {
             self.random.one_of(&[1, 1, 2, 3])
         };
@@ -351,7 +350,7 @@ impl Generator {
         Some(receive(from, term, body))
     }
 
-    /// Returns a chunk of the snapshot that is arriving, or of another one. A snapshot has one byte, or two.
+    /// Returns a chunk of the snapshot that is arriving, or of another one.
     fn chunk(&mut self, host: &Host) -> Option<Event> {
         let raft = host.raft();
         let term = self.term_of_request(raft, 6);
@@ -364,14 +363,21 @@ impl Generator {
             }
         };
 
-        let length = 1 + last.index.0 % 2;
-        let data: &[u8] = if self.one_in(8) { &[] } else { &[0] };
+        // A snapshot can be empty, and the leader's chunks can be larger than this server's own.
+        let length = match last.index.0 % 6 {
+            0 => 0,
+            1 | 3 => 1,
+            2 | 4 => 2,
+            _ => 4,
+        };
+        let offset = self.near(expected).min(length.max(1) - 1);
+        let size = self.random.one_of(&[0, 1, 1, 1, 1, 1, 3, 3]);
         let chunk = Chunk {
             last,
             membership: self.membership(raft).into(),
-            offset: self.near(expected).min(length - 1),
+            offset,
             length,
-            data: data.into(),
+            data: (offset..length).take(size).map(|_| 0).collect(),
         };
         Some(receive(
             self.leader(raft),

@@ -131,13 +131,11 @@ impl Host {
             Some(hasty) if hasty == raft.id() => ELECTION / 2,
             Some(_) => 2 * ELECTION,
         };
-        let timing =
-            Timing::new(Span(HEARTBEAT), Span(election)).expect("heartbeats are more frequent");
 
         // The seed depends on the term too, so that the same server is not the first to time out in every state.
         let seed = (raft.term().0 << 32) | raft.id().0;
         let mut driver = server.driver.clone();
-        driver.start_timers(now, timing, seed);
+        driver.start_timers(now, timing(election), seed);
 
         // A snapshot that the server is taking is finished at once.
         let compaction = server.saving.map(|through| snapshot::take(raft, through));
@@ -147,7 +145,9 @@ impl Host {
             received: server.received.clone(),
             inputs: compaction.into_iter().collect(),
             retried: Vec::new(),
-            stopwatch: first.checks_timers.then(|| Stopwatch::start(now, raft)),
+            stopwatch: first
+                .checks_timers
+                .then(|| Stopwatch::start(timing(ELECTION), now, raft)),
         }
     }
 
@@ -573,6 +573,11 @@ impl Run {
             Ordering::Greater => {}
         }
     }
+}
+
+/// Returns the settings with this minimum election timeout, in microseconds.
+fn timing(election: u64) -> Timing {
+    Timing::new(Span(HEARTBEAT), Span(election)).expect("heartbeats are more frequent")
 }
 
 /// Returns the term and role of a server, as the timeline shows them.

@@ -10,18 +10,19 @@ use std::ops::RangeInclusive;
 
 use raftlab_core::{Driver, NodeId, Raft, Span, Time, Timer, Timing};
 
-use super::{ELECTION, HEARTBEAT, MS};
+use super::MS;
 use crate::property::CheckResult;
 
 /// Number of successive election timeouts that are compared with each other.
 const SAMPLE: usize = 12;
-/// Minimum difference between the longest and the shortest timeout of a sample. Timeouts that are uniform between one
-/// and two election timeouts are closer together in one of ten billion samples.
-const SPREAD_MIN: u64 = ELECTION / 10;
+/// The longest and the shortest timeout of a sample must differ by an election timeout divided by this. Timeouts that are
+/// uniform between one and two election timeouts are closer together in one of ten billion samples.
+const SPREAD_DIVISOR: u64 = 10;
 
 /// The timers that run at one server, as its core has asked for them.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Stopwatch {
+    timing: Timing,
     running: Vec<Running>,
     /// Durations of the latest election timeouts in microseconds, until they fill a sample.
     election_timeouts: Vec<u64>,
@@ -40,22 +41,14 @@ impl Stopwatch {
     /// Name of the property that a stopwatch tests.
     pub const PROPERTY: &str = "timers fire in time";
 
-    /// Minimum election timeout of the servers that it can time.
-    pub const ELECTION: Span = Span(ELECTION);
-
-    /// Returns the settings that those servers must have.
-    #[expect(clippy::missing_panics_doc, reason = "the settings are constants")]
-    pub fn timing() -> Timing {
-        Timing::new(Span(HEARTBEAT), Span(ELECTION)).expect("heartbeats are more frequent")
-    }
-
-    /// Returns a stopwatch for a server whose timers all start at the time `now`.
-    pub fn start(now: Time, raft: &Raft) -> Stopwatch {
+    /// Returns a stopwatch for a server with these settings, whose timers all start at the time `now`.
+    pub fn start(timing: Timing, now: Time, raft: &Raft) -> Stopwatch {
         let running = raft
             .timers()
-            .map(|timer| Running::start(now, timer, raft.promise()))
+            .map(|timer| Running::start(timing, now, timer, raft.promise()))
             .collect();
         Stopwatch {
+            timing,
             running,
             election_timeouts: Vec::new(),
         }
@@ -66,7 +59,7 @@ impl Stopwatch {
         for &timer in restart {
             self.running.retain(|running| running.timer != timer);
             self.running
-                .push(Running::start(now, timer, raft.promise()));
+                .push(Running::start(self.timing, now, timer, raft.promise()));
         }
         self.running.retain(|running| raft.runs(running.timer));
     }
@@ -125,7 +118,7 @@ impl Stopwatch {
         sample.sort_unstable();
         let shortest = sample[0];
         let longest = sample[SAMPLE - 1];
-        if longest - shortest < SPREAD_MIN {
+        if longest - shortest < self.timing.election().0 / SPREAD_DIVISOR {
             return Err(format!(
                 "the election timeouts of {id} are not random: {SAMPLE} in a row last {} to {} ms",
                 shortest / MS,
@@ -138,16 +131,18 @@ impl Stopwatch {
 
 impl Running {
     /// Starts a timer of a server that has promised to elect no other leader for `promise`.
-    fn start(now: Time, timer: Timer, promise: Span) -> Running {
+    fn start(timing: Timing, now: Time, timer: Timer, promise: Span) -> Running {
+        let election = timing.election().0;
+        let heartbeat = timing.heartbeat().0;
         let limits = match timer {
-            Timer::Election | Timer::Quorum | Timer::Transfer => ELECTION..=2 * ELECTION,
+            Timer::Election | Timer::Quorum | Timer::Transfer => election..=2 * election,
             Timer::LeaderContact => {
-                let shortest = ELECTION.max(promise.0);
+                let shortest = election.max(promise.0);
                 shortest..=shortest.saturating_mul(2)
             }
-            Timer::Heartbeat => HEARTBEAT / 2..=HEARTBEAT,
-            Timer::Commit => 0..=HEARTBEAT,
-            Timer::Retry(_) => MS..=ELECTION,
+            Timer::Heartbeat => heartbeat / 2..=heartbeat,
+            Timer::Commit => 0..=heartbeat,
+            Timer::Retry(_) => MS..=election,
         };
         Running {
             timer,
@@ -162,7 +157,7 @@ impl Running {
 fn reports_timeout_at(first: Time, driver: &Driver) -> bool {
     let deadline_of_due = |now| driver.due(now).and_then(|timer| driver.deadline(timer));
     let is_early = first > Time(0) && driver.due(Time(first.0 - 1)).is_some();
-    let is_reported = [first, first.after(Span(ELECTION))]
+    let is_reported = [first, first.after(Span(MS))]
         .into_iter()
         .all(|now| deadline_of_due(now) == Some(first));
 

@@ -4,7 +4,10 @@ use raftlab_checker::catalogue::Tier;
 use raftlab_checker::one_server::rows::{Extra, Row};
 use raftlab_checker::one_server::{Ending, ServerCheck, ServerResult};
 use raftlab_checker::search::Plan;
-use raftlab_core::Rule;
+use raftlab_core::{
+    AppendResult, Body, Chunk, Config, Durable, Features, Index, Input, LogId, Membership, Message,
+    NodeId, Raft, Round, Rule, Span, Term, Time, Timer, Voters,
+};
 use raftlab_spec::OBLIGATIONS;
 use raftlab_units::Verdict;
 
@@ -32,6 +35,65 @@ fn every_guard_that_an_obligation_names_is_missed() {
 fn a_server_that_campaigns_after_its_demotion_is_noticed() {
     let violation = first_violation(Rule::PreCandidateStillVotes);
     assert!(matches!(violation.ending, Ending::Steps(_)));
+}
+
+/// The second cause of that bug: the server never stepped down, because only its snapshot had the configuration.
+#[test]
+fn a_leader_that_its_snapshot_demotes_steps_down() {
+    let [n1, n2] = [1, 2].map(NodeId);
+    let features = Features {
+        pre_vote: true,
+        ..Features::default()
+    };
+    let config = Config::new(n1, Voters::new([n1, n2])).unwrap();
+    let config = config.with(features).without(Rule::PreCandidateStillVotes);
+    let (mut raft, _) = Raft::recover(config, Durable::default());
+
+    let from_n2 = |term, body| Input::Receive {
+        from: n2,
+        message: Message {
+            term: Term(term),
+            body,
+        },
+    };
+    let demotion = Chunk {
+        last: LogId::new(Term(1), Index(1)),
+        membership: Membership::of(Voters::new([n2])).with_learners([n1]).into(),
+        offset: 0,
+        length: 1,
+        data: [0].into(),
+    };
+    let pre_vote = Body::PreVoteReply {
+        asked: Term(1),
+        granted: true,
+    };
+
+    step(
+        &mut raft,
+        from_n2(1, Body::InstallSnapshot(demotion.clone())),
+    );
+    step(&mut raft, Input::Timeout(Timer::Election));
+    step(&mut raft, demotion.completed([0].into()));
+    step(&mut raft, from_n2(1, pre_vote));
+    step(&mut raft, from_n2(2, Body::VoteReply { granted: true }));
+    assert!(raft.is_leader(), "{raft}");
+
+    let acknowledgement = Body::AppendReply {
+        answer: AppendResult::Accepted { matched: Index(2) },
+        round: Round(0),
+        promise: Span(0),
+    };
+    step(&mut raft, from_n2(2, acknowledgement));
+    assert!(!raft.is_leader(), "{raft}");
+}
+
+/// Steps a server, and confirms its writes at once.
+fn step(raft: &mut Raft, input: Input) {
+    let effects = raft.step(Time(0), input);
+    let outbox = effects.persist(|_| Ok::<(), ()>(())).unwrap();
+    if let Some(persisted) = outbox.persisted {
+        step(raft, Input::Persisted(persisted));
+    }
 }
 
 #[test]

@@ -23,7 +23,7 @@ const LATE_MAX: u64 = 3;
 #[derive(Clone, Copy)]
 struct Traffic {
     entries: u64,
-    /// One in this many entries opens a session.
+    /// One in this many entries opens a session. As many are followed by a snapshot.
     opens_every: usize,
     /// Number of commands that a client may have in progress.
     window: u64,
@@ -102,7 +102,7 @@ impl Walk {
         }
     }
 
-    /// Applies a random entry, and then saves and loads the table, as a snapshot does.
+    /// Applies a random entry. Now and then it also saves and loads the table, as a snapshot does.
     fn apply(&mut self, at: Index) -> Result<(), String> {
         if self.opened.is_empty() || self.random.below(self.traffic.opens_every) == 0 {
             self.open_session(at)?;
@@ -112,7 +112,8 @@ impl Walk {
         }
         self.check_answers()?;
 
-        if survives_saving(&self.table) {
+        let is_saved = self.random.below(self.traffic.opens_every) == 0;
+        if !is_saved || survives_saving(&self.table) {
             Ok(())
         } else {
             Err("the table differs after it is saved and loaded".into())

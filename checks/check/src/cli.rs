@@ -357,12 +357,12 @@ const TIERS: Choices<Tier> = &[
     (
         "quick",
         Tier::Quick,
-        "Small bounds. All checks take under a minute on two cores",
+        "Small bounds. All checks take about a minute on two cores",
     ),
     (
         "deep",
         Tier::Deep,
-        "Larger bounds, which take many minutes and some gigabytes",
+        "Larger bounds. All checks take about ten minutes and 2 GiB",
     ),
 ];
 

@@ -7,6 +7,8 @@ use std::process::{Command, Output, Stdio};
 
 use raftlab_checker::catalogue::CHECKS;
 use raftlab_checker::gallery;
+use raftlab_checker::main_properties::MAIN_PROPERTIES;
+use raftlab_checker::trace::Trace;
 use raftlab_testing::wording;
 
 /// Creates a directory for a test.
@@ -1165,22 +1167,34 @@ fn only_verified_worlds_count_as_covered() {
 }
 
 #[test]
-#[ignore = "takes half a minute"]
-fn coverage_is_reported_in_all_cases() {
-    let output = check("covered", &["run", "replaced", "-o", "report"]);
-    let text = stdout(&output)
-        .split_whitespace()
-        .collect::<Vec<_>>()
-        .join(" ");
-    let (covers, lacks) = text
-        .split_once(" lacks ")
-        .expect("something is left to the deep tier");
-    assert!(
-        covers.contains("each pair of the five main features")
-            && covers.contains("default settings")
-    );
-    assert!(lacks.starts_with("all other pairs"));
+#[ignore = "takes a minute on two cores, so `.ci/run` runs it by itself"]
+fn the_default_check_ends_with_one_screen() {
+    let mut command = crate::check();
+    command.args(["-o", "report"]).env("COLUMNS", "80");
+    let output = command.current_dir(scratch("default")).output();
+    let output = output.expect("check runs");
+    assert_eq!(exit(&output), 0);
 
-    let page = fs::read_to_string(scratch("covered").join("report/index.html")).expect("a report");
-    assert!(page.contains("Pairs of features with a replaced leader"));
+    let screen = stdout(&output);
+    let hints = 3;
+    assert!(screen.lines().count() + hints <= 24, "{screen}");
+    assert!(screen.lines().all(|line| line.chars().count() <= 80));
+
+    // Each main property fails after as many steps as in the gallery.
+    for property in &MAIN_PROPERTIES {
+        let trace = gallery::named(property.rule).expect("an entry").trace;
+        let execution = Trace::parse(trace).and_then(|trace| trace.replay());
+        let steps = execution.expect("a trace that replays").steps.len();
+
+        let row = screen.lines().find(|line| line.contains(property.name));
+        let row = row.expect(property.name);
+        assert!(row.starts_with('✔'), "{row}");
+        assert!(
+            row.ends_with(&format!("fails after {steps} steps")),
+            "{row}"
+        );
+    }
+
+    let page = fs::read_to_string(scratch("default").join("report/index.html")).expect("a report");
+    assert!(page.contains("The four main properties"));
 }

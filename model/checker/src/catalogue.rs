@@ -67,7 +67,7 @@ pub enum Tier {
     /// About a minute on two cores for everything.
     #[default]
     Quick,
-    /// Meant to fit into twenty minutes and 8 GiB.
+    /// About ten minutes and 2 GiB.
     Deep,
 }
 

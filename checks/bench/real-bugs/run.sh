@@ -6,7 +6,7 @@ usage() {
     cat <<'END'
 Usage: run.sh PATCH [BUG...]
 
-  PATCH   round-1, round-2, round-3, planted, attack-1, attack-2 or attack-3
+  PATCH   round-1, round-2, round-3, planted, missed, or attack-1 to attack-5
   BUG     number of a bug in that table of README.md; all if absent
 
 The build takes about ten minutes, and each bug that nothing catches three more.
@@ -22,7 +22,8 @@ case $patch in
     --help | -h) usage; exit 0 ;;
     round-1 | round-2) last=30 ;;
     round-3 | planted) last=4 ;;
-    attack-1 | attack-2 | attack-3) last=10 ;;
+    missed) last=6 ;;
+    attack-[1-5]) last=10 ;;
     *) wrong "there is no patch \`$patch\`" ;;
 esac
 shift
@@ -42,21 +43,21 @@ cargo build --quiet --bin check --bin raftlab
 # is_harmless NUMBER: whether the bug has a test of its harm, and passes it.
 is_harmless() {
     case $patch in
-        planted) false ;;
-        attack-3) cargo test --quiet -p raftlab-core --test harm "bug_$1" ;;
+        planted | missed) false ;;
+        attack-[3-5]) cargo test --quiet -p raftlab-core --test harm "bug_$1" ;;
         *) cargo test --quiet -p raftlab-node --test main "real_bugs::bug_$1" ;;
     esac >/dev/null 2>&1
 }
-if [[ $patch != planted ]] && ! is_harmless ''; then
+if [[ $patch != planted && $patch != missed ]] && ! is_harmless ''; then
     echo "the tests fail without any bug: run \`cargo test -p raftlab-core -p raftlab-node bug_\` in $copy" >&2
     exit 70
 fi
 
-# violates PROGRAM ARGUMENT...: whether it ends with the verdict VIOLATED.
+# violates PROGRAM ARGUMENT...: whether it ends with the verdict VIOLATED, or finds a field that grows without end.
 violates() {
-    local exit=0
-    "$CARGO_TARGET_DIR/debug/$1" "${@:2}" --quiet >/dev/null 2>&1 || exit=$?
-    ((exit == 12))
+    local output exit=0
+    output=$("$CARGO_TARGET_DIR/debug/$1" "${@:2}" 2>/dev/null) || exit=$?
+    ((exit == 12)) || [[ $exit == 3 && $output == *growing* ]]
 }
 
 for bug in "${bugs[@]}"; do

@@ -21,7 +21,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: rustup component add clippy rustfmt
-      # For cargo-deny, and for the diagnosis of real Consul, Nomad and Vault.
+      # For cargo-deny.
       - uses: mamba-org/setup-micromamba@v2
       # Debian's Node.js is too old for the tools that check the page.
       - uses: actions/setup-node@v4

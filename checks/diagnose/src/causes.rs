@@ -1,11 +1,10 @@
 //! Weighs the evidence about each cause of the table, and tells causes from their consequences.
 //!
-//! Most causes are stated in a log, an alarm or a gauge, and need no code. The others show only in the course of metrics:
-//! each has a function in [`MEASURED`].
+//! Most causes show only in the course of metrics: each has a function in [`MEASURED`]. The others are stated by an alarm or
+//! a gauge.
 
 mod disks;
 mod members;
-mod messages;
 mod network;
 mod processes;
 mod settings;
@@ -16,22 +15,16 @@ use std::fmt::{self, Display, Formatter};
 
 use serde::Serialize;
 
-pub use self::messages::earlier;
 pub use self::network::FLAPS;
 pub use self::processes::silent;
-use crate::evidence::{Confidence, Evidence, STRONG, Sign};
+use crate::evidence::{Confidence, Evidence, STRONG};
 use crate::facts::{Data, Facts};
-use crate::names::CauseName;
-use crate::repair::{Plan, Risk};
-use crate::table::{Cause, TABLE};
+use crate::table::{CAUSES, Cause, CauseName};
 
 /// A function that collects evidence for and against a cause.
 type Examine = fn(&Facts, &mut Evidence);
 
 /// The causes that metrics measure, with the data without which each cannot be ruled out.
-///
-/// Log messages about these causes count only if the metrics explain nothing, because a server can only guess at them:
-/// etcd blames its disk for any pause.
 const MEASURED: &[(CauseName, Examine, Data)] = &[
     (
         CauseName::MembershipBypassed,
@@ -90,22 +83,6 @@ const MEASURED: &[(CauseName, Examine, Data)] = &[
     ),
 ];
 
-/// The causes with a function that adjusts the evidence from their messages, by comparing it with the rest of the
-/// input.
-const COMPARED: &[(CauseName, Examine)] = &[
-    (CauseName::MajorityLost, messages::majority_lost),
-    (CauseName::ServerDown, messages::server_down),
-    (CauseName::NotBootstrapped, messages::not_bootstrapped),
-    (CauseName::ServerCutOff, messages::server_cut_off),
-    (CauseName::Unreachable, messages::unreachable),
-    (CauseName::AddressChanged, messages::address_changed),
-    (CauseName::AddressUnusable, messages::address_unusable),
-    (CauseName::StaleVoters, messages::stale_voters),
-    (CauseName::SlowDisk, messages::slow_disk),
-    (CauseName::OtherCluster, members::other_cluster),
-    (CauseName::DataDiffers, messages::data_differs),
-];
-
 /// A cause and the evidence about it.
 #[derive(Debug, Serialize)]
 pub struct Assessment {
@@ -119,37 +96,24 @@ pub struct Assessment {
     pub evidence: Evidence,
     /// Names of the other named causes of which this one is a consequence.
     pub follows_from: Vec<CauseName>,
-    /// Advice for an operator of the diagnosed cluster. Empty unless the cause is named.
-    #[serde(flatten)]
-    pub plan: Plan,
-    /// True if a server states the cause, in a log, an alarm or a gauge.
+    /// True if a server states the cause, in an alarm, a gauge or its list of members.
     #[serde(skip)]
     pub(crate) is_stated: bool,
 }
 
 /// Returns all causes with their evidence. The named ones come first, and among them the roots.
-pub fn assess(facts: &Facts, has_impact: bool) -> Vec<Assessment> {
-    let mut assessments: Vec<Assessment> = TABLE
-        .causes
-        .iter()
-        .map(|cause| Assessment::measure(cause, facts))
-        .collect();
-    add_messages(&mut assessments, facts, has_impact);
-    explain_lost_majority(&mut assessments, facts);
-    trust_excerpt(&mut assessments, facts);
+pub fn assess(facts: &Facts) -> Vec<Assessment> {
+    let measure = |cause| Assessment::measure(cause, facts);
+    let mut assessments: Vec<Assessment> = CAUSES.iter().map(measure).collect();
 
-    for assessment in &mut assessments {
-        // A weak message does not make up for missing metrics: the cause stays unknown, and is not ruled out.
-        if assessment.evidence.score() >= STRONG {
-            assessment.evidence.missing = None;
-        }
-        assessment.confidence = assessment.evidence.confidence();
+    for index in 0..assessments.len() {
+        let consequence = &assessments[index];
+        let roots = assessments.iter().filter(|root| root.explains(consequence));
+        assessments[index].follows_from = roots.map(|root| root.cause.name).collect();
     }
-    plan_repairs(&mut assessments, facts);
 
-    // Scores would rank stated causes unfairly: a fatal error is logged once, and a slow disk thousands of times. So
-    // the named causes that metrics do not measure all get the top rank, and the stable sort keeps them in the table's
-    // order.
+    // An alarm is one piece of evidence, however certain it is. So the named causes that metrics do not measure all get
+    // the top rank, and the stable sort keeps them in the table's order.
     assessments.sort_by_key(|assessment| {
         let is_named = assessment.is_named();
         let rank = if is_named && !assessment.is_measured() {
@@ -162,138 +126,6 @@ pub fn assess(facts: &Facts, has_impact: bool) -> Vec<Assessment> {
     assessments
 }
 
-/// Adds the evidence from logs, except where metrics or health checks have already given a better answer.
-fn add_messages(assessments: &mut [Assessment], facts: &Facts, has_impact: bool) {
-    let metrics_explain = assessments
-        .iter()
-        .any(|assessment| assessment.is_named() && !assessment.is_stated);
-    let metrics_fall_short = facts.lacks(Data::Metrics).is_some() || has_impact && !metrics_explain;
-    let may_have_fault = !facts.is_confirmed() || has_impact;
-
-    for assessment in assessments {
-        let name = assessment.cause.name;
-        let is_needed = may_have_fault && (!assessment.is_measured() || metrics_fall_short);
-        // If the duration of fsyncs was measured, a log's guess that the disk is slow is ignored.
-        let is_refuted = name == CauseName::SlowDisk && facts.lacks(Data::Fsyncs).is_none();
-        // A wrong clock fails no health check, so its messages are read even if the cluster seems healthy. They are
-        // ignored if the metrics show a cause, because a slow link also makes servers report a clock difference.
-        let reports_wrong_clock = name == CauseName::WrongClock && facts.has_line(name);
-        if (is_needed && !is_refuted) || (reports_wrong_clock && !metrics_explain) {
-            assessment.read_messages(facts);
-        }
-    }
-}
-
-/// Finds out which named causes follow from others, and gives each named cause a plan for its repair.
-fn plan_repairs(assessments: &mut [Assessment], facts: &Facts) {
-    let named: Vec<usize> = (0..assessments.len())
-        .filter(|index| assessments[*index].is_named())
-        .collect();
-    for &index in &named {
-        let roots = named
-            .iter()
-            .map(|root| &assessments[*root])
-            .filter(|root| root.explains(&assessments[index], facts));
-        assessments[index].follows_from = roots.map(|root| root.cause.name).collect();
-    }
-
-    for &index in &named {
-        let assessment = &assessments[index];
-        let servers = &assessment.evidence.servers;
-        let mut plan = Plan::of(assessment.cause, servers, facts.system, &facts.input);
-        plan.end_with_diagnosis(&faults_left_after(assessment, assessments));
-        assessments[index].plan = plan;
-    }
-}
-
-/// Describes the faults that remain after the repair of one cause.
-fn faults_left_after(repaired: &Assessment, assessments: &[Assessment]) -> Vec<String> {
-    let cause = repaired.cause;
-    let servers = &repaired.evidence.servers;
-    let mut faults = Vec::new();
-
-    // A repair that destroys data covers only the first of the affected servers.
-    if cause.risk.is_some_and(Risk::destroys) && cause.risk != Some(Risk::Disarm) {
-        for server in servers.iter().skip(1) {
-            faults.push(format!("{} at {server}", cause.name));
-        }
-    }
-
-    for other in assessments {
-        let is_root = other.is_named() && other.follows_from.is_empty();
-        // Repairing a server also starts it, so it does not count as a remaining fault that the same server is down.
-        let is_started =
-            other.cause.name == CauseName::ServerDown && other.evidence.servers == *servers;
-        if is_root && other.cause.name != cause.name && !is_started {
-            faults.push(other.cause.name.to_string());
-        }
-    }
-    faults
-}
-
-/// Strengthens the possible causes that would explain a lost majority, unless servers that are down explain it.
-fn explain_lost_majority(assessments: &mut [Assessment], facts: &Facts) {
-    let is_majority_lost = assessments.iter().any(|assessment| {
-        assessment.cause.name == CauseName::MajorityLost
-            && assessment.is_stated
-            && assessment.evidence.score() >= STRONG
-    });
-    let has_dead_server = facts
-        .current(CauseName::ServerDown)
-        .any(|line| line.matcher.message.weight.of(1) > STRONG);
-    if !is_majority_lost || has_dead_server {
-        return;
-    }
-
-    for assessment in assessments {
-        let evidence = &mut assessment.evidence;
-        let would_explain = assessment.cause.leads_to.contains(&CauseName::MajorityLost);
-        let is_plausible =
-            evidence.contra.is_empty() && evidence.confidence() == Confidence::Possible;
-        if assessment.is_stated && would_explain && is_plausible {
-            evidence.pro(STRONG, "it would explain why there is no leader");
-        }
-    }
-}
-
-/// Strengthens the best of the possible causes if the input is only a few lines of a log, because the user then picked
-/// those lines as the ones that show the problem.
-fn trust_excerpt(assessments: &mut [Assessment], facts: &Facts) {
-    if !facts.is_excerpt() {
-        return;
-    }
-    let all_texts: Vec<String> = assessments
-        .iter()
-        .flat_map(|assessment| &assessment.evidence.pro)
-        .map(|sign| sign.text.clone())
-        .collect();
-
-    // `max_by_key` takes the last of equal causes, but the first in the table should win.
-    let best = assessments
-        .iter_mut()
-        .rev()
-        .filter(|assessment| assessment.is_stated || assessment.is_named())
-        .map(|assessment| &mut assessment.evidence)
-        .max_by_key(|evidence| evidence.score());
-    let Some(best) = best else {
-        return;
-    };
-
-    // The best cause is not strengthened if all its strong evidence also supports another cause.
-    let is_shared = |sign: &Sign| all_texts.iter().filter(|text| **text == sign.text).count() > 1;
-    let is_ambiguous = best
-        .pro
-        .iter()
-        .filter(|sign| sign.weight >= STRONG)
-        .all(is_shared);
-    if best.contra.is_empty() && !is_ambiguous && best.confidence() == Confidence::Possible {
-        best.pro(
-            STRONG,
-            "no other known cause shows as clearly in this excerpt",
-        );
-    }
-}
-
 impl Assessment {
     /// Collects the evidence from metrics and from the checks of running servers.
     fn measure(cause: &'static Cause, facts: &Facts) -> Assessment {
@@ -304,7 +136,7 @@ impl Assessment {
             *data
         } else {
             evidence.contra(STRONG, "no server states it");
-            Data::Logs
+            Data::Alarms
         };
 
         // A cause is not ruled out if the data that would show it is missing.
@@ -315,79 +147,41 @@ impl Assessment {
             evidence.contra.clear();
         }
 
-        let mut assessment = Assessment {
+        // What a server states replaces the reasons why nothing was found.
+        let stated = findings_about(cause.name, facts);
+        let is_stated = !stated.pro.is_empty();
+        if is_stated && evidence.pro.is_empty() {
+            evidence.contra.clear();
+        }
+        evidence.at(&stated.servers).pro.extend(stated.pro);
+        if evidence.score() >= STRONG {
+            evidence.missing = None;
+        }
+
+        Assessment {
             cause,
-            confidence: Confidence::RuledOut,
+            confidence: evidence.confidence(),
             evidence,
             follows_from: Vec::new(),
-            plan: Plan::default(),
-            is_stated: false,
-        };
-        assessment.add(findings_about(cause.name, facts));
-        assessment
+            is_stated,
+        }
     }
 
-    fn read_messages(&mut self, facts: &Facts) {
-        let mut stated = messages::weigh(self.cause, facts);
-        if let Some((_, compare)) = COMPARED.iter().find(|(name, _)| *name == self.cause.name) {
-            compare(facts, &mut stated);
-        }
-        self.add(stated);
-    }
-
-    /// Adds evidence that servers state themselves. If nothing spoke for the cause so far, the earlier evidence against
-    /// it is dropped.
-    fn add(&mut self, stated: Evidence) {
-        if stated.pro.is_empty() {
-            return;
-        }
-        if self.evidence.pro.is_empty() {
-            self.evidence.contra.clear();
-        }
-        self.evidence.at(&stated.servers).pro.extend(stated.pro);
-        self.evidence.contra.extend(stated.contra);
-        self.is_stated = true;
-    }
-
-    /// Returns whether another cause is a consequence of this one.
-    fn explains(&self, other: &Assessment, facts: &Facts) -> bool {
-        if !self.cause.leads_to.contains(&other.cause.name) {
-            return false;
-        }
-        if !matches!(
+    /// Returns whether both causes are named, and the other one is a consequence of this one.
+    fn explains(&self, other: &Assessment) -> bool {
+        // A fault at one server does not explain why a different one is down.
+        let servers = &other.evidence.servers;
+        let is_elsewhere = matches!(
             other.cause.name,
             CauseName::ServerDown | CauseName::LeaderDied
-        ) {
-            return true;
-        }
-
-        // A member whose data differs normally keeps running. So different data explains a dead server only if the
-        // server's last fatal line reports it.
-        if self.cause.name == CauseName::DataDiffers {
-            return facts
-                .current(CauseName::DataDiffers)
-                .any(|line| messages::is_last_word(facts, line));
-        }
-
-        // A fault at one member does not explain why a different member is down. But two names may stand for the same
-        // server, so they count as different only if both are in the list of members.
-        let is_member = |name: &String| {
-            facts
-                .input
-                .cluster
-                .listed()
-                .any(|member| member.alias == *name)
-        };
-        let are_members = |servers: &[String]| !servers.is_empty() && servers.iter().all(is_member);
-        let are_apart = self
+        ) && !self
             .evidence
             .servers
             .iter()
-            .all(|server| !other.evidence.servers.contains(server));
-        let are_different_members = are_apart
-            && are_members(&self.evidence.servers)
-            && are_members(&other.evidence.servers);
-        !are_different_members
+            .any(|server| servers.contains(server));
+
+        let can_follow = self.cause.leads_to.contains(&other.cause.name) && !is_elsewhere;
+        self.is_named() && other.is_named() && can_follow
     }
 
     pub(crate) fn is_named(&self) -> bool {

@@ -8,9 +8,7 @@ pub mod network;
 pub mod planned;
 pub mod replication;
 pub mod server;
-pub mod troubles;
 
-use jiff::Timestamp;
 use raftlab_observe::roles::{self, Leadership};
 use raftlab_observe::{Sample, Span, System};
 use raftlab_units::format::seconds;
@@ -20,24 +18,16 @@ use self::disk::Disk;
 use self::leaders::{Change, Deposed, Reason};
 use self::replication::Backlog;
 pub use self::server::ServerFacts;
-use crate::input::logs::log::{Log, LogLine};
 use crate::input::{Input, Terms};
-use crate::names::{CauseName, Topic};
 
 /// Heartbeat interval, in microseconds, if the servers do not report theirs.
 const HEARTBEAT_US: u64 = 100_000;
-/// Time before the first scrape, in microseconds, within which an event in a log belongs to the incident.
-const RECENT_US: u64 = 60_000_000;
-/// Time before the first scrape within which a message still states a cause. Servers repeat those at long intervals.
-const STATED_US: u64 = 3_600_000_000;
-/// Number of lines up to which a log counts as an excerpt. A server writes more than that when it starts.
-const EXCERPT_LINES: u64 = 25;
 
 /// Facts about a cluster during the observed time.
 #[derive(Default)]
 pub struct Facts {
     pub input: Input,
-    /// Interval from the first scrape to the last, or that of the logs if no server was scraped.
+    /// Interval from the first scrape to the last.
     pub span: Span,
     pub system: System,
     /// True if the samples show each server's voters, and when it last heard its peers. Otherwise the state of the
@@ -66,7 +56,7 @@ pub struct Facts {
 pub enum Data {
     /// Metrics of the servers, including the leader.
     Metrics,
-    /// Metrics or logs of a server while it was the leader.
+    /// Metrics of a server while it was the leader.
     Leader,
     /// Voters of a leader.
     Voters,
@@ -80,8 +70,8 @@ pub enum Data {
     Clocks,
     /// Heartbeat interval and election timeout.
     Timeouts,
-    /// Logs of the servers.
-    Logs,
+    /// Answers of running servers, with their alarms.
+    Alarms,
 }
 
 impl Facts {
@@ -104,7 +94,9 @@ impl Facts {
         facts
             .leaderless
             .retain(|gap| gap.us() >= facts.heartbeat_us || *gap == facts.span);
-        facts.forget_the_past();
+        if facts.servers.is_empty() {
+            facts.leaderless.clear();
+        }
 
         // Stalls, isolations and lags are judged against the leader of the moment.
         facts.update(Disk::of, |server, disk| server.disk = disk);
@@ -131,15 +123,8 @@ impl Facts {
 
     /// Creates the facts that need no analysis: the observed time, the servers, and their timeouts.
     fn from_samples(input: Input) -> Facts {
-        let scraped = Span::around(input.samples.iter().map(|sample| sample.at_us));
-        let logged_times = input
-            .role_changes
-            .iter()
-            .map(|change| change.at_us)
-            .chain(input.lines.iter().map(LogLine::at_us))
-            .chain(input.logs.iter().map(|log| log.last.at_us))
-            .filter(|at_us| *at_us > 0);
-        let span = scraped.or(Span::around(logged_times)).unwrap_or_default();
+        let times = input.samples.iter().map(|sample| sample.at_us);
+        let span = Span::around(times).unwrap_or_default();
 
         let system = input.system.unwrap_or_default();
         let default_election_us = micros(system.profile().election_timeout);
@@ -161,31 +146,6 @@ impl Facts {
             election_us: reported_us(|sample| sample.election_ms).unwrap_or(default_election_us),
             input,
             ..Facts::default()
-        }
-    }
-
-    /// Drops the elections that only logs show, long before the scrapes.
-    fn forget_the_past(&mut self) {
-        let is_live = self.input.checks.is_some();
-        let since_us = self.since_us(if is_live { 0 } else { RECENT_US });
-        self.changes
-            .retain(|change| change.gap.until_us >= since_us);
-
-        if self.has_scrapes() {
-            self.leaderless.retain(|gap| gap.until_us >= since_us);
-        } else {
-            // Logs alone cannot show that there was no leader: it may have been a server whose log is missing.
-            self.leaderless.clear();
-        }
-    }
-
-    /// Returns the time from which lines of logs count: `before_us` before the first scrape. Returns 0, so that all
-    /// lines count, if there are no scrapes or if they are from a recording.
-    fn since_us(&self, before_us: u64) -> u64 {
-        if self.has_scrapes() && !self.input.is_recorded {
-            self.span.from_us.saturating_sub(before_us)
-        } else {
-            0
         }
     }
 
@@ -243,7 +203,7 @@ impl Facts {
         });
 
         let (is_there, name) = match data {
-            Data::Logs => return self.input.logs.is_empty().then_some("logs"),
+            Data::Alarms => return self.input.checks.is_none().then_some("the running servers"),
             Data::Metrics => return self.unseen(),
             Data::Leader => (has_leader, "a period with a leader"),
             Data::Voters => (self.sees_peers && has_leader, "the voters of a leader"),
@@ -264,61 +224,9 @@ impl Facts {
         !self.input.load.is_empty()
     }
 
-    /// Returns whether the input is only a few lines of logs.
-    pub fn is_excerpt(&self) -> bool {
-        self.input
-            .logs
-            .iter()
-            .all(|log| log.last.number <= EXCERPT_LINES)
-            && !self.has_scrapes()
-    }
-
-    /// Returns whether any server was scraped, with or without an answer.
-    pub fn has_scrapes(&self) -> bool {
-        self.servers.iter().any(|server| !server.samples.is_empty())
-    }
-
     /// Returns the answers of all servers.
     pub fn answers(&self) -> impl Iterator<Item = &Sample> {
         self.servers.iter().flat_map(ServerFacts::answers)
-    }
-
-    /// Returns the recent lines of logs with a message of this cause or event.
-    pub fn lines(&self, topic: impl Into<Topic>) -> impl Iterator<Item = &LogLine> {
-        let topic: Topic = topic.into();
-        let since_us = self.since_us(RECENT_US);
-        self.input
-            .lines
-            .iter()
-            .filter(move |line| line.is(topic) && line.at_us() >= since_us)
-    }
-
-    /// Returns whether a recent line of any log has a message of this cause or event.
-    pub fn has_line(&self, topic: impl Into<Topic>) -> bool {
-        self.lines(topic).next().is_some()
-    }
-
-    /// Returns the logs of one server.
-    pub fn logs_of<'a>(&'a self, server: &'a str) -> impl Iterator<Item = &'a Log> {
-        self.input
-            .logs
-            .iter()
-            .filter(move |log| log.server == server)
-    }
-
-    /// Returns the lines with the messages of a cause, except those that are over or too old. A line near the end of
-    /// its server's log counts at any age.
-    pub fn current(&self, cause: CauseName) -> impl Iterator<Item = &LogLine> {
-        let since_us = self.since_us(STATED_US);
-        let is_at_end_of_log = |line: &LogLine| {
-            self.logs_of(&line.server)
-                .all(|log| log.last.at_us <= line.at_us() + RECENT_US)
-        };
-        self.input
-            .lines
-            .iter()
-            .filter(move |line| line.is(cause) && !line.is_over)
-            .filter(move |line| line.at_us() >= since_us || is_at_end_of_log(line))
     }
 
     pub fn server(&self, name: &str) -> Option<&ServerFacts> {
@@ -427,19 +335,9 @@ impl Facts {
         is_voter && !is_out_of_reach && self.is_ongoing(silence) && silence.us() > self.election_us
     }
 
-    /// Formats a moment as the time since the first scrape. A moment that only a log covers is formatted as a date in
-    /// UTC.
+    /// Formats a moment as the time since the first scrape.
     pub fn time(&self, at_us: u64) -> String {
-        let is_only_logged =
-            !self.input.is_recorded && (!self.has_scrapes() || at_us < self.span.from_us);
-        let date = i64::try_from(at_us)
-            .ok()
-            .and_then(|us| Timestamp::from_microsecond(us).ok());
-        match date {
-            _ if is_only_logged && at_us == 0 => "an unknown time".into(),
-            Some(date) if is_only_logged => date.strftime("%F %T").to_string(),
-            _ => seconds(at_us.saturating_sub(self.span.from_us)),
-        }
+        seconds(at_us.saturating_sub(self.span.from_us))
     }
 
     /// Formats a period as `from 1.00 s to 2.00 s`, or `from 1.00 s to the end`.

@@ -9,37 +9,21 @@ use raftlab_units::format::duration;
 use crate::causes::silent;
 use crate::facts::leaders::Reason;
 use crate::facts::server::SilenceEnd;
-use crate::facts::troubles::{RestartLoop, Trouble, restart_loops, troubles};
-use crate::facts::{Data, Facts, clocks, disk, listed, members, network, planned};
-use crate::input::logs::formats::Level;
-use crate::input::logs::log::LogLine;
-use crate::names::{CauseName, LogEvent};
+use crate::facts::{Facts, clocks, disk, listed, members, network};
 
 /// Minimum number of seconds with slow operations that counts as impact. A single one may be noise.
 const SLOW_SECONDS_MIN: usize = 2;
-
-/// Minimum number of lines about a server that does not answer that counts as impact.
-const MISSES_MIN: usize = 3;
-
-/// Number of patterns of lines that are described. The others are counted.
-const TROUBLES_MAX: usize = 3;
 
 /// Clock drift that leases tolerate, as a fraction of the correct speed.
 const DRIFT: f64 = 0.1;
 
 /// Everything unusual that was observed.
 #[derive(Debug, Default)]
-#[expect(
-    clippy::struct_field_names,
-    reason = "the fields have the names of the report's sections"
-)]
 pub struct Impact {
     /// Observations with an impact on users or operators.
     pub impact: Vec<String>,
     /// The other observations.
     pub notes: Vec<String>,
-    /// Trouble that has ended.
-    pub earlier: Vec<String>,
 }
 
 impl Impact {
@@ -51,13 +35,6 @@ impl Impact {
         impact.disks(facts);
         impact.safety(facts);
         impact.checks(facts);
-        impact.logs(facts);
-        // Skip these for a recording: its times cannot be compared with those of its logs, and it already shows what
-        // the clients saw.
-        if !facts.input.is_recorded {
-            impact.restart_loops(facts);
-            impact.troubles(facts);
-        }
         impact
     }
 
@@ -84,13 +61,7 @@ impl Impact {
             let lost = facts.time(change.gap.from_us);
             let elected = facts.time(change.gap.until_us);
             let text = format!("{from} {how} at {lost}; {to} was elected at {elected}");
-
-            // Without scrapes, a server that succeeds itself may just have been started again.
-            let may_be_restart = !facts.has_scrapes() && change.from.server == change.to.server;
-            let is_impact = change.reason == Reason::Lost
-                && !may_be_restart
-                && !planned::is_unwitnessed(facts, change);
-            self.add(is_impact, text);
+            self.add(change.reason == Reason::Lost, text);
         }
 
         if facts.leaderships.is_empty() && facts.leaderless == [facts.span] {
@@ -237,120 +208,8 @@ impl Impact {
         };
         self.impact.extend_from_slice(&checks.failed);
         for address in &checks.strangers {
-            let is_missed = facts
-                .lines(CauseName::MemberRemoved)
-                .any(|line| !planned::is_removal(facts, line));
-            self.add(
-                is_missed,
-                format!("{address} does not answer, and is no member"),
-            );
+            self.notes
+                .push(format!("{address} does not answer, and is no member"));
         }
     }
-
-    /// Adds fatal lines and lost peers from which a server did not recover, and contradicts a log that blames a fast disk.
-    fn logs(&mut self, facts: &Facts) {
-        if !facts.is_confirmed() {
-            self.unrecovered(facts);
-        }
-        let mut accusations = facts.lines(LogEvent::BlamesDisk);
-        self.notes
-            .extend(accusations.find_map(|line| refute_slow_disk(facts, line)));
-    }
-
-    /// Adds the fatal errors after which a server did not work again, and the peers that a log keeps missing.
-    fn unrecovered(&mut self, facts: &Facts) {
-        let has_metrics = facts.lacks(Data::Metrics).is_none();
-        for log in &facts.input.logs {
-            let server = &log.server;
-            if let Some(fatal) = &log.fatal
-                && Some(fatal.moment) > log.recovered
-            {
-                let time = facts.time(fatal.moment.at_us);
-                self.impact
-                    .push(format!("{server} had a fatal error at {time}"));
-            }
-
-            let misses = facts
-                .current(CauseName::ServerDown)
-                .filter(|line| line.server == *server)
-                .count();
-            if misses >= MISSES_MIN && !has_metrics {
-                self.impact
-                    .push(format!("{server} logs that a peer does not answer"));
-            }
-        }
-    }
-
-    fn restart_loops(&mut self, facts: &Facts) {
-        for RestartLoop {
-            server,
-            runs,
-            span,
-            is_ongoing,
-        } in restart_loops(facts)
-        {
-            let from = facts.time(span.from_us);
-            let until = facts.time(span.until_us);
-            let text = format!("a restart loop of {server}: {runs} runs from {from} to {until}");
-            if is_ongoing {
-                self.impact.push(text);
-            } else {
-                self.earlier.push(text);
-            }
-        }
-    }
-
-    /// Adds errors, repeated warnings and slow requests, whether the table knows them or not.
-    fn troubles(&mut self, facts: &Facts) {
-        let (mut present, past): (Vec<_>, Vec<_>) = troubles(facts)
-            .into_iter()
-            .partition(|trouble| trouble.is_present);
-        for trouble in past.iter().take(TROUBLES_MAX) {
-            self.notes.push(describe(facts, trouble));
-        }
-
-        // Leave out the fatal errors that `unrecovered` has already reported.
-        present.retain(|trouble| {
-            let sentence = format!("{} had a fatal error", trouble.server);
-            trouble.errors.level != Level::Fatal
-                || !self.impact.iter().any(|line| line.starts_with(&sentence))
-        });
-
-        for trouble in present.iter().take(TROUBLES_MAX) {
-            self.impact.push(describe(facts, trouble));
-        }
-        if present.len() > TROUBLES_MAX {
-            let others = present.len() - TROUBLES_MAX;
-            self.impact
-                .push(format!("other kinds of errors and warnings: {others}"));
-        }
-    }
-}
-
-/// Contradicts a line that blames the disk, if the server's fsyncs were measured and fast.
-fn refute_slow_disk(facts: &Facts, line: &LogLine) -> Option<String> {
-    let worst_us = facts.server(&line.server)?.disk.worst_us();
-    if worst_us == 0 || worst_us >= facts.heartbeat_us {
-        return None;
-    }
-
-    let worst = duration(worst_us);
-    let why = format!("99 % of its fsyncs took less than {worst}. The process itself was late");
-    let place = &line.quote.place;
-    Some(format!(
-        "{place}: the log blames a slow disk. That is wrong: {why}"
-    ))
-}
-
-fn describe(facts: &Facts, trouble: &Trouble<'_>) -> String {
-    let Trouble { server, errors, .. } = trouble;
-    let what = match (errors.slowest_us, errors.level, errors.count) {
-        (Some(took_us), ..) => format!("an operation that took {}", duration(took_us)),
-        (_, Level::Fatal, 1) => "a fatal error".to_string(),
-        (_, Level::Error, 1) => "an error".to_string(),
-        (_, Level::Warning, count) => format!("a warning {count} times"),
-        (.., count) => format!("an error {count} times"),
-    };
-    let time = facts.time(trouble.last_us);
-    format!("{server} logged {what}, last at {time} ({})", errors.first)
 }

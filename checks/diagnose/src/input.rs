@@ -1,30 +1,27 @@
 //! The input of a diagnosis, and its sources: recorded monitoring, files, running servers, and Prometheus.
 
+mod etcd_log;
 mod files;
 mod gauges;
 mod identify;
 pub mod live;
-pub mod logs;
-mod merge;
 mod prometheus;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use fs_err as fs;
+use raftlab_observe::metrics::Page;
 use raftlab_observe::{EventLine, Monitoring, Role, Sample, Second, System};
-use raftlab_units::{Failure, exit, micros};
+use raftlab_units::{Failure, micros};
 
+use self::etcd_log::Mismatch;
 use self::files::{SAVE, files_in};
 use self::live::checks::Checks;
-use self::live::credentials::{Options, Site};
-use self::logs::LogFile;
-use self::logs::log::{Log, LogLine};
-use self::logs::origin::Origin;
-use crate::cluster::Cluster;
-use crate::names::CauseName;
-use crate::secrets::hide;
+use self::live::credentials::Options;
+use crate::members::Member;
+use crate::table::CauseName;
 
 /// Name of a file that holds a [`Monitoring`] as JSON.
 pub const MONITORING: &str = "monitoring.json";
@@ -32,7 +29,7 @@ pub const MONITORING: &str = "monitoring.json";
 /// Maximum number of servers with metrics. The time of a diagnosis grows with its square.
 const SERVERS_MAX: usize = 64;
 
-/// Metrics and logs of a cluster, and the results of its own checks.
+/// Metrics and events of a cluster, and the results of its own checks.
 #[derive(Default)]
 pub struct Input {
     pub(crate) samples: Vec<Sample>,
@@ -42,37 +39,28 @@ pub struct Input {
     pub(crate) is_recorded: bool,
     /// Results of the checks of running servers. `None` if none was asked.
     pub(crate) checks: Option<Checks>,
-    pub(crate) cluster: Cluster,
-    pub(crate) site: Site,
-    /// Names of the user's environment variables.
-    pub(crate) variables: BTreeSet<String>,
-    /// True if the user passed a token or a password by a flag, where the system's own tool does not find it.
-    pub(crate) has_secret_flag: bool,
+    /// The members of the running cluster, and after them the other servers that the user named.
+    pub(crate) members: Vec<Member>,
     /// Names of the members that were removed while the servers were watched.
     pub(crate) removed: Vec<String>,
     pub(crate) findings: Vec<Finding>,
     pub(crate) warnings: Vec<Warning>,
-    /// Lines of all logs with a message of the table.
-    pub(crate) lines: Vec<LogLine>,
-    /// The rest of the logs, once they are matched with their servers.
-    pub(crate) logs: Vec<Log>,
     pub(crate) system: Option<System>,
-    /// How sure it is that the system is a supported one.
-    pub(crate) origin: Origin,
     pub(crate) terms: Terms,
     /// Descriptions of the sources that were read.
     pub(crate) read: Vec<String>,
     /// Sources that were missing, and how they would help.
     pub(crate) missing: Vec<String>,
-    /// The user's tokens and passwords.
-    pub(crate) secrets: Vec<String>,
-    /// Logs that are not matched with their servers yet.
-    files: Vec<LogFile>,
     /// Number of files with metrics.
     pages: usize,
+    /// Number of files with a log of etcd.
+    pub(crate) logs: usize,
+    /// Times at which those logs show a message about a vote from another member, in microseconds.
+    pub(crate) votes_us: Vec<u64>,
+    mismatches: Vec<Mismatch>,
     /// For each server, the time of its latest page and the metrics on it that are beyond their limits.
     gauges: BTreeMap<String, (u64, Vec<Finding>)>,
-    /// Names of servers, by their IDs and addresses.
+    /// Names of servers, by their IDs.
     names: BTreeMap<String, String>,
 }
 
@@ -96,7 +84,7 @@ pub struct Warning {
     pub text: String,
 }
 
-/// A change of a server's role or term, from its events or its log.
+/// A change of a server's role or term, from its events.
 #[derive(Clone, Debug)]
 pub struct RoleChange {
     pub at_us: u64,
@@ -113,7 +101,7 @@ pub enum Terms {
     /// The servers report them.
     #[default]
     Reported,
-    /// The logs have them.
+    /// etcd's log has them.
     Logged,
     /// No source has them. Each new leadership gets the next number as its term.
     Counted,
@@ -160,24 +148,12 @@ impl Input {
         })
     }
 
-    /// Reads the recording in a directory, and the logs beside it.
+    /// Reads the recording in a directory.
     fn read_recording(dir: &Path) -> Result<Input, Failure> {
         let file = dir.join(MONITORING);
         let damaged = |error| Failure::data(format!("{}: {error}", file.display()));
         let monitoring = serde_json::from_slice(&fs::read(&file)?).map_err(damaged)?;
-        Ok(Input::recorded(monitoring)?.with_logs(dir))
-    }
-
-    /// Adds the logs of the scraped servers from a directory, as far as they are there: `n1.log` and so on.
-    #[must_use]
-    pub fn with_logs(mut self, dir: &Path) -> Input {
-        for server in self.servers() {
-            let file = format!("{server}.log");
-            let text = fs::File::open(dir.join(&file)).map(std::io::BufReader::new);
-            self.files
-                .extend(text.and_then(|text| LogFile::read(&file, &server, text)));
-        }
-        self
+        Input::recorded(monitoring)
     }
 
     /// Reads files, directories, standard input as `-`, Prometheus servers, and running servers as `host:port` or URL.
@@ -186,7 +162,8 @@ impl Input {
     ///
     /// # Errors
     ///
-    /// Returns an error if a source is unknown, or if none can be read. Other unreadable files are listed as missing.
+    /// Returns an error if a source is unknown, if no server answers, or if no file has metrics. Other files that have none are
+    /// listed as missing.
     pub fn gather(
         sources: &[String],
         options: &Options,
@@ -204,31 +181,15 @@ impl Input {
         }
         let Sources { files, addresses } = Sources::classify(&sources)?;
 
-        let credentials = &options.credentials;
-        let mut input = Input {
-            secrets: options.secrets(),
-            site: options.site.clone(),
-            variables: options.variables.keys().cloned().collect(),
-            has_secret_flag: credentials.token.is_some() || credentials.user.is_some(),
-            ..Input::default()
-        };
-
-        if let Err(Failure { exit, message }) = input.watch(&addresses, options, progress) {
-            let message = hide(&message, &input.secrets);
-            if exit != exit::UNREACHABLE || files.is_empty() {
-                return Err(Failure { exit, message });
-            }
-            // No server answers, but the files may say why. So go on, and note the failure as a check that is still
-            // open.
-            input.checks.get_or_insert_default().open.push(message);
+        let mut input = Input::default();
+        input.watch(&addresses, options, progress)?;
+        if !files.is_empty() {
+            input.add_files(&files)?;
         }
-
-        // Read files only after scraping the servers, because their logs may have grown meanwhile.
-        input.add_files(&files)?;
         Ok(input)
     }
 
-    /// Adds files with logs or metrics. Empty and unreadable files are noted as missing data.
+    /// Adds files with metrics. Empty and unreadable files are noted as missing data.
     fn add_files(&mut self, files: &[PathBuf]) -> Result<(), Failure> {
         let mut empty = Vec::new();
         let mut failures = Vec::new();
@@ -254,13 +215,19 @@ impl Input {
             [file] => format!("{file}: empty"),
             [first, others @ ..] => format!("{first} and {} more: empty", others.len()),
         };
-        if self.gauges.is_empty() && self.files.is_empty() && self.findings.is_empty() {
+        if self.gauges.is_empty() {
             if !failures.is_empty() {
                 return Err(failures.remove(0));
             }
+            if self.logs > 0 {
+                return Err(Failure::data(format!(
+                    "a log alone is not enough, because the diagnosis reads metrics. Pass the address of a \
+                     server, or save its metrics with: {SAVE}"
+                )));
+            }
             return Err(Failure::data(format!(
                 "{emptiness}, so there is nothing to diagnose. That does not mean that a server is \
-                 down: it may want TLS or a token. Pass its address instead, or see the error \
+                 down: it may want TLS. Pass its address instead, or see the error \
                  with: {SAVE}"
             )));
         }
@@ -275,7 +242,9 @@ impl Input {
             self.read
                 .push(format!("files with metrics: {}", self.pages));
         }
-        self.read.extend(self.files.iter().map(LogFile::summary));
+        if self.logs > 0 {
+            self.read.push(format!("logs of etcd: {}", self.logs));
+        }
         Ok(())
     }
 
@@ -288,14 +257,7 @@ impl Input {
 
     /// Returns the servers' names, in the order of their numbers.
     pub(crate) fn servers(&self) -> Vec<String> {
-        let mut names: Vec<&String> = if self.samples.is_empty() {
-            self.role_changes
-                .iter()
-                .map(|change| &change.server)
-                .collect()
-        } else {
-            self.samples.iter().map(|sample| &sample.server).collect()
-        };
+        let mut names: Vec<&String> = self.samples.iter().map(|sample| &sample.server).collect();
         names.sort_by_key(|name| (name.len(), *name));
         names.dedup();
         names.into_iter().cloned().collect()
@@ -335,6 +297,13 @@ impl Sources {
 
         Ok(Sources { files, addresses })
     }
+}
+
+/// Returns the system that a page of metrics is from, if it is a supported one. The runs of hashicorp/raft are diagnosed
+/// only from their recordings, because its metrics lack the role and the term.
+fn system_of(page: &Page<'_>) -> Option<System> {
+    let (system, _) = System::recognize(page.clone())?;
+    (system != System::Hashicorp).then_some(system)
 }
 
 fn unix_us(time: SystemTime) -> u64 {

@@ -68,12 +68,7 @@ fn leaders(facts: &Facts) -> Vec<String> {
     }
 
     for leadership in &facts.leaderships[left_out..] {
-        // The end of a leadership is in the leader's own log, which may be missing.
-        let when = if facts.has_scrapes() {
-            facts.period(leadership.span)
-        } else {
-            format!("since {}", facts.time(leadership.span.from_us))
-        };
+        let when = facts.period(leadership.span);
         leaders.push(format!("{} {when}", facts.leader(leadership)));
     }
     leaders

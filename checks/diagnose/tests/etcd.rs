@@ -1,15 +1,13 @@
-//! Diagnoses of etcd and hashicorp/raft.
+//! Diagnoses of etcd, from saved metrics.
 //!
 //! The files in `fixtures/etcd/` were captured from clusters of etcd 3.4 and 3.5, each with the fault that its directory is named
 //! after.
 
-use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use raftlab_diagnose::evidence::Confidence;
-use raftlab_diagnose::{Diagnosis, Health, SYSTEMS_WITH_ALERTS, alerts, causes};
+use raftlab_diagnose::{Diagnosis, Health};
 use raftlab_observe::System;
 
 use super::{assert_first, assert_golden, diagnose, fixture, fresh};
@@ -69,7 +67,6 @@ fn captured_incidents() {
             "n2",
             Confidence::AlmostCertain,
         ),
-        ("mismatch", "other-cluster", "n3", Confidence::AlmostCertain),
         ("behind", "follower-behind", "n1", Confidence::Likely),
         ("slow-disk", "slow-disk", "n3", Confidence::Likely),
     ] {
@@ -77,7 +74,7 @@ fn captured_incidents() {
         assert_first(&diagnosis, cause, &[server]);
         assert_eq!(
             (diagnosis.system, diagnosis.causes[0].confidence),
-            (Some(System::Etcd), confidence),
+            (System::Etcd, confidence),
             "{diagnosis}"
         );
     }
@@ -85,59 +82,8 @@ fn captured_incidents() {
 }
 
 #[test]
-fn a_log_that_blames_the_disk_for_a_pause_is_contradicted() {
+fn a_pause_is_not_blamed_on_the_disk() {
     assert_golden(&diagnose(&[&captured("paused")]), "etcd-paused");
-}
-
-#[test]
-fn metrics_or_logs_alone() {
-    assert_first(
-        &diagnose(&[&captured("paused/metrics.json")]),
-        "leader-paused",
-        &["n3"],
-    );
-    let logs = ["n1", "n2", "n3"].map(|server| captured(&format!("mismatch/{server}.json")));
-    assert_first(
-        &diagnose(&logs.each_ref().map(PathBuf::as_path)),
-        "other-cluster",
-        &["n3"],
-    );
-
-    // Logs without a problem do not prove that there is none.
-    let log = fresh("quiet").join("n1.log");
-    let line = "raft2026/01/31 12:00:00 INFO: 8e9e05c52164694d became follower at term 2\n";
-    fs::write(&log, line.repeat(30)).unwrap();
-    assert_unseen(&diagnose(&[&log]), "metrics");
-}
-
-#[test]
-fn missing_metrics_rule_nothing_out() {
-    let logs = ["n1", "n2", "n3"].map(|server| captured(&format!("mismatch/{server}.json")));
-    let diagnosis = diagnose(&logs.each_ref().map(PathBuf::as_path));
-
-    // Only a cause that a log would state can be ruled out by logs.
-    let mut ruled_out = diagnosis
-        .causes
-        .iter()
-        .filter(|cause| cause.confidence == Confidence::RuledOut);
-    assert!(
-        ruled_out.all(|cause| cause.evidence.contra[0].text == "no server states it"),
-        "{diagnosis}"
-    );
-    for cause in [
-        "leader-died",
-        "leader-paused",
-        "slow-disk",
-        "stalled-disk",
-        "majority-lost",
-        "overload",
-    ] {
-        assert!(
-            with(&diagnosis, Confidence::NotKnown).contains(&cause),
-            "{cause}: {diagnosis}"
-        );
-    }
-    assert_golden(&diagnosis, "etcd-logs-alone");
 }
 
 /// Writes ten pages of metrics of follower n1, one per second.
@@ -279,30 +225,6 @@ fn a_peer_without_a_connection_is_down_only_while_the_leader_tries_to_reach_it()
 }
 
 #[test]
-fn a_pause_between_two_scrapes_shows_in_the_log() {
-    for (late, expected) in [
-        ("17.8s", Ok("leader-paused")),
-        ("17.8ms", Err(Health::Undecided)),
-    ] {
-        let dir = fresh("pause-in-log");
-        let old = format!(
-            "raft2026/01/31 12:00:00 INFO: a1 became leader at term 2\n\
-             2026-01-31 12:00:48.1 W | etcdserver: failed to send out heartbeat on time \
-             (exceeded the 100ms timeout for {late}, to b2)\n\
-             raft2026/01/31 12:00:48 INFO: a1 became follower at term 3\n"
-        );
-        fs::write(dir.join("n1.log"), old).unwrap();
-        fs::write(
-            dir.join("n2.log"),
-            "raft2026/01/31 12:00:31 INFO: b2 became leader at term 3\n",
-        )
-        .unwrap();
-        let diagnosis = diagnose(&[&dir]);
-        assert_at_n1(&diagnosis, expected);
-    }
-}
-
-#[test]
 fn a_pause_between_two_scrapes_shows_in_late_heartbeats() {
     let name = "etcd_disk_wal_fsync_duration_seconds";
     let fast = &*format!("{name}_bucket{{le=\"0.128\"}} 9\n{name}_count 9\n");
@@ -328,8 +250,6 @@ fn a_pause_between_two_scrapes_shows_in_late_heartbeats() {
 fn one_page_does_not_show_health() {
     let dir = fresh("one-page");
     fs::write(dir.join("metrics.prom"), etcd(1)).unwrap();
-    // A quiet server logs nothing.
-    fs::write(dir.join("n2.log"), "").unwrap();
     let diagnosis = diagnose(&[&dir]);
     assert_unseen(&diagnosis, "metrics of a second moment");
 }
@@ -389,102 +309,64 @@ fn slow_requests_of_idle_servers_are_not_overload() {
     assert_first(&diagnosis, "bad-links", &[]);
 }
 
+/// The page was written after <https://github.com/etcd-io/etcd/issues/5870>.
 #[test]
-fn the_slow_disk_of_a_follower_under_every_prefix() {
-    for program in ["consul", "nomad", "vault"] {
-        let diagnosis = scraped("prefixes", |server, second| {
-            let log = if server == 1 {
-                "leader_lastContact"
-            } else {
-                "rpc_appendEntries_storeLogs"
-            };
-            let sum = second * if server == 3 { 400 } else { 1 };
-            format!(
-                "{program}_raft_{log}_count {second}\n{program}_raft_{log}_sum {sum}\n{program}_rpc_raft_handoff 1\n"
-            )
-        });
-        assert_first(&diagnosis, "slow-disk", &["n3"]);
-    }
-}
-
-/// Returns the metrics of a Consul server whose log took `ms` for each of `writes` writes.
-fn consul(is_leader: bool, writes: u32, ms: u32) -> String {
-    let mut page = format!(
-        "consul_server_isLeader {}\nconsul_raft_applied_index {writes}\nconsul_raft_state_candidate 1\n\
-         process_start_time_seconds 1.6e+09\n",
-        u8::from(is_leader)
+fn a_histogram_on_one_page_is_quoted_with_its_numbers() {
+    let diagnosis = diagnose(&[&fixture("pages/fsync-histogram")]);
+    assert_first(&diagnosis, "slow-disk", &["n1"]);
+    assert_eq!(
+        diagnosis.causes[0].evidence.pro[0].text,
+        "n1: 50 % of the fsyncs since the start took over 256 ms"
     );
-    if is_leader {
-        let _ = writeln!(page, "consul_raft_leader_dispatchLog_sum {}", writes * ms);
-        let _ = writeln!(page, "consul_raft_leader_dispatchLog_count {writes}");
-    }
-    page
 }
 
 #[test]
-fn consul_with_a_slow_disk() {
-    for (ms, expected) in [(1, Err(Health::NoFault)), (300, Ok("slow-disk"))] {
-        let dir = fresh("consul");
-        for second in 0..10 {
-            for server in ["n1", "n2", "n3"] {
-                let page = consul(server == "n1", 100 + second * 3, ms);
-                save_page(&dir, server, second, page);
-            }
-        }
-        let diagnosis = diagnose(&[&dir]);
-        assert_at_n1(&diagnosis, expected);
-    }
+fn the_pages_of_the_leader_show_a_dead_peer() {
+    let diagnosis = diagnose(&[&fixture("pages/leader-sees-dead-peer")]);
+    assert_first(&diagnosis, "server-down", &["ccccccccccccccc3"]);
 }
 
 #[test]
-fn alerts_are_valid_and_fire_for_captured_incidents() {
-    let dir = fresh("alerts");
-    for system in SYSTEMS_WITH_ALERTS {
-        let rules = alerts(system);
-        let named = rules
-            .lines()
-            .filter_map(|line| line.split_once("cause: ")?.1.split(' ').next());
-        let mut count = 0;
-        for cause in named {
-            assert!(
-                causes().iter().any(|known| known.name.as_str() == cause),
-                "{cause}"
-            );
-            count += 1;
-        }
-        assert!(
-            count >= 4 && (system == "etcd" || rules.contains(&format!("{system}_raft_"))),
-            "{rules}"
+fn saved_metrics_say_that_alarms_were_not_examined() {
+    let summary = diagnose(&[&captured("healthy")]).summary();
+    let line = summary
+        .lines()
+        .find(|line| line.starts_with("not examined"));
+    assert!(
+        line.is_some_and(|line| line.contains("alarms")),
+        "{summary}"
+    );
+}
+
+/// Diagnoses three idle servers, each of which refused a peer in the `second` of its log. n3 is in another cluster.
+fn refusals(second: i64) -> Diagnosis {
+    let dir = fresh(&format!("refusals{second}"));
+    let time = jiff::Timestamp::from_second(1_700_000_000 + second).unwrap();
+
+    for (server, cluster) in [(1, "c1"), (2, "c1"), (3, "c2")] {
+        let page = format!(
+            "{}etcd_server_id{{server_id=\"a{server}\"}} 1\n",
+            etcd(server)
         );
+        for second in 0..10 {
+            save_page(&dir, &format!("n{server}"), second, &page);
+        }
 
-        let path = dir.join(format!("{system}.yml"));
-        fs::write(&path, rules).unwrap();
-        promtool(&["check", "rules"], &path);
+        let line = serde_json::json!({
+            "ts": time.to_string(), "msg": "request cluster ID mismatch",
+            "local-member-id": format!("a{server}"), "local-member-cluster-id": cluster,
+        });
+        fs::write(dir.join(format!("n{server}.log")), line.to_string()).unwrap();
     }
-
-    for name in [
-        "alerts-etcd-limits.test.yml",
-        "alerts-vault-limits.test.yml",
-    ] {
-        fs::copy(fixture(name), dir.join(name)).unwrap();
-        promtool(&["test", "rules"], &dir.join(name));
-    }
-    promtool(&["test", "rules"], &fixture("alerts.test.yml"));
-    promtool(&["test", "rules"], &fixture("alerts-hashicorp.test.yml"));
+    diagnose(&[&dir])
 }
 
-/// Runs promtool, if it is installed.
-fn promtool(verb: &[&str], path: &Path) {
-    match Command::new("promtool").args(verb).arg(path).output() {
-        Ok(output) => assert!(
-            output.status.success(),
-            "{}",
-            String::from_utf8_lossy(&output.stderr)
-        ),
-        // Unlike `eprintln!`, this is shown for tests that pass.
-        Err(error) => drop(std::io::Write::write_fmt(
-            &mut std::io::stderr(),
-            format_args!("not tested: promtool: {error}\n"),
-        )),
-    }
+#[test]
+fn the_logs_show_which_server_is_in_another_cluster() {
+    assert_first(&refusals(5), "other-cluster", &["n3"]);
+}
+
+#[test]
+fn a_line_from_before_the_metrics_is_no_evidence() {
+    assert_eq!(refusals(-3600).health, Health::NoFault);
 }

@@ -59,6 +59,7 @@ fn damaged_files_are_errors() {
     let range = "{\"status\":\"success\",\"data\":{\"resultType\":\"matrix\",\n\"result\":[{\"metr";
     let computed =
         "{\"status\":\"success\",\"data\":{\"result\":[{\"metric\":{},\"values\":[[1,\"1\"]]}]}}";
+    let log = r#"{"level":"info","ts":"2026-01-31T12:00:00Z","msg":"a1 became leader at term 2"}"#;
     for (name, text, expected) in [
         ("n1.prom", "", "n1.prom: empty"),
         (
@@ -67,7 +68,7 @@ fn damaged_files_are_errors() {
             "n1.prom: truncated in line 2",
         ),
         ("n1.prom", "up 0\n", "does not mean that a server is down"),
-        ("n1.prom", "up 1\n# EOF\n", "no metrics of a Raft server"),
+        ("n1.prom", "up 1\n# EOF\n", "no metrics of etcd or raftlab"),
         ("n1.prom", page, "n1.prom: truncated in line 3"),
         ("range.json", range, "range.json: not a complete answer"),
         (
@@ -75,7 +76,22 @@ fn damaged_files_are_errors() {
             computed,
             "rate.json: a series without __name__",
         ),
-        ("notes.txt", "Buy milk.\n", "notes.txt: neither metrics"),
+        (
+            "notes.txt",
+            "Buy milk.\n",
+            "notes.txt: this is no page of metrics",
+        ),
+        (
+            "n1.log",
+            "etcdserver: mvcc: database space exceeded\n",
+            "any log but etcd's own",
+        ),
+        ("n1.log", log, "a log alone is not enough"),
+        (
+            "n1.prom",
+            "consul_raft_apply 1\n",
+            "the only systems that are supported",
+        ),
     ] {
         let path = dir.join(name);
         fs::write(&path, text).unwrap();
@@ -102,7 +118,7 @@ fn a_page_of_raftlab_names_its_server_by_its_peers() {
     let diagnosis = diagnose(&[&path]);
     assert_eq!(
         (diagnosis.system, diagnosis.health),
-        (Some(System::Raftlab), Health::NoFault),
+        (System::Raftlab, Health::NoFault),
         "{diagnosis}"
     );
     assert!(diagnosis.symptoms[0].text.starts_with("n2 "), "{diagnosis}");

@@ -1,16 +1,11 @@
 //! Diagnoses of incidents with a known cause. Those of simulated scenarios are tested with the program `raftlab`.
 
-mod all_clear;
 mod etcd;
 mod evidence;
 mod files;
-mod incidents;
 mod live;
-mod logs;
 mod recorded;
-mod repair;
 mod synthetic;
-mod table;
 
 use std::fs;
 use std::path::{Path, PathBuf};

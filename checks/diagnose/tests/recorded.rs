@@ -3,9 +3,9 @@
 
 use std::fs;
 
-use raftlab_diagnose::{Assessment, Diagnosis, Health, Input, MONITORING};
+use raftlab_diagnose::{Assessment, Diagnosis, Health, MONITORING};
 use raftlab_node::event::EventKind;
-use raftlab_observe::{EventLine, Monitoring};
+use raftlab_observe::Monitoring;
 
 use super::{assert_golden, diagnose, fixture, fresh};
 
@@ -131,44 +131,4 @@ fn a_diagnosis_does_not_use_the_injected_faults() {
         serde_json::to_value(with).unwrap(),
         serde_json::to_value(without).unwrap()
     );
-}
-
-#[test]
-fn a_panic_in_the_log_is_evidence_that_a_leader_died() {
-    // The leader of this run does not answer again.
-    let dir = fresh("panic");
-    let mut monitoring = monitoring("isolate");
-    let successor = monitoring
-        .samples
-        .iter()
-        .find(|sample| sample.is_leader() && sample.server != "n1");
-    let end_us = successor.expect("a second leader").at_us - 1_000_000;
-    monitoring
-        .events
-        .retain(|line| line.event.server != "n1" || line.at_us < end_us);
-    for sample in monitoring
-        .samples
-        .iter_mut()
-        .filter(|sample| sample.server == "n1" && sample.at_us > end_us)
-    {
-        *sample = raftlab_observe::Sample::silent(sample.at_us, "n1".into());
-    }
-
-    let score = || {
-        let diagnosis = Diagnosis::of(Input::recorded(monitoring.clone()).unwrap().with_logs(&dir));
-        assert_eq!(first(&diagnosis).0, "leader-died", "{diagnosis}");
-        diagnosis.causes[0].evidence.score()
-    };
-    let without = score();
-
-    let EventLine { mut event, .. } = monitoring.events[0].clone();
-    event.kind = EventKind::Panicked {
-        message: "overflow".into(),
-    };
-    fs::write(
-        dir.join("n1.log"),
-        format!("any wording event={}\n", event.json()),
-    )
-    .unwrap();
-    assert_eq!(score(), without + raftlab_diagnose::evidence::STRONG);
 }

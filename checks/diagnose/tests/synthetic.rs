@@ -490,7 +490,7 @@ fn servers_that_start_as_followers_and_never_have_a_leader() {
 
 #[test]
 fn candidates_are_not_isolated_while_their_leader_is_paused() {
-    // Like Consul's, these servers do not say when they last heard from each other. Their first elections fail.
+    // Like those of hashicorp/raft, these servers do not say when they last heard from each other. Their first elections fail.
     let diagnosis = cluster(|ms, server, sample| {
         sample["peers"] = Value::Null;
         sample["voters"] = Value::Null;

@@ -81,9 +81,9 @@ enum Command {
     Down,
     /// Read from, write to and administer a cluster, like etcdctl
     Client,
-    /// Find the cause of an incident from metrics and logs
+    /// Find the cause of an incident from its metrics
     Diagnose(diagnose::DiagnoseArgs),
-    /// Practise diagnosing an incident from its metrics and logs
+    /// Practise diagnosing an incident from its metrics
     Drill(drill::DrillArgs),
     /// Model-check Raft: explore every state of a small cluster
     Check,

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Output;
 
 use raftlab_diagnose::evidence::Confidence;
-use raftlab_diagnose::{Diagnosis, Health, causes};
+use raftlab_diagnose::{CAUSES, Diagnosis, Health};
 use raftlab_lab::commands::diagnose::of_run;
 use raftlab_lab::scenario::library::SCENARIOS;
 
@@ -19,6 +19,10 @@ fn fresh(name: &str) -> PathBuf {
     let _ = fs::remove_dir_all(&dir);
     fs::create_dir_all(&dir).expect("a directory");
     dir
+}
+
+fn fixtures() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../diagnose/tests/fixtures")
 }
 
 /// Runs `raftlab`.
@@ -76,7 +80,7 @@ fn check(scenario: &str, cause: &str, server: Option<&str>, not: &[&str]) {
         assert_eq!(diagnosis.health, Health::Explained);
 
         let first = &diagnosis.causes[0];
-        assert!(!first.evidence.pro.is_empty() && !first.plan.next.is_empty());
+        assert!(!first.evidence.pro.is_empty());
         if let Some(server) = server {
             assert_eq!(first.evidence.servers, [server], "seed {seed}:\n{text}");
         }
@@ -277,21 +281,17 @@ fn a_diagnosis_does_not_use_the_injected_faults() {
                 raftlab_node::event::EventKind::Fault { .. }
             )
         });
-        let blind = Diagnosis::of(
-            raftlab_diagnose::Input::recorded(monitoring)
-                .unwrap()
-                .with_logs(&dir),
-        );
+        let blind = Diagnosis::of(raftlab_diagnose::Input::recorded(monitoring).unwrap());
         assert_eq!(diagnose(&dir).to_string(), blind.to_string());
     }
 }
 
 #[test]
 fn every_cause_has_an_existing_scenario() {
-    for cause in causes() {
+    for cause in CAUSES {
         if let Some(scenario) = &cause.scenario {
             assert!(
-                SCENARIOS.iter().any(|(name, _)| *name == scenario),
+                SCENARIOS.iter().any(|(name, _)| name == scenario),
                 "{}: {scenario}",
                 cause.name
             );
@@ -318,7 +318,7 @@ fn the_diagnosis_is_available_as_json() {
     assert_eq!(first["scenario"], "minority");
     assert_eq!(first["servers"], serde_json::json!(["n1"]));
     assert!(first["pro"].as_array().is_some_and(|signs| signs.len() > 1));
-    assert_eq!(document["causes"].as_array().unwrap().len(), causes().len());
+    assert_eq!(document["causes"].as_array().unwrap().len(), CAUSES.len());
 
     let simple = lab(&["diagnose", path, "-w", "simple"]);
     assert_eq!(
@@ -329,7 +329,6 @@ fn the_diagnosis_is_available_as_json() {
 
 #[test]
 fn the_report_fits_into_twenty_rows_and_the_rest_follows_with_v() {
-    let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../diagnose/tests/fixtures");
     let printed = |arguments: &[&str]| {
         let output = crate::lab()
             .arg("diagnose")
@@ -340,27 +339,18 @@ fn the_report_fits_into_twenty_rows_and_the_rest_follows_with_v() {
         String::from_utf8(output.stdout).unwrap()
     };
 
-    for name in [
-        "etcd/paused",
-        "etcd/mismatch",
-        "udp/majority",
-        "incidents/wiped-disk",
-        "incidents/lost-quorum",
-    ] {
-        let path = fixtures.join(name);
+    for name in ["etcd/paused", "udp/majority"] {
+        let path = fixtures().join(name);
         let short = printed(&[path.to_str().unwrap()]);
         let rows: usize = short
             .lines()
             .map(|line| line.chars().count().div_ceil(80))
             .sum();
         assert!(
-            rows <= 20 && short.starts_with("DIAGNOSIS") && short.contains("\n  check   "),
+            rows <= 20 && short.starts_with("DIAGNOSIS") && short.contains("\nnext  "),
             "{short}"
         );
-        assert!(
-            name.starts_with("incidents") || short.contains("MEMBER"),
-            "{short}"
-        );
+        assert!(short.contains("MEMBER"), "{short}");
         assert!(
             printed(&[path.to_str().unwrap(), "-v"]).contains("\nobserved\n"),
             "{name}"
@@ -369,54 +359,33 @@ fn the_report_fits_into_twenty_rows_and_the_rest_follows_with_v() {
 }
 
 #[test]
-fn a_log_on_standard_input() {
-    let path = fresh("stdin").join("pasted");
-    fs::write(&path, "etcdserver: mvcc: database space exceeded").unwrap();
+fn metrics_on_standard_input() {
+    let page = fs::File::open(fixtures().join("pages/fsync-histogram/n1.prom")).unwrap();
     let output = crate::lab()
         .args(["diagnose", "-w", "simple", "-"])
-        .stdin(fs::File::open(path).unwrap())
+        .stdin(page)
         .output();
     assert_eq!(
         String::from_utf8_lossy(&output.unwrap().stdout),
-        "quota-exceeded at stdin (likely)\n"
+        "slow-disk at stdin (almost certain)\n"
     );
 }
 
 #[test]
 fn the_exit_code_is_0_only_without_a_fault() {
     let dir = fresh("exit");
-    let log = |name: &str, text: &str| {
-        fs::write(dir.join(name), text).unwrap();
-        dir.join(name).display().to_string()
-    };
-    let harmless = "2026-01-10 10:00:00.000000 I | mvcc: finished compaction\n";
-    let quiet = log("quiet.log", &harmless.repeat(30));
-    let excerpt = log("excerpt.log", harmless);
-    let full = log("full.log", "etcdserver: mvcc: database space exceeded\n");
-    let panic = log("panic.log", "panic: for no known reason\n");
-    let other = log(
-        "other.log",
-        "2026-01-10 10:00:00 UTC [7] LOG:  checkpoint starting\n",
-    );
+    let log = dir.join("n1.log");
+    fs::write(&log, "etcdserver: mvcc: database space exceeded\n").unwrap();
 
     for (source, exit) in [
-        (quiet.as_str(), 0),
-        (&full, 1),
-        (&panic, 3),
-        (&excerpt, 3),
-        (&other, 65),
-        ("no/such/thing", 65),
-        ("127.0.0.1:1", 69),
+        (fixtures().join("etcd/healthy"), 0),
+        (fixtures().join("etcd/slow-disk"), 1),
+        (log, 65),
+        ("no/such/thing".into(), 65),
+        ("127.0.0.1:1".into(), 69),
     ] {
-        assert_eq!(
-            lab(&["diagnose", source, "--for", "1s"]).status.code(),
-            Some(exit),
-            "{source}"
-        );
+        let source = source.to_str().unwrap();
+        let output = lab(&["diagnose", source, "--for", "1s"]);
+        assert_eq!(output.status.code(), Some(exit), "{source}");
     }
-
-    assert_eq!(
-        lab(&["diagnose", "--alerts", "etcd"]).stdout,
-        raftlab_diagnose::alerts("etcd").as_bytes()
-    );
 }

@@ -202,12 +202,7 @@ impl Sample {
         let ms = |name: &str| first_of(&[name]).map(|seconds| count(seconds * 1e3));
         let labelled = |name: &str, labels: &[(&str, &str)]| page.value(name, labels).map(count);
 
-        let applied = first_of(&[
-            "proposals_applied_total",
-            "applied_index",
-            "appliedIndex",
-            "storage_stats_applied_index",
-        ]);
+        let applied = first_of(&["proposals_applied_total", "applied_index", "appliedIndex"]);
         let contact_ms = page.value("leader_lastContact", &[("quantile", "0.99")]);
         let received = page
             .values("messages_received_total")
@@ -296,7 +291,7 @@ fn role(page: &Page<'_>) -> Option<Role> {
         return labels.get("role")?.parse().ok();
     }
 
-    let is_leader = ["is_leader", "consul_server_isLeader", "vault_core_active"]
+    let is_leader = ["is_leader", "consul_server_isLeader"]
         .into_iter()
         .find_map(is_set)?;
     if is_leader {

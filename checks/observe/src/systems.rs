@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::metrics::Page;
 
-/// A Raft implementation whose metrics and logs can be read.
+/// A Raft implementation whose metrics can be read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum System {
@@ -15,12 +15,8 @@ pub enum System {
     Raftlab,
     /// etcd.
     Etcd,
-    /// Consul, or another program that embeds hashicorp/raft.
-    Consul,
-    /// Vault.
-    Vault,
-    /// Nomad.
-    Nomad,
+    /// The lab's own server around hashicorp/raft.
+    Hashicorp,
 }
 
 /// A row of the table of systems.
@@ -28,8 +24,6 @@ pub enum System {
 pub struct Profile {
     /// Prefixes of the names of its metrics. Without them, systems have the same name for many values.
     pub prefixes: &'static [&'static str],
-    /// Path of its metrics page.
-    pub metrics_path: &'static str,
     /// Text with which a complete page ends.
     pub page_end: &'static str,
     /// Time between two scrapes of a running server. Large pages are scraped less often.
@@ -44,7 +38,6 @@ pub struct Profile {
 
 const RAFTLAB: Profile = Profile {
     prefixes: &["raftlab_"],
-    metrics_path: "/metrics",
     page_end: "# EOF\n",
     scrape_interval: Duration::from_millis(200),
     has_status: true,
@@ -60,46 +53,24 @@ const ETCD: Profile = Profile {
     ..RAFTLAB
 };
 
-const CONSUL: Profile = Profile {
+const HASHICORP: Profile = Profile {
+    // That server names its metrics as Consul does.
     prefixes: &["consul_raft_"],
-    metrics_path: "/v1/agent/metrics?format=prometheus",
     reports_role: false,
-    // The multiplier of the timeouts is 5 by default, also in Vault.
     election_timeout: Duration::from_secs(5),
     ..ETCD
 };
 
-const VAULT: Profile = Profile {
-    prefixes: &["vault_raft_"],
-    metrics_path: "/v1/sys/metrics?format=prometheus",
-    ..CONSUL
-};
-
-const NOMAD: Profile = Profile {
-    prefixes: &["nomad_raft_"],
-    metrics_path: "/v1/metrics?format=prometheus",
-    election_timeout: Duration::from_secs(1),
-    ..CONSUL
-};
-
 impl System {
     /// All systems.
-    pub const ALL: [System; 5] = [
-        System::Raftlab,
-        System::Etcd,
-        System::Consul,
-        System::Vault,
-        System::Nomad,
-    ];
+    pub const ALL: [System; 3] = [System::Raftlab, System::Etcd, System::Hashicorp];
 
     /// Returns the system's row of the table.
     pub fn profile(self) -> &'static Profile {
         match self {
             System::Raftlab => &RAFTLAB,
             System::Etcd => &ETCD,
-            System::Consul => &CONSUL,
-            System::Vault => &VAULT,
-            System::Nomad => &NOMAD,
+            System::Hashicorp => &HASHICORP,
         }
     }
 
@@ -110,15 +81,7 @@ impl System {
             page.names()
                 .any(|name| prefixes.iter().any(|prefix| name.starts_with(prefix)))
         };
-        if let Some(system) = System::ALL.into_iter().find(is_there) {
-            return Some((system, page.without(system.profile().prefixes)));
-        }
-
-        // The metrics of hashicorp/raft start with the name of the program that embeds it.
-        let programs = page
-            .names()
-            .filter_map(|name| Some(name.split_once("_raft_")?.0));
-        let prefix = format!("{}_raft_", programs.min_by_key(|program| program.len())?);
-        Some((System::Consul, page.without(&[&prefix])))
+        let system = System::ALL.into_iter().find(is_there)?;
+        Some((system, page.without(system.profile().prefixes)))
     }
 }

@@ -107,12 +107,8 @@ fn the_pages_of_all_systems_become_the_same_sample() {
             wal("etcd_disk_wal") + "etcd_server_is_leader 1\n",
         ),
         (
-            System::Consul,
+            System::Hashicorp,
             store("consul_raft") + "consul_server_isLeader 1\n",
-        ),
-        (
-            System::Vault,
-            store("vault_raft") + "vault_core_active{cluster=\"a\"} 1\n",
         ),
     ] {
         let sample = Sample::of_page(0, "n1", Page::new(&page)).expect("a sample");

@@ -9,8 +9,7 @@ use crate::evidence::{DECISIVE, Evidence, STRONG, WEAK};
 use crate::facts::leaders::Reason;
 use crate::facts::members::{committed, concurrent_leaders, conflicts};
 use crate::facts::server::{ServerFacts, Silence};
-use crate::facts::{Facts, grouped, listed};
-use crate::names::{CauseName, LogEvent};
+use crate::facts::{Facts, listed};
 
 /// Examines whether a membership change bypassed the log: servers have different voters at the same index.
 pub fn bypassed(facts: &Facts, evidence: &mut Evidence) {
@@ -66,7 +65,7 @@ fn voters(sample: &Sample) -> BTreeSet<&String> {
 fn leads_alone(facts: &Facts, evidence: &mut Evidence) {
     // Servers that were removed in the regular way also stop answering, so after a removal their silence proves
     // nothing.
-    if facts.has_line(LogEvent::MemberLeft) {
+    if !facts.input.removed.is_empty() {
         return evidence.contra(STRONG, "members were removed in the regular way");
     }
 
@@ -106,27 +105,6 @@ fn leads_alone(facts: &Facts, evidence: &mut Evidence) {
         }
     }
     evidence.otherwise(STRONG, "no server leads without a majority");
-}
-
-/// Finds out which server belongs to another cluster. The servers on both sides complain about each other, so the
-/// complaints alone do not show it, but the cluster IDs in them do.
-pub fn other_cluster(facts: &Facts, evidence: &mut Evidence) {
-    evidence.servers.clear();
-    let labels = ["local-member-cluster-id=", "local=", "want "];
-    let cluster_ids = facts
-        .current(CauseName::OtherCluster)
-        .filter_map(|line| Some((line.value(&labels)?, &line.server)));
-
-    // The most common ID counts as the right one, and the servers with the rarest ID are blamed.
-    let mut clusters = grouped(cluster_ids);
-    clusters.sort_by_key(|(_, servers)| servers.len());
-    if let [(cluster, servers), .., (usual, _)] = clusters.as_slice() {
-        let text = format!(
-            "{} has the cluster ID {cluster}, the others have {usual}",
-            listed(servers)
-        );
-        evidence.at(servers).pro(DECISIVE, text);
-    }
 }
 
 /// Examines whether a follower cannot catch up.

@@ -11,8 +11,6 @@ use crate::facts::network::{FLICKERS, Isolation, Link, campaigns, links};
 use crate::facts::server::{ServerFacts, SilenceEnd};
 use crate::facts::{Facts, listed};
 use crate::input::Terms;
-use crate::input::logs::log::LogLine;
-use crate::names::{CauseName, LogEvent};
 
 /// Smallest share of lost datagrams, from 0 to 1, at which a link counts as bad.
 const LOST: f64 = 0.05;
@@ -118,11 +116,7 @@ pub fn server_cut_off(facts: &Facts, evidence: &mut Evidence) {
             continue;
         }
 
-        // A server of another cluster, or one with a lossy link, only looks isolated.
-        let mut rejections = facts.lines(CauseName::OtherCluster);
-        if let Some(line) = rejections.find(|line| line.server == server.name) {
-            evidence.contra(DECISIVE, line.quote.to_string());
-        }
+        // A server with a lossy link only looks isolated.
         if let Some(why) = flickering(server) {
             evidence.contra(DECISIVE, why);
             continue;
@@ -178,13 +172,9 @@ fn describe_isolation(facts: &Facts, server: &ServerFacts, isolation: &Isolation
 
 /// Examines whether the majority was lost: for longer than an election takes, too few voters were running and connected.
 pub fn majority_lost(facts: &Facts, evidence: &mut Evidence) {
-    // Without scrapes it is not known which servers were running.
-    if facts.has_scrapes() {
-        absent_voters(facts, evidence);
-    }
-
+    absent_voters(facts, evidence);
     if evidence.pro.is_empty() {
-        elections_without_votes(facts, evidence);
+        failed_elections(facts, evidence);
     } else if let Some(why) = slow_majority(facts) {
         evidence.contra(DECISIVE, why);
     }
@@ -200,7 +190,7 @@ pub fn majority_lost(facts: &Facts, evidence: &mut Evidence) {
 /// Adds the periods without a leader in which at least half of the voters were down or isolated.
 fn absent_voters(facts: &Facts, evidence: &mut Evidence) {
     for gap in &facts.leaderless {
-        // Logs may start before the first scrape.
+        // Events may start before the first scrape.
         if gap.until_us <= facts.span.from_us || gap.us() <= facts.election_us {
             continue;
         }
@@ -226,8 +216,8 @@ fn absent_voters(facts: &Facts, evidence: &mut Evidence) {
     }
 }
 
-/// Adds a long period of failed elections in which no vote arrived: the servers cannot reach each other.
-fn elections_without_votes(facts: &Facts, evidence: &mut Evidence) {
+/// Adds a long period of failed elections in which no vote is known to have arrived: the servers cannot reach each other.
+fn failed_elections(facts: &Facts, evidence: &mut Evidence) {
     let Some(gap) = longest_failed_election(facts).filter(|gap| !votes_arrived(facts, *gap)) else {
         return;
     };
@@ -258,11 +248,8 @@ fn answered(facts: &Facts, period: Span) -> Vec<&ServerFacts> {
 /// Returns whether this many servers can be a majority. Not all members need to have been scraped, and a server that
 /// has no peers would have elected itself.
 fn is_majority(facts: &Facts, servers: usize) -> bool {
-    let members = facts
-        .input
-        .checks
-        .as_ref()
-        .map_or(0, |checks| checks.members);
+    let listed = facts.input.members.iter();
+    let members = listed.filter(|member| member.id.is_some()).count();
     servers > 1 && servers * 2 > members
 }
 
@@ -471,14 +458,15 @@ fn is_unexplained(facts: &Facts, gap: Span) -> bool {
     is_certain && has_majority && !has_slow_disk && !has_pause && !has_rejoin
 }
 
-/// Returns whether the logs show that votes got through in a period, among enough servers to elect a leader.
+/// Returns whether etcd's logs show that votes got through in a period, among enough servers to elect a leader.
 fn votes_arrived(facts: &Facts, gap: Span) -> bool {
     // Skip the first election timeout: messages sent before the period may still arrive then.
     let late = (gap.from_us + facts.election_us)..gap.until_us;
-    let is_from_peer =
-        |line: &LogLine| late.contains(&line.at_us()) && line.at() != Some(&line.server);
     let could_elect = is_majority(facts, answered(facts, gap).len());
     could_elect
-        && facts.input.terms != Terms::Counted
-        && facts.lines(LogEvent::Vote).any(is_from_peer)
+        && facts
+            .input
+            .votes_us
+            .iter()
+            .any(|at_us| late.contains(at_us))
 }

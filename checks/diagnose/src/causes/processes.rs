@@ -2,12 +2,11 @@
 
 use raftlab_observe::Span;
 
-use crate::evidence::{DECISIVE, Evidence, STRONG, WEAK, decisive_if};
+use crate::evidence::{DECISIVE, Evidence, STRONG, decisive_if};
 use crate::facts::Facts;
 use crate::facts::leaders::Change;
 use crate::facts::network::{LostPeer, lost_peers};
 use crate::facts::server::{ServerFacts, Silence};
-use crate::names::LogEvent;
 
 const ALL_ANSWERED: &str = "no leader was replaced while it did not answer its scrapes";
 
@@ -27,19 +26,6 @@ pub fn leader_died(facts: &Facts, evidence: &mut Evidence) {
             .at([leader])
             .pro(DECISIVE, format!("leader {description}"));
         evidence.pro(STRONG, elected(facts, change));
-
-        // Its log may say how the process ended.
-        let fatal = facts
-            .logs_of(&leader.name)
-            .find_map(|log| log.fatal.as_ref());
-        let shutdown = facts
-            .lines(LogEvent::Shutdown)
-            .find(|line| line.server == leader.name);
-        if let Some(fatal) = fatal {
-            evidence.pro(STRONG, fatal.to_string());
-        } else if let Some(shutdown) = shutdown {
-            evidence.pro(WEAK, shutdown.quote.to_string());
-        }
     }
     evidence.otherwise(DECISIVE, ALL_ANSWERED);
 }
@@ -69,44 +55,23 @@ pub fn leader_paused(facts: &Facts, evidence: &mut Evidence) {
     evidence.otherwise(DECISIVE, ALL_ANSWERED);
 }
 
-/// Describes a pause between two scrapes: the old leader logs or counts late heartbeats, but no slow fsync.
+/// Describes a pause between two scrapes: the old leader counts late heartbeats, but no slow fsync.
 fn paused_between_scrapes(facts: &Facts, leader: &ServerFacts, change: &Change) -> Option<String> {
-    // The leader logs the delay only when it wakes up, which may be after the election.
     let window = change.window;
-    let awake_us = change.from.span.until_us.max(window.until_us) + facts.election_us;
-    let near = Span::new(window.from_us, awake_us);
-    let lines = |event: LogEvent| {
-        facts.input.lines.iter().filter(move |line| {
-            line.is(event) && line.server == leader.name && near.covers(line.at_us())
-        })
-    };
-
-    let has_slow_fsync = lines(LogEvent::SlowFsync).next().is_some()
-        || leader.disk.worst_in(window) >= facts.election_us / 4;
-    if has_slow_fsync {
+    if leader.disk.worst_in(window) >= facts.election_us / 4 {
         return None;
     }
 
-    let logged = lines(LogEvent::LateHeartbeat).find_map(|line| {
-        let delay = line.value(&["exceeded-duration=", " for "])?;
-        let place = &line.quote.place;
-        // Only a delay of seconds counts, not one of milliseconds.
-        (!delay.ends_with("ms"))
-            .then(|| format!("{place}: a heartbeat of {leader} was {delay} late"))
-    });
-
-    // Without such a line, use the counter of late heartbeats, but only between scrapes that are far apart. Scrapes
-    // that are close together would have shown the pause as a silence.
-    let counted = leader
+    // Only scrapes that are far apart count. Those that are close together would have shown the pause as a silence.
+    let heartbeats = leader
         .pairs()
         .filter(|pair| pair.span().us() > 3 * facts.election_us && pair.span().meets(window, 0))
         .filter(|pair| pair.growth(|sample| sample.slow_fsyncs) == Some(0))
         .filter_map(|pair| pair.growth(|sample| sample.late_heartbeats))
-        .find(|heartbeats| *heartbeats > 0)
-        .map(|heartbeats| format!("{leader} sent {heartbeats} heartbeats too late"));
-
-    let lateness = logged.or(counted)?;
-    Some(format!("{lateness}, but none of its fsyncs was that slow"))
+        .find(|heartbeats| *heartbeats > 0)?;
+    Some(format!(
+        "{leader} sent {heartbeats} heartbeats too late, but none of its fsyncs was that slow"
+    ))
 }
 
 /// Examines whether a follower was paused: it did not answer, and later the same process continued.

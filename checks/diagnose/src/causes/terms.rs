@@ -7,22 +7,11 @@ use super::network::flapping;
 use crate::evidence::{DECISIVE, Evidence, STRONG, WEAK};
 use crate::facts::Facts;
 use crate::facts::leaders::Deposed;
-use crate::names::LogEvent;
 
 /// Examines whether a server rejoined with a higher term, and deposed a healthy leader.
 pub fn rejoin(facts: &Facts, evidence: &mut Evidence) {
     if let Some(why) = flapping(facts) {
         return evidence.contra(DECISIVE, why);
-    }
-
-    if let Some(line) = facts.lines(LogEvent::HigherTerm).next() {
-        // A leader that was paused also gets answers with a higher term. So the line is decisive only if there is no
-        // sign of a pause, and no metrics that could decide instead.
-        if facts.has_scrapes() || facts.has_line(LogEvent::LateHeartbeat) {
-            evidence.pro(STRONG, line.quote.to_string());
-        } else {
-            evidence.at(line.at()).pro(DECISIVE, line.quote.to_string());
-        }
     }
 
     if facts.deposed.is_empty() && !facts.sees_peers {

@@ -290,7 +290,7 @@ fn has_hung(server: &ServerFacts, span: Span) -> bool {
 /// Returns whether the server had something to write: it appended entries, it leads and has pending proposals, or a
 /// connected leader waits for it to catch up.
 fn has_work(facts: &Facts, Pair { before, after }: Pair<'_>) -> bool {
-    // HashiCorp's servers refresh their gauges only seconds after a write, so a higher last index proves nothing there.
+    // Servers with hashicorp/raft refresh their gauges only seconds after a write, so a higher last index proves nothing there.
     // They are the systems whose metrics do not report a role.
     let has_appended = after.last > before.last && facts.system.profile().reports_role;
     let has_proposals = after.is_leader() && after.pending > Some(0);

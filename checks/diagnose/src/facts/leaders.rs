@@ -57,7 +57,7 @@ pub fn leaderships(facts: &Facts) -> Vec<Leadership> {
     roles::leaderships(&timelines)
 }
 
-/// Returns the roles of a server over time, according to its log and its answers.
+/// Returns the roles of a server over time, according to its events and its answers.
 fn timeline(server: &ServerFacts, end_us: u64) -> Timeline {
     let mut observations = Vec::new();
     for change in &server.role_changes {
@@ -72,7 +72,7 @@ fn timeline(server: &ServerFacts, end_us: u64) -> Timeline {
         observations.push(Observation::Lost(silence.span.from_us));
     }
 
-    // If a server logs a change while it answers no scrapes, its state is unknown again right after it.
+    // If a server reports a change while it answers no scrapes, its state is unknown again right after it.
     for change in &server.role_changes {
         if server.is_silent(change.at_us) {
             observations.push(Observation::Lost(change.at_us));
@@ -83,9 +83,7 @@ fn timeline(server: &ServerFacts, end_us: u64) -> Timeline {
 
 /// Returns the periods without a leader. If no leader was scraped, the other servers show whether there was one.
 pub fn leaderless(facts: &Facts) -> Vec<Span> {
-    // Use the gaps between the known leaderships. With only logs, there are none if no leader is known: the logs may
-    // simply start after the last election.
-    if !facts.leaderships.is_empty() || !facts.has_scrapes() {
+    if !facts.leaderships.is_empty() {
         return roles::leaderless(&facts.leaderships, facts.span.until_us);
     }
 
@@ -131,7 +129,7 @@ pub fn leaderless(facts: &Facts) -> Vec<Span> {
 pub fn changes(facts: &Facts) -> Vec<Change> {
     let mut by_term = facts.leaderships.clone();
     by_term.sort_by_key(|leadership| leadership.term);
-    // If the terms come from logs, times may have only whole seconds. So let the window extend past the election.
+    // If the terms are only counted, the time of an election is less certain. So let the window extend past the election.
     let slack_us = if facts.input.terms == Terms::Reported {
         0
     } else {
@@ -197,7 +195,7 @@ fn deposed_by(rival: &ServerFacts, leadership: &Leadership) -> Option<Deposed> {
         .iter()
         .filter(|change| is_ahead(change.at_us, change.term));
 
-    // In a log, only a candidate raises its own term. Other roles take it from a peer.
+    // Only a candidate raises its own term. Other roles take it from a peer.
     let candidacies = changes
         .clone()
         .filter(|change| change.role == Role::Candidate);

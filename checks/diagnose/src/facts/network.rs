@@ -227,7 +227,7 @@ pub fn campaigns(role: Role) -> bool {
     matches!(role, Role::Candidate | Role::PreCandidate)
 }
 
-/// Returns the silences that were really isolations. If a server's log shows one election after another during a
+/// Returns the silences that were really isolations. If a server's events show one election after another during a
 /// silence, the server was running, and was cut off from the scraper as well as from its peers.
 pub fn unheard(facts: &Facts, server: &ServerFacts) -> Vec<Isolation> {
     if facts.sees_peers {

@@ -1,57 +1,24 @@
-//! Files and standard input. The content shows whether one is a log, a page of metrics or an export from Prometheus.
+//! Files and standard input. The content shows whether one is a page of metrics, an export from Prometheus, or a log of etcd.
 
-use std::error::Error;
-use std::io::{self, BufRead, BufReader, Cursor, Read};
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
-use flate2::read::MultiGzDecoder;
 use fs_err as fs;
 use raftlab_observe::metrics::Page;
 use raftlab_observe::{Sample, System};
 use raftlab_units::Failure;
 
-use super::logs::LogFile;
-use super::{Input, gauges, unix_us};
-use crate::systems::SYSTEMS;
+use super::{Input, gauges, system_of, unix_us};
 
-/// Number of bytes at the start of a file that decide on its kind.
-const HEAD_BYTES: u64 = 8 << 10;
-
-/// Maximum size of a file with metrics, which is held in memory.
-const METRICS_BYTES_MAX: u64 = 64 << 20;
+/// Maximum size of a file, which is held in memory.
+const FILE_BYTES_MAX: u64 = 64 << 20;
 
 /// Command that saves a page of metrics, for messages.
 pub const SAVE: &str = "curl -fsS http://SERVER:2379/metrics > n1-$(date +%s).prom";
 
-/// The kind of a file's content.
-enum Content {
-    Log,
-    /// The answer of Prometheus to a range query.
-    Range,
-    /// The metrics of Consul, Nomad or Vault in JSON.
-    JsonMetrics,
-    /// Metrics in Prometheus' text format.
-    Page,
-}
-
-impl Content {
-    /// Recognizes the content by its start.
-    fn of(start: &str) -> Content {
-        let has_key = |key: &str| {
-            start.trim_start().starts_with('{') && start.contains(&format!("\"{key}\""))
-        };
-        if start.starts_with("{\"status\"") && has_key("data") || has_key("resultType") {
-            Content::Range
-        } else if has_key("Gauges") {
-            Content::JsonMetrics
-        } else if is_page(start) {
-            Content::Page
-        } else {
-            Content::Log
-        }
-    }
-}
+const NO_METRICS: &str = "this is no page of metrics, and no export from Prometheus. raftlab does not read \
+                          compressed files, or any log but etcd's own in JSON";
 
 impl Input {
     /// Adds a file, or standard input for `-`. Returns false if it is empty.
@@ -60,47 +27,33 @@ impl Input {
             Some("-") => (Box::new(io::stdin()), Path::new("stdin")),
             _ => (Box::new(fs::File::open(path)?), path),
         };
-        self.add_text(path, reader)
-            .map_err(|problem| Failure::data(format!("{}: {problem}", path.display())))
-    }
+        let refuse = |problem| Failure::data(format!("{}: {problem}", path.display()));
 
-    fn add_text(&mut self, path: &Path, reader: Box<dyn Read>) -> Result<bool, Box<dyn Error>> {
-        let (head, reader) = open(reader)?;
-        let start = String::from_utf8_lossy(&head);
-        if start.trim().is_empty() && (head.len() as u64) < HEAD_BYTES {
+        let text = read_text(reader).map_err(refuse)?;
+        if text.trim().is_empty() {
             return Ok(false);
         }
-
-        let (server, at_us) = origin(path);
-        match Content::of(&start) {
-            Content::Log => {
-                self.add_log(path, &server, reader)?;
-                return Ok(true);
-            }
-            Content::Range => self.add_range(&read_metrics(reader)?)?,
-            Content::JsonMetrics => {
-                let values = gauges::of_json(&serde_json::from_str(&read_metrics(reader)?)?);
-                self.add_page(at_us, &server, Page::of(&values));
-            }
-            Content::Page => self
-                .add_pages(at_us, &server, &read_metrics(reader)?)
-                .map_err(|why| format!("{why}. Save metrics with: {SAVE}"))?,
+        if self.add_log(&text) {
+            self.logs += 1;
+        } else {
+            self.add_text(path, &text).map_err(refuse)?;
+            self.pages += 1;
         }
-        self.pages += 1;
         Ok(true)
     }
 
-    fn add_log(&mut self, path: &Path, server: &str, reader: impl BufRead) -> io::Result<()> {
-        let name = path.file_name().unwrap_or_default().to_string_lossy();
-        let file = LogFile::read(&name, server, reader)?;
-        if file.known == 0 {
-            return Err(io::Error::other(
-                "neither metrics nor a log: no line has a time, a level or a known message. \
-                 Systems other than etcd, Consul, Nomad, Vault and raftlab are unsupported",
-            ));
+    fn add_text(&mut self, path: &Path, text: &str) -> Result<(), String> {
+        if is_range(text) {
+            return self.add_range(text);
         }
-        self.files.push(file);
-        Ok(())
+
+        let (server, at_us) = origin(path);
+        let result = if is_page(text) {
+            self.add_pages(at_us, &server, text)
+        } else {
+            Err(NO_METRICS.to_string())
+        };
+        result.map_err(|why| format!("{why}. Save metrics with: {SAVE}"))
     }
 
     /// Adds each server on a saved page.
@@ -110,7 +63,7 @@ impl Input {
         // the user pasted has no comments and may end anywhere.
         let is_cut =
             |system: System| text.starts_with('#') && !text.ends_with(system.profile().page_end);
-        if System::recognize(page.clone()).is_some_and(|(system, _)| is_cut(system)) {
+        if system_of(&page).is_some_and(is_cut) {
             return Err(format!("truncated in line {}", text.lines().count()));
         }
 
@@ -121,7 +74,10 @@ impl Input {
         if has_raft_server {
             Ok(())
         } else {
-            Err("no metrics of a Raft server, with etcd_ or _raft_".into())
+            Err(
+                "no metrics of etcd or raftlab, which are the only systems that are supported"
+                    .into(),
+            )
         }
     }
 
@@ -134,11 +90,11 @@ impl Input {
             return true;
         }
 
-        let system = System::recognize(page.clone()).map(|(system, _)| system);
-        let findings = gauges::findings(&page);
-        if system.is_none() && findings.is_empty() {
+        let system = system_of(&page);
+        if system.is_none() {
             return false;
         }
+        let findings = gauges::findings(&page);
 
         let mut server = server.to_string();
         if let Some(mut sample) = Sample::of_page(at_us, &server, page) {
@@ -154,15 +110,16 @@ impl Input {
     }
 }
 
-/// Reads a whole file with metrics into memory.
-fn read_metrics(reader: impl Read) -> io::Result<String> {
-    let text = io::read_to_string(reader.take(METRICS_BYTES_MAX))?;
-    if text.len() as u64 == METRICS_BYTES_MAX {
-        return Err(io::Error::other(
-            "more than 64 MB of metrics. Export a shorter time, or with a longer step",
-        ));
+/// Reads a whole file into memory.
+fn read_text(reader: impl Read) -> Result<String, String> {
+    let mut bytes = Vec::new();
+    let result = reader.take(FILE_BYTES_MAX).read_to_end(&mut bytes);
+    result.map_err(|error| error.to_string())?;
+
+    if bytes.len() as u64 == FILE_BYTES_MAX {
+        return Err("more than 64 MB: pass the data of a shorter time".into());
     }
-    Ok(text)
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
 /// Returns the name of the server that a sample of raftlab is from: it is the only voter that is not a peer.
@@ -176,42 +133,10 @@ fn own_name(sample: &Sample) -> Option<&String> {
     names.next().is_none().then_some(first)
 }
 
-/// Returns the first bytes of a text, and a reader for all of it. Unpacks gzip.
-fn open(reader: Box<dyn Read>) -> io::Result<(Vec<u8>, impl BufRead)> {
-    let peek = |mut reader: Box<dyn Read>| -> io::Result<(Vec<u8>, Box<dyn Read>)> {
-        let mut head = Vec::new();
-        (&mut reader).take(HEAD_BYTES).read_to_end(&mut head)?;
-        Ok((head.clone(), Box::new(Cursor::new(head).chain(reader))))
-    };
-    let (mut head, mut reader) = peek(reader)?;
-    if head.starts_with(b"\x1f\x8b") {
-        (head, reader) = peek(Box::new(MultiGzDecoder::new(reader)))?;
-    }
-
-    // For a binary format that is known, say what to pass instead.
-    let has_magic =
-        |offset: usize, bytes: &[u8]| head.get(offset..offset + bytes.len()) == Some(bytes);
-    if let Some((.., advice)) = SYSTEMS
-        .binary
-        .iter()
-        .find(|(offset, bytes, _)| has_magic(*offset, bytes))
-    {
-        return Err(io::Error::other(advice.as_str()));
-    }
-
-    // Reject a file in which more than a tenth of the characters are not text. Leading zeros do not count, because a
-    // log starts with them if it was truncated while its server wrote to it.
-    let text = String::from_utf8_lossy(&head);
-    let text = text.trim_start_matches('\0');
-    let is_odd = |letter: &char| {
-        *letter == '\u{fffd}' || letter.is_control() && !"\t\n\r\x1b".contains(*letter)
-    };
-    if text.chars().filter(is_odd).count() * 10 > text.chars().count() {
-        return Err(io::Error::other(
-            "binary data, not text. Pass logs or metrics, plain or with gzip",
-        ));
-    }
-    Ok((head, BufReader::with_capacity(1 << 16, reader)))
+/// Returns whether a text is the answer of Prometheus to a range query.
+fn is_range(text: &str) -> bool {
+    let has_key = |key: &str| text.contains(&format!("\"{key}\""));
+    text.trim_start().starts_with('{') && (text.starts_with("{\"status\"") || has_key("resultType"))
 }
 
 /// Returns whether most lines of a text are those of a page of metrics.
@@ -239,14 +164,9 @@ pub fn files_in(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
 }
 
 /// Returns the server and the time of a file, in microseconds since 1970. `n1-1700000000.prom` contains both; otherwise
-/// the time is that of the last change. `n1.log.2.gz` is a log of n1.
+/// the time is that of the last change.
 fn origin(path: &Path) -> (String, u64) {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let name = name.trim_end_matches(".gz");
-    let stem = name
-        .split_once(".log")
-        .or(name.rsplit_once('.'))
-        .map_or(name, |(stem, _)| stem);
+    let stem = path.file_stem().unwrap_or_default().to_string_lossy();
     if let Some((server, time)) = stem.rsplit_once(['-', '_', '@'])
         && let Some(at_us) = time_in_name_us(time)
     {

@@ -1,118 +1,92 @@
-//! Completes the input: the system, what is missing, and the roles and terms that the metrics of some systems lack.
+//! Completes the input: the servers' names, what is missing, and the terms that etcd's metrics lack.
 
 use std::collections::BTreeMap;
 use std::mem;
 
-use raftlab_observe::{Role, Sample, System};
+use raftlab_observe::{Role, Sample};
 
-use super::logs::origin::Origin;
+use super::gauges::WARNING;
 use super::{Input, RoleChange, Terms, Warning};
 
 /// Maximum time from a scrape's request to its answer, in microseconds. The server may become leader in between.
 const LATE_US: u64 = 1_000_000;
 
 impl Input {
-    /// Gives each member one name, merges the logs, orders everything by time, and completes roles and terms.
+    /// Gives each member one name, orders everything by time, and completes the terms.
     pub(crate) fn complete(&mut self) {
-        let answers = || self.samples.iter().filter(|sample| sample.reachable);
-        let has_terms = answers().next().is_some() && answers().all(|sample| sample.term.is_some());
-
-        // Identify the system. Metrics take precedence, because they show it more reliably than logs do.
-        self.find_origin();
         let scraped_system = self.samples.iter().find_map(|sample| sample.system);
         self.system = scraped_system.or(self.system);
-        if self.system.is_none() && !self.is_recorded {
-            self.system = self.logged_system();
-        }
 
         self.note_missing();
-        self.merge_logs();
+        self.name_servers();
         self.take_gauges();
-        if self.origin < Origin::Unnamed {
-            // Discard what was read from the log of an unsupported system, because the same words can mean something
-            // else there.
-            self.lines.clear();
-            self.role_changes.clear();
-            self.missing.clear();
-        }
-
         self.samples.sort_by_key(|sample| sample.at_us);
         self.role_changes.sort_by_key(|change| change.at_us);
-        self.lines.sort_by_key(|line| line.quote.moment.at_us);
 
-        derive_roles(&mut self.samples);
-        self.terms = if has_terms {
-            Terms::Reported
-        } else if self.role_changes.is_empty() {
+        let answers = || self.samples.iter().filter(|sample| sample.reachable);
+        let has_terms = answers().next().is_some() && answers().all(|sample| sample.term.is_some());
+        if self.logs > 0 {
+            self.merge_logs();
+        }
+        if !has_terms && self.terms != Terms::Logged {
             count_terms(&mut self.samples);
-            Terms::Counted
-        } else {
-            take_terms(&mut self.samples, &self.role_changes);
-            Terms::Logged
-        };
-    }
-
-    /// Decides whether the system is supported. If it may be, the logs of other programs are left out.
-    fn find_origin(&mut self) {
-        let has_metrics = self.system.is_some() || !self.samples.is_empty();
-        let logged = self.files.iter().map(|file| file.signs.origin()).max();
-        self.origin = logged.filter(|_| !has_metrics).unwrap_or(Origin::Supported);
-        if self.origin < Origin::Unnamed || self.is_recorded {
-            return;
-        }
-
-        for file in self
-            .files
-            .extract_if(.., |file| file.signs.origin() == Origin::Other)
-        {
-            self.missing.push(format!(
-                "{}: left out, because it is the log of an unsupported system",
-                file.name
-            ));
+            self.terms = Terms::Counted;
         }
     }
 
-    /// Returns the system that the logs mention most, or else the one whose format they have.
-    fn logged_system(&self) -> Option<System> {
-        let mentions = |system: &System| {
-            self.files
-                .iter()
-                .filter_map(|file| file.mentions.get(system))
-                .sum::<u64>()
-        };
-        let most_mentioned = System::ALL
-            .into_iter()
-            .filter(|system| mentions(system) > 0)
-            .max_by_key(mentions);
+    /// Takes the terms from etcd's logs, and keeps only what they say about the scraped servers while they were scraped.
+    fn merge_logs(&mut self) {
+        self.role_changes.retain_mut(|change| {
+            let name = self.names.get(&change.server);
+            name.map(|name| change.server.clone_from(name)).is_some()
+        });
+        if !self.role_changes.is_empty() {
+            for sample in self.samples.iter_mut().filter(|sample| sample.reachable) {
+                sample.term = Some(logged_term(sample, &self.role_changes));
+            }
+            self.terms = Terms::Logged;
+        }
 
-        if most_mentioned.is_some() || self.files.is_empty() {
-            most_mentioned
-        } else if self.files.iter().any(|file| file.is_hashicorp) {
-            Some(System::Consul)
-        } else {
-            Some(System::Etcd)
+        let from_us = self.samples.first().map_or(0, |sample| sample.at_us);
+        let until_us = self.samples.last().map_or(0, |sample| sample.at_us);
+        self.role_changes
+            .retain(|change| (from_us..=until_us).contains(&change.at_us));
+        self.take_mismatches(from_us);
+    }
+
+    /// Replaces each member's ID by the name of its first sample.
+    fn name_servers(&mut self) {
+        for sample in &mut self.samples {
+            if let Some(id) = &sample.member_id {
+                let name = self
+                    .names
+                    .entry(id.clone())
+                    .or_insert(sample.server.clone());
+                sample.server.clone_from(name);
+            }
+        }
+
+        let peers = self
+            .samples
+            .iter_mut()
+            .flat_map(|sample| sample.peers.iter_mut().flatten());
+        for peer in peers {
+            if let Some(name) = self.names.get(&peer.server) {
+                peer.server.clone_from(name);
+            }
         }
     }
 
     /// Notes what could not be seen, and how to get it. What would help most comes first.
     fn note_missing(&mut self) {
         let has_only_files = self.checks.is_none() && !self.is_recorded;
-        let logged_servers: usize = self.files.iter().map(|file| file.logs.len()).sum();
         let has_one_moment = self.samples.len() <= self.servers().len();
 
         let mut gaps = Vec::new();
-        if self.files.is_empty() {
-            gaps.push(
-                "every server's log of the last hour, in files that are named after the servers",
-            );
-        }
         if has_only_files {
             gaps.push(
                 "the running cluster, for its health check and members: raftlab diagnose HOST:PORT",
             );
-        }
-        if logged_servers == 1 {
-            gaps.push("the logs of the other servers, from the same time");
         }
         if !has_only_files || has_one_moment {
             gaps.push("metrics from before the incident: pass the address of Prometheus");
@@ -128,9 +102,9 @@ impl Input {
         for (server, (_, findings)) in mem::take(&mut self.gauges) {
             let (warnings, faults): (Vec<_>, Vec<_>) = findings
                 .into_iter()
-                .partition(|finding| finding.weight == 0);
+                .partition(|finding| finding.weight == WARNING);
 
-            // A finding without weight is a warning. It is dropped if the fault that it warns of has already happened.
+            // A warning is dropped if the fault that it warns of has already happened.
             for warning in warnings {
                 let mut known = faults.iter().chain(&self.findings);
                 if !known.any(|fault| fault.cause == warning.cause) {
@@ -155,38 +129,6 @@ impl Input {
                 }
             }
         }
-    }
-}
-
-/// Derives missing roles from counters that grew since the last sample of the same server: only a leader measures its
-/// contact with followers, and only a candidate starts elections. A role lasts until a leader sends `AppendEntries`.
-fn derive_roles(samples: &mut [Sample]) {
-    let mut previous = BTreeMap::new();
-    for sample in samples.iter_mut().filter(|sample| sample.reachable) {
-        let counters = (sample.received, sample.votes_asked, sample.appends);
-        let (counters_before, role_before) = previous
-            .remove(&sample.server)
-            .unwrap_or((counters, Role::Follower));
-        let (contacts_before, elections_before, appends_before) = counters_before;
-
-        let role = if sample.received > contacts_before {
-            Role::Leader
-        } else if sample.votes_asked > elections_before {
-            Role::Candidate
-        } else if sample.appends == appends_before {
-            role_before
-        } else {
-            Role::Follower
-        };
-        previous.insert(sample.server.clone(), (counters, role));
-        sample.role.get_or_insert(role);
-    }
-}
-
-/// Takes the terms from the logs' changes of role.
-fn take_terms(samples: &mut [Sample], changes: &[RoleChange]) {
-    for sample in samples.iter_mut().filter(|sample| sample.reachable) {
-        sample.term = Some(logged_term(sample, changes));
     }
 }
 

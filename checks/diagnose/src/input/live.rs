@@ -5,8 +5,6 @@ pub mod checks;
 pub mod client;
 pub mod credentials;
 mod endpoint;
-mod expiry;
-mod hashes;
 mod roster;
 
 use std::collections::BTreeSet;
@@ -17,23 +15,14 @@ use raftlab_observe::{Sample, System};
 use raftlab_units::{Failure, exit};
 
 use self::api::ListedMember;
-use self::checks::Checks;
 use self::client::{Problem, authority};
 use self::credentials::{Credentials, Options};
 use self::endpoint::{Clock, Endpoint};
 use super::{Input, prometheus};
 use crate::facts::listed;
-use crate::systems::api;
 
 /// Maximum number of members that are looked for.
 const MEMBERS_MAX: usize = 15;
-
-/// The warning before the hashes. It comes before the scrapes, which leaves time to interrupt.
-const READS_DATABASE: &str =
-    "to compare their data, each member will read its whole database; --no-hashes skips that";
-
-const PEER_TLS: &str =
-    "the expiry of certificates between the servers: they could not be read from here";
 
 impl Input {
     /// Adds running Raft servers, with the other members of their cluster, and Prometheus servers.
@@ -57,14 +46,8 @@ impl Input {
             }
         }
 
-        // If the user named Raft servers as well as Prometheus, the token is meant for the Raft servers, so it is not
-        // sent to Prometheus.
-        let mut credentials = options.credentials.clone();
-        if !servers.is_empty() {
-            credentials.token = None;
-        }
         for url in &queries {
-            self.query(url, &credentials)?;
+            self.query(url, &options.credentials)?;
         }
         if servers.is_empty() {
             return Ok(());
@@ -75,7 +58,7 @@ impl Input {
             .filter_map(|server| server.system.clone().ok()?);
         let Some(system) = systems.next() else {
             // No server has shown which system it runs.
-            return self.add_refusal(servers, None, Problem::Expired);
+            return Err(refusal(&servers, None));
         };
         if systems.any(|other| other != system) {
             return Err(Failure::usage(
@@ -104,118 +87,51 @@ impl Input {
 
         let addresses = listed(servers.iter().map(|server| &server.client.address));
         progress(&format!("scraping {addresses} for {:?}", options.watch));
-        if api(system).has_hashes && !options.skips_hashes && members_before.len() > 1 {
-            progress(READS_DATABASE);
-        }
         let clock = Clock::start();
         in_parallel(&mut servers, |server| server.follow(system, options, clock));
 
         // The members may have changed meanwhile.
         let members = match members(&servers, system) {
-            Ok(members) => members,
-            Err(problem) if members_before.is_empty() => {
-                return self.add_refusal(servers, Some(system), problem);
-            }
-            // Without a leader, some systems do not list their members. The earlier list still has their names.
-            Err(_) => members_before
-                .iter()
-                .map(|member| ListedMember {
-                    is_reached: None,
-                    ..member.clone()
-                })
-                .collect(),
+            Err(_) if !members_before.is_empty() => Ok(members_before.clone()),
+            result => result,
         };
-        self.removed = members_before
-            .into_iter()
-            .filter(|earlier| members.iter().all(|member| member.id != earlier.id))
-            .map(|earlier| earlier.name)
-            .collect();
-
-        self.cluster = roster::cluster(&servers, &members, Some(system));
-        self.read_expiries(&servers);
-        if api(system).has_hashes {
-            self.compare_data(&servers, options.skips_hashes);
+        if members.is_err() && servers.iter().all(|server| server.role().is_none()) {
+            return Err(refusal(&servers, Some(system)));
         }
-        self.add_checks(servers, Ok(members));
+
+        let listed = members.as_deref().unwrap_or_default();
+        self.removed = members_before
+            .iter()
+            .filter(|earlier| listed.iter().all(|member| member.id != earlier.id))
+            .map(ListedMember::name_or_id)
+            .collect();
+        self.members = roster::members(&servers, listed);
+        self.add_checks(servers, members);
         Ok(())
     }
+}
 
-    /// Warns of the certificates that expire soon.
-    fn read_expiries(&mut self, servers: &[Endpoint]) {
-        let reports = in_parallel(servers, |server| {
-            let member = self
-                .cluster
-                .listed()
-                .find(|member| member.url == Some(server.url()));
-            expiry::check(server, member)
-        });
-
-        if reports.iter().any(|report| report.lacks_peer_certificate) {
-            self.missing.push(PEER_TLS.into());
+/// Returns the failure for servers of which none has told anything, with the error of each.
+fn refusal(servers: &[Endpoint], system: Option<System>) -> Failure {
+    let describe = |server: &Endpoint| {
+        let address = &server.client.address;
+        match server
+            .seen
+            .refusals
+            .first()
+            .or(server.seen.silence.as_ref())
+        {
+            Some(problem) => {
+                let advice = checks::advice(server, system, problem);
+                format!("{address}: {problem}{advice}")
+            }
+            None => format!("{address}: it tells neither its role nor its members"),
         }
-        for report in reports {
-            self.warnings.extend(report.warnings);
-        }
-    }
+    };
 
-    /// Adds servers for which there is no list of members, for the reason `why`. If none of them has shown a role, a
-    /// failed health check or an expired certificate, fails with their errors.
-    fn add_refusal(
-        &mut self,
-        servers: Vec<Endpoint>,
-        system: Option<System>,
-        why: Problem,
-    ) -> Result<(), Failure> {
-        let has_told_something = |server: &Endpoint| {
-            let has_role = server
-                .seen
-                .samples
-                .iter()
-                .any(|sample| sample.role.is_some());
-            has_role || server.seen.fault.is_some() || server.system == Err(Problem::Expired)
-        };
-        if servers.iter().any(has_told_something) {
-            self.cluster = roster::cluster(&servers, &[], system);
-            self.add_checks(servers, Err(why));
-            return Ok(());
-        }
-
-        // The caller may go on to diagnose logs instead. Record the servers that are silent or failing, so that
-        // harmless logs cannot hide them.
-        let is_broken = |server: &&Endpoint| {
-            let is_down = matches!(
-                server.seen.silence,
-                Some(Problem::Unreachable(_) | Problem::Hangs)
-            );
-            is_down || server.seen.refusals.iter().any(Problem::is_server_error)
-        };
-        let failed = servers
-            .iter()
-            .filter(is_broken)
-            .map(|server| format!("{} does not serve", server.name()));
-        self.checks = Some(Checks {
-            failed: failed.collect(),
-            ..Checks::default()
-        });
-
-        let describe = |server: &Endpoint| {
-            let problem = server
-                .seen
-                .refusals
-                .first()
-                .or(server.seen.silence.as_ref())
-                .unwrap_or(&why);
-            format!(
-                "{}: {problem}{}",
-                server.client.address,
-                checks::advice(server, system, problem)
-            )
-        };
-        let message = servers.iter().map(describe).collect::<Vec<_>>().join("; ");
-        Err(Failure {
-            exit: exit::UNREACHABLE,
-            message,
-        })
+    Failure {
+        exit: exit::UNREACHABLE,
+        message: servers.iter().map(describe).collect::<Vec<_>>().join("; "),
     }
 }
 
@@ -231,7 +147,6 @@ fn discover(
     let has_answered = |server: &&Endpoint| server.system.is_ok();
     let model = servers.iter().find(has_answered).unwrap_or(&servers[0]);
     let scheme = model.client.scheme.clone();
-    let port = split(&model.client.address).1.to_string();
     let tls = if model.tls.cacert.is_some() {
         model.tls.clone()
     } else {
@@ -240,42 +155,26 @@ fn discover(
 
     let mut unnamed = Vec::new();
     for member in members {
-        if member.url.is_none() && member.peer.is_empty() {
+        let Some(url) = &member.url else {
             continue;
-        }
-
-        // If the member advertises no URL, guess one from its host: most clusters use the same port on every machine.
-        let (host, _) = split(&member.peer);
-        let url = member.url.clone().unwrap_or(format!("{host}:{port}"));
-        // If several members share a host, the same guess fits all of them, so it does not identify this member.
-        let members_on_host = members
-            .iter()
-            .filter(|other| split(&other.peer).0 == host)
-            .count();
-        let is_unambiguous = member.url.is_some() || members_on_host == 1;
-        let id = is_unambiguous.then(|| member.id.clone());
+        };
 
         let named = servers
             .iter_mut()
-            .find(|server| server.is(member) || is_same(&server.client.address, authority(&url)));
+            .find(|server| server.is(member) || is_same(&server.client.address, authority(url)));
         if let Some(server) = named {
-            server.seen.id = server.seen.id.take().or(id);
-            continue;
-        }
-
-        // A URL without a scheme gets that of the model. An ambiguous guess is not contacted at all.
-        let has_scheme = url.contains("://");
-        if has_scheme {
-            unnamed.push((url, id));
-        } else if is_unambiguous {
-            unnamed.push((format!("{scheme}://{url}"), id));
+            server.seen.id.get_or_insert(member.id.clone());
+        } else if url.contains("://") {
+            unnamed.push((url.clone(), member));
+        } else {
+            unnamed.push((format!("{scheme}://{url}"), member));
         }
     }
 
-    let found = in_parallel(unnamed.into_iter().take(MEMBERS_MAX), |(url, id)| {
+    let found = in_parallel(unnamed.into_iter().take(MEMBERS_MAX), |(url, member)| {
         let is_named = false;
         let mut server = Endpoint::new(&url, tls.clone(), is_named).ok()?;
-        server.seen.id = id;
+        server.seen.id = Some(member.id.clone());
         server.enter(system, options);
         Some(server)
     });
@@ -302,11 +201,6 @@ fn members(servers: &[Endpoint], system: System) -> Result<Vec<ListedMember>, Pr
         }
     }
     Err(first_problem.unwrap_or(Problem::Unreachable("no server lists any".into())))
-}
-
-/// Returns the host and the port of an address.
-fn split(address: &str) -> (&str, &str) {
-    address.rsplit_once(':').unwrap_or((address, ""))
 }
 
 /// Returns whether two addresses lead to the same socket.

@@ -10,7 +10,7 @@ use serde::Deserialize;
 
 use super::live::client::{Client, authority};
 use super::live::credentials::Credentials;
-use super::{Input, gauges, unix_us};
+use super::{Input, gauges, system_of, unix_us};
 use crate::facts::median;
 
 /// Time that a query may take.
@@ -27,8 +27,8 @@ const STEP_S: u64 = 15;
 
 /// The metrics that a diagnosis reads, as `{__name__=~"…"}`.
 const QUERY: &str = "%7B__name__%3D~%22etcd_(server%7Cdisk_wal%7Cnetwork_active%7Cmvcc_db)_.%2B\
-                     %7Cetcd_network_peer_sent_.%2B%7Cprocess_(cpu%7Cstart%7Copen%7Cmax).%2B\
-                     %7Cconsul_server_isLeader%7Cvault_core_(active%7Cunsealed)%7C.%2B_raft_.%2B%22%7D";
+                     %7Cetcd_network_peer_sent_.%2B%7Cetcd_debugging_server_alarms\
+                     %7Cprocess_(cpu%7Cstart%7Copen%7Cmax).%2B%7Craftlab_.%2B%22%7D";
 
 /// Response to a range query.
 #[derive(Deserialize)]
@@ -55,7 +55,7 @@ impl Input {
     pub(super) fn query(&mut self, url: &str, credentials: &Credentials) -> Result<(), Failure> {
         let mut client = Client::new(url, credentials, TIMEOUT)?;
         if let Some(token) = &credentials.token {
-            client.header = Some(("Authorization".into(), format!("Bearer {token}")));
+            client.authorization = Some(format!("Bearer {token}"));
         }
 
         let (_, path) = url.split_once(authority(url)).unwrap_or_default();
@@ -88,7 +88,7 @@ impl Input {
         let series = data.map(|data| data.result).unwrap_or_default();
         let pages_by_server = pages(series).ok_or(
             "a series without __name__ or instance. Export the metrics themselves, without \
-             functions: query={__name__=~\"etcd_.+|process_.+|.+_raft_.+\"}",
+             functions: query={__name__=~\"etcd_.+|process_.+|raftlab_.+\"}",
         )?;
 
         // The answer does not state the step of the query, so take the usual time between two values.
@@ -104,6 +104,7 @@ impl Input {
         for (server, pages) in &pages_by_server {
             let samples: Vec<Sample> = pages
                 .iter()
+                .filter(|(_, page)| system_of(&Page::new(page)).is_some())
                 .filter_map(|(at_us, page)| Sample::of_page(*at_us, server, Page::new(page)))
                 .collect();
             if !samples.is_empty()
@@ -120,7 +121,7 @@ impl Input {
         if self.samples.len() == samples_before {
             let error = error
                 .as_deref()
-                .unwrap_or("no metrics of a Raft server in it");
+                .unwrap_or("no metrics of etcd or raftlab in it");
             return Err(format!("{error}. Check the time range and the query"));
         }
         Ok(())

@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use raftlab_cli::console::{Console, fit, text_width};
+use raftlab_cli::console::{Console, fit};
 use raftlab_cli::{Common, WriteOut};
-use raftlab_diagnose::{Credentials, Diagnosis, Input, Options, Page, Site};
+use raftlab_diagnose::{Credentials, Diagnosis, Input, Options};
 use raftlab_live::directory;
-use raftlab_units::{Failure, exit};
+use raftlab_units::Failure;
 
 /// Arguments of `raftlab diagnose`.
 #[derive(Clone, Debug, Args)]
@@ -16,29 +16,15 @@ pub struct DiagnoseArgs {
     /// Sources: servers, files, directories, or Prometheus servers.
     #[arg(
         value_name = "SERVER|FILE|DIR|-",
-        help = "What to examine: any one server of a cluster (host:port or a URL), files or a directory with logs and \
-                metrics, - for standard input, or a Prometheus server. By default, the address is taken from \
-                ETCDCTL_ENDPOINTS, CONSUL_HTTP_ADDR, NOMAD_ADDR or VAULT_ADDR"
+        help = "What to examine: any one server of etcd or raftlab (host:port or a URL), a Prometheus server, the \
+                directory of a run or a drill, files with saved metrics, or - for standard input. By default, the \
+                address is taken from ETCDCTL_ENDPOINTS"
     )]
     what: Vec<String>,
     /// How long to watch running servers
     #[arg(long = "for", value_name = "TIME", default_value = "5s", value_parser = raftlab_units::duration)]
     duration: Duration,
-    /// Do not compare the data of etcd's members. The comparison makes each member read and hash its whole database
-    #[arg(long)]
-    no_hashes: bool,
-    /// The systemd unit that runs the servers. Only needed if the diagnosis cannot find it
-    #[arg(
-        long,
-        value_name = "NAME",
-        help_heading = "For the commands of a repair"
-    )]
-    unit: Option<String>,
-    /// The data directory on the affected server's machine. Only needed if the diagnosis cannot find it
-    #[arg(long, value_name = "DIR", value_parser = absolute_path, help_heading = "For the commands of a repair")]
-    data_dir: Option<String>,
-    /// Certificate of the authority that signed the servers' certificates. The environment variables of etcdctl, consul,
-    /// nomad and vault work too
+    /// Certificate of the authority that signed the servers' certificates. The environment variables of etcdctl work too
     #[arg(long, value_name = "FILE", help_heading = "Access")]
     cacert: Option<PathBuf>,
     /// Client certificate
@@ -50,17 +36,12 @@ pub struct DiagnoseArgs {
     /// The name in the servers' certificates, if it differs from the host in their address
     #[arg(long, value_name = "NAME", help_heading = "Access")]
     tls_server_name: Option<String>,
-    /// Token for Consul, Nomad, Vault or Prometheus. Other users of this machine can see a command line, so prefer a
-    /// variable such as CONSUL_HTTP_TOKEN
-    #[expect(clippy::doc_markdown, reason = "this is the text of --help")]
+    /// Token for Prometheus
     #[arg(long, help_heading = "Access")]
     token: Option<String>,
     /// User name and password for etcd
     #[arg(long, value_name = "NAME:PASSWORD", help_heading = "Access")]
     user: Option<String>,
-    /// Instead of a diagnosis, print Prometheus alerting rules that detect the same causes
-    #[arg(long, value_name = "SYSTEM", value_parser = raftlab_diagnose::SYSTEMS_WITH_ALERTS, conflicts_with = "what")]
-    alerts: Option<String>,
 }
 
 impl DiagnoseArgs {
@@ -73,10 +54,6 @@ impl DiagnoseArgs {
             token: self.token.clone(),
             user: self.user.clone(),
         };
-        let site = Site {
-            unit: self.unit.clone(),
-            data_dir: self.data_dir.clone(),
-        };
 
         // `std::env::vars` would panic on a variable that is not Unicode.
         let variables = std::env::vars_os()
@@ -85,17 +62,7 @@ impl DiagnoseArgs {
             watch: self.duration,
             credentials,
             variables: variables.collect(),
-            skips_hashes: self.no_hashes,
-            site,
         }
-    }
-}
-
-fn absolute_path(path: &str) -> Result<String, &'static str> {
-    if path.starts_with('/') {
-        Ok(path.to_string())
-    } else {
-        Err("the path must start with /: it is used on another machine")
     }
 }
 
@@ -105,37 +72,28 @@ pub(super) fn diagnose(
     common: &Common,
     console: &Console,
 ) -> Result<u8, Failure> {
-    if let Some(system) = &args.alerts {
-        console.print(&raftlab_diagnose::alerts(system));
-        return Ok(exit::OK);
-    }
-
     let input = match args.what.as_slice() {
         [dir] if directory::is_run(Path::new(dir)) => of_run(Path::new(dir))?,
         sources => Input::gather(sources, &args.options(), |note| console.note(note))?,
     };
     let diagnosis = Diagnosis::of(input);
 
-    let page = Page {
-        width: text_width(),
-        fit,
-    };
     let text = match common.write_out {
         WriteOut::Json => serde_json::to_string_pretty(&diagnosis).unwrap_or_default() + "\n",
         WriteOut::Simple => format!("{}\n", diagnosis.conclusion),
-        WriteOut::Table if common.verbose > 0 => diagnosis.report(page),
-        WriteOut::Table => diagnosis.summary(page),
+        WriteOut::Table if common.verbose > 0 => fit(&diagnosis.to_string()),
+        WriteOut::Table => fit(&diagnosis.summary()),
     };
     console.print(&text);
     Ok(diagnosis.health.exit_code())
 }
 
-/// Reads only those parts of a run that an operator would have: its monitoring and the servers' logs.
+/// Reads only the part of a run that an operator would have: its monitoring.
 ///
 /// # Errors
 ///
 /// Returns an error if the run's files are missing or damaged.
 pub fn of_run(dir: &Path) -> Result<Input, Failure> {
     let monitoring = directory::load(dir)?.monitoring.without_faults();
-    Ok(Input::recorded(monitoring)?.with_logs(dir))
+    Input::recorded(monitoring)
 }

@@ -21,7 +21,7 @@ use super::start::{self, BackendKind, Start, is_good};
 /// Arguments of `raftlab drill`.
 #[derive(Clone, Debug, Args)]
 pub struct DrillArgs {
-    /// Number of the incident. Leave it out to list the incidents; etcd and hashicorp have a list of their own
+    /// Number of the incident. Leave it out to list the incidents; etcd has a list of its own
     number: Option<usize>,
     /// Reveal the cause of the incident
     #[arg(long, requires = "number")]
@@ -93,7 +93,7 @@ const SIMULATED: &[Drill] = &[
 /// Maximum number of seeds that are tried until the incident occurs.
 const TRIES: usize = 5;
 
-/// The drills on etcd and hashicorp/raft, with an empty line before each. The first paragraph explains the format.
+/// The drills on etcd, with an empty line before each. The first paragraph explains the format.
 const REAL: &str = include_str!("drills.txt");
 
 /// Subdirectory for the run of a real system. `raftlab diagnose` does not read it.
@@ -174,7 +174,7 @@ fn simulated_incident(
     })
 }
 
-/// Causes the incident of a drill on etcd or hashicorp/raft, and writes its files to `dir`.
+/// Causes the incident of a drill on etcd, and writes its files to `dir`.
 fn real_incident(
     drill: &Drill,
     number: usize,
@@ -211,11 +211,9 @@ fn drills(on: BackendKind) -> Result<Vec<Drill>, Failure> {
     };
     match on {
         BackendKind::Sim => Ok(SIMULATED.to_vec()),
-        BackendKind::Udp => Err(Failure::usage(
-            "drills do not run on udp: choose sim, etcd or hashicorp",
-        )),
-        BackendKind::Etcd | BackendKind::Hashicorp => {
-            Ok(REAL.split("\n\n").skip(1).filter_map(parse).collect())
+        BackendKind::Etcd => Ok(REAL.split("\n\n").skip(1).filter_map(parse).collect()),
+        BackendKind::Udp | BackendKind::Hashicorp => {
+            Err(Failure::usage("drills run only on sim or etcd"))
         }
     }
 }

@@ -40,7 +40,7 @@ Exit codes:
 `raftlab man` prints the manual page.";
 
 /// Words that people try, and the command that does what they mean.
-const HINTS: [(&[&str], &str); 10] = [
+const HINTS: [(&[&str], &str); 9] = [
     (
         &["del", "endpoint", "member", "snapshot", "wal", "watch"],
         "client WORD",
@@ -51,7 +51,6 @@ const HINTS: [(&[&str], &str); 10] = [
     (&["chaos", "fault", "inject"], "do --help"),
     (&["shrink"], "remove SERVER"),
     (&["crash"], "kill SERVER"),
-    (&["alerts"], "diagnose --alerts etcd"),
     (&["soak"], "random --on udp"),
     (&["web", "ui"], "serve"),
 ];

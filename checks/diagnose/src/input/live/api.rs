@@ -1,66 +1,47 @@
-//! Asks a server what the table of systems says to ask: which system it is, its role, and the members of its cluster.
+//! The requests to a server: which system it is, whether it is healthy, and who the members of its cluster are.
+//!
+//! Every request only reads, although etcd's gateway takes those under `/v3` as POST.
 
-use std::collections::BTreeMap;
-
+use raftlab_observe::System;
 use raftlab_observe::metrics::Page;
-use raftlab_observe::{Role, Sample, System};
 use serde_json::{Value, json};
 
-use super::client::{Client, Problem, authority};
-use super::credentials::Credentials;
-use crate::names::CauseName;
-use crate::systems::{List, SYSTEMS, api};
-
-/// The fields of an item in a list, as text. Those that it lacks are left out.
-type Row = BTreeMap<&'static str, String>;
+use super::client::{Client, Problem};
+use crate::input::{Finding, system_of};
 
 /// A member of the cluster, as the cluster lists it.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct ListedMember {
     pub id: String,
-    pub name: String,
-    /// Host and port at which the other servers reach it.
-    pub peer: String,
-    /// The same as URLs, if the system lists those.
-    pub peer_urls: Vec<String>,
-    /// True if it has no vote.
-    pub is_learner: bool,
+    /// `None` if it was added, but has never started.
+    pub name: Option<String>,
     /// URL or address of its API, if it advertises one.
     pub url: Option<String>,
-    /// True if its cluster has contact with it. `None` if no server can tell.
-    pub is_reached: Option<bool>,
-    /// Set if the list itself shows what is wrong with it.
-    pub fault: Option<MemberFault>,
+    /// True if it has no vote.
+    pub is_learner: bool,
 }
 
-/// The reason why a member is missing.
-#[derive(Clone, Copy, Debug)]
-pub struct MemberFault {
-    pub cause: CauseName,
-    pub evidence: &'static str,
+/// The result of a server's own health check.
+#[derive(Default)]
+pub struct OwnHealth {
+    pub has_fault: bool,
+    /// The alarms that explain the fault.
+    pub alarms: Vec<Finding>,
+    /// The requests that it did not answer.
+    pub problems: Vec<Problem>,
+}
+
+impl ListedMember {
+    pub fn name_or_id(&self) -> String {
+        self.name.clone().unwrap_or(self.id.clone())
+    }
 }
 
 /// Finds out which system answers, without credentials. `None` stands for Prometheus.
 pub fn recognize(client: &Client) -> Result<Option<System>, Problem> {
     let (status, page) = client.send("/metrics", None)?;
-    if let Some((system, _)) = System::recognize(Page::new(&page)) {
+    if let Some(system) = system_of(&Page::new(&page)) {
         return Ok(Some(system));
-    }
-
-    // Probe the systems in reverse order, so that Vault comes before Consul: Vault refuses every path that it does not
-    // know.
-    for (system, api) in SYSTEMS.apis.iter().rev() {
-        let Some((path, expected_starts)) = &api.probe else {
-            continue;
-        };
-        let (status, body) = client.send(path, None)?;
-        let answer = format!("{status} {body}");
-        if expected_starts
-            .iter()
-            .any(|start| answer.starts_with(start))
-        {
-            return Ok(Some(*system));
-        }
     }
 
     let is_prometheus = client.json("/api/v1/query?query=1", None).is_ok();
@@ -68,195 +49,105 @@ pub fn recognize(client: &Client) -> Result<Option<System>, Problem> {
         return Ok(None);
     }
     let text = if status == 200 {
-        "no metrics of Raft"
+        "no metrics of etcd or raftlab"
     } else {
         &page
     };
     Err(Problem::status(status, "/metrics", text))
 }
 
-/// Gives a client the token for its system. etcd hands one out for a name and a password.
-pub fn log_in(
-    client: &mut Client,
-    system: System,
-    credentials: Credentials,
-) -> Result<(), Problem> {
-    let mut token = credentials.token;
-    if let Some(user) = credentials
-        .user
-        .filter(|_| api(system).variables.contains_key("user"))
-    {
-        let (name, password) = user.split_once(':').unwrap_or((&user, ""));
-        let body = json!({"name": name, "password": password});
-        token = client.json("/v3/auth/authenticate", Some(&body))?["token"]
-            .as_str()
-            .map(str::to_string);
-    }
-    client.header = api(system).header.clone().zip(token);
+/// Gets a token from etcd for a `user`, which is `name:password`, and gives it to the client.
+pub fn log_in(client: &mut Client, user: &str) -> Result<(), Problem> {
+    let (name, password) = user.split_once(':').unwrap_or((user, ""));
+    let body = json!({"name": name, "password": password});
+    let answer = client.json("/v3/auth/authenticate", Some(&body))?;
+    client.authorization = text(&answer["token"]);
     Ok(())
 }
 
-/// Returns the JSON at a path.
-pub fn ask(client: &Client, path: &str) -> Result<Value, Problem> {
-    client.json(path, path.starts_with("/v3/").then_some(&json!({})))
-}
-
-/// Asks for a list, and picks the fields that the table names from each of its items.
-fn rows(client: &Client, list: &'static List) -> Result<Vec<Row>, Problem> {
-    let answer = ask(client, &list.path)?;
-    let items: Vec<&Value> = match &list.each {
-        None => vec![&answer],
-        Some(pointer) => match answer.pointer(pointer) {
-            Some(Value::Object(items)) => items.values().collect(),
-            Some(Value::Array(items)) => items.iter().collect(),
-            _ => Vec::new(),
-        },
+/// Runs a server's own health check. For etcd, that includes the alarms of its cluster.
+pub fn health(client: &Client, system: System) -> OwnHealth {
+    let mut problems = Vec::new();
+    let mut ask = |path, body| {
+        let answer = client.json(path, body);
+        answer.map_err(|problem| problems.push(problem)).ok()
     };
-    Ok(items.into_iter().map(|item| row(item, list)).collect())
-}
 
-fn row(item: &Value, list: &'static List) -> Row {
-    let mut row = Row::new();
-    for (name, pointer) in &list.fields {
-        let mut text = match item.pointer(pointer) {
-            None | Some(Value::Null) => continue,
-            Some(Value::String(text)) => text.clone(),
-            Some(value) => value.to_string(),
+    if system != System::Etcd {
+        let status = ask("/status", None);
+        return OwnHealth {
+            has_fault: status.is_some_and(|status| status["leader"].is_null()),
+            alarms: Vec::new(),
+            problems,
         };
-        if name.ends_with("peer") {
-            text = authority(&text).to_string();
-        }
-        row.insert(name, text);
-    }
-    row
-}
-
-/// Asks a server for its status, and returns its role, term and commit index as a sample. The sample's `member_id` is
-/// the ID or address under which the server appears in the list of members.
-pub fn status(client: &Client, system: System) -> Result<Sample, Problem> {
-    let Some(list) = &api(system).status else {
-        return Ok(Sample::default());
-    };
-    let mut row = rows(client, list)?.remove(0);
-
-    // An agent that is no server has no role.
-    let role = row.get("role").map(|role| match role.as_str() {
-        "Leader" | "true" => Role::Leader,
-        _ if row.get("leader").is_none_or(String::is_empty) => Role::PreCandidate,
-        _ => Role::Follower,
-    });
-    let mut member_id = row.remove("id");
-    if member_id.is_none() && role == Some(Role::Leader) {
-        member_id = row.remove("leader-peer");
     }
 
-    let number = |name| row.get(name)?.parse().ok();
-    Ok(Sample {
-        role,
-        term: number("term"),
-        commit: number("commit"),
-        member_id,
-        ..Sample::default()
-    })
+    let no_arguments = json!({});
+    let status = ask("/v3/maintenance/status", Some(&no_arguments)).unwrap_or_default();
+    let health = ask("/health", None).unwrap_or_default();
+
+    let errors: Vec<String> = items(&status["errors"]).filter_map(text).collect();
+    let reasons = errors.iter().cloned().chain(text(&health["reason"]));
+    let alarms: Vec<_> = reasons
+        .filter_map(|reason| Finding::of_alarm(&reason))
+        .collect();
+    OwnHealth {
+        has_fault: health["health"] == "false" || !errors.is_empty() || !alarms.is_empty(),
+        alarms,
+        problems,
+    }
 }
 
 /// Returns the members of a server's cluster.
 pub fn members(client: &Client, system: System) -> Result<Vec<ListedMember>, Problem> {
-    let lists = &api(system).members;
-    let mut listed = rows(client, &lists[0])?;
-    // Leave out a learner without a name. It has not started yet, so it should not be reported as missing.
-    listed.retain(|row| row.contains_key("name") || !row.contains_key("learner"));
+    let mut members: Vec<ListedMember> = if system == System::Etcd {
+        let answer = client.json("/v3/cluster/member/list", Some(&json!({})))?;
+        items(&answer["members"]).map(member_of_etcd).collect()
+    } else {
+        let status = client.json("/status", None)?;
+        items(&status["members"]["members"])
+            .map(member_of_raftlab)
+            .collect()
+    };
+
+    // A learner that has not started yet is not missing.
+    members.retain(|member| member.name.is_some() || !member.is_learner);
 
     // Drop an address that several members advertise, such as that of a load balancer, because it is not known which of
     // them would answer there.
-    let urls: Vec<String> = listed
-        .iter()
-        .filter_map(|row| row.get("url").cloned())
-        .collect();
-    for row in &mut listed {
-        let sharers = urls.iter().filter(|url| row.get("url") == Some(url));
-        if sharers.count() > 1 {
-            row.remove("url");
+    let urls: Vec<_> = members.iter().map(|member| member.url.clone()).collect();
+    for member in &mut members {
+        if urls.iter().filter(|url| **url == member.url).count() > 1 {
+            member.url = None;
         }
-    }
-
-    // The other lists add details. Only a leader answers them, so an error is normal.
-    for list in &lists[1..] {
-        for details in rows(client, list).unwrap_or_default() {
-            for row in &mut listed {
-                if row.get("peer") == details.get("peer") {
-                    row.extend(details.clone());
-                }
-            }
-        }
-    }
-
-    // Autopilot removes a dead server within a minute, and then calls the cluster healthy. That looks just like a
-    // removal by an operator, but few operators would shrink a cluster to two servers. So with fewer than three
-    // members, the servers that were dropped count as missing members.
-    let mut members: Vec<ListedMember> = listed.iter().map(member).collect();
-    if listed.len() < 3
-        && let Some(list) = &api(system).gossip
-    {
-        let nodes = rows(client, list).unwrap_or_default();
-        members.extend(dropped_servers(&nodes, &listed));
     }
     Ok(members)
 }
 
-/// Returns the servers of the same region that gossip knows as failed or left, and that are no longer members.
-fn dropped_servers(nodes: &[Row], members: &[Row]) -> Vec<ListedMember> {
-    let is_member = |node: &Row| members.iter().any(|row| row.get("id") == node.get("id"));
-    let region = nodes
-        .iter()
-        .find(|node| is_member(node))
-        .and_then(|node| node.get("region"));
-
-    let mut dropped = Vec::new();
-    for node in nodes {
-        let is_server = node.contains_key("raft") && node.get("region") == region;
-        let is_gone = node
-            .get("state")
-            .is_some_and(|state| state != "1" && state != "alive");
-        if is_server && is_gone && !is_member(node) {
-            let fault = Some(MemberFault {
-                cause: CauseName::ServerDown,
-                evidence: "it has failed or left, and the other servers tolerate no failure",
-            });
-            dropped.push(ListedMember {
-                fault,
-                ..member(node)
-            });
-        }
+fn member_of_etcd(item: &Value) -> ListedMember {
+    // etcd lists IDs as decimal numbers, and writes them in hexadecimal everywhere else.
+    let number = text(&item["ID"]).and_then(|number| number.parse::<u64>().ok());
+    ListedMember {
+        id: format!("{:x}", number.unwrap_or_default()),
+        name: text(&item["name"]),
+        url: text(&item["clientURLs"][0]),
+        is_learner: item["isLearner"] == true,
     }
-    dropped
 }
 
-fn member(row: &Row) -> ListedMember {
-    let field = |name: &str| row.get(name).cloned();
-
-    // etcd lists IDs as decimal numbers, and writes them in hexadecimal everywhere else.
-    let number = field("number").and_then(|number| number.parse::<u64>().ok());
-    let id = field("id")
-        .or(number.map(|number| format!("{number:x}")))
-        .unwrap_or_default();
-
-    let name = field("name").filter(|name| name != "(unknown)");
-    let fault = name.is_none().then_some(MemberFault {
-        cause: CauseName::StaleVoters,
-        evidence: "it is a member, but the cluster knows no such server",
-    });
-
-    let urls = field("urls").and_then(|urls| serde_json::from_str(&urls).ok());
-    let lacks_vote = field("voter").is_some_and(|voter| voter == "false" || voter == "non-voter");
+fn member_of_raftlab(item: &Value) -> ListedMember {
     ListedMember {
-        name: name.unwrap_or(id.clone()),
-        id,
-        peer: field("peer").unwrap_or_default(),
-        peer_urls: urls.unwrap_or_else(|| Vec::from_iter(field("peer"))),
-        is_learner: lacks_vote || field("learner").is_some_and(|learner| learner == "true"),
-        url: field("url"),
-        is_reached: field("healthy").map(|healthy| healthy == "true"),
-        fault,
+        id: text(&item["server"]).unwrap_or_default(),
+        name: text(&item["server"]),
+        url: text(&item["http"]),
+        is_learner: false,
     }
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+fn text(value: &Value) -> Option<String> {
+    value.as_str().map(str::to_string)
 }

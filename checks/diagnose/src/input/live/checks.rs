@@ -6,27 +6,21 @@
 use raftlab_observe::{PeerSample, Role, Sample, System};
 
 use super::api::ListedMember;
-use super::client::{Problem, accepts};
+use super::client::Problem;
 use super::endpoint::Endpoint;
 use crate::evidence::{DECISIVE, decisive_if};
 use crate::facts::listed;
 use crate::input::{Finding, Input};
-use crate::names::CauseName;
-use crate::systems::api;
+use crate::table::CauseName;
 
 /// Time since the last message, in milliseconds, up to which a server has contact with another.
 const CONTACT_MS: u64 = 3000;
-
-const ONLY_JSON: &str =
-    "more than ten seconds of metrics: turn on Prometheus' format under `telemetry`";
 
 /// The results of the checks of running servers.
 #[derive(Clone, Debug, Default)]
 pub struct Checks {
     /// True if a server listed the members.
     pub has_members: bool,
-    /// Number of members, or 0 if they are not known.
-    pub members: usize,
     pub passed: Vec<String>,
     pub failed: Vec<String>,
     /// Checks that could not be made, and what to change.
@@ -54,14 +48,16 @@ impl Input {
         }
 
         // Account for every member, by the cluster's own view of it.
-        let as_listed = members.unwrap_or_default();
-        let mut members = as_listed.clone();
-        for member in &mut members {
-            member.is_reached = contact(member, &servers, &as_listed);
+        let members = members.unwrap_or_default();
+        for member in &members {
             let server = servers.iter().find(|server| server.is(member));
-            self.add_member(member, server, &mut checks);
+            self.add_member(
+                member,
+                server,
+                contact(member, &servers, &members),
+                &mut checks,
+            );
         }
-        checks.members = members.len();
         let is_complete = checks.open.is_empty() && checks.failed.is_empty();
         if is_complete {
             checks
@@ -76,39 +72,22 @@ impl Input {
                 .passed
                 .push(format!("{healthy}: own health check passed"));
         }
-        self.check_data(&mut checks);
         self.add_leader(&servers, members.len(), &mut checks);
-        if servers.iter().any(|server| server.seen.has_only_json) {
-            self.missing.push(ONLY_JSON.into());
-        }
 
-        for mut server in servers {
-            let member = members.iter().find(|member| server.is(member));
-            self.add_health(&server, member.is_some(), &mut checks);
-            drop_harmless_silence(&mut server, member, is_complete, &mut checks);
+        let contact_with = |server: &Endpoint| {
+            let member = members.iter().find(|member| server.is(member))?;
+            Some(contact(member, &servers, &members) == Some(true))
+        };
+        let contacts: Vec<_> = servers.iter().map(contact_with).collect();
+        for (mut server, is_reached) in servers.into_iter().zip(contacts) {
+            self.add_health(&server, &mut checks);
+            drop_harmless_silence(&mut server, is_reached, is_complete, &mut checks);
             self.add_samples(server, &members);
         }
         self.checks = Some(checks);
     }
 
-    /// Notes whether the members have the same data, if that was compared.
-    fn check_data(&self, checks: &mut Checks) {
-        if let Some(revision) = self.cluster.revision
-            && self.cluster.agrees()
-            && checks.members > 1
-        {
-            checks.passed.push(format!(
-                "all members have the same data at revision {revision}"
-            ));
-        }
-        if self.cluster.differs() {
-            checks
-                .failed
-                .push("reads depend on the member that answers".into());
-        }
-    }
-
-    pub(super) fn add_finding(&mut self, cause: CauseName, weight: i32, server: &str, text: &str) {
+    fn add_finding(&mut self, cause: CauseName, weight: i32, server: &str, text: &str) {
         self.findings.push(Finding {
             cause,
             server: server.to_string(),
@@ -119,7 +98,7 @@ impl Input {
     }
 
     /// Adds the result of a server's own health check, or the reason why there is none.
-    fn add_health(&mut self, server: &Endpoint, is_member: bool, checks: &mut Checks) {
+    fn add_health(&mut self, server: &Endpoint, checks: &mut Checks) {
         let name = server.name();
         let has_timed_out = server.seen.refusals.iter().any(Problem::is_silence);
 
@@ -132,13 +111,9 @@ impl Input {
             } else {
                 self.missing.push(text);
             }
-            if *problem == Problem::Expired {
-                let text = problem.to_string();
-                self.add_finding(CauseName::CertificateExpired, DECISIVE, &name, &text);
-            }
         }
 
-        let Some(check) = server.seen.fault else {
+        if !server.seen.has_fault {
             // Its check reports no fault, but the server may have failed in other ways.
             if let Some(error) = server.client.server_errors().values().next() {
                 checks.failed.push(format!("{name} answers with {error}"));
@@ -149,53 +124,54 @@ impl Input {
                     .push(format!("{name} does not answer its own health check"));
             }
             return;
-        };
+        }
 
         checks
             .failed
             .push(format!("{name} fails its own health check"));
-        if let (Some(mut cause), Some(text)) = (check.cause, &check.say) {
-            // If a listed member says that it is not initialized, it has lost its data. It must not get the advice to
-            // initialize it, because that would found a second cluster.
-            if is_member && cause == CauseName::NotBootstrapped {
-                cause = CauseName::DataLost;
+
+        // Every member reports the alarms of the whole cluster.
+        for alarm in &server.seen.alarms {
+            if !self.findings.iter().any(|known| known.text == alarm.text) {
+                self.findings.push(alarm.clone());
             }
-            self.add_finding(cause, DECISIVE, &name, text);
         }
     }
 
-    /// Notes the aliases of a member, and what is wrong with it unless its cluster has contact with it.
+    /// Notes the name of a member, and what is wrong with it unless it `is_reached` by its cluster.
     fn add_member(
         &mut self,
         member: &ListedMember,
         server: Option<&Endpoint>,
+        is_reached: Option<bool>,
         checks: &mut Checks,
     ) {
-        let name = server.map_or(member.name.clone(), Endpoint::name);
-        for alias in [&member.id, &member.peer, &member.name] {
-            self.names.insert(alias.clone(), name.clone());
-        }
+        let name = server.map_or(member.name_or_id(), Endpoint::name);
+        self.names.insert(member.id.clone(), name.clone());
 
         let hangs = server.is_some_and(|server| server.seen.silence == Some(Problem::Hangs));
         let answers = server.is_some_and(Endpoint::answers);
-        let (cause, evidence) = match (member.fault, member.is_reached) {
-            (Some(fault), _) => (fault.cause, fault.evidence),
-            (None, Some(true)) => return,
-            (None, Some(false)) if hangs => (
+        let (cause, evidence) = match is_reached {
+            _ if member.name.is_none() => (
+                CauseName::ServerDown,
+                "it was added as a voter, but has never started",
+            ),
+            Some(true) => return,
+            Some(false) if hangs => (
                 CauseName::ServerPaused,
                 "it accepts connections, but answers nothing",
             ),
-            (None, Some(false)) if !answers => (
+            Some(false) if !answers => (
                 CauseName::ServerDown,
                 "the other members have no contact with it",
             ),
             // The member answers, so no cause is recorded here. It may be catching up, or its own health check says
             // what is wrong.
-            (None, Some(false)) => {
+            Some(false) => {
                 let text = format!("the member {name} answers, but its cluster misses it");
                 return checks.failed.push(text);
             }
-            (None, None) => {
+            None => {
                 let text = format!("no leader counts the member {name} as healthy");
                 return checks.open.push(text);
             }
@@ -208,18 +184,8 @@ impl Input {
     /// Adds a failed check and evidence of a lost majority if no server has a leader. The evidence is decisive unless a
     /// majority of the members has answered.
     fn add_leader(&mut self, servers: &[Endpoint], members: usize, checks: &mut Checks) {
-        let roles: Vec<Role> = servers
-            .iter()
-            .filter_map(|server| server.last()?.role)
-            .collect();
-        if roles.contains(&Role::Leader) || roles.contains(&Role::Follower) {
-            return;
-        }
-
-        // An agent that is not a server has no role, but its health check asks for the leader.
-        let misses_leader =
-            |server: &Endpoint| server.seen.fault.is_some_and(|check| check.cause.is_none());
-        if roles.is_empty() && !servers.iter().any(misses_leader) {
+        let roles: Vec<Role> = servers.iter().filter_map(Endpoint::role).collect();
+        if roles.is_empty() || roles.contains(&Role::Leader) || roles.contains(&Role::Follower) {
             return;
         }
 
@@ -262,28 +228,31 @@ impl Input {
 /// Returns advice on what to change after a failed request, or an empty string. The advice starts with `. `, so that it
 /// can be appended to the error.
 pub fn advice(server: &Endpoint, system: Option<System>, problem: &Problem) -> String {
-    let Some(system) = system else {
+    if system.is_none() {
         if matches!(problem, Problem::Unreachable(_) | Problem::Status(..)) {
-            return ". Pass the address for clients. If the servers are down, pass their logs"
+            return ". Pass the address for clients of etcd or raftlab, or that of Prometheus. No other system is \
+                    supported"
                 .into();
         }
         return String::new();
-    };
+    }
     let Problem::Status(status @ 400..=404, ..) = problem else {
         return String::new();
     };
 
     // The server has refused access. That may be because we withheld the credentials.
-    let lacks_credentials = server.client.header.is_none() && *status != 404;
+    let lacks_credentials = server.client.authorization.is_none() && *status != 404;
     if lacks_credentials && !server.is_named {
         return ". It got no credentials, because you did not name it".into();
     }
     let withheld = if lacks_credentials && server.is_guessed {
-        ". If your settings expect TLS, a token is sent only with http:// in the address"
+        ". If your settings expect TLS, the password is sent only with http:// in the address"
     } else {
         ""
     };
-    format!(". {}{withheld}", api(system).refused)
+    format!(
+        ". Pass the address for clients, usually with port 2379, and with authentication --user or ETCDCTL_USER{withheld}"
+    )
 }
 
 /// Returns whether the cluster has contact with a member. `None` if no server can tell.
@@ -292,18 +261,6 @@ pub fn contact(
     servers: &[Endpoint],
     members: &[ListedMember],
 ) -> Option<bool> {
-    if let Some(is_reached) = member.is_reached {
-        // Autopilot needs up to a minute to notice that a server has died, so also probe the member's port for peers. A
-        // closed port counts only if that of another member is open: all of them may be closed to this machine.
-        let answers = servers
-            .iter()
-            .any(|server| server.is(member) && server.answers());
-        let is_closed =
-            || !accepts(&member.peer) && members.iter().any(|other| accepts(&other.peer));
-        return Some(is_reached && (answers || !is_closed()));
-    }
-
-    // The list does not say whether the member is reached, so use the servers' metrics about their peers.
     let has_contact = |peer: &PeerSample| {
         let is_heard = peer.heard_ms.is_some_and(|ms| ms < CONTACT_MS);
         peer.server == member.id && peer.is_connected.unwrap_or(is_heard)
@@ -325,10 +282,11 @@ pub fn contact(
 }
 
 /// Drops the unanswered samples at the end of a server's samples, unless they mean that a member is missing.
-/// `is_complete` is true if every member is accounted for.
+/// `is_reached` says whether its cluster has contact with it, and is `None` if it is no member. `is_complete` is true if every
+/// member is accounted for.
 fn drop_harmless_silence(
     server: &mut Endpoint,
-    member: Option<&ListedMember>,
+    is_reached: Option<bool>,
     is_complete: bool,
     checks: &mut Checks,
 ) {
@@ -342,18 +300,15 @@ fn drop_harmless_silence(
         .iter()
         .rposition(|sample| sample.reachable);
 
-    match member {
+    match is_reached {
         // A member that answered earlier may have just died. Keep its silence, because the cluster notices a death
         // later than a scrape does.
         Some(_) if last_answer.is_some() => return,
-        Some(member) if member.is_reached == Some(true) => {
+        Some(true) => {
             if server.is_named {
                 let text = format!("{name}: {problem}; but its cluster has contact with it");
                 checks.open.push(text);
             }
-        }
-        // The address was only our guess, so the silence there says nothing about the member.
-        Some(member) if member.is_reached.is_none() && member.url.is_none() && !server.is_named => {
         }
         // No member is missing, so this address belongs to none.
         None if is_complete => {

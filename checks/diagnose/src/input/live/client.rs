@@ -19,14 +19,15 @@ use ureq::unversioned::transport::{DefaultConnector, NextTimeout};
 use ureq::{Agent, Error};
 
 use super::credentials::Credentials;
-use crate::input::logs::wording::is_about_contact;
-use crate::secrets::shorten;
 
 /// Time that a server may take for a request. A slower one counts as silent.
 pub const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Maximum size of an answer, in bytes.
 const ANSWER_BYTES_MAX: u64 = 64 << 20;
+
+/// Number of characters of an error's text that are printed.
+const QUOTED_CHARS_MAX: usize = 200;
 
 const NAME_ADVICE: &str = "Use a name that the certificate has, or pass it with --tls-server-name";
 const AUTHORITY_ADVICE: &str = "Pass the authority that signed it with --cacert";
@@ -57,8 +58,8 @@ pub struct Client {
     pub address: String,
     /// Start of each URL. Its host is the name in the certificate.
     base: String,
-    /// Name and value of the header with a token.
-    pub header: Option<(String, String)>,
+    /// Value of the header `Authorization`.
+    pub authorization: Option<String>,
     /// The answers by which the server has reported a failure of its own, by their paths.
     server_errors: Mutex<BTreeMap<String, Problem>>,
 }
@@ -108,41 +109,19 @@ impl Client {
             scheme: scheme.to_string(),
             address: address.to_string(),
             base: format!("{scheme}://{host}"),
-            header: None,
+            authorization: None,
             server_errors: Mutex::default(),
         })
     }
 
     /// Sends a GET, or a POST if there is a body. Returns the status and the body of the answer.
     pub fn send(&self, path: &str, body: Option<&Value>) -> Result<(u16, String), Problem> {
-        self.send_by(if body.is_some() { "POST" } else { "GET" }, path, body)
-    }
-
-    /// Returns the JSON of a successful answer to a request with any method. etcd has a GET with a body.
-    pub fn json_by(
-        &self,
-        method: &str,
-        path: &str,
-        body: Option<&Value>,
-    ) -> Result<Value, Problem> {
-        let (status, text) = self.send_by(method, path, body)?;
-        serde_json::from_str(&text)
-            .ok()
-            .filter(|_| status == 200)
-            .ok_or_else(|| Problem::status(status, path, &text))
-    }
-
-    fn send_by(
-        &self,
-        method: &str,
-        path: &str,
-        body: Option<&Value>,
-    ) -> Result<(u16, String), Problem> {
+        let method = if body.is_some() { "POST" } else { "GET" };
         let mut request = Request::builder()
             .method(method)
             .uri(format!("{}{path}", self.base));
-        if let Some((name, value)) = &self.header {
-            request = request.header(name, value);
+        if let Some(authorization) = &self.authorization {
+            request = request.header("Authorization", authorization);
         }
 
         let exchange = || {
@@ -159,7 +138,12 @@ impl Client {
                 .map(|text| (answer.status().as_u16(), text))
         };
 
-        let (status, text) = exchange().map_err(|error| self.problem(&error))?;
+        let (status, mut text) = exchange().map_err(|error| self.problem(&error))?;
+
+        // An error may repeat the token, and will be printed.
+        if let Some(authorization) = self.authorization.as_ref().filter(|_| status != 200) {
+            text = text.replace(authorization.trim_start_matches("Bearer "), "***");
+        }
         self.note_status(status, path, &text);
         Ok((status, text))
     }
@@ -250,11 +234,8 @@ impl Client {
 
 impl Problem {
     pub fn status(status: u16, path: &str, text: &str) -> Problem {
-        Problem::Status(
-            status,
-            path.into(),
-            shorten(text.trim(), 200).replace('\n', " "),
-        )
+        let start: String = text.trim().chars().take(QUOTED_CHARS_MAX).collect();
+        Problem::Status(status, path.into(), start.replace('\n', " "))
     }
 
     /// Returns whether the server reports a failure of its own. Some versions refuse access with such a status, too.
@@ -263,7 +244,7 @@ impl Problem {
             return false;
         };
         let text = text.to_lowercase();
-        !["permission denied", "acl not found", "auth: "]
+        !["permission denied", "auth: "]
             .iter()
             .any(|refusal| text.contains(refusal))
     }
@@ -273,7 +254,7 @@ impl Problem {
         let Problem::Status(status, _, text) = self else {
             return false;
         };
-        *status == 503 || text.contains("sealed") || is_about_contact(text)
+        *status == 503 || text.contains("leader")
     }
 
     /// Returns whether the problem may be that the server is down or paused, and not one of access.
@@ -286,7 +267,7 @@ impl Problem {
 }
 
 /// Returns whether anything listens at `host:port`. The kernel accepts connections for a paused process, too.
-pub fn accepts(address: &str) -> bool {
+fn accepts(address: &str) -> bool {
     let mut sockets = address.to_socket_addrs().into_iter().flatten();
     sockets.any(|socket| TcpStream::connect_timeout(&socket, TIMEOUT / 4).is_ok())
 }

@@ -1,20 +1,19 @@
 //! One running server: how to talk to it, and what it says while it is watched.
 //!
-//! A token goes only to the system that it is for. It and the client certificate go only to addresses that the user named,
-//! or over TLS that is verified against the user's own authority.
+//! The password and the client certificate go only to addresses that the user named, or over TLS that is verified against
+//! the user's own authority.
 
 use std::thread;
 use std::time::{Instant, SystemTime};
 
 use raftlab_observe::metrics::Page;
-use raftlab_observe::{Sample, System};
+use raftlab_observe::{Role, Sample, System};
 use raftlab_units::{Failure, micros};
 
 use super::api::{self, ListedMember};
 use super::client::{Client, Problem, TIMEOUT};
 use super::credentials::{Credentials, Options};
 use crate::input::{Finding, gauges, unix_us};
-use crate::systems::{Check, api};
 
 /// A server that is watched.
 pub struct Endpoint {
@@ -33,7 +32,7 @@ pub struct Endpoint {
 /// The answers of a server so far.
 #[derive(Default)]
 pub struct Seen {
-    /// The name by which the list of members knows it: an ID, or the address for peers.
+    /// The ID by which the list of members knows it.
     pub id: Option<String>,
     pub samples: Vec<Sample>,
     pub gauges: Vec<Finding>,
@@ -41,13 +40,12 @@ pub struct Seen {
     pub refusals: Vec<Problem>,
     /// The reason why the latest request had no answer.
     pub silence: Option<Problem>,
-    /// True once it has refused to give metrics in Prometheus' format.
-    pub has_only_json: bool,
-    /// The first part of its own health check that fails.
-    pub fault: Option<&'static Check>,
+    /// True if it fails its own health check.
+    pub has_fault: bool,
+    pub alarms: Vec<Finding>,
 }
 
-/// The clock that all scrapes share. It is monotonic, but shows the time since 1970, as logs do.
+/// The clock that all scrapes share. It is monotonic, but shows the time since 1970, as Prometheus does.
 #[derive(Clone, Copy)]
 pub struct Clock {
     start: Instant,
@@ -74,7 +72,7 @@ impl Endpoint {
         let system = api::recognize(&client);
         let mut seen = Seen::default();
         seen.note(system.clone());
-        // Forget the errors that `recognize` provoked, because most of its requests were meant for other systems.
+        // Forget the errors that `recognize` provoked, because one of its requests was meant for Prometheus.
         client.server_errors().clear();
         Ok(Endpoint {
             client,
@@ -88,47 +86,35 @@ impl Endpoint {
 
     /// Finds out how to talk to an address that the user named.
     ///
-    /// TLS is tried first: plain HTTP at a TLS port would leave an error in the very log that is diagnosed.
+    /// TLS is tried first, because plain HTTP at a TLS port would leave an error in the server's log.
     pub fn find(address: &str, options: &Options) -> Result<Endpoint, Failure> {
-        let has_scheme = address.contains("://");
-        let url = if has_scheme {
-            address.to_string()
-        } else {
-            format!("https://{address}")
-        };
-
         let is_named = true;
-
-        // The system is not known yet, so try the certificates of each until some are accepted.
-        let mut rejected = None;
-        for tls in options.for_tls() {
-            let found = Endpoint::new(&url, tls, is_named)?;
-            match found.system {
-                Err(Problem::Tls(..)) => rejected = rejected.or(Some(found)),
-                _ if found.seen.silence.is_none() => return Ok(found),
-                _ if has_scheme => return Ok(rejected.unwrap_or(found)),
-                _ => break,
-            }
+        let credentials = options.all_credentials();
+        if address.contains("://") {
+            return Endpoint::new(address, credentials, is_named);
         }
 
-        // Fall back on plain HTTP only if nothing there spoke TLS.
-        match rejected {
-            Some(endpoint) => Ok(endpoint),
-            None => Endpoint::new(address, Credentials::default(), is_named),
+        let over_tls = Endpoint::new(&format!("https://{address}"), credentials, is_named)?;
+        if over_tls.seen.silence.is_none() {
+            Ok(over_tls)
+        } else {
+            Endpoint::new(address, Credentials::default(), is_named)
         }
     }
 
-    /// Logs in, if credentials may go to this server, and learns its ID.
+    /// Logs in, if the password may go to this server, and learns its ID.
     pub fn enter(&mut self, system: System, options: &Options) {
+        let Credentials { user, cacert, .. } = options.all_credentials();
         let is_verified = self.client.scheme == "https" && self.tls.cacert.is_some();
-        let is_trusted =
-            is_verified || self.is_named && !(self.is_guessed && options.expects_tls(system));
-        if is_trusted && self.is_open() {
-            self.seen.note(api::log_in(
-                &mut self.client,
-                system,
-                options.credentials(system),
-            ));
+        let lacks_expected_tls = self.is_guessed && cacert.is_some();
+        let is_trusted = is_verified || self.is_named && !lacks_expected_tls;
+
+        if let Some(user) = user
+            && system == System::Etcd
+            && is_trusted
+            && self.is_open()
+        {
+            self.seen.note(api::log_in(&mut self.client, &user));
         }
         if self.is_named && self.system.is_ok() {
             // A server of raftlab has a name, and no other ID.
@@ -157,89 +143,39 @@ impl Endpoint {
             }
             thread::sleep(next_scrape.saturating_duration_since(Instant::now()));
         }
-        if !self.answers() {
-            return;
-        }
 
-        self.seen.fault = self.first_failed_check(system);
-        if self.seen.has_only_json {
-            let path = system
-                .profile()
-                .metrics_path
-                .trim_end_matches("?format=prometheus");
-            let metrics = self.client.json(path, None).unwrap_or_default();
-            self.seen.gauges = gauges::findings(&Page::of(&gauges::of_json(&metrics)));
+        if self.answers() {
+            let health = api::health(&self.client, system);
+            self.seen.has_fault = health.has_fault;
+            self.seen.alarms = health.alarms;
+            self.seen.refusals.extend(health.problems);
         }
     }
 
-    /// Runs the parts of the server's own health check until one fails. Notes the requests that it refuses.
-    fn first_failed_check(&mut self, system: System) -> Option<&'static Check> {
-        for check in &api(system).health {
-            match api::ask(&self.client, &check.path) {
-                Ok(answer) => {
-                    let value = answer.pointer(&check.at);
-                    if value.is_some_and(|value| value.to_string().contains(&check.fault)) {
-                        return Some(check);
-                    }
-                }
-                Err(problem) => self.seen.refusals.push(problem),
-            }
-        }
-        None
-    }
-
-    /// Asks for the status and the metrics. A server that refuses either has still answered.
+    /// Asks for the metrics, and for the status if the system has one. A server that refuses them has still answered.
     fn scrape(&mut self, system: System) -> Option<Sample> {
-        let status = match api::status(&self.client, system) {
-            Err(problem) if is_mute(&problem) => Ok(Sample::default()),
-            result => result,
-        };
-        let status = self.seen.note(status)?;
-
-        let page = self.metrics_page(system)?;
+        let page = self.seen.note(self.client.text("/metrics"))?;
         let now_us = unix_us(SystemTime::now());
         self.seen.gauges = gauges::findings(&Page::new(&page));
 
         if system.profile().has_status {
-            let document = self.seen.note(api::ask(&self.client, "/status"))?;
+            let document = self.seen.note(self.client.json("/status", None))?;
             let document = serde_json::from_value(document).ok()?;
             return Some(Sample::of(now_us, document, &page));
         }
 
-        // Where both have a value, the one from the status counts.
-        let metrics = Sample::of_page(now_us, "", Page::new(&page)).unwrap_or_default();
         Some(Sample {
             server: self.client.address.clone(),
             reachable: true,
-            role: status.role.or(metrics.role),
-            term: status.term.or(metrics.term),
-            commit: status.commit.or(metrics.commit),
-            member_id: status.member_id.or(metrics.member_id.clone()),
-            ..metrics
+            ..Sample::of_page(now_us, "", Page::new(&page)).unwrap_or_default()
         })
-    }
-
-    /// Asks for the metrics in Prometheus' format. The page is empty if the server refuses, and `None` without an answer.
-    fn metrics_page(&mut self, system: System) -> Option<String> {
-        if self.seen.has_only_json {
-            return Some(String::new());
-        }
-        match self.client.text(system.profile().metrics_path) {
-            // HashiCorp's servers have Prometheus' format only if it is turned on.
-            Err(Problem::Status(400 | 415, ..)) => {
-                self.seen.has_only_json = true;
-                Some(String::new())
-            }
-            Err(problem) if is_mute(&problem) => Some(String::new()),
-            result => self.seen.note(result),
-        }
     }
 
     /// Returns whether the server answers, has refused nothing, and has reported no failure of its own.
     pub fn is_healthy(&self) -> bool {
         self.answers()
             && self.seen.refusals.is_empty()
-            && self.seen.fault.is_none()
+            && !self.seen.has_fault
             && self.client.server_errors().is_empty()
     }
 
@@ -255,6 +191,10 @@ impl Endpoint {
     /// Returns the latest sample, if the server answered.
     pub fn last(&self) -> Option<&Sample> {
         self.seen.samples.last().filter(|sample| sample.reachable)
+    }
+
+    pub fn role(&self) -> Option<Role> {
+        self.last()?.role
     }
 
     pub fn answers(&self) -> bool {
@@ -274,10 +214,7 @@ impl Endpoint {
     }
 
     pub fn is(&self, member: &ListedMember) -> bool {
-        self.seen
-            .id
-            .as_ref()
-            .is_some_and(|id| *id == member.id || *id == member.peer)
+        self.seen.id.as_ref() == Some(&member.id)
     }
 }
 
@@ -299,10 +236,4 @@ impl Seen {
         }
         is_answer.then(T::default)
     }
-}
-
-/// Returns whether a server runs but has nothing to say. A sealed Vault has no status, and its health check says why. A
-/// standby refers to the leader for metrics.
-fn is_mute(problem: &Problem) -> bool {
-    matches!(problem, Problem::Status(307 | 500 | 503, ..))
 }

@@ -14,9 +14,9 @@ pub struct Member {
     pub id: Option<String>,
     /// Host and port at which it was asked. `None` if it was not.
     pub address: Option<String>,
-    /// Its role, if it told one.
+    /// Role that the server reported last. `None` if it reported none.
     pub role: Option<Role>,
-    /// Its state.
+    /// State at the end of the observed time.
     pub state: MemberState,
     /// True if it gets the log, but has no vote.
     pub is_learner: bool,
@@ -26,19 +26,19 @@ pub struct Member {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, strum::Display)]
 #[serde(rename_all = "kebab-case")]
 pub enum MemberState {
-    /// It answers, and nothing speaks against it.
+    /// The server answers, and shows no fault.
     #[strum(to_string = "up")]
     Up,
-    /// It takes part in Raft, but fails its own health check: for example, because of an alarm.
+    /// The server takes part in Raft, but fails its own health check: for example, because of an alarm.
     #[strum(to_string = "unhealthy")]
     Unhealthy,
-    /// It does not answer here, but the cluster has contact with it.
+    /// The server does not answer here, but the cluster has contact with it.
     #[strum(to_string = "up, not seen")]
     Vouched,
-    /// It answers, but takes no part in Raft.
+    /// The server answers, but takes no part in Raft.
     #[strum(to_string = "not voting")]
     Apart,
-    /// It does not answer.
+    /// The server does not answer.
     #[strum(to_string = "no answer")]
     Silent,
 }

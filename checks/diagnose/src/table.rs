@@ -48,7 +48,7 @@ pub struct Cause {
     pub name: CauseName,
     /// Description in one sentence, for people.
     pub title: &'static str,
-    /// What an operator should do, in a few sentences.
+    /// Advice for an operator, in a few sentences.
     pub advice: &'static str,
     /// The documentation that has the whole procedure, or explains the cause.
     pub source: &'static str,

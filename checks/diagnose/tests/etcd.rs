@@ -10,7 +10,7 @@ use raftlab_diagnose::evidence::Confidence;
 use raftlab_diagnose::{Diagnosis, Health};
 use raftlab_observe::System;
 
-use super::{assert_first, assert_golden, diagnose, fixture, fresh};
+use super::{assert_first, assert_golden, diagnose, fixture, fresh, named};
 
 fn captured(name: &str) -> PathBuf {
     fixture("etcd").join(name)
@@ -321,9 +321,10 @@ fn a_histogram_on_one_page_is_quoted_with_its_numbers() {
 }
 
 #[test]
-fn the_pages_of_the_leader_show_a_dead_peer() {
+fn without_counters_of_messages_a_lost_peer_may_have_been_removed() {
     let diagnosis = diagnose(&[&fixture("pages/leader-sees-dead-peer")]);
-    assert_first(&diagnosis, "server-down", &["ccccccccccccccc3"]);
+    assert_eq!(diagnosis.health, Health::Undecided, "{diagnosis}");
+    assert_eq!(with(&diagnosis, Confidence::Possible), ["server-down"]);
 }
 
 #[test]
@@ -369,4 +370,53 @@ fn the_logs_show_which_server_is_in_another_cluster() {
 #[test]
 fn a_line_from_before_the_metrics_is_no_evidence() {
     assert_eq!(refusals(-3600).health, Health::NoFault);
+}
+
+/// Returns a line of etcd's log.
+fn log_line(second: i64, message: &str) -> String {
+    let time = jiff::Timestamp::from_second(1_700_000_000 + second).unwrap();
+    serde_json::json!({"ts": time.to_string(), "msg": message}).to_string() + "\n"
+}
+
+/// Diagnoses three servers that never elect a leader. In each election, n1 logs a vote from the member `voter`.
+fn failed_elections(voter: &str) -> Diagnosis {
+    let dir = fresh(&format!("votes-of-{voter}"));
+    let mut log = String::new();
+
+    for second in 0..12 {
+        for server in 1..=3 {
+            let page = format!(
+                "etcd_server_has_leader 0\netcd_server_is_leader 0\netcd_server_id{{server_id=\"a{server}\"}} 1\n"
+            );
+            save_page(&dir, &format!("n{server}"), second, page);
+        }
+        log += &log_line(
+            second.into(),
+            &format!("a1 became candidate at term {second}"),
+        );
+        log += &log_line(
+            second.into(),
+            &format!("a1 received MsgVoteResp from {voter} at term {second}"),
+        );
+    }
+    fs::write(dir.join("n1.log"), log).unwrap();
+    diagnose(&[&dir])
+}
+
+#[test]
+fn votes_that_arrive_tell_lossy_links_from_a_lost_majority() {
+    assert!(named(&failed_elections("a2")).contains(&"bad-links"));
+    assert!(!named(&failed_elections("a1")).contains(&"bad-links"));
+}
+
+#[test]
+fn the_log_of_a_member_without_metrics_is_reported_as_left_out() {
+    let dir = follower("unknown-member", true);
+    fs::write(
+        dir.join("other.log"),
+        log_line(5, "ff became leader at term 7"),
+    )
+    .unwrap();
+    let summary = diagnose(&[&dir]).summary();
+    assert!(summary.contains("the log of ff was left out"), "{summary}");
 }

@@ -282,7 +282,7 @@ pub fn lost_peers(facts: &Facts) -> Vec<LostPeer<'_>> {
             lost.push(LostPeer {
                 leader,
                 peer: &peer.server,
-                is_member: new_attempts.is_some() || peer.attempts.is_none(),
+                is_member: new_attempts.is_some(),
             });
         }
     }

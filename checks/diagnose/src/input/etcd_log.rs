@@ -1,4 +1,4 @@
-//! The lines of etcd's log that say what its metrics do not: terms, votes, and the ID of a server's cluster.
+//! Reads terms, votes and cluster IDs from etcd's log, because its metrics lack them.
 //!
 //! Only etcd's own JSON format is read, and only beside the metrics of the same servers.
 
@@ -37,7 +37,7 @@ pub struct Mismatch {
 }
 
 impl Input {
-    /// Adds the changes of role, the votes and the mismatches in a log. Returns false if the text is no log of etcd.
+    /// Adds the changes of role, the votes and the mismatches in a log. Returns false if the text is not a log of etcd.
     pub(super) fn add_log(&mut self, text: &str) -> bool {
         let mut is_log = false;
         let mut is_asked_to_lead = false;
@@ -86,7 +86,7 @@ impl Input {
             // If no cluster is smaller than another, the logs do not show which server is the stranger.
             let is_stranger = size(cluster) < largest;
             let text = format!(
-                "the log of {server} says that its cluster is {cluster}, and that of a peer is not"
+                "the log of {server} reports a peer from another cluster than its own, {cluster}"
             );
             self.findings.push(Finding {
                 cause: CauseName::OtherCluster,

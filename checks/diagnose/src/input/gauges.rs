@@ -21,7 +21,7 @@ struct SlowShare {
     weight: i32,
     /// End of the histogram's name.
     histogram: &'static str,
-    /// What it measures, in the plural.
+    /// Name of the measured operations, in the plural.
     what: &'static str,
     slow_us: u64,
     share: f64,

@@ -1,12 +1,13 @@
 //! Completes the input: the servers' names, what is missing, and the terms that etcd's metrics lack.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
 use raftlab_observe::{Role, Sample};
 
 use super::gauges::WARNING;
 use super::{Input, RoleChange, Terms, Warning};
+use crate::facts::listed;
 
 /// Maximum time from a scrape's request to its answer, in microseconds. The server may become leader in between.
 const LATE_US: u64 = 1_000_000;
@@ -36,10 +37,22 @@ impl Input {
 
     /// Takes the terms from etcd's logs, and keeps only what they say about the scraped servers while they were scraped.
     fn merge_logs(&mut self) {
-        self.role_changes.retain_mut(|change| {
-            let name = self.names.get(&change.server);
-            name.map(|name| change.server.clone_from(name)).is_some()
-        });
+        let mut unknown = BTreeSet::new();
+        for mut change in mem::take(&mut self.role_changes) {
+            if let Some(name) = self.names.get(&change.server) {
+                change.server.clone_from(name);
+                self.role_changes.push(change);
+            } else {
+                unknown.insert(change.server);
+            }
+        }
+        if !unknown.is_empty() {
+            let members = listed(unknown);
+            let text =
+                format!("the log of {members} was left out: no metrics have that member's ID");
+            self.missing.insert(0, text);
+        }
+
         if !self.role_changes.is_empty() {
             for sample in self.samples.iter_mut().filter(|sample| sample.reachable) {
                 sample.term = Some(logged_term(sample, &self.role_changes));

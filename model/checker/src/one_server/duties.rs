@@ -40,7 +40,7 @@ pub(super) struct Duties {
     last_chunk: Option<(Term, LogId, u64)>,
 }
 
-/// What a leader has seen of a follower.
+/// A leader's view of a follower's progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Follower {
     /// matchIndex, and the bytes of a snapshot that it has.

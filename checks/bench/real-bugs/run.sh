@@ -45,11 +45,11 @@ is_harmless() {
     case $patch in
         planted | missed) false ;;
         attack-[3-5]) cargo test --quiet -p raftlab-core --test harm "bug_$1" ;;
-        *) cargo test --quiet -p raftlab-node --test main "real_bugs::bug_$1" ;;
+        *) cargo test --quiet -p raftlab-replica --test main "real_bugs::bug_$1" ;;
     esac >/dev/null 2>&1
 }
 if [[ $patch != planted && $patch != missed ]] && ! is_harmless ''; then
-    echo "the tests fail without any bug: run \`cargo test -p raftlab-core -p raftlab-node bug_\` in $copy" >&2
+    echo "the tests fail without any bug: run \`cargo test -p raftlab-core -p raftlab-replica bug_\` in $copy" >&2
     exit 70
 fi
 

@@ -4,8 +4,8 @@
 use std::fs;
 
 use raftlab_diagnose::{Assessment, Diagnosis, Health, MONITORING};
-use raftlab_node::event::EventKind;
 use raftlab_observe::Monitoring;
+use raftlab_replica::event::EventKind;
 
 use super::{assert_golden, diagnose, fixture, fresh};
 
@@ -113,7 +113,7 @@ fn a_diagnosis_does_not_use_the_injected_faults() {
     let mut monitoring = monitoring("pause");
     let mut fault = monitoring.events[0].clone();
     fault.event.kind = EventKind::Fault {
-        request: raftlab_node::chaos::ChaosRequest::Heal,
+        request: raftlab_replica::chaos::ChaosRequest::Heal,
     };
     monitoring.events.push(fault);
     fs::write(

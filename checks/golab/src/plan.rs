@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raftlab_node::chaos::{LinkFault, millis};
+use raftlab_replica::chaos::{LinkFault, millis};
 use raftlab_scenario::{
     Command, Expect, Expected, ExpectedOutcome, Fault, Operate, Scenario, Statement, Target,
 };

@@ -50,11 +50,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
-use raftlab_core::{NodeId, Rule};
+use raftlab_core::{Rule, ServerId};
 use raftlab_model::{Server, Weakening};
-use raftlab_node::journal::Record;
-use raftlab_node::kv::{SESSIONS_MAX, Store};
-use raftlab_node::peers::Peers;
+use raftlab_replica::journal::Record;
+use raftlab_replica::kv::{SESSIONS_MAX, Store};
+use raftlab_replica::peers::Peers;
 
 pub use self::brief::brief;
 pub use self::events::{
@@ -72,7 +72,7 @@ use self::run::Run;
 pub enum Journals {
     /// Records in memory, as a [`Recorder`] keeps them: the incarnations of each server, in order. They need no end
     /// record.
-    Records(BTreeMap<NodeId, Vec<Vec<Record>>>),
+    Records(BTreeMap<ServerId, Vec<Vec<Record>>>),
     /// A directory with one file for each incarnation. The files are read record by record, so they can be of any size.
     Directory(PathBuf),
 }
@@ -86,10 +86,10 @@ pub struct Options {
     /// True if the servers may still be running, so that their journals need no end record.
     pub is_running: bool,
     /// Number of processes that each server is known to have had. Each must have a journal.
-    pub starts: BTreeMap<NodeId, u64>,
+    pub starts: BTreeMap<ServerId, u64>,
     /// Servers that were deliberately started with other initial voters. For them, this is not an error: the run shows
     /// its consequences.
-    pub edited: BTreeSet<NodeId>,
+    pub edited: BTreeSet<ServerId>,
     /// Keys whose writes the report lists.
     pub keys: BTreeSet<String>,
     /// True if hosts have deliberate bugs. If so, disks and messages are not compared with the journals: the run shows
@@ -97,12 +97,12 @@ pub struct Options {
     pub has_host_bugs: bool,
     /// Servers whose disk was deliberately replaced by an empty one or an old copy. Starting from that disk violates
     /// nothing, as long as the server exchanges no message with the others and cannot commit alone.
-    pub replaced_disks: BTreeSet<NodeId>,
+    pub replaced_disks: BTreeSet<ServerId>,
     /// True if the cluster was restored from a backup: its initial voters start with the same snapshot. The state in it is
     /// unknown, so later snapshots are not compared with a replayed state machine.
     pub is_restored: bool,
     /// Initial voters that were never started, and so have no journal.
-    pub never_started: BTreeSet<NodeId>,
+    pub never_started: BTreeSet<ServerId>,
     /// A Raft rule that the servers ran without. The replay must disable it too, to get the same outputs.
     pub without: Option<Rule>,
     /// Maximum number of sessions in the servers' stores; `None` for that of real servers.
@@ -158,7 +158,7 @@ pub fn judge(journals: &Journals, options: &Options) -> Report {
 pub fn last_servers(
     journals: &Journals,
     options: &Options,
-    running: &[NodeId],
+    running: &[ServerId],
 ) -> Result<Vec<Server>, ReplayFinding> {
     let mut run = Run::new(&Options {
         is_verdict_only: true,

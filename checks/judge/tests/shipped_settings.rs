@@ -3,13 +3,13 @@
 
 use raftlab_checker::one_server::{SHIPPED_FEATURES, shipped_limits};
 use raftlab_core::DiskIo;
-use raftlab_node::protocol::Protocol;
+use raftlab_replica::protocol::Protocol;
 
 #[test]
 fn one_server_is_checked_with_the_default_settings_of_the_server() {
     let shipped = Protocol::default();
 
     assert_eq!(SHIPPED_FEATURES, shipped.features());
-    assert_eq!(shipped_limits(), raftlab_node::wire::limits(1500));
+    assert_eq!(shipped_limits(), raftlab_replica::wire::limits(1500));
     assert_eq!(shipped.settings(0).unwrap().disk_io, DiskIo::default());
 }

@@ -278,7 +278,7 @@ fn a_diagnosis_does_not_use_the_injected_faults() {
         monitoring.events.retain(|line| {
             !matches!(
                 line.event.kind,
-                raftlab_node::event::EventKind::Fault { .. }
+                raftlab_replica::event::EventKind::Fault { .. }
             )
         });
         let blind = Diagnosis::of(raftlab_diagnose::Input::recorded(monitoring).unwrap());

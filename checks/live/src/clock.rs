@@ -2,7 +2,7 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use raftlab_node::clock::monotonic_micros;
+use raftlab_replica::clock::monotonic_micros;
 use raftlab_units::micros;
 
 /// Maximum time in which both clocks are read, in microseconds.

@@ -12,9 +12,9 @@ use std::os::fd::AsRawFd;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
-use raftlab_core::NodeId;
-use raftlab_node::chaos::FaultCount;
+use raftlab_core::ServerId;
 use raftlab_observe::Second;
+use raftlab_replica::chaos::FaultCount;
 use raftlab_units::{Failure, exit};
 use serde::{Deserialize, Serialize};
 use tokio::net::UnixListener;
@@ -42,7 +42,7 @@ pub enum Reply {
         /// Command, with servers in place of `leader` and `follower`.
         command: Command,
         /// Server that `leader` stood for, if the command had that word.
-        leader: Option<NodeId>,
+        leader: Option<ServerId>,
     },
     /// Response to `put` or `get`.
     Response(String),

@@ -3,7 +3,7 @@
 //! | module | contents |
 //! |---|---|
 //! | [`system`] | everything that differs between systems |
-//! | [`node`] | raftlab's own servers |
+//! | [`udp`] | raftlab's own servers |
 //! | [`etcd`] | etcd |
 //! | [`hashicorp`] | a small server of this project on hashicorp/raft |
 //! | [`nemesis`] | faults of servers that cannot inject them themselves |
@@ -16,10 +16,10 @@ pub mod hashicorp;
 mod incarnation;
 mod inject;
 pub mod nemesis;
-pub mod node;
 pub mod parent_death;
 pub mod ports;
 pub mod system;
+pub mod udp;
 
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
@@ -32,12 +32,12 @@ use std::time::{Duration, Instant};
 use fs_err as fs;
 use parking_lot::{Mutex, MutexGuard};
 use raftlab_client::client::ServerHandle;
-use raftlab_core::{NodeId, Voters};
-use raftlab_node::api::StatusDocument;
-use raftlab_node::clock::monotonic_micros;
-use raftlab_node::event::{Event, EventKind};
-use raftlab_node::journal;
-use raftlab_node::role::Role;
+use raftlab_core::{ServerId, Voters};
+use raftlab_replica::api::StatusDocument;
+use raftlab_replica::clock::monotonic_micros;
+use raftlab_replica::event::{Event, EventKind};
+use raftlab_replica::journal;
+use raftlab_replica::role::Role;
 use raftlab_runner::backend::{
     Backend, FaultInjector, JoinMode, KnownDifferences, Lifecycle, LogRepair, Monitor, Pending,
     Process, Request, Workload,
@@ -86,7 +86,7 @@ pub struct Shared<S> {
     /// Value of `--initial-cluster-token`, which distinguishes this cluster from all others.
     token: String,
     flags: Mutex<Vec<String>>,
-    servers: Mutex<BTreeMap<NodeId, ManagedServer>>,
+    servers: Mutex<BTreeMap<ServerId, ManagedServer>>,
     ports: Mutex<Ports>,
     /// Faults that the servers do not inject themselves.
     nemesis: Nemesis,
@@ -104,7 +104,7 @@ pub struct Shared<S> {
 #[derive(Debug, Default)]
 struct LastLeader {
     term: u64,
-    server: Option<NodeId>,
+    server: Option<ServerId>,
 }
 
 /// A server, running or not.
@@ -119,7 +119,7 @@ pub struct ManagedServer {
     /// Directory of the log, if it was moved.
     wal_dir: Option<PathBuf>,
     /// Servers that are named in its flag `--initial-cluster`.
-    knows: Vec<NodeId>,
+    knows: Vec<ServerId>,
     is_initial_voter: bool,
     /// True if the fault `edit-cluster` gave this server wrong initial voters.
     is_edited: bool,
@@ -149,43 +149,43 @@ impl<S: System> Processes<S> {
         self.system.version().is_some()
     }
 
-    fn servers(&self) -> MutexGuard<'_, BTreeMap<NodeId, ManagedServer>> {
+    fn servers(&self) -> MutexGuard<'_, BTreeMap<ServerId, ManagedServer>> {
         self.servers.lock()
     }
 
-    fn server(&self, name: NodeId) -> Result<ManagedServer, Failure> {
+    fn server(&self, name: ServerId) -> Result<ManagedServer, Failure> {
         let known = self.servers().get(&name).cloned();
         known.ok_or_else(|| Failure::internal(format!("{name} was never added")))
     }
 
-    fn update(&self, name: NodeId, change: impl FnOnce(&mut ManagedServer)) {
+    fn update(&self, name: ServerId, change: impl FnOnce(&mut ManagedServer)) {
         self.servers().entry(name).and_modify(change);
     }
 
-    fn process_of(&self, name: NodeId) -> Option<Arc<Incarnation>> {
+    fn process_of(&self, name: ServerId) -> Option<Arc<Incarnation>> {
         self.servers()
             .get(&name)
             .and_then(|server| server.incarnation.clone())
     }
 
     /// Returns the process of a server, unless it has ended.
-    fn running_process_of(&self, name: NodeId) -> Option<Arc<Incarnation>> {
+    fn running_process_of(&self, name: ServerId) -> Option<Arc<Incarnation>> {
         self.process_of(name)
             .filter(|process| process.exit_status().is_none())
     }
 
     /// Returns the first server whose address for other servers satisfies `predicate`.
-    fn find_by_peer(&self, predicate: impl Fn(SocketAddr) -> bool) -> Option<NodeId> {
+    fn find_by_peer(&self, predicate: impl Fn(SocketAddr) -> bool) -> Option<ServerId> {
         let servers = self.servers();
         let (name, _) = servers.iter().find(|(_, server)| predicate(server.peer))?;
         Some(*name)
     }
 
-    fn last_leader(&self) -> Option<NodeId> {
+    fn last_leader(&self) -> Option<ServerId> {
         self.leader.lock().server
     }
 
-    fn connect(&self, name: NodeId) -> Result<ServerHandle, Failure> {
+    fn connect(&self, name: ServerId) -> Result<ServerHandle, Failure> {
         Ok(ServerHandle::new(self.server(name)?.http, ANSWERS_WITHIN))
     }
 
@@ -203,7 +203,11 @@ impl<S: System> Processes<S> {
     }
 
     /// Returns the status of a server, if it answers.
-    async fn observe(&self, name: NodeId, connection: &mut ServerHandle) -> Option<StatusDocument> {
+    async fn observe(
+        &self,
+        name: ServerId,
+        connection: &mut ServerHandle,
+    ) -> Option<StatusDocument> {
         let status = S::status(self, name, connection).await?;
         let mut leader = self.leader.lock();
         if status.role == Role::Leader && status.term >= leader.term {
@@ -216,13 +220,13 @@ impl<S: System> Processes<S> {
     }
 
     /// Returns the log of a server so far.
-    fn log(&self, name: NodeId) -> String {
+    fn log(&self, name: ServerId) -> String {
         let bytes = fs::read(self.dir.join(format!("{name}.log"))).unwrap_or_default();
         String::from_utf8_lossy(&bytes).into_owned()
     }
 
     /// Returns the last line of a server's log. If raftlab's own server has failed, that is its error.
-    fn last_words(&self, name: NodeId) -> String {
+    fn last_words(&self, name: ServerId) -> String {
         let log = self.log(name);
         let Some(last) = log.lines().rfind(|line| !line.trim().is_empty()) else {
             return format!("{name}.log is empty");
@@ -240,7 +244,7 @@ impl<S: System> Processes<S> {
     }
 
     /// Checks that a server that has not answered yet may still do so.
-    fn check_still_starting(&self, name: NodeId, is_late: bool) -> Result<(), Failure> {
+    fn check_still_starting(&self, name: ServerId, is_late: bool) -> Result<(), Failure> {
         if let Some(process) = self.process_of(name)
             && let Some(status) = process.exit_status()
         {
@@ -371,7 +375,7 @@ impl<S: System> Lifecycle for Processes<S> {
         S::ADDS_BEFORE_START
     }
 
-    fn add(&self, server: NodeId, join: JoinMode) -> Result<Option<SocketAddr>, Failure> {
+    fn add(&self, server: ServerId, join: JoinMode) -> Result<Option<SocketAddr>, Failure> {
         let take = || self.ports.lock().take();
         let peer = take()?;
         let http = take()?;
@@ -407,7 +411,7 @@ impl<S: System> Lifecycle for Processes<S> {
         Ok(Some(http))
     }
 
-    fn set_initial_voters(&self, server: NodeId, voters: Vec<NodeId>) {
+    fn set_initial_voters(&self, server: ServerId, voters: Vec<ServerId>) {
         self.update(server, |server| {
             server.is_edited = true;
             if self.is_foreign() {
@@ -426,11 +430,11 @@ impl<S: System> Lifecycle for Processes<S> {
         Ok(())
     }
 
-    fn is_up(&self, server: NodeId) -> bool {
+    fn is_up(&self, server: ServerId) -> bool {
         self.running_process_of(server).is_some()
     }
 
-    fn incarnation(&self, server: NodeId) -> Option<u64> {
+    fn incarnation(&self, server: ServerId) -> Option<u64> {
         // Prefer the number of the server's last journal. It can be lower than the number of its process, because a
         // process may end before it opens a journal.
         let files = entries(&self.dir.join(JOURNALS));
@@ -442,7 +446,7 @@ impl<S: System> Lifecycle for Processes<S> {
         last.or_else(|| Some(self.process_of(server)?.number()))
     }
 
-    fn start(&self, name: NodeId) -> Result<(), Failure> {
+    fn start(&self, name: ServerId) -> Result<(), Failure> {
         let server = self.server(name)?;
         let number = server
             .incarnation
@@ -465,7 +469,7 @@ impl<S: System> Lifecycle for Processes<S> {
         Ok(())
     }
 
-    fn await_start(&self, name: NodeId) -> Pending<'_, Result<(), Failure>> {
+    fn await_start(&self, name: ServerId) -> Pending<'_, Result<(), Failure>> {
         Box::pin(async move {
             let deadline = Instant::now() + STARTS_WITHIN;
             let mut connection = self.connect(name)?;
@@ -491,7 +495,7 @@ impl<S: System> Lifecycle for Processes<S> {
         })
     }
 
-    fn stop(&self, server: NodeId) -> Pending<'_, bool> {
+    fn stop(&self, server: ServerId) -> Pending<'_, bool> {
         Box::pin(async move {
             S::release(self, server).await;
             match self.process_of(server) {
@@ -513,7 +517,7 @@ impl<S: System> FaultInjector for Processes<S> {
 }
 
 impl<S: System> Monitor for Processes<S> {
-    fn status(&self, server: NodeId, timeout: Duration) -> Pending<'_, Option<StatusDocument>> {
+    fn status(&self, server: ServerId, timeout: Duration) -> Pending<'_, Option<StatusDocument>> {
         Box::pin(async move {
             let mut connection = self.connect(server).ok()?;
             let status = self.observe(server, &mut connection);
@@ -521,7 +525,7 @@ impl<S: System> Monitor for Processes<S> {
         })
     }
 
-    fn has_repaired(&self, server: NodeId, repair: LogRepair) -> Pending<'_, bool> {
+    fn has_repaired(&self, server: ServerId, repair: LogRepair) -> Pending<'_, bool> {
         Box::pin(async move {
             self.read_metrics(server).await;
             let name = server.to_string();
@@ -549,7 +553,7 @@ impl<S: System> Monitor for Processes<S> {
         })
     }
 
-    fn read_metrics(&self, server: NodeId) -> Pending<'_, ()> {
+    fn read_metrics(&self, server: ServerId) -> Pending<'_, ()> {
         Box::pin(async move {
             let Ok(mut connection) = self.connect(server) else {
                 return;
@@ -567,7 +571,7 @@ impl<S: System> Monitor for Processes<S> {
         })
     }
 
-    fn process(&self, server: NodeId) -> Pending<'_, Process> {
+    fn process(&self, server: ServerId) -> Pending<'_, Process> {
         Box::pin(async move {
             let Some(process) = self.running_process_of(server) else {
                 return Process::default();
@@ -579,7 +583,7 @@ impl<S: System> Monitor for Processes<S> {
         })
     }
 
-    fn read<'a>(&'a self, server: NodeId, key: &'a str) -> Pending<'a, Option<Option<String>>> {
+    fn read<'a>(&'a self, server: ServerId, key: &'a str) -> Pending<'a, Option<Option<String>>> {
         Box::pin(S::read(self, server, key))
     }
 }

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use raftlab_live::processes::disks::{heal, move_log};
-use raftlab_node::disk::{LOCK, PROFILE};
+use raftlab_replica::disk::{LOCK, PROFILE};
 
 #[test]
 fn a_moved_log_leaves_its_lock_and_disk_faults_behind() {

@@ -1,8 +1,8 @@
 //! Link faults between server processes.
 
-use raftlab_core::NodeId;
-use raftlab_live::processes::node::links::Links;
-use raftlab_node::chaos::{ChaosRequest, Direction, LinkFault};
+use raftlab_core::ServerId;
+use raftlab_live::processes::udp::links::Links;
+use raftlab_replica::chaos::{ChaosRequest, Direction, LinkFault};
 
 const CUT: LinkFault = LinkFault {
     cut: true,
@@ -28,26 +28,26 @@ fn link(peer: &str, direction: Direction, link: LinkFault) -> ChaosRequest {
 #[test]
 fn both_ends_cut_a_link_and_only_the_sender_delays() {
     let mut links = Links::default();
-    let way = (NodeId(1), NodeId(2));
+    let way = (ServerId(1), ServerId(2));
     links.set(way, CUT);
     assert_eq!(
-        links.requests(NodeId(1), [way]),
+        links.requests(ServerId(1), [way]),
         [link("n2", Direction::Out, CUT)]
     );
     assert_eq!(
-        links.requests(NodeId(2), [way]),
+        links.requests(ServerId(2), [way]),
         [link("n1", Direction::In, CUT)]
     );
-    assert_eq!(links.requests(NodeId(3), [way]), []);
+    assert_eq!(links.requests(ServerId(3), [way]), []);
 
     links.set(way, SLOW);
     assert_eq!(
-        links.requests(NodeId(1), [way]),
+        links.requests(ServerId(1), [way]),
         [link("n2", Direction::Out, SLOW)]
     );
     // The receiver no longer cuts the link.
     assert_eq!(
-        links.requests(NodeId(2), [way]),
+        links.requests(ServerId(2), [way]),
         [link("n1", Direction::In, LinkFault::default())]
     );
 }
@@ -55,13 +55,13 @@ fn both_ends_cut_a_link_and_only_the_sender_delays() {
 #[test]
 fn a_restarted_server_gets_the_current_link_faults() {
     let mut links = Links::default();
-    links.set((NodeId(1), NodeId(2)), CUT);
-    links.set((NodeId(3), NodeId(1)), CUT);
-    links.set((NodeId(3), NodeId(1)), LinkFault::default());
+    links.set((ServerId(1), ServerId(2)), CUT);
+    links.set((ServerId(3), ServerId(1)), CUT);
+    links.set((ServerId(3), ServerId(1)), LinkFault::default());
     assert_eq!(
-        links.all_requests(NodeId(1)),
+        links.all_requests(ServerId(1)),
         [link("n2", Direction::Out, CUT)]
     );
     links.heal();
-    assert_eq!(links.all_requests(NodeId(1)), []);
+    assert_eq!(links.all_requests(ServerId(1)), []);
 }

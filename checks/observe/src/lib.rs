@@ -12,7 +12,7 @@ mod systems;
 
 use std::fmt;
 
-use raftlab_node::event::{Event, EventKind};
+use raftlab_replica::event::{Event, EventKind};
 use raftlab_units::format::duration;
 use serde::{Deserialize, Serialize};
 

@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_node::api::{PeerStatus, StatusDocument};
-pub use raftlab_node::role::Role;
+use raftlab_replica::api::{PeerStatus, StatusDocument};
+pub use raftlab_replica::role::Role;
 use serde::{Deserialize, Serialize};
 
 use crate::metrics::{Page, count};

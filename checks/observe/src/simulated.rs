@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use raftlab_node::metrics::Metrics;
-use raftlab_node::traffic::Kind;
+use raftlab_replica::metrics::Metrics;
+use raftlab_replica::traffic::Kind;
 
 use crate::metrics::count;
 use crate::{PeerSample, Sample, System};

@@ -19,11 +19,11 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use raftlab_core::NodeId;
-use raftlab_node::api::{Consistency, StatusDocument};
-use raftlab_node::metrics::Metrics;
-use raftlab_node::node::PendingWork;
+use raftlab_core::ServerId;
 use raftlab_observe::metrics;
+use raftlab_replica::api::{Consistency, StatusDocument};
+use raftlab_replica::metrics::Metrics;
+use raftlab_replica::replica::PendingWork;
 use raftlab_scenario::{Expected, Injection, Load, Procedure, Proposal};
 pub use raftlab_sim::JoinMode;
 use raftlab_units::Failure;
@@ -87,7 +87,7 @@ pub enum Request {
         /// Consistency of a read.
         consistency: Consistency,
         /// The only server that receives the request; by default the client looks for the leader.
-        to: Option<NodeId>,
+        to: Option<ServerId>,
     },
     /// A download of the whole store.
     Backup,
@@ -140,11 +140,11 @@ pub trait Lifecycle {
     /// # Errors
     ///
     /// If there is no address for it.
-    fn add(&self, server: NodeId, join: JoinMode) -> Result<Option<SocketAddr>, Failure>;
+    fn add(&self, server: ServerId, join: JoinMode) -> Result<Option<SocketAddr>, Failure>;
 
     /// Changes the initial voters of a server, from its next start on. Only the fault `edit-cluster` needs this: it
     /// simulates an operator's mistake.
-    fn set_initial_voters(&self, server: NodeId, voters: Vec<NodeId>);
+    fn set_initial_voters(&self, server: ServerId, voters: Vec<ServerId>);
 
     /// Sets the additional flags of all servers that start from now on.
     ///
@@ -154,18 +154,18 @@ pub trait Lifecycle {
     fn set_flags(&self, flags: &[String]) -> Result<(), Failure>;
 
     /// Returns whether a server's process is running.
-    fn is_up(&self, server: NodeId) -> bool;
+    fn is_up(&self, server: ServerId) -> bool;
 
     /// Returns how often a server was started, which is the number of its latest incarnation. `None` or 0 if it never
     /// was.
-    fn incarnation(&self, server: NodeId) -> Option<u64>;
+    fn incarnation(&self, server: ServerId) -> Option<u64>;
 
     /// Starts a stopped server, without waiting until it answers.
     ///
     /// # Errors
     ///
     /// If the process does not start.
-    fn start(&self, server: NodeId) -> Result<(), Failure>;
+    fn start(&self, server: ServerId) -> Result<(), Failure>;
 
     /// Waits until a started server answers. If it needs a majority for that, as etcd does, this may return earlier.
     /// Afterwards, the faults that its links and its clock had before a restart are in force again.
@@ -173,10 +173,10 @@ pub trait Lifecycle {
     /// # Errors
     ///
     /// If the process ends, or does not answer in time.
-    fn await_start(&self, server: NodeId) -> Pending<'_, Result<(), Failure>>;
+    fn await_start(&self, server: ServerId) -> Pending<'_, Result<(), Failure>>;
 
     /// Stops a server. Returns whether it stopped in an orderly way; if not, it was killed.
-    fn stop(&self, server: NodeId) -> Pending<'_, bool>;
+    fn stop(&self, server: ServerId) -> Pending<'_, bool>;
 }
 
 /// Injects and repairs faults.
@@ -203,11 +203,11 @@ pub trait FaultInjector {
 /// Looks at servers without changing them.
 pub trait Monitor {
     /// Returns the status of a server, if it answers in time.
-    fn status(&self, server: NodeId, timeout: Duration) -> Pending<'_, Option<StatusDocument>>;
+    fn status(&self, server: ServerId, timeout: Duration) -> Pending<'_, Option<StatusDocument>>;
 
     /// Returns the unfinished work of a server with this status, without the kinds of which it has none. A real server
     /// shows only its waiting clients and the indexes of its log.
-    fn pending_work(&self, _: NodeId, status: &StatusDocument) -> Vec<PendingWork> {
+    fn pending_work(&self, _: ServerId, status: &StatusDocument) -> Vec<PendingWork> {
         let all = [
             ("waiting clients", status.waiting),
             (
@@ -219,23 +219,23 @@ pub trait Monitor {
     }
 
     /// Returns whether a server has repaired its log in this way since its start.
-    fn has_repaired(&self, server: NodeId, repair: LogRepair) -> Pending<'_, bool>;
+    fn has_repaired(&self, server: ServerId, repair: LogRepair) -> Pending<'_, bool>;
 
     /// Records the current metrics of a server, if it answers.
-    fn read_metrics(&self, server: NodeId) -> Pending<'_, ()>;
+    fn read_metrics(&self, server: ServerId) -> Pending<'_, ()>;
 
     /// Returns details of a server's process.
-    fn process(&self, _: NodeId) -> Pending<'_, Process> {
+    fn process(&self, _: ServerId) -> Pending<'_, Process> {
         ready(Process::default())
     }
 
     /// Returns the value of a key in one server's state machine. The outer `None` means that the server does not
     /// answer, the inner one that the key does not exist.
-    fn read<'a>(&'a self, server: NodeId, key: &'a str) -> Pending<'a, Option<Option<String>>>;
+    fn read<'a>(&'a self, server: ServerId, key: &'a str) -> Pending<'a, Option<Option<String>>>;
 
     /// Returns the work of a server so far. `None` for real servers: their counters also include the messages of reads that
     /// are still in progress.
-    fn work(&self, _: NodeId) -> Option<Work> {
+    fn work(&self, _: ServerId) -> Option<Work> {
         None
     }
 

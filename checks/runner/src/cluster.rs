@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
-use raftlab_core::NodeId;
+use raftlab_core::ServerId;
 use raftlab_scenario::{Fault, Target};
 use raftlab_sim::JoinMode;
 use raftlab_units::{Failure, exit};
@@ -49,7 +49,7 @@ impl Cluster {
     ///
     /// If there is no free address for a server.
     pub fn new(run: Arc<Recording>, backend: Box<dyn Backend>) -> Result<Cluster, Failure> {
-        let initial_voters: Vec<_> = (1..=run.setup.initial_voters).map(NodeId).collect();
+        let initial_voters: Vec<_> = (1..=run.setup.initial_voters).map(ServerId).collect();
         let cluster = Cluster {
             flags: Mutex::new(run.setup.flags.clone()),
             backend,
@@ -61,7 +61,7 @@ impl Cluster {
         Ok(cluster)
     }
 
-    fn register(&self, server: NodeId, join: JoinMode) -> Result<(), Failure> {
+    fn register(&self, server: ServerId, join: JoinMode) -> Result<(), Failure> {
         let address = self.backend.add(server, join)?;
         self.run.add(Fact::Server(server, address));
         Ok(())
@@ -72,7 +72,7 @@ impl Cluster {
     /// # Errors
     ///
     /// If a server does not start, or there is no leader in time.
-    pub async fn bootstrap(&self) -> Result<NodeId, Failure> {
+    pub async fn bootstrap(&self) -> Result<ServerId, Failure> {
         for server in self.run.servers() {
             self.begin(server)?;
         }
@@ -87,7 +87,7 @@ impl Cluster {
     /// # Errors
     ///
     /// If the name was used before, or there is no free address.
-    pub fn add(&self, name: NodeId) -> Result<(), Failure> {
+    pub fn add(&self, name: ServerId) -> Result<(), Failure> {
         if self.is_known(name) {
             let next = self.run.next_name();
             let message = format!(
@@ -99,13 +99,13 @@ impl Cluster {
     }
 
     /// Returns whether a server is or was in the cluster.
-    pub(crate) fn is_known(&self, name: NodeId) -> bool {
+    pub(crate) fn is_known(&self, name: ServerId) -> bool {
         self.run.record().servers.contains_key(&name)
     }
 
     /// Gives a server wrong initial voters at its next start, instead of changing the membership through the log: an
     /// operator's mistake. Registers unknown servers, but starts none.
-    fn edit(&self, name: NodeId, initial_voters: &[NodeId]) -> Result<(), Failure> {
+    fn edit(&self, name: ServerId, initial_voters: &[ServerId]) -> Result<(), Failure> {
         for server in initial_voters.iter().chain([&name]) {
             if !self.is_known(*server) {
                 self.register(*server, JoinMode::Joining)?;
@@ -117,7 +117,7 @@ impl Cluster {
     }
 
     /// Returns the servers that are running.
-    pub fn running(&self) -> BTreeSet<NodeId> {
+    pub fn running(&self) -> BTreeSet<ServerId> {
         self.run
             .servers()
             .into_iter()
@@ -133,7 +133,7 @@ impl Cluster {
     /// Returns the status of all running servers. Those that have not answered in time count as silent.
     pub async fn look_within(&self, timeout: Duration) -> View {
         let running = self.running();
-        let ask = |server: &NodeId| self.backend.status(*server, timeout);
+        let ask = |server: &ServerId| self.backend.status(*server, timeout);
         let statuses = join_all(running.iter().map(ask)).await;
         View(running.into_iter().zip(statuses).collect())
     }
@@ -143,7 +143,7 @@ impl Cluster {
     /// # Errors
     ///
     /// If there is none in time.
-    pub async fn await_leader(&self, within: Duration) -> Result<NodeId, Failure> {
+    pub async fn await_leader(&self, within: Duration) -> Result<ServerId, Failure> {
         let began = self.run.now();
         loop {
             if let Some(leader) = self.look().await.leader() {
@@ -168,7 +168,7 @@ impl Cluster {
     /// # Errors
     ///
     /// If the server is already running, or does not start.
-    pub fn begin(&self, name: NodeId) -> Result<(), Failure> {
+    pub fn begin(&self, name: ServerId) -> Result<(), Failure> {
         self.run.server(name)?;
         if self.run.is_ending() {
             return Err(Failure::data(
@@ -185,7 +185,7 @@ impl Cluster {
 
     /// Records that a server did not start. The run may continue despite the error, after `try` or when a person
     /// controls it, so the verdict has to find the failure in the record.
-    fn add_failed_start(&self, name: NodeId, failure: &Failure) {
+    fn add_failed_start(&self, name: ServerId, failure: &Failure) {
         self.run.add_failure(
             self.run.now(),
             name,
@@ -200,7 +200,7 @@ impl Cluster {
     /// # Errors
     ///
     /// If its process ends, or does not answer in time.
-    pub async fn await_start(&self, name: NodeId) -> Result<(), Failure> {
+    pub async fn await_start(&self, name: ServerId) -> Result<(), Failure> {
         self.backend
             .await_start(name)
             .await
@@ -212,7 +212,7 @@ impl Cluster {
     /// # Errors
     ///
     /// If the server is already running, or does not start.
-    pub async fn start(&self, name: NodeId, kind: ChangeKind) -> Result<(), Failure> {
+    pub async fn start(&self, name: ServerId, kind: ChangeKind) -> Result<(), Failure> {
         let at_us = self.run.now();
         self.begin(name)?;
         self.run.add_change(at_us, name, kind);
@@ -224,7 +224,7 @@ impl Cluster {
     /// # Errors
     ///
     /// If the server is not running.
-    pub async fn stop(&self, name: NodeId) -> Result<(), Failure> {
+    pub async fn stop(&self, name: ServerId) -> Result<(), Failure> {
         self.require_running(name)?;
         let at_us = self.run.now();
         let is_orderly = self.end(name).await;
@@ -237,7 +237,7 @@ impl Cluster {
     }
 
     /// Stops a server, and records if it had to be killed. Returns whether it stopped in an orderly way.
-    async fn end(&self, name: NodeId) -> bool {
+    async fn end(&self, name: ServerId) -> bool {
         // Read the metrics a last time: they are lost when the process ends.
         self.backend.read_metrics(name).await;
 
@@ -291,7 +291,7 @@ impl Cluster {
     }
 
     /// Returns an error if a server is not running.
-    fn require_running(&self, name: NodeId) -> Result<(), Failure> {
+    fn require_running(&self, name: ServerId) -> Result<(), Failure> {
         self.run.server(name)?;
         if !self.backend.is_up(name) {
             let message = format!("{name} is not running: `start {name}` first");

@@ -11,10 +11,10 @@ pub mod measured;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-use raftlab_core::NodeId;
-use raftlab_node::api::Consistency;
-use raftlab_node::chaos::FaultCount;
+use raftlab_core::ServerId;
 use raftlab_observe::{EventLine, Monitoring, Sample, Second, Span, seconds};
+use raftlab_replica::api::Consistency;
+use raftlab_replica::chaos::FaultCount;
 use raftlab_scenario::{Command, Expect, Measure, Operate, Scenario};
 use raftlab_units::Failure;
 use raftlab_workload::operation::Operation;
@@ -105,7 +105,7 @@ pub enum Fact {
     /// The run starts. This is the first fact of every record.
     Start(Box<Setup>),
     /// A server was added to the run, with its address for clients. Simulated servers have none.
-    Server(NodeId, Option<SocketAddr>),
+    Server(ServerId, Option<SocketAddr>),
     /// The step with this index in the scenario begins.
     Step(usize),
     /// The expectation of the current step was decided.
@@ -182,7 +182,7 @@ pub struct Record {
     /// All entries but the start, samples and operations, in the order in which they were recorded.
     pub log: Vec<Entry>,
     /// All servers that were ever part of the run, with their addresses for clients.
-    pub servers: BTreeMap<NodeId, Option<SocketAddr>>,
+    pub servers: BTreeMap<ServerId, Option<SocketAddr>>,
     /// Time of each step of the scenario that is done, in order.
     pub steps: Vec<Span>,
     /// Results of the expectations, in order.

@@ -8,9 +8,9 @@ use std::fmt;
 use std::time::Duration;
 
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
-use raftlab_core::NodeId;
-use raftlab_node::api::StatusDocument;
+use raftlab_core::ServerId;
 use raftlab_observe::Sample;
+use raftlab_replica::api::StatusDocument;
 use raftlab_units::Failure;
 use raftlab_units::suggest::unknown;
 
@@ -41,7 +41,7 @@ struct State {
     record: Record,
     listener: Listener,
     /// Servers that belong to the cluster now, running or not.
-    servers: BTreeSet<NodeId>,
+    servers: BTreeSet<ServerId>,
     is_ending: bool,
     fault_counts: FaultCounts,
     pages: BTreeMap<String, String>,
@@ -121,19 +121,19 @@ impl Recording {
     }
 
     /// Notes that a server has left the cluster.
-    pub fn remove_server(&self, name: NodeId) {
+    pub fn remove_server(&self, name: ServerId) {
         self.state.lock().servers.remove(&name);
     }
 
     /// Returns the servers that belong to the cluster now, running or not.
-    pub fn servers(&self) -> BTreeSet<NodeId> {
+    pub fn servers(&self) -> BTreeSet<ServerId> {
         self.state.lock().servers.clone()
     }
 
     /// Returns the next unused name.
-    pub fn next_name(&self) -> NodeId {
+    pub fn next_name(&self) -> ServerId {
         let highest = self.record().servers.keys().last().copied();
-        NodeId(highest.map_or(1, |highest| highest.0 + 1))
+        ServerId(highest.map_or(1, |highest| highest.0 + 1))
     }
 
     /// Returns the server if it belongs to the cluster.
@@ -141,7 +141,7 @@ impl Recording {
     /// # Errors
     ///
     /// If it does not. The message suggests similar names.
-    pub fn server(&self, name: NodeId) -> Result<NodeId, Failure> {
+    pub fn server(&self, name: ServerId) -> Result<ServerId, Failure> {
         let servers = self.servers();
         if servers.contains(&name) {
             return Ok(name);
@@ -156,7 +156,7 @@ impl Recording {
     }
 
     /// Records a change of one server that began at this time, in microseconds.
-    pub fn add_change(&self, at_us: u64, server: NodeId, kind: ChangeKind) {
+    pub fn add_change(&self, at_us: u64, server: ServerId, kind: ChangeKind) {
         self.add(Fact::Change(Change::new(at_us, server, kind)));
     }
 
@@ -164,7 +164,7 @@ impl Recording {
     pub fn add_failure(
         &self,
         at_us: u64,
-        server: NodeId,
+        server: ServerId,
         failure: ServerFailure,
         text: String,
         crashed: Option<u64>,
@@ -182,7 +182,7 @@ impl Recording {
 
     /// Records the status and the metrics of a server, or that it did not answer. The metrics are empty if only the
     /// status was read.
-    pub fn add_sample(&self, server: NodeId, answer: Option<(StatusDocument, String)>) {
+    pub fn add_sample(&self, server: ServerId, answer: Option<(StatusDocument, String)>) {
         let name = server.to_string();
         let at_us = self.now();
         let sample = match answer {

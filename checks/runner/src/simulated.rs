@@ -20,14 +20,14 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use parking_lot::{Mutex, MutexGuard};
-use raftlab_core::{Change, NodeId, Span};
+use raftlab_core::{Change, ServerId, Span};
 use raftlab_judge::journals::Recorder;
 use raftlab_model::{catch_panic, panic_message};
-use raftlab_node::api::{Consistency, StatusDocument};
+use raftlab_replica::api::{Consistency, StatusDocument};
 use raftlab_workload::load::STOP_TIMEOUT;
 use raftlab_workload::operation::Outcome;
 
-use raftlab_node::node::{Observer, PendingWork};
+use raftlab_replica::replica::{Observer, PendingWork};
 
 use raftlab_scenario::{Injection, Load, Proposal, Scenario};
 pub use raftlab_sim::server::CLUSTER;
@@ -79,14 +79,14 @@ struct Inputs(Option<Recorder>);
 impl SimulationObserver for Inputs {
     fn server_started(
         &mut self,
-        server: NodeId,
+        server: ServerId,
         _: u64,
         real: &Arc<AtomicU64>,
     ) -> Option<Box<dyn Observer>> {
         Some(self.0.as_ref()?.start(server, real))
     }
 
-    fn server_ended(&mut self, _: NodeId, _: u64, _: bool) {}
+    fn server_ended(&mut self, _: ServerId, _: u64, _: bool) {}
 }
 
 /// Plays the scenario of a run in the simulator, from its first line to its end.
@@ -246,7 +246,7 @@ impl Simulated {
         self.inner.lock()
     }
 
-    fn status_of(&self, server: NodeId) -> Option<StatusDocument> {
+    fn status_of(&self, server: ServerId) -> Option<StatusDocument> {
         let inner = self.inner();
         let metrics = inner
             .simulation
@@ -259,12 +259,12 @@ impl Simulated {
 impl KnownDifferences for Simulated {}
 
 impl Lifecycle for Simulated {
-    fn add(&self, server: NodeId, join: JoinMode) -> Result<Option<SocketAddr>, Failure> {
+    fn add(&self, server: ServerId, join: JoinMode) -> Result<Option<SocketAddr>, Failure> {
         self.inner().simulation.add(server, join);
         Ok(None)
     }
 
-    fn set_initial_voters(&self, server: NodeId, voters: Vec<NodeId>) {
+    fn set_initial_voters(&self, server: ServerId, voters: Vec<ServerId>) {
         self.inner()
             .simulation
             .set_join_mode(server, JoinMode::InitialVoters(voters));
@@ -283,32 +283,32 @@ impl Lifecycle for Simulated {
         Ok(())
     }
 
-    fn is_up(&self, server: NodeId) -> bool {
+    fn is_up(&self, server: ServerId) -> bool {
         self.inner()
             .simulation
             .server(server)
             .is_some_and(SimulatedServer::is_up)
     }
 
-    fn incarnation(&self, server: NodeId) -> Option<u64> {
+    fn incarnation(&self, server: ServerId) -> Option<u64> {
         self.inner()
             .simulation
             .server(server)
             .map(|server| server.incarnations)
     }
 
-    fn start(&self, server: NodeId) -> Result<(), Failure> {
+    fn start(&self, server: ServerId) -> Result<(), Failure> {
         self.inner()
             .simulation
             .start(server)
             .map_err(|error| Failure::data(format!("{server} did not start: {error}")))
     }
 
-    fn await_start(&self, _: NodeId) -> Pending<'_, Result<(), Failure>> {
+    fn await_start(&self, _: ServerId) -> Pending<'_, Result<(), Failure>> {
         ready(Ok(()))
     }
 
-    fn stop(&self, server: NodeId) -> Pending<'_, bool> {
+    fn stop(&self, server: ServerId) -> Pending<'_, bool> {
         ready(self.inner().simulation.stop(server))
     }
 }
@@ -329,11 +329,11 @@ impl FaultInjector for Simulated {
 }
 
 impl Monitor for Simulated {
-    fn status(&self, server: NodeId, _: Duration) -> Pending<'_, Option<StatusDocument>> {
+    fn status(&self, server: ServerId, _: Duration) -> Pending<'_, Option<StatusDocument>> {
         ready(self.status_of(server))
     }
 
-    fn pending_work(&self, server: NodeId, _: &StatusDocument) -> Vec<PendingWork> {
+    fn pending_work(&self, server: ServerId, _: &StatusDocument) -> Vec<PendingWork> {
         self.inner()
             .simulation
             .server(server)
@@ -341,32 +341,32 @@ impl Monitor for Simulated {
             .unwrap_or_default()
     }
 
-    fn has_repaired(&self, server: NodeId, repair: LogRepair) -> Pending<'_, bool> {
+    fn has_repaired(&self, server: ServerId, repair: LogRepair) -> Pending<'_, bool> {
         let mut inner = self.inner();
         inner.read_metrics(&self.run, server);
         let metrics = inner.last_metrics.get(&server);
         ready(metrics.is_some_and(|metrics| repair.is_counted_by(metrics)))
     }
 
-    fn read_metrics(&self, server: NodeId) -> Pending<'_, ()> {
+    fn read_metrics(&self, server: ServerId) -> Pending<'_, ()> {
         self.inner().read_metrics(&self.run, server);
         ready(())
     }
 
-    fn read<'a>(&'a self, server: NodeId, key: &'a str) -> Pending<'a, Option<Option<String>>> {
+    fn read<'a>(&'a self, server: ServerId, key: &'a str) -> Pending<'a, Option<Option<String>>> {
         let inner = self.inner();
-        let node = inner
+        let replica = inner
             .simulation
             .server(server)
-            .and_then(SimulatedServer::node);
-        let value = |node: &raftlab_node::node::Node| {
-            let pair = node.store().get(key.as_bytes());
+            .and_then(SimulatedServer::replica);
+        let value = |replica: &raftlab_replica::replica::Replica| {
+            let pair = replica.store().get(key.as_bytes());
             pair.map(|pair| String::from_utf8_lossy(&pair.value.0).into_owned())
         };
-        ready(node.map(value))
+        ready(replica.map(value))
     }
 
-    fn work(&self, server: NodeId) -> Option<Work> {
+    fn work(&self, server: ServerId) -> Option<Work> {
         let inner = self.inner();
         let server = inner.simulation.server(server)?;
         let sent = server.traffic.sent_by_kind();
@@ -391,8 +391,8 @@ impl Workload for Simulated {
         let simulation = &mut inner.simulation;
         let number = self.run.begin_request(name, &request);
 
-        // A real server refuses a lease read before its node sees it, if leases are disabled. The simulation has only
-        // the node, so the refusal happens here.
+        // A real server refuses a lease read before its replica sees it, if leases are disabled. The simulation has only
+        // the replica, so the refusal happens here.
         let is_lease_read = matches!(
             request,
             Request::Operation {

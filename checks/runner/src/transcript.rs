@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use raftlab_core::NodeId;
-use raftlab_node::event::{Event, EventKind};
+use raftlab_core::ServerId;
+use raftlab_replica::event::{Event, EventKind};
 use raftlab_scenario::{Command, Expected, ExpectedOutcome};
 
 use crate::record::{Checked, Entry, Fact, Record};
@@ -85,7 +85,7 @@ impl Narrator {
             Fact::Start(setup) => {
                 self.start_us = entry.at_us;
                 self.commands = setup.commands().cloned().collect();
-                let members = Members::initial((1..=setup.initial_voters).map(NodeId));
+                let members = Members::initial((1..=setup.initial_voters).map(ServerId));
                 ("all", self.configuration("all", members)?)
             }
             Fact::Step(step) if *step > 0 => ("", format!("» {}", self.commands.get(*step)?)),

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use raftlab_judge::journals::brief;
-use raftlab_node::api::{Consistency, KvRequest, MemberRequest};
-use raftlab_node::node::NodeLimits;
-use raftlab_node::protocol::FLAGS;
+use raftlab_replica::api::{Consistency, KvRequest, MemberRequest};
+use raftlab_replica::protocol::FLAGS;
+use raftlab_replica::replica::ReplicaLimits;
 use raftlab_runner::record::{Fact, Samples, ServerFailure};
 use raftlab_runner::report::Check;
 use raftlab_runner::simulated::spec;
@@ -18,7 +18,7 @@ use strum::VariantNames;
 
 use crate::{START, judge, run};
 
-/// Handlers that only show what the server has published, or inject faults. They send no request to its node.
+/// Handlers that only show what the server has published, or inject faults. They send no request to its replica.
 const VIEWS: [&str; 8] = [
     "members::list",
     "views::faults",
@@ -134,11 +134,11 @@ fn random_runs_vary_every_setting_of_the_protocol() {
 
 /// Returns every limit of a simulated server. The patterns name all fields, so a new limit does not compile without a row.
 fn limits(spec: &Spec) -> [(&'static str, u64); 11] {
-    let NodeLimits {
+    let ReplicaLimits {
         wait,
         uncommitted,
         applied_at_once,
-    } = spec.node_limits;
+    } = spec.replica_limits;
     let raftlab_core::Limits {
         message_entries,
         message_bytes,

@@ -1,6 +1,6 @@
 //! What the verdict of a scenario excuses: each excuse with its fault, and without it.
 
-use raftlab_core::NodeId;
+use raftlab_core::ServerId;
 use raftlab_judge::journals::{self, FindingKind, ReplayFinding};
 use raftlab_runner::record::Change;
 use raftlab_runner::report::{Check, Replay, replay};
@@ -106,7 +106,7 @@ fn only_an_edited_server_may_have_other_initial_voters() {
     };
     assert_ne!(journals(&run), Some(Verdict::Error));
     let is_edit = |change: &&mut Change| matches!(change.fault(), Some(Fault::EditCluster { .. }));
-    run.record.changes.iter_mut().find(is_edit).unwrap().server = Some(NodeId(2));
+    run.record.changes.iter_mut().find(is_edit).unwrap().server = Some(ServerId(2));
     assert_eq!(journals(&run), Some(Verdict::Error));
 }
 

@@ -1,10 +1,10 @@
 //! Counts of fired faults.
 
-use raftlab_core::NodeId;
-use raftlab_node::chaos::FaultCount;
+use raftlab_core::ServerId;
+use raftlab_replica::chaos::FaultCount;
 use raftlab_runner::recording::FaultCounts;
 
-const N1: NodeId = NodeId(1);
+const N1: ServerId = ServerId(1);
 
 fn link_cut(fired: u64) -> [FaultCount; 1] {
     [FaultCount {
@@ -30,8 +30,8 @@ fn incarnations_are_added_up_and_late_reports_are_ignored() {
 fn one_random_fault_of_each_kind_must_fire() {
     let mut fault_counts = FaultCounts::default();
     fault_counts.expect_kind("link_cut", &[N1]);
-    fault_counts.update(NodeId(2), 1, &link_cut(5));
-    fault_counts.expect_kind("link_cut", &[N1, NodeId(2)]);
+    fault_counts.update(ServerId(2), 1, &link_cut(5));
+    fault_counts.expect_kind("link_cut", &[N1, ServerId(2)]);
     let fired = |fault_counts: &FaultCounts| {
         fault_counts
             .declared()
@@ -40,7 +40,7 @@ fn one_random_fault_of_each_kind_must_fire() {
             .collect::<Vec<_>>()
     };
     assert_eq!(fired(&fault_counts), [0]);
-    fault_counts.update(NodeId(2), 1, &link_cut(6));
+    fault_counts.update(ServerId(2), 1, &link_cut(6));
     assert_eq!(fired(&fault_counts), [1]);
 }
 
@@ -48,13 +48,13 @@ fn one_random_fault_of_each_kind_must_fire() {
 fn only_faults_that_fired_after_the_injection_count() {
     let mut fault_counts = FaultCounts::default();
     fault_counts.update(N1, 1, &link_cut(3));
-    fault_counts.expect("isolate n1", vec![N1, NodeId(2)], "link_cut");
+    fault_counts.expect("isolate n1", vec![N1, ServerId(2)], "link_cut");
     let count = |fault: &str, fired| FaultCount {
         fault: fault.into(),
         fired,
     };
     assert_eq!(fault_counts.declared(), [count("isolate n1 (link_cut)", 0)]);
-    fault_counts.update(NodeId(2), 1, &link_cut(1));
+    fault_counts.update(ServerId(2), 1, &link_cut(1));
     fault_counts.expect("kill n1", vec![N1], "kill");
     fault_counts.count(N1, "kill");
     assert_eq!(

@@ -1,9 +1,9 @@
 //! Reports of runs on other systems, which come from the logs on their disks and a few samples.
 
-use raftlab_node::event::EventKind;
-use raftlab_node::role::Role;
 use raftlab_observe::PeerSample;
 use raftlab_observe::Sample;
+use raftlab_replica::event::EventKind;
+use raftlab_replica::role::Role;
 use raftlab_runner::record::disk_log::DiskWrite;
 use raftlab_runner::report::Check;
 use raftlab_runner::{Journals, Report, Verdict};

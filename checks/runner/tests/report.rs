@@ -1,8 +1,8 @@
 //! The figures and the page of a report.
 
-use raftlab_node::role::{Role, RoleReason};
 use raftlab_observe::Sample;
 use raftlab_observe::roles::{RoleInterval, State, Timeline};
+use raftlab_replica::role::{Role, RoleReason};
 use raftlab_runner::record::{Entry, Fact, ServerFailure};
 use raftlab_runner::report::failovers::Failover;
 use raftlab_runner::transcript::transcript;

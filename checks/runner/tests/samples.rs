@@ -1,8 +1,8 @@
 //! Samples of simulated servers, which are made from values, are the same as those of real ones, which are made from text.
 
-use raftlab_core::{NodeId, Time};
-use raftlab_node::metrics::page;
+use raftlab_core::{ServerId, Time};
 use raftlab_observe::Sample;
+use raftlab_replica::metrics::page;
 use raftlab_runner::simulated::spec;
 use raftlab_sim::{JoinMode, NoObserver, Simulation};
 
@@ -12,7 +12,7 @@ fn a_sample_from_values_equals_the_one_from_their_page() {
     let mut simulation =
         Simulation::new(1, settings.spec, settings.durations, Box::new(NoObserver));
     // In alphabetical order, n10 comes before n2.
-    let ids = [1, 2, 10].map(NodeId);
+    let ids = [1, 2, 10].map(ServerId);
     for id in ids {
         simulation.add(id, JoinMode::InitialVoters(ids.to_vec()));
         simulation.start(id).unwrap();

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_core::{Membership, NodeId, Voters};
+use raftlab_core::{Membership, ServerId, Voters};
 use raftlab_judge::history::HistoryReport;
-use raftlab_node::chaos::FaultCount;
-use raftlab_node::event::{Event, EventKind};
-use raftlab_node::role::{Role, RoleReason};
 use raftlab_observe::{EventLine, Sample, Second};
+use raftlab_replica::chaos::FaultCount;
+use raftlab_replica::event::{Event, EventKind};
+use raftlab_replica::role::{Role, RoleReason};
 use raftlab_runner::record::{Change, ChangeKind, Entry, Fact, ServerFailure};
 use raftlab_runner::report::{Check, Replay};
 use raftlab_runner::{Record, Report, Setup, Verdict};
@@ -37,7 +37,7 @@ impl Scene {
         );
         record
             .servers
-            .extend((1..=servers).map(|server| (NodeId(server), None)));
+            .extend((1..=servers).map(|server| (ServerId(server), None)));
         Scene {
             record,
             seconds,
@@ -84,7 +84,7 @@ impl Scene {
     pub fn change(&mut self, at_ms: u64, server: u64, kind: ChangeKind) {
         self.add(
             at_ms,
-            Fact::Change(Change::new(us(at_ms), NodeId(server), kind)),
+            Fact::Change(Change::new(us(at_ms), ServerId(server), kind)),
         );
     }
 
@@ -127,8 +127,8 @@ impl Scene {
 
     /// Lets a server report a configuration of the voters n1 to n3, and these learners.
     pub fn members(&mut self, at_ms: u64, server: u64, term: u64, learners: &[u64], since: u64) {
-        let members = Membership::of(Voters::new((1..=3).map(NodeId)))
-            .with_learners(learners.iter().copied().map(NodeId));
+        let members = Membership::of(Voters::new((1..=3).map(ServerId)))
+            .with_learners(learners.iter().copied().map(ServerId));
         self.event(
             at_ms,
             server,

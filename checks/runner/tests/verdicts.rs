@@ -1,9 +1,9 @@
 //! Verdicts: a run that passes, and each reason why a run can fail.
 
 use raftlab_judge::history::HistoryReport;
-use raftlab_node::event::EventKind;
-use raftlab_node::role::Role;
 use raftlab_observe::Sample;
+use raftlab_replica::event::EventKind;
+use raftlab_replica::role::Role;
 use raftlab_runner::record::{ChangeKind, ServerFailure};
 use raftlab_runner::report::Check;
 use raftlab_runner::{Record, Report, Verdict};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raftlab_core::NodeId;
+use raftlab_core::ServerId;
 use raftlab_runner::cluster::view::View;
 
 /// Returns a view with leader n1 in term 3, which last heard n2 and n3 these milliseconds ago.
@@ -25,20 +25,20 @@ fn view(terms: [u64; 3], heard_ms_ago: [u64; 2]) -> View {
             "members": {"quorum": 2, "tolerates": 1, "members": members}, "waiting": 0, "keys": 0,
             "read_mode": "index", "fsync_p50_us": 0, "fsync_p99_us": 0, "peers": peers,
         }));
-        (NodeId(number), Some(status.expect("a status")))
+        (ServerId(number), Some(status.expect("a status")))
     };
     View((1..).zip(terms).map(status).collect())
 }
 
 #[test]
 fn a_leader_needs_a_majority_of_followers() {
-    assert_eq!(view([3, 3, 3], [9, 9]).leader(), Some(NodeId(1)));
-    assert_eq!(view([3, 3, 4], [9, 9]).leader(), Some(NodeId(1)));
+    assert_eq!(view([3, 3, 3], [9, 9]).leader(), Some(ServerId(1)));
+    assert_eq!(view([3, 3, 4], [9, 9]).leader(), Some(ServerId(1)));
     assert_eq!(view([3, 4, 4], [9, 9]).leader(), None);
     let mut silent = view([3, 3, 3], [9, 9]);
-    silent.0.insert(NodeId(2), None);
-    assert_eq!(silent.leader(), Some(NodeId(1)));
-    silent.0.insert(NodeId(3), None);
+    silent.0.insert(ServerId(2), None);
+    assert_eq!(silent.leader(), Some(ServerId(1)));
+    silent.0.insert(ServerId(3), None);
     assert_eq!(silent.leader(), None);
 }
 
@@ -47,7 +47,7 @@ fn servers_that_do_not_answer_may_have_a_leader() {
     let silent = |terms, servers: &[u64]| {
         let mut view = view(terms, [9, 9]);
         view.0
-            .extend(servers.iter().map(|server| (NodeId(*server), None)));
+            .extend(servers.iter().map(|server| (ServerId(*server), None)));
         view.may_have_leader()
     };
     for servers in [&[1][..], &[2, 3], &[1, 2, 3]] {

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use raftlab_core::NodeId;
-use raftlab_node::protocol::FLAGS;
+use raftlab_core::ServerId;
+use raftlab_replica::protocol::FLAGS;
 use raftlab_units::suggest::{similar, unknown};
 
 use crate::{Command, Fault, Member, Mistake, Procedure, Proposal, Statement, Target};
@@ -144,9 +144,9 @@ pub fn servers(statements: &[Statement]) -> Mistakes {
 #[derive(Default)]
 struct Roster {
     /// Servers of the cluster.
-    present: BTreeSet<NodeId>,
+    present: BTreeSet<ServerId>,
     /// All servers so far.
-    ever: BTreeSet<NodeId>,
+    ever: BTreeSet<ServerId>,
 }
 
 impl Roster {
@@ -173,7 +173,7 @@ impl Roster {
         match command {
             Command::Up { servers, .. } => {
                 for number in 1..=*servers {
-                    self.add(NodeId(number));
+                    self.add(ServerId(number));
                 }
             }
             // A proposal may name a removed server, to show that the leader refuses it.
@@ -230,13 +230,13 @@ impl Roster {
         Ok(())
     }
 
-    fn add(&mut self, server: NodeId) {
+    fn add(&mut self, server: ServerId) {
         self.present.insert(server);
         self.ever.insert(server);
     }
 
     /// Adds a server, and fails if its name was used before.
-    fn add_new(&mut self, server: NodeId) -> Result<(), String> {
+    fn add_new(&mut self, server: ServerId) -> Result<(), String> {
         let was_used = self.ever.contains(&server);
         self.add(server);
         if was_used {
@@ -248,17 +248,17 @@ impl Roster {
         Ok(())
     }
 
-    fn has_left(&self, server: NodeId) -> bool {
+    fn has_left(&self, server: ServerId) -> bool {
         self.ever.contains(&server) && !self.present.contains(&server)
     }
 
-    fn require_present(&self, server: NodeId) -> Result<(), String> {
+    fn require_present(&self, server: ServerId) -> Result<(), String> {
         require(server, "server of this cluster", &self.present)
     }
 }
 
 /// Fails unless `server` is one of `servers`. The message calls those `what`, and suggests similar names.
-fn require(server: NodeId, what: &str, servers: &BTreeSet<NodeId>) -> Result<(), String> {
+fn require(server: ServerId, what: &str, servers: &BTreeSet<ServerId>) -> Result<(), String> {
     if servers.contains(&server) {
         return Ok(());
     }
@@ -268,12 +268,12 @@ fn require(server: NodeId, what: &str, servers: &BTreeSet<NodeId>) -> Result<(),
 }
 
 /// Returns the next unused name: one above the highest.
-pub fn next(ever: &BTreeSet<NodeId>) -> NodeId {
-    NodeId(ever.last().map_or(1, |last| last.0 + 1))
+pub fn next(ever: &BTreeSet<ServerId>) -> ServerId {
+    ServerId(ever.last().map_or(1, |last| last.0 + 1))
 }
 
 /// Returns the servers that a command names.
-fn named(command: &Command) -> Vec<NodeId> {
+fn named(command: &Command) -> Vec<ServerId> {
     match command {
         Command::Fault(fault) | Command::Try(fault) => fault.servers(),
         Command::Member(Member::Promote(server)) => vec![*server],

@@ -3,8 +3,8 @@
 use std::fmt;
 use std::time::Duration;
 
-use raftlab_core::NodeId;
-use raftlab_node::api::Consistency;
+use raftlab_core::ServerId;
+use raftlab_replica::api::Consistency;
 use raftlab_workload::load::{Mix, Plan};
 use raftlab_workload::operation::Action;
 use serde::{Deserialize, Serialize};
@@ -130,9 +130,9 @@ pub enum Violation {
 #[serde(rename_all = "kebab-case")]
 pub enum Member {
     /// Starts a server, adds it as a learner, and makes it a voter when it has caught up.
-    Add(NodeId),
+    Add(ServerId),
     /// Makes a learner a voter when it has caught up. Does nothing to a voter.
-    Promote(NodeId),
+    Promote(ServerId),
     /// Makes a voter a learner. Does nothing to a learner.
     Demote(Target),
     /// Removes a server, and stops its process.
@@ -144,7 +144,7 @@ pub enum Member {
     /// Proposes to add a server that is not running, without waiting. A second change can be proposed meanwhile.
     ProposeAdd {
         /// Server.
-        server: NodeId,
+        server: ServerId,
         /// Name by which `expect` refers to the response.
         name: String,
     },

@@ -6,7 +6,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use raftlab_core::NodeId;
+use raftlab_core::ServerId;
 use raftlab_units::suggest::unknown;
 use serde::{Deserialize, Serialize};
 
@@ -28,7 +28,7 @@ pub struct Expect {
 #[serde(rename_all = "kebab-case")]
 pub enum Expected {
     /// A server is leader and a majority of its voters follow it. If a server is named, it is that one.
-    Leader(Option<NodeId>),
+    Leader(Option<ServerId>),
     /// No leader has a majority behind it.
     NoLeader,
     /// All running servers follow the same leader, and have applied everything that was committed when the waiting
@@ -45,13 +45,13 @@ pub enum Expected {
     /// Until the timeout, this much time never passes without a successful request.
     RequestsSucceedEvery(Duration),
     /// Until the timeout, this server has applied all but at most this many of the committed entries.
-    KeepsUp(NodeId, u64),
+    KeepsUp(ServerId, u64),
     /// This server runs, and sends no message until the timeout.
-    Silent(NodeId),
+    Silent(ServerId),
     /// This server runs, and takes or installs at most this many snapshots until the timeout.
-    FewSnapshots(NodeId, u64),
+    FewSnapshots(ServerId, u64),
     /// The process of this server has ended.
-    Down(NodeId),
+    Down(ServerId),
     /// A client's request has this outcome.
     Outcome {
         /// Name of the request.
@@ -66,16 +66,16 @@ pub enum Expected {
         /// Value; `None` if the key must not exist.
         value: Option<String>,
         /// The only server to look at.
-        at: Option<NodeId>,
+        at: Option<ServerId>,
     },
     /// A server has truncated uncommitted entries that conflict with a leader's log.
-    Truncated(NodeId),
+    Truncated(ServerId),
     /// A server has installed a snapshot from a leader.
-    Installed(NodeId),
+    Installed(ServerId),
     /// The same server stays leader in the same term until the timeout, and no server is in a higher term.
     SameLeader,
     /// This server stays leader in the same term until the timeout. Other servers may be in higher terms.
-    StaysLeader(NodeId),
+    StaysLeader(ServerId),
     /// Another server becomes leader at least this many times.
     LeaderChanges(u64),
     /// Two servers are leaders at the same time, and each hears a majority of the voters that it knows.
@@ -316,7 +316,7 @@ impl Expected {
     }
 
     /// Returns the server that the condition names.
-    pub(crate) fn server(&self) -> Option<NodeId> {
+    pub(crate) fn server(&self) -> Option<ServerId> {
         match *self {
             Expected::Leader(server) | Expected::Value { at: server, .. } => server,
             Expected::Down(server)

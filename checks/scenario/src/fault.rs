@@ -11,9 +11,9 @@ use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use raftlab_core::NodeId;
-use raftlab_node::chaos::{DiskFault, LinkFault, millis};
-use raftlab_node::wal::Damage;
+use raftlab_core::ServerId;
+use raftlab_replica::chaos::{DiskFault, LinkFault, millis};
+use raftlab_replica::wal::Damage;
 use raftlab_units::duration;
 use serde::{Deserialize, Serialize};
 
@@ -29,7 +29,7 @@ pub enum Target {
     /// The first running server that is not the leader.
     Follower,
     /// A server by name.
-    Server(NodeId),
+    Server(ServerId),
 }
 
 /// A fault, or the repair of one.
@@ -41,7 +41,7 @@ pub enum Fault {
     /// Stops a process in an orderly way.
     Stop(Target),
     /// Starts a stopped server, or all of them.
-    Start(Option<NodeId>),
+    Start(Option<ServerId>),
     /// Cuts the power of a server's machine, or of all machines. Unsynced writes may be lost.
     CutPower(Option<Target>),
     /// Pauses a server, which does not notice the pause itself.
@@ -108,9 +108,9 @@ pub enum Fault {
     /// Gives a server a wrong list of initial voters at its next start. No operator should do that.
     EditCluster {
         /// Server; an unknown one is added.
-        server: NodeId,
+        server: ServerId,
         /// Voters that the server gets in place of the real initial voters.
-        initial_voters: Vec<NodeId>,
+        initial_voters: Vec<ServerId>,
     },
     /// Lets a message on its way arrive now.
     Deliver {
@@ -157,46 +157,46 @@ pub enum DataFault {
 #[serde(rename_all = "kebab-case")]
 pub enum Proposal {
     /// Adds a server as a learner.
-    Add(NodeId),
+    Add(ServerId),
     /// Makes a learner a voter.
-    Promote(NodeId),
+    Promote(ServerId),
     /// Makes a voter a learner.
-    Demote(NodeId),
+    Demote(ServerId),
     /// Removes a server.
-    Remove(NodeId),
+    Remove(ServerId),
     /// Transfers leadership to a server.
-    MoveLeader(NodeId),
+    MoveLeader(ServerId),
 }
 
 /// A fault at one server or on one link.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Injection {
     /// Kills a process.
-    Kill(NodeId),
+    Kill(ServerId),
     /// Cuts the power of a machine, whether its server is running or not.
-    CutPower(NodeId),
+    CutPower(ServerId),
     /// Pauses a server.
-    Pause(NodeId, Duration),
+    Pause(ServerId, Duration),
     /// Replaces the faults of the link from one server to another, in this direction.
-    Link(NodeId, NodeId, LinkFault),
+    Link(ServerId, ServerId, LinkFault),
     /// Replaces the faults of a disk.
-    Disk(NodeId, DiskFault),
+    Disk(ServerId, DiskFault),
     /// Makes the next write to a disk fail.
-    FailWrite(NodeId),
+    FailWrite(ServerId),
     /// Sets the speed of a clock, in percent of the correct one.
-    ClockRate(NodeId, f64),
+    ClockRate(ServerId, f64),
     /// Makes a clock jump by milliseconds.
-    ClockJump(NodeId, i64),
+    ClockJump(ServerId, i64),
     /// Moves the log of a stopped server to this directory, or to a new one beside the old one.
-    MoveLog(NodeId, Option<PathBuf>),
+    MoveLog(ServerId, Option<PathBuf>),
     /// Damages, copies or replaces the data of a server.
-    Data(NodeId, DataFault),
+    Data(ServerId, DataFault),
     /// Lets a message on its way arrive now: sender, receiver, and its place, from 1 for the oldest.
-    Deliver(NodeId, NodeId, usize),
+    Deliver(ServerId, ServerId, usize),
     /// Drops a message in flight: sender, receiver, and its position on the link, from 1 for the oldest.
-    Drop(NodeId, NodeId, usize),
+    Drop(ServerId, ServerId, usize),
     /// Lets an election timer fire now.
-    Timeout(NodeId),
+    Timeout(ServerId),
     /// Sends a proposal to the leader. A server that is added is started first.
     Propose(Proposal),
     /// Removes all faults from links, disks and clocks.
@@ -410,7 +410,7 @@ const DAMAGES: [(&str, Damage); 3] = [
 ];
 
 /// Constructor of a kind of proposal.
-type Propose = fn(NodeId) -> Proposal;
+type Propose = fn(ServerId) -> Proposal;
 
 /// Names of the kinds of proposals.
 const PROPOSALS: [(&str, Propose); 5] = [
@@ -431,7 +431,7 @@ const CUT: LinkFault = LinkFault {
 
 impl Target {
     /// Returns the server's name. `None` if the target is a role, such as `leader`.
-    pub fn server(self) -> Option<NodeId> {
+    pub fn server(self) -> Option<ServerId> {
         match self {
             Target::Server(server) => Some(server),
             Target::Leader | Target::Follower => None,
@@ -477,7 +477,7 @@ impl Fault {
     }
 
     /// Returns the servers that the fault names.
-    pub fn servers(&self) -> Vec<NodeId> {
+    pub fn servers(&self) -> Vec<ServerId> {
         // `start` and `propose` name a server directly, not as a target. `propose add` is left out, because its server
         // does not exist yet.
         if let Fault::Start(Some(server))
@@ -500,9 +500,9 @@ impl Fault {
     /// skipped.
     ///
     /// Starting and stopping is up to the caller: `Stop`, `Start` and `EditCluster` have no injections.
-    pub fn injections(&self, all: &[NodeId]) -> Vec<Injection> {
+    pub fn injections(&self, all: &[ServerId]) -> Vec<Injection> {
         let at_server =
-            |target: &Target, injection: &dyn Fn(NodeId) -> Injection| match target.server() {
+            |target: &Target, injection: &dyn Fn(ServerId) -> Injection| match target.server() {
                 Some(server) => vec![injection(server)],
                 None => Vec::new(),
             };

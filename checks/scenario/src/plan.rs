@@ -13,8 +13,8 @@ mod settings;
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use raftlab_core::NodeId;
-use raftlab_node::wal::Damage;
+use raftlab_core::ServerId;
+use raftlab_replica::wal::Damage;
 
 pub use self::ending::{Check, LIVENESS, LargeCheck};
 use self::ending::{each, lost_by};
@@ -250,8 +250,8 @@ impl Plan {
         parts
     }
 
-    fn initial_servers(&self) -> Vec<NodeId> {
-        (1..=self.servers).map(NodeId).collect()
+    fn initial_servers(&self) -> Vec<ServerId> {
+        (1..=self.servers).map(ServerId).collect()
     }
 
     /// Returns the lines of a fault on real processes. A fault that needs the simulator, or that might have no effect,
@@ -342,7 +342,7 @@ fn wait(time: Duration) -> String {
 
 /// Returns the line of a fault that is skipped if it is not possible at that time: the generator does not know which
 /// servers will be running. Servers that have not joined are left out. One that joins is added to `known`.
-fn attempt(mut fault: Fault, known: &mut Vec<NodeId>) -> String {
+fn attempt(mut fault: Fault, known: &mut Vec<ServerId>) -> String {
     if let Fault::Propose(Proposal::Add(server)) = fault {
         known.push(server);
     }

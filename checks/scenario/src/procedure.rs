@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use raftlab_core::NodeId;
+use raftlab_core::ServerId;
 use serde::{Deserialize, Serialize};
 
 use crate::words::{Form, Parsed, Word, Words, list};
@@ -16,22 +16,22 @@ use crate::{Mistake, SERVERS_MAX};
 #[serde(rename_all = "kebab-case")]
 pub enum Procedure {
     /// Saves a backup: of the store if the server runs, and otherwise of its directory.
-    SaveBackup(NodeId),
+    SaveBackup(ServerId),
     /// Stops the cluster, and restores the last backup as a new cluster of these servers. Starts none of them.
-    Restore(Vec<NodeId>),
+    Restore(Vec<ServerId>),
     /// Stops the cluster, and sets up an empty one with the default token. Starts no server.
     NewCluster {
         /// Servers that get an empty disk.
-        servers: Vec<NodeId>,
+        servers: Vec<ServerId>,
         /// Further initial voters, whose machines stay as they are.
-        absent: Vec<NodeId>,
+        absent: Vec<ServerId>,
     },
     /// Stops these servers, gives them new addresses, and writes those into the flags of all servers.
-    Relocate(Vec<NodeId>),
+    Relocate(Vec<ServerId>),
     /// Starts an old machine, unless it is running.
-    Boot(NodeId),
+    Boot(ServerId),
     /// Stops an old machine, if it is running.
-    Halt(NodeId),
+    Halt(ServerId),
 }
 
 /// Forms of procedures.
@@ -72,7 +72,7 @@ pub const PROCEDURES: &[Form<Procedure>] = &[
 
 impl Procedure {
     /// Returns the servers of the cluster that this procedure begins, or `None` if it begins none.
-    pub fn founders(&self) -> Option<&[NodeId]> {
+    pub fn founders(&self) -> Option<&[ServerId]> {
         match self {
             Procedure::Restore(servers) | Procedure::NewCluster { servers, .. } => Some(servers),
             _ => None,
@@ -90,7 +90,7 @@ fn new_cluster(words: &mut Words<'_>) -> Parsed<Procedure> {
 }
 
 /// Checks that these servers can be the initial voters of a cluster.
-fn check_voters(voters: &[NodeId]) -> Parsed<()> {
+fn check_voters(voters: &[ServerId]) -> Parsed<()> {
     for (position, server) in voters.iter().enumerate() {
         if voters[..position].contains(server) {
             return Err(Mistake::new(1, format!("{server} is listed twice")));

@@ -5,8 +5,8 @@ use std::ops::RangeInclusive;
 use std::str::FromStr;
 use std::time::Duration;
 
-use raftlab_core::NodeId;
-use raftlab_node::peers;
+use raftlab_core::ServerId;
+use raftlab_replica::peers;
 use raftlab_units::duration;
 use raftlab_units::suggest::{similar, unknown};
 
@@ -246,7 +246,7 @@ impl<'a> Words<'a> {
     }
 
     /// Parses the name of a server.
-    pub fn name(&mut self) -> Parsed<NodeId> {
+    pub fn name(&mut self) -> Parsed<ServerId> {
         self.next("a server's name (such as n1)")?.name()
     }
 
@@ -288,7 +288,7 @@ impl<'a> Word<'a> {
     }
 
     /// Parses the name of a server.
-    pub fn name(self) -> Parsed<NodeId> {
+    pub fn name(self) -> Parsed<ServerId> {
         let message = match peers::server_name(self.text) {
             Ok(server) if server.0 <= NAME_MAX => return Ok(server),
             Ok(_) => format!("`{}` is too high a name: use n1 to n{NAME_MAX}", self.text),

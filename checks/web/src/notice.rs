@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use raftlab_core::{Answer, Change, NodeId, Refusal};
+use raftlab_core::{Answer, Change, Refusal, ServerId};
 use raftlab_judge::journals::AnsweredChange;
 use raftlab_runner::record::ServerFailure;
 use raftlab_runner::{Record, Report};
@@ -31,7 +31,7 @@ const REQUEST_US: u64 = 1_000_000;
 pub fn of_failure(
     command: &Command,
     failure: &Failure,
-    running: &BTreeSet<NodeId>,
+    running: &BTreeSet<ServerId>,
     record: &Record,
 ) -> String {
     let last_change = record.changes.last();
@@ -63,7 +63,7 @@ pub fn of_failure(
     }
 }
 
-fn of_failed_start(server: NodeId, command: &Command, record: &Record) -> String {
+fn of_failed_start(server: ServerId, command: &Command, record: &Record) -> String {
     let what = match command {
         Command::Restart { .. } => {
             format!("The settings cannot be changed, because {server} cannot restart")
@@ -80,7 +80,7 @@ fn of_failed_start(server: NodeId, command: &Command, record: &Record) -> String
 }
 
 /// Returns whether the last thing that was done to a server's disk has stalled it.
-fn is_stalled(server: NodeId, record: &Record) -> bool {
+fn is_stalled(server: ServerId, record: &Record) -> bool {
     for change in record.changes.iter().rev() {
         let is_at_server = change.server == Some(server);
         match change.fault() {
@@ -93,7 +93,7 @@ fn is_stalled(server: NodeId, record: &Record) -> bool {
     false
 }
 
-fn of_fault(fault: &Fault, running: &BTreeSet<NodeId>) -> String {
+fn of_fault(fault: &Fault, running: &BTreeSet<ServerId>) -> String {
     let Some(&server) = fault.servers().first() else {
         return BUG.into();
     };

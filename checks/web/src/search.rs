@@ -13,7 +13,7 @@ use raftlab_checker::{browse, explain, stream};
 use raftlab_core::Features;
 use raftlab_explorer::Limit;
 use raftlab_judge::journals::{self, decode_commands, describe_command};
-use raftlab_model::{Action, Bounds, Event, RaftModel, Server, Setup, at, label, node};
+use raftlab_model::{Action, Bounds, Event, RaftModel, Server, Setup, at, label, server_id};
 use raftlab_runner::Journals;
 use raftlab_runner::record::Samples;
 use raftlab_runner::report::replay;
@@ -198,7 +198,7 @@ fn describe(action: &Action) -> (String, String) {
     let Some((id, event)) = at(action) else {
         // The step happens at no server. A lost message is listed with its receiver.
         let server = match action {
-            Action::Drop(lost) => node(lost.dst).to_string(),
+            Action::Drop(lost) => server_id(lost.dst).to_string(),
             _ => String::new(),
         };
         return (server, label(action));

@@ -7,7 +7,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use raftlab_core::{Command, Names, NodeId, Snapshot};
+use raftlab_core::{Command, Names, ServerId, Snapshot};
 use raftlab_model::{Server, encode_state};
 
 /// Highest term in which a search can start. A snapshot has one byte for each term, and the search needs some more terms.
@@ -73,7 +73,7 @@ struct Translation<'a> {
 }
 
 impl Names for Translation<'_> {
-    fn node(&self, id: NodeId) -> NodeId {
+    fn id(&self, id: ServerId) -> ServerId {
         id
     }
 

@@ -31,10 +31,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raftlab_node::api::{
+use raftlab_replica::api::{
     Code, Consistency, KvRequest, MemberRequest, Members, Opened, SessionRequest,
 };
-use raftlab_node::api::{Swapped, Value, Written};
+use raftlab_replica::api::{Swapped, Value, Written};
 use raftlab_workload::retry::Retry;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
@@ -249,7 +249,7 @@ impl Client {
     }
 
     /// Starts to download a snapshot of the store, in the format that
-    /// [`Store::restore`](raftlab_node::kv::Store::restore) reads. It contains everything that was acknowledged before
+    /// [`Store::restore`](raftlab_replica::kv::Store::restore) reads. It contains everything that was acknowledged before
     /// the call, unless leadership changes meanwhile.
     ///
     /// # Errors

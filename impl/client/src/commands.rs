@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use clap::Parser;
 use comfy_table::{Table, presets};
-use raftlab_node::api::Code;
+use raftlab_replica::api::Code;
 use raftlab_units::untrusted::printable;
 use raftlab_units::{Failure, exit};
 use serde::Serialize;

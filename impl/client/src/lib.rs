@@ -1,6 +1,6 @@
 //! Clients of a raftlab cluster: a library, a load generator, and the commands of `raftlab client`.
 //!
-//! All of them use the HTTP API of the servers, which [`api`](raftlab_node::api) defines.
+//! All of them use the HTTP API of the servers, which [`api`](raftlab_replica::api) defines.
 //!
 //! | module | subject |
 //! |---|---|
@@ -13,7 +13,7 @@
 //! ```no_run
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
 //! use raftlab_client::client::{Client, Options};
-//! use raftlab_node::api::Consistency;
+//! use raftlab_replica::api::Consistency;
 //!
 //! let mut client = Client::new(&["127.0.0.1:9001".parse()?], Options::default())?;
 //! client.put("color", "blue").await?;

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use raftlab_node::clock::monotonic_micros;
+use raftlab_replica::clock::monotonic_micros;
 use raftlab_units::micros;
 use raftlab_workload::load::{Plan, Report, STOP_TIMEOUT, Worker};
 use raftlab_workload::operation::{Operation, Outcome};

@@ -8,7 +8,7 @@ use std::time::Duration;
 use raftlab_client::client::{
     Client, FailureObserver, Options, Reason, RequestError, ServerHandle,
 };
-use raftlab_node::api::{Code, Consistency, KvRequest, MemberRequest, SessionRequest};
+use raftlab_replica::api::{Code, Consistency, KvRequest, MemberRequest, SessionRequest};
 
 use crate::stub::{Cluster, Fault};
 

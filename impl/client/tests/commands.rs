@@ -5,11 +5,11 @@ use std::path::PathBuf;
 
 use clap::Parser;
 use raftlab_client::commands::{Cli, execute};
-use raftlab_core::{Entry, Index, LogId, NodeId, Payload, Term, Write};
-use raftlab_node::api::Code;
-use raftlab_node::disk::Directory;
-use raftlab_node::kv::{self, Operation};
-use raftlab_node::wal::{Identity, Wal};
+use raftlab_core::{Entry, Index, LogId, Payload, ServerId, Term, Write};
+use raftlab_replica::api::Code;
+use raftlab_replica::disk::Directory;
+use raftlab_replica::kv::{self, Operation};
+use raftlab_replica::wal::{Identity, Wal};
 use raftlab_testing::wording;
 use serde_json::{Value, json};
 
@@ -496,7 +496,7 @@ fn wal_verify_and_dump_find_damage() {
     let log = dir.join("log");
     let identity = Identity {
         cluster: 0xc1,
-        server: NodeId(3),
+        server: ServerId(3),
     };
     let put = |value: &str| {
         let operation = Operation::Put {
@@ -520,7 +520,7 @@ fn wal_verify_and_dump_find_damage() {
         .wal;
     wal.write(&[Write::Vote {
         term: Term(2),
-        voted_for: Some(NodeId(3)),
+        voted_for: Some(ServerId(3)),
     }])
     .unwrap();
     wal.write(&[Write::Log {

@@ -3,15 +3,15 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use raftlab_node::chaos::ChaosRequest;
-use raftlab_node::kv::Store;
-use raftlab_node::wire::Key;
+use raftlab_replica::chaos::ChaosRequest;
+use raftlab_replica::kv::Store;
+use raftlab_replica::wire::Key;
 use raftlab_workload::load::{Mix, Plan};
 use raftlab_workload::operation::{Action, Operation, Outcome};
 use serde_json::Value;
 
 use crate::commands::{self, Finished};
-use crate::support::{Cluster, free_tcp, free_udp, node, wait_for};
+use crate::support::{Cluster, free_tcp, free_udp, program, wait_for};
 use raftlab_client::client::{Client, Options, ServerHandle};
 use raftlab_client::load::{Limits, Target, start};
 
@@ -167,7 +167,7 @@ fn a_restored_cluster_has_the_saved_data_and_ignores_the_old_servers() {
             cluster,
             &[&["snapshot", "restore", &file], &flags[..]].concat(),
         );
-        let mut command = node();
+        let mut command = program();
         command
             .args(printed.split_whitespace().skip(1))
             .arg("--cluster-key-file")

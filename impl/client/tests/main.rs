@@ -16,12 +16,12 @@ use std::process::{Command, ExitCode};
 /// Returns a command that behaves like `raftlab-server`.
 ///
 /// Cargo tells tests where to find the programs of their own package only. So this test program is started again, and
-/// runs only [`node_runs`].
-fn node_program() -> Command {
+/// runs only [`server_runs`].
+fn server_program() -> Command {
     let mut command = Command::new("sh");
     command.args([
         "-c",
-        r#"NODE_FLAGS="$*" exec "$0" --exact node_runs --ignored --nocapture"#,
+        r#"SERVER_FLAGS="$*" exec "$0" --exact server_runs --ignored --nocapture"#,
     ]);
     command.arg(env::current_exe().unwrap());
     command
@@ -29,10 +29,13 @@ fn node_program() -> Command {
 
 #[test]
 #[ignore = "this is the server program for other tests"]
-fn node_runs() {
-    let Ok(flags) = env::var("NODE_FLAGS") else {
+fn server_runs() {
+    let Ok(flags) = env::var("SERVER_FLAGS") else {
         return;
     };
-    let arguments = ["node"].into_iter().chain(flags.split(' ')).map(Into::into);
+    let arguments = ["raftlab-server"]
+        .into_iter()
+        .chain(flags.split(' '))
+        .map(Into::into);
     assert_eq!(raftlab_server::program::main(arguments), ExitCode::SUCCESS);
 }

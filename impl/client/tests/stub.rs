@@ -9,12 +9,12 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
 
-use raftlab_node::api::{
+use raftlab_replica::api::{
     Code, ErrorDocument, KvRequest, Member, MemberRequest, Members, PeerStatus, SessionRequest,
     Standing, StatusDocument,
 };
-use raftlab_node::event::{Event, EventKind};
-use raftlab_node::role::Role;
+use raftlab_replica::event::{Event, EventKind};
+use raftlab_replica::role::Role;
 
 /// Failure of one request to `/v1/kv` or `/v1/members`.
 #[derive(Clone, Debug, PartialEq)]

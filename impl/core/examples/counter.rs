@@ -22,7 +22,7 @@ use std::time::{Duration, Instant};
 
 use raftlab_core::{
     Answer, Apply, Command, Compaction, Config, Driver, Durable, Index, Input, LogId, Message,
-    NodeId, Options, Output, Payload, Span, Time, Timing, Voters,
+    Options, Output, Payload, ServerId, Span, Time, Timing, Voters,
 };
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -30,7 +30,11 @@ use serde::{Deserialize, Serialize};
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
 /// Servers with their ports on this machine.
-const SERVERS: [(NodeId, u16); 3] = [(NodeId(1), 7101), (NodeId(2), 7102), (NodeId(3), 7103)];
+const SERVERS: [(ServerId, u16); 3] = [
+    (ServerId(1), 7101),
+    (ServerId(2), 7102),
+    (ServerId(3), 7103),
+];
 
 /// The state machine. Both fields reach the disk together.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -57,7 +61,7 @@ fn main() -> Result<()> {
     let [_, id, dir] = &std::env::args().collect::<Vec<_>>()[..] else {
         return Err("usage: counter 1|2|3 DIRECTORY".into());
     };
-    let mut host = Host::start(NodeId(id.parse()?), Path::new(dir))?;
+    let mut host = Host::start(ServerId(id.parse()?), Path::new(dir))?;
 
     loop {
         host.receive()?;
@@ -75,7 +79,7 @@ fn main() -> Result<()> {
 }
 
 impl Host {
-    fn start(id: NodeId, dir: &Path) -> Result<Host> {
+    fn start(id: ServerId, dir: &Path) -> Result<Host> {
         let config = Config::new(id, Voters::new(SERVERS.map(|(id, _)| id)))?;
         let socket = UdpSocket::bind(address(id)?)?;
 
@@ -225,7 +229,7 @@ impl Host {
     }
 
     /// Sends a message. If that fails, it is lost, which Raft tolerates.
-    fn send(&self, to: NodeId, message: &Message) -> Result<()> {
+    fn send(&self, to: ServerId, message: &Message) -> Result<()> {
         _ = self
             .socket
             .send_to(&postcard::to_stdvec(message)?, address(to)?);
@@ -233,7 +237,7 @@ impl Host {
     }
 }
 
-fn address(server: NodeId) -> Result<SocketAddr> {
+fn address(server: ServerId) -> Result<SocketAddr> {
     let (_, port) = SERVERS
         .into_iter()
         .find(|(id, _)| *id == server)

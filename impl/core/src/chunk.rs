@@ -9,7 +9,7 @@ use crate::durable::Snapshot;
 use crate::effects::Input;
 use crate::membership::Membership;
 use crate::message::{Body, Message};
-use crate::types::{LogId, NodeId, Term, debug_as_display};
+use crate::types::{LogId, ServerId, Term, debug_as_display};
 
 /// Part of a leader's snapshot (§7, Figure 13).
 ///
@@ -40,7 +40,7 @@ pub struct Chunk {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub struct ChunkToSend {
     /// Receiver.
-    pub to: NodeId,
+    pub to: ServerId,
     /// Snapshot to read from.
     pub snapshot: Arc<Snapshot>,
     /// Offset of the first byte.

@@ -12,12 +12,12 @@ use crate::membership::Membership;
 use crate::quorum::Voters;
 #[cfg(feature = "weaken")]
 use crate::rule::Rule;
-use crate::types::{NodeId, Span};
+use crate::types::{ServerId, Span};
 
 /// Settings of one server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
-    id: NodeId,
+    id: ServerId,
     members: Arc<Membership>,
     limits: Limits,
     features: Features,
@@ -152,7 +152,7 @@ impl Config {
     /// # Errors
     ///
     /// Returns an error if `id` is not one of `voters`.
-    pub fn new(id: NodeId, voters: Voters) -> Result<Config, ConfigError> {
+    pub fn new(id: ServerId, voters: Voters) -> Result<Config, ConfigError> {
         if !voters.contains(id) {
             return Err(ConfigError(alloc::format!(
                 "{id} is not one of the {} voters",
@@ -167,7 +167,7 @@ impl Config {
 
     /// Creates the settings of a server that will join an existing cluster (dissertation 4.2.1). It knows no other
     /// server, starts no election, and waits until a leader sends it the log.
-    pub fn joining(id: NodeId) -> Config {
+    pub fn joining(id: ServerId) -> Config {
         Config {
             id,
             members: Arc::default(),
@@ -204,7 +204,7 @@ impl Config {
     }
 
     /// Returns the id of this server.
-    pub fn id(&self) -> NodeId {
+    pub fn id(&self) -> ServerId {
         self.id
     }
 

@@ -25,7 +25,7 @@ use crate::effects::{Effects, Timer};
 use crate::leader::QuorumCheck;
 use crate::message::{Body, Message};
 use crate::raft::{Raft, Role};
-use crate::types::{LogId, NodeId, Term};
+use crate::types::{LogId, ServerId, Term};
 use crate::{guard, rule};
 
 /// Pre-vote (dissertation 9.6).
@@ -47,7 +47,7 @@ impl Raft {
     /// leader.
     pub(crate) fn handle_pre_vote(
         &mut self,
-        candidate: NodeId,
+        candidate: ServerId,
         asked: Term,
         last: LogId,
         effects: &mut Effects,
@@ -60,7 +60,7 @@ impl Raft {
     /// Counts a granted pre-vote if this server is still in the term in which it sent the request.
     pub(crate) fn handle_pre_vote_reply(
         &mut self,
-        voter: NodeId,
+        voter: ServerId,
         asked: Term,
         granted: bool,
         effects: &mut Effects,
@@ -71,7 +71,7 @@ impl Raft {
     }
 
     /// Adds a pre-vote. Starts a real election once a majority has granted one, if this server may still campaign.
-    fn count_pre_vote(&mut self, voter: NodeId, effects: &mut Effects) {
+    fn count_pre_vote(&mut self, voter: ServerId, effects: &mut Effects) {
         let Role::PreCandidate { votes } = &mut self.role else {
             return;
         };
@@ -143,7 +143,7 @@ impl Raft {
 /// Check-quorum: a leader's contact with a majority (dissertation 6.2).
 impl Raft {
     /// Records for check-quorum that `peer` has replied in the current term.
-    pub(crate) fn heard_from_follower(&mut self, peer: NodeId) {
+    pub(crate) fn heard_from_follower(&mut self, peer: ServerId) {
         if self.config.features().check_quorum
             && let Role::Leader { quorum, .. } = &mut self.role
         {

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::log::{Entry, Log, bracketed};
 use crate::membership::Membership;
-use crate::types::{Index, LogId, NodeId, Span, Term, debug_as_display};
+use crate::types::{Index, LogId, ServerId, Span, Term, debug_as_display};
 
 /// State that survives a crash: the persistent state of Figure 2, the snapshot, and the promise that leases rely on.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -16,7 +16,7 @@ pub struct Durable {
     /// currentTerm.
     pub term: Term,
     /// votedFor: candidate that got this server's vote in `term`; `None` if it has not voted.
-    pub voted_for: Option<NodeId>,
+    pub voted_for: Option<ServerId>,
     /// Snapshot that covers all entries deleted from the start of the log (§7); `None` if none were deleted.
     pub snapshot: Option<Arc<Snapshot>>,
     /// Log entries after the snapshot.
@@ -53,7 +53,7 @@ pub enum Write {
         /// currentTerm.
         term: Term,
         /// votedFor.
-        voted_for: Option<NodeId>,
+        voted_for: Option<ServerId>,
     },
     /// Replacement of all entries after an index.
     Log {

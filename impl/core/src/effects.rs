@@ -20,7 +20,7 @@ use crate::durable::{Persisted, Snapshot, Write};
 use crate::log::Entry;
 use crate::membership::{Change, Refusal};
 use crate::message::{AppendResult, Body, Message};
-use crate::types::{Command, Index, LogId, NodeId, ReadId, Term};
+use crate::types::{Command, Index, LogId, ReadId, ServerId, Term};
 
 /// Event that a server reacts to.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -28,7 +28,7 @@ pub enum Input {
     /// A message has arrived. It may be late, duplicated, out of order, or from an unknown server.
     Receive {
         /// Sender, according to the transport.
-        from: NodeId,
+        from: ServerId,
         /// The message.
         message: Message,
     },
@@ -39,7 +39,7 @@ pub enum Input {
     /// A client wants to read (dissertation 6.4).
     Read(ReadId),
     /// An operator wants this leader to transfer leadership to another server (dissertation 3.10).
-    Transfer(NodeId),
+    Transfer(ServerId),
     /// An operator wants to change the members of the cluster (dissertation 4.1).
     Reconfigure(Change),
     /// The host has taken a snapshot of its state machine and made it durable. The log can be compacted (§7).
@@ -68,7 +68,7 @@ pub enum Timer {
     Heartbeat,
     /// Fires when this follower has not acknowledged in time what the leader sent (§5.3: a leader retries
     /// indefinitely). Runs for a little more than a round trip.
-    Retry(NodeId),
+    Retry(ServerId),
     /// Fires when a leader must tell followers of a commit, because no new entries have carried it. Runs for a few
     /// milliseconds.
     Commit,
@@ -116,9 +116,9 @@ pub enum Ignored {
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Effects {
     pub(crate) writes: Vec<Write>,
-    pub(crate) at_once: Vec<(NodeId, Message)>,
+    pub(crate) at_once: Vec<(ServerId, Message)>,
     /// Messages that wait for the disk. They are a set because their order and duplicates have no meaning.
-    pub(crate) after_writes: BTreeSet<(NodeId, Message)>,
+    pub(crate) after_writes: BTreeSet<(ServerId, Message)>,
     /// Snapshot that replaces the state machine's state. The entries in `committed` are applied after it.
     pub(crate) restored: Option<Arc<Snapshot>>,
     pub(crate) committed: Vec<Entry>,
@@ -165,18 +165,18 @@ pub enum Answer {
     /// This server is not the leader, and has done nothing.
     NotLeader {
         /// The leader, if this server knows it.
-        leader: Option<NodeId>,
+        leader: Option<ServerId>,
     },
     /// A leadership transfer is in progress. If the request was for a transfer, this answer confirms it. Any other
     /// request was refused, and the client should send it again later.
     Transferring {
         /// The server that will become leader.
-        to: NodeId,
+        to: ServerId,
     },
     /// The request was for a transfer to the leader itself. It has cancelled the transfer in progress, if there was one.
     StaysLeader,
     /// Leadership cannot be transferred to the requested server, because it is not a voter.
-    NotAVoter(NodeId),
+    NotAVoter(ServerId),
     /// The membership change was refused.
     Refused(Refusal),
     /// The log was compacted up to and including this entry.
@@ -197,7 +197,7 @@ pub enum Answer {
 pub struct Outbox {
     /// Messages to send, including those to send at once if the host has not taken them before. The network may lose,
     /// duplicate and reorder them.
-    pub messages: Vec<(NodeId, Message)>,
+    pub messages: Vec<(ServerId, Message)>,
     /// Snapshot to install in the state machine before anything else; `None` if the state machine keeps its state.
     pub restored: Option<Arc<Snapshot>>,
     /// Entries to apply to the state machine, in order. Each entry comes out at most once per start of the process.
@@ -212,7 +212,7 @@ impl Effects {
     /// Takes the messages that may be sent before the writes are on disk: a leader's `AppendEntries`, `TimeoutNow`
     /// and `Removed` (dissertation 10.2.1). They depend only on the leader's term, which was on disk before it was
     /// elected.
-    pub fn take_at_once(&mut self) -> Vec<(NodeId, Message)> {
+    pub fn take_at_once(&mut self) -> Vec<(ServerId, Message)> {
         core::mem::take(&mut self.at_once)
     }
 

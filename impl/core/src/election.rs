@@ -24,7 +24,7 @@ use crate::leader::{QuorumCheck, Reads};
 use crate::log::Payload;
 use crate::message::Body;
 use crate::raft::{Raft, Role};
-use crate::types::{Index, LogId, NodeId, Term};
+use crate::types::{Index, LogId, ServerId, Term};
 use crate::{guard, rule};
 
 /// Methods of a candidate.
@@ -71,7 +71,7 @@ impl Raft {
     /// Counts a vote if it was cast in the current term.
     pub(crate) fn handle_vote_reply(
         &mut self,
-        voter: NodeId,
+        voter: ServerId,
         term: Term,
         granted: bool,
         effects: &mut Effects,
@@ -82,7 +82,7 @@ impl Raft {
     }
 
     /// Adds a vote. Becomes leader once a majority has voted for this server (§5.2).
-    pub(crate) fn count_vote(&mut self, voter: NodeId, effects: &mut Effects) {
+    pub(crate) fn count_vote(&mut self, voter: ServerId, effects: &mut Effects) {
         let Role::Candidate { votes } = &mut self.role else {
             return;
         };
@@ -121,7 +121,7 @@ impl Raft {
     }
 
     /// Returns whether `servers` contain a majority of the voters. Learners do not count (dissertation 4.2.1).
-    pub(crate) fn is_majority(&self, servers: &BTreeSet<NodeId>) -> bool {
+    pub(crate) fn is_majority(&self, servers: &BTreeSet<ServerId>) -> bool {
         let voters = self.membership().voters();
         rule!(
             self,
@@ -131,7 +131,7 @@ impl Raft {
     }
 
     /// Returns all voters except this server. A candidate asks them for their votes.
-    pub(crate) fn other_voters(&self) -> BTreeSet<NodeId> {
+    pub(crate) fn other_voters(&self) -> BTreeSet<ServerId> {
         let voters = self.membership().voters();
         self.peers()
             .filter(|peer| guard!(self, VotersElect, voters.contains(*peer)))
@@ -148,7 +148,7 @@ impl Raft {
     /// (dissertation 4.1). That is the rule `NonVotersVote`.
     pub(crate) fn handle_request_vote(
         &mut self,
-        candidate: NodeId,
+        candidate: ServerId,
         last: LogId,
         effects: &mut Effects,
     ) {
@@ -223,7 +223,7 @@ impl Raft {
     ///
     /// [`Timer::LeaderContact`] is restarted too, except while a longer promise from before a restart of this server is
     /// in force: that promise must be able to expire (`lease.rs`).
-    pub(crate) fn heard_from_leader(&mut self, leader: NodeId, effects: &mut Effects) {
+    pub(crate) fn heard_from_leader(&mut self, leader: ServerId, effects: &mut Effects) {
         let old_promise_runs = self.is_bound_by_older_promise();
         self.become_follower(Some(leader), effects);
         let timers = self
@@ -234,7 +234,7 @@ impl Raft {
 
     /// Becomes or stays a follower in the current term, and keeps the vote that it cast in this term. `leader` is
     /// `None` if the leader is not known.
-    pub(crate) fn become_follower(&mut self, leader: Option<NodeId>, effects: &mut Effects) {
+    pub(crate) fn become_follower(&mut self, leader: Option<ServerId>, effects: &mut Effects) {
         rule!(self, DeposedLeaderRefusesReads, self.refuse_reads(effects));
         let in_contact = match leader {
             Some(_) => self.config.tracks_leader_contact() || self.is_bound_by_promise(),

@@ -34,7 +34,7 @@ use crate::config::Limits;
 use crate::effects::{Effects, Timer};
 use crate::log::{Entry, Log};
 use crate::raft::{Raft, Role};
-use crate::types::{Index, NodeId};
+use crate::types::{Index, ServerId};
 use crate::{guard, rule};
 
 /// A leader's knowledge of one follower, for the duration of one leadership.
@@ -134,7 +134,7 @@ impl Progress {
 impl Raft {
     /// Starts to replicate to `peer`, with the initial values of Figure 2: matchIndex is 0, and nextIndex is the entry
     /// that the leader has just appended.
-    pub(crate) fn add_follower(&mut self, peer: NodeId, effects: &mut Effects) {
+    pub(crate) fn add_follower(&mut self, peer: ServerId, effects: &mut Effects) {
         let progress = Progress {
             match_index: Index(0),
             next_index: self.log.last().index,
@@ -155,7 +155,7 @@ impl Raft {
     /// Continues to send after a follower has acknowledged the entries after `matched_before`.
     pub(crate) fn continue_after_accept(
         &mut self,
-        peer: NodeId,
+        peer: ServerId,
         matched_before: Index,
         effects: &mut Effects,
     ) {
@@ -187,7 +187,7 @@ impl Raft {
     ///
     /// Other messages may still be on their way, and will be rejected too. Their `prev` is not below nextIndex, so the
     /// leader ignores these rejections.
-    pub(crate) fn probe(&mut self, peer: NodeId, mut progress: Progress, effects: &mut Effects) {
+    pub(crate) fn probe(&mut self, peer: ServerId, mut progress: Progress, effects: &mut Effects) {
         if let Flow::Replicate { in_flight } = progress.flow {
             progress.window = progress.window.halved(in_flight, self.config.limits());
         }
@@ -212,7 +212,7 @@ impl Raft {
     }
 
     /// Sends one message from where the follower is assumed to be, without assuming that it arrives.
-    pub(crate) fn send_probe(&mut self, peer: NodeId, effects: &mut Effects) {
+    pub(crate) fn send_probe(&mut self, peer: ServerId, effects: &mut Effects) {
         match self.progress(peer).map(|progress| progress.flow) {
             Some(Flow::Snapshot { held, .. }) => _ = self.send_chunk(peer, held, true, effects),
             _ => _ = self.send_entries(peer, true, effects),
@@ -220,7 +220,7 @@ impl Raft {
     }
 
     /// Sends entries to a follower that accepts them, until its window is full or all entries have been sent.
-    pub(crate) fn fill_window(&mut self, peer: NodeId, effects: &mut Effects) {
+    pub(crate) fn fill_window(&mut self, peer: ServerId, effects: &mut Effects) {
         while let Some(progress) = self.progress(peer)
             && let Flow::Replicate { in_flight } = progress.flow
             && progress.next_index <= self.log.last().index
@@ -253,7 +253,7 @@ impl Raft {
     /// Asks a follower again that has not answered in time (§5.3: a leader retries indefinitely).
     ///
     /// Only a probe is repeated. A full window is not, because the follower may just be slow.
-    pub(crate) fn retry_timeout(&mut self, peer: NodeId, effects: &mut Effects) {
+    pub(crate) fn retry_timeout(&mut self, peer: ServerId, effects: &mut Effects) {
         let Some(progress) = self.progress(peer).filter(Progress::awaits_reply) else {
             return;
         };
@@ -280,7 +280,7 @@ impl Raft {
 
     /// Starts the retry timer of a follower again. New commands do not: a steady stream of them would postpone it
     /// forever.
-    pub(crate) fn restart_retry(&self, peer: NodeId, effects: &mut Effects) {
+    pub(crate) fn restart_retry(&self, peer: ServerId, effects: &mut Effects) {
         if self.runs(Timer::Retry(peer)) && !effects.restart.contains(&Timer::Retry(peer)) {
             effects.restart.push(Timer::Retry(peer));
         }
@@ -330,12 +330,12 @@ impl Raft {
     }
 
     /// Returns the servers that this leader replicates to.
-    pub(crate) fn followers(&self) -> alloc::vec::Vec<NodeId> {
+    pub(crate) fn followers(&self) -> alloc::vec::Vec<ServerId> {
         self.all_progress().map(|(peer, _)| peer).collect()
     }
 
     /// Returns each follower with its progress. Returns nothing if this server is not the leader.
-    pub fn all_progress(&self) -> impl Iterator<Item = (NodeId, &Progress)> {
+    pub fn all_progress(&self) -> impl Iterator<Item = (ServerId, &Progress)> {
         let peers = if let Role::Leader { peers, .. } = &self.role {
             Some(peers)
         } else {
@@ -347,7 +347,7 @@ impl Raft {
             .map(|(peer, progress)| (*peer, progress))
     }
 
-    pub(crate) fn set_progress(&mut self, peer: NodeId, progress: Progress) {
+    pub(crate) fn set_progress(&mut self, peer: ServerId, progress: Progress) {
         if let Role::Leader { peers, .. } = &mut self.role {
             peers.insert(peer, progress);
         }

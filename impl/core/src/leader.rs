@@ -5,13 +5,13 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use crate::effects::ReadAt;
-use crate::types::{Index, NodeId, ReadId, Round, Span, Time};
+use crate::types::{Index, ReadId, Round, ServerId, Span, Time};
 
 /// Follower replies and disk progress that a leader tracks for check-quorum (dissertation 6.2). Empty without it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct QuorumCheck {
     /// Servers that have replied since the last check.
-    pub heard: BTreeSet<NodeId>,
+    pub heard: BTreeSet<ServerId>,
     /// Last index of the log at the last check, if the leader's own disk did not have it yet. The disk must have it by
     /// the next check.
     pub awaited: Option<Index>,
@@ -40,7 +40,7 @@ pub struct OpenRound {
     /// Reads that this round will confirm. Empty if the round only renews a lease.
     pub reads: Vec<ReadId>,
     /// Servers that have answered, each with the time for which it has promised to elect no other leader.
-    pub confirmed: BTreeMap<NodeId, Span>,
+    pub confirmed: BTreeMap<ServerId, Span>,
     /// Time at which the heartbeats were sent, on the leader's clock. Set at the end of the step that starts the round.
     pub sent: Option<Time>,
 }

@@ -14,9 +14,9 @@
 //! Here, a server starts an election. Its `RequestVote` is released only after its own vote is on disk:
 //!
 //! ```
-//! use raftlab_core::{Config, Driver, Durable, Input, NodeId, Options, Time, Timer, Voters};
+//! use raftlab_core::{Config, Driver, Durable, Input, ServerId, Options, Time, Timer, Voters};
 //!
-//! let config = Config::new(NodeId(1), Voters::new([NodeId(1), NodeId(2), NodeId(3)]))?;
+//! let config = Config::new(ServerId(1), Voters::new([ServerId(1), ServerId(2), ServerId(3)]))?;
 //! let mut n1 = Driver::start(config, Durable::default(), Options::default(), Time(0));
 //!
 //! n1.step(Time(150_000), Input::Timeout(Timer::Election));
@@ -144,7 +144,7 @@ pub use raft::{Incoming, Raft, Role};
 pub use rename::Names;
 pub use rule::Rule;
 pub use session::{Opened, Request, Sequence, SessionId, SessionOutcome, Sessions};
-pub use types::{Command, Index, LogId, NodeId, ReadId, Round, Span, Term, Time};
+pub use types::{Command, Index, LogId, ReadId, Round, ServerId, Span, Term, Time};
 
 #[cfg(not(feature = "weaken"))]
 use rule::{guard, rule};

@@ -8,14 +8,14 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::quorum::Voters;
-use crate::types::{Index, LogId, NodeId, Term, debug_as_display};
+use crate::types::{Index, LogId, ServerId, Term, debug_as_display};
 
 /// Configuration of the cluster. Each configuration entry in the log contains all of it, not a difference, so only the
 /// latest matters (dissertation 4.1).
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Membership {
     voters: Voters,
-    learners: BTreeSet<NodeId>,
+    learners: BTreeSet<ServerId>,
 }
 
 /// Status of a server in a configuration: whether it is a member, and whether it votes.
@@ -34,20 +34,20 @@ pub enum Standing {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Change {
     /// Adds a server as a learner, which receives the log (dissertation 4.2.1).
-    AddLearner(NodeId),
+    AddLearner(ServerId),
     /// Turns a learner that has all committed entries into a voter.
-    Promote(NodeId),
+    Promote(ServerId),
     /// Turns a voter into a learner.
-    Demote(NodeId),
+    Demote(ServerId),
     /// Removes a server.
-    Remove(NodeId),
+    Remove(ServerId),
     /// Changes to the given configuration. It must differ from the current one by exactly one of the other changes.
     To(Membership),
     /// Turns a learner into a voter that may lack the latest committed entries. The host has timed a round of
     /// replication to it, and found it shorter than an election timeout (dissertation 4.2.1).
     PromoteAfterRound {
         /// The learner.
-        learner: NodeId,
+        learner: ServerId,
         /// Last index of the leader's log when the round began. The learner need not have any later entry.
         through: Index,
     },
@@ -72,25 +72,25 @@ pub enum Refusal {
         commit: LogId,
     },
     /// The server to add is already a member.
-    Present(NodeId),
+    Present(ServerId),
     /// The server to remove is not a member.
-    Unknown(NodeId),
+    Unknown(ServerId),
     /// The server to promote is not a learner: it is already a voter, or must first be added as a learner.
-    NotALearner(NodeId),
+    NotALearner(ServerId),
     /// The server to demote is not a voter.
-    NotAVoter(NodeId),
+    NotAVoter(ServerId),
     /// The learner lacks committed entries. As a voter it could block all commits until it catches up (dissertation
     /// 4.2.1).
     Behind {
         /// The learner.
-        learner: NodeId,
+        learner: ServerId,
         /// matchIndex of the learner: the last entry that it is known to have.
         matched: Index,
         /// commitIndex of the leader.
         commit: Index,
     },
     /// The server to remove or demote is the only voter.
-    LastVoter(NodeId),
+    LastVoter(ServerId),
     /// The requested configuration has no voters.
     NoVoters,
     /// The requested configuration is the current one.
@@ -113,7 +113,7 @@ impl Membership {
 
     /// Returns this configuration with `learners` in place of its learners. Those that are voters stay voters.
     #[must_use]
-    pub fn with_learners(self, learners: impl IntoIterator<Item = NodeId>) -> Membership {
+    pub fn with_learners(self, learners: impl IntoIterator<Item = ServerId>) -> Membership {
         let learners = learners
             .into_iter()
             .filter(|id| !self.voters.contains(*id))
@@ -127,17 +127,17 @@ impl Membership {
     }
 
     /// Returns the learners in ascending order.
-    pub fn learners(&self) -> impl Iterator<Item = NodeId> + '_ {
+    pub fn learners(&self) -> impl Iterator<Item = ServerId> + '_ {
         self.learners.iter().copied()
     }
 
     /// Returns all members: voters first, then learners.
-    pub fn servers(&self) -> impl Iterator<Item = NodeId> + '_ {
+    pub fn servers(&self) -> impl Iterator<Item = ServerId> + '_ {
         self.voters.iter().chain(self.learners())
     }
 
     /// Returns the role of `id` in this configuration.
-    pub fn standing(&self, id: NodeId) -> Standing {
+    pub fn standing(&self, id: ServerId) -> Standing {
         if self.voters.contains(id) {
             Standing::Voter
         } else if self.learners.contains(&id) {
@@ -188,7 +188,7 @@ impl Membership {
         if to.voters.is_empty() {
             return Err(Refusal::NoVoters);
         }
-        let servers: BTreeSet<NodeId> = self.servers().chain(to.servers()).collect();
+        let servers: BTreeSet<ServerId> = self.servers().chain(to.servers()).collect();
         let steps = servers
             .into_iter()
             .flat_map(|id| steps_of(id, self.standing(id), to.standing(id)));
@@ -200,7 +200,7 @@ impl Membership {
         }
     }
 
-    fn without_vote(&self, id: NodeId, standing: Standing) -> Result<Membership, Refusal> {
+    fn without_vote(&self, id: ServerId, standing: Standing) -> Result<Membership, Refusal> {
         if self.voters.len() == 1 {
             Err(Refusal::LastVoter(id))
         } else {
@@ -208,10 +208,10 @@ impl Membership {
         }
     }
 
-    fn with(&self, id: NodeId, standing: Standing) -> Membership {
-        let is_other = |server: &NodeId| *server != id;
-        let mut voters: BTreeSet<NodeId> = self.voters.iter().filter(is_other).collect();
-        let mut learners: BTreeSet<NodeId> = self.learners().filter(is_other).collect();
+    fn with(&self, id: ServerId, standing: Standing) -> Membership {
+        let is_other = |server: &ServerId| *server != id;
+        let mut voters: BTreeSet<ServerId> = self.voters.iter().filter(is_other).collect();
+        let mut learners: BTreeSet<ServerId> = self.learners().filter(is_other).collect();
 
         match standing {
             Standing::NonMember => {}
@@ -226,7 +226,7 @@ impl Membership {
 }
 
 /// Returns the changes that take the server `id` from one standing to another. A new server first becomes a learner.
-fn steps_of(id: NodeId, from: Standing, to: Standing) -> impl Iterator<Item = Change> {
+fn steps_of(id: ServerId, from: Standing, to: Standing) -> impl Iterator<Item = Change> {
     let steps = match (from, to) {
         (Standing::NonMember, Standing::Learner) => [Some(Change::AddLearner(id)), None],
         (Standing::NonMember, Standing::Voter) => {

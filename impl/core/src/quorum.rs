@@ -8,15 +8,15 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::NodeId;
+use crate::types::ServerId;
 
 /// Set of the servers whose votes and acknowledgements count.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Voters(BTreeSet<NodeId>);
+pub struct Voters(BTreeSet<ServerId>);
 
 impl Voters {
     /// Creates a set of voters.
-    pub fn new(ids: impl IntoIterator<Item = NodeId>) -> Voters {
+    pub fn new(ids: impl IntoIterator<Item = ServerId>) -> Voters {
         Voters(ids.into_iter().collect())
     }
 
@@ -31,12 +31,12 @@ impl Voters {
     }
 
     /// Returns the voters in ascending order.
-    pub fn iter(&self) -> impl Iterator<Item = NodeId> + '_ {
+    pub fn iter(&self) -> impl Iterator<Item = ServerId> + '_ {
         self.0.iter().copied()
     }
 
     /// Returns whether `id` is a voter.
-    pub fn contains(&self, id: NodeId) -> bool {
+    pub fn contains(&self, id: ServerId) -> bool {
         self.0.contains(&id)
     }
 
@@ -46,14 +46,14 @@ impl Voters {
     }
 
     /// Returns whether `predicate` holds for a majority of the voters.
-    pub fn majority_satisfies(&self, predicate: impl Fn(NodeId) -> bool) -> bool {
+    pub fn majority_satisfies(&self, predicate: impl Fn(ServerId) -> bool) -> bool {
         self.iter().filter(|voter| predicate(*voter)).count() >= self.majority()
     }
 
     /// Returns the highest value that a majority reaches, or the default if there are no voters.
     ///
     /// With matchIndex 5, 3 and 4 this is 4: two of three servers have stored index 4.
-    pub fn quorum_value<T: Copy + Default + Ord>(&self, value: impl Fn(NodeId) -> T) -> T {
+    pub fn quorum_value<T: Copy + Default + Ord>(&self, value: impl Fn(ServerId) -> T) -> T {
         let mut values: Vec<T> = self.iter().map(value).collect();
         values.sort_unstable_by(|a, b| b.cmp(a));
         values.get(self.majority() - 1).copied().unwrap_or_default()

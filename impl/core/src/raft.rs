@@ -23,7 +23,7 @@ use crate::flow::{Progress, waits_for_commit};
 use crate::leader::{QuorumCheck, Reads};
 use crate::log::Log;
 use crate::message::{Body, Message};
-use crate::types::{Index, LogId, NodeId, Span, Term, Time};
+use crate::types::{Index, LogId, ServerId, Span, Term, Time};
 use crate::{guard, rule};
 
 /// A Raft server. It has no clock, disk or socket: it changes only in [`step`](Raft::step).
@@ -33,7 +33,7 @@ pub struct Raft {
     /// currentTerm: the latest term that this server has seen. Each election starts a new one.
     pub(crate) term: Term,
     /// votedFor: the candidate that got this server's vote in the current term.
-    pub(crate) voted_for: Option<NodeId>,
+    pub(crate) voted_for: Option<ServerId>,
     /// Snapshot that covers all entries deleted from the start of the log (§7); `None` if none were deleted.
     pub(crate) snapshot: Option<Arc<Snapshot>>,
     pub(crate) log: Log,
@@ -70,7 +70,7 @@ pub enum Role {
     /// Responds to leaders and candidates.
     Follower {
         /// Leader of the current term, if the follower has heard from it.
-        leader: Option<NodeId>,
+        leader: Option<ServerId>,
         /// True while this follower assumes that a leader is alive: it has heard from one within the minimum election
         /// timeout, or has promised to wait. Only optional features set it (`contact.rs`, `lease.rs`).
         in_contact: bool,
@@ -78,12 +78,12 @@ pub enum Role {
     /// Asks whether it would win an election (dissertation 9.6). Its term and its vote stay as they are.
     PreCandidate {
         /// Servers that would vote for this server, itself included.
-        votes: BTreeSet<NodeId>,
+        votes: BTreeSet<ServerId>,
     },
     /// Asks for votes.
     Candidate {
         /// Servers that voted for this candidate in the current term. Its own vote is added once it is on disk.
-        votes: BTreeSet<NodeId>,
+        votes: BTreeSet<ServerId>,
     },
     /// Replicates its log to all other servers.
     Leader {
@@ -91,13 +91,13 @@ pub enum Role {
         own_match: Index,
         /// For each follower: the next entry to send (nextIndex), and the last entry that it is known to share with the
         /// leader (matchIndex).
-        peers: BTreeMap<NodeId, Progress>,
+        peers: BTreeMap<ServerId, Progress>,
         /// Entries that the snapshot has replaced, but that a follower still needs.
         kept: Option<Arc<Log>>,
         /// Follower replies and disk progress, from which check-quorum decides whether this leader steps down.
         quorum: QuorumCheck,
         /// Server to which the leader is transferring leadership, if any.
-        transfer: Option<NodeId>,
+        transfer: Option<ServerId>,
         /// Reads that the leader has not answered yet, and its lease.
         reads: Reads,
     },
@@ -203,7 +203,7 @@ impl Raft {
     ///
     /// Handlers of requests therefore see only the current term, except that a `PreVote` may come from a later one.
     /// Handlers of replies must check the term themselves.
-    fn receive(&mut self, from: NodeId, message: Message, effects: &mut Effects) {
+    fn receive(&mut self, from: ServerId, message: Message, effects: &mut Effects) {
         // The sender need not be a member of this server's configuration: either may be outdated (dissertation 4.1).
         if from == self.id() {
             return;
@@ -275,7 +275,7 @@ impl Raft {
     }
 
     /// Tells the sender of a request from an earlier term that there is a newer one (§5.1).
-    fn reject_stale_request(&self, from: NodeId, message: &Message, effects: &mut Effects) {
+    fn reject_stale_request(&self, from: ServerId, message: &Message, effects: &mut Effects) {
         if matches!(message.body, Body::InstallSnapshot(_)) {
             effects.ignored = Some(Ignored::OtherTerm(message.term));
         }
@@ -306,13 +306,13 @@ impl Raft {
     }
 
     /// Sends a message in the current term while the disk still writes. Only leaders may do so (dissertation 10.2.1).
-    pub(crate) fn send_at_once(&self, to: NodeId, body: Body, effects: &mut Effects) {
+    pub(crate) fn send_at_once(&self, to: ServerId, body: Body, effects: &mut Effects) {
         let term = self.term;
         effects.at_once.push((to, Message { term, body }));
     }
 
     /// Sends a message in the current term, once the writes of this step are on disk.
-    pub(crate) fn send_after_writes(&self, to: NodeId, body: Body, effects: &mut Effects) {
+    pub(crate) fn send_after_writes(&self, to: ServerId, body: Body, effects: &mut Effects) {
         let term = self.term;
         effects.after_writes.insert((to, Message { term, body }));
     }
@@ -355,7 +355,7 @@ impl Raft {
 /// Accessors.
 impl Raft {
     /// Returns the id of this server.
-    pub fn id(&self) -> NodeId {
+    pub fn id(&self) -> ServerId {
         self.config.id()
     }
 
@@ -370,7 +370,7 @@ impl Raft {
     }
 
     /// Returns votedFor: the candidate that got this server's vote in the current term, if any.
-    pub fn voted_for(&self) -> Option<NodeId> {
+    pub fn voted_for(&self) -> Option<ServerId> {
         self.voted_for
     }
 
@@ -395,7 +395,7 @@ impl Raft {
     }
 
     /// Returns the leader of the current term, if this server knows it.
-    pub fn leader(&self) -> Option<NodeId> {
+    pub fn leader(&self) -> Option<ServerId> {
         match self.role {
             Role::Leader { .. } => Some(self.id()),
             Role::Follower { leader, .. } => leader,
@@ -404,7 +404,7 @@ impl Raft {
     }
 
     /// Returns nextIndex and matchIndex of `peer`, if this server is the leader.
-    pub fn progress(&self, peer: NodeId) -> Option<Progress> {
+    pub fn progress(&self, peer: ServerId) -> Option<Progress> {
         match &self.role {
             Role::Leader { peers, .. } => peers.get(&peer).copied(),
             _ => None,

@@ -33,7 +33,7 @@ use crate::effects::{Answer, Effects, ReadAt};
 use crate::leader::Reads;
 use crate::log::Payload;
 use crate::raft::{Raft, Role};
-use crate::types::{NodeId, ReadId, Round, Span, Time};
+use crate::types::{ReadId, Round, ServerId, Span, Time};
 use crate::{guard, rule};
 
 /// Methods of a leader.
@@ -89,7 +89,7 @@ impl Raft {
 
     /// Records that `peer` has answered the current round of heartbeats, and for how long it has promised to elect no
     /// other leader. Only the first answer of a peer to a round counts.
-    pub(crate) fn confirm_round(&mut self, peer: NodeId, answered: Round, promise: Span) {
+    pub(crate) fn confirm_round(&mut self, peer: ServerId, answered: Round, promise: Span) {
         if let Some(Reads {
             round,
             open: Some(open),

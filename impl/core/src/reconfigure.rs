@@ -24,7 +24,7 @@ use crate::log::Payload;
 use crate::membership::{Change, Membership, Refusal, Standing};
 use crate::message::{Body, Message};
 use crate::raft::{Raft, Role};
-use crate::types::{Index, LogId, NodeId};
+use crate::types::{Index, LogId, ServerId};
 use crate::{guard, rule};
 
 /// Methods for the current configuration.
@@ -46,7 +46,7 @@ impl Raft {
     }
 
     /// Returns the other servers of the configuration: voters first, then learners.
-    pub fn peers(&self) -> impl Iterator<Item = NodeId> + '_ {
+    pub fn peers(&self) -> impl Iterator<Item = ServerId> + '_ {
         self.membership()
             .servers()
             .filter(|peer| *peer != self.id())
@@ -157,7 +157,7 @@ impl Raft {
     /// Returns a refusal if `next` promotes a learner that lacks entries up to `required`: a voter that lags can block
     /// all commits (dissertation 4.2.1).
     fn lagging_new_voter(&self, next: &Membership, required: Index) -> Option<Refusal> {
-        let is_promoted = |peer: &NodeId| {
+        let is_promoted = |peer: &ServerId| {
             self.membership().standing(*peer) < Standing::Voter
                 && next.standing(*peer) == Standing::Voter
         };
@@ -181,7 +181,7 @@ impl Raft {
             return;
         }
 
-        let members: BTreeSet<NodeId> = self.peers().collect();
+        let members: BTreeSet<ServerId> = self.peers().collect();
         if let Role::Leader { peers, .. } = &mut self.role {
             peers.retain(|peer, _| members.contains(peer));
         }
@@ -205,7 +205,7 @@ impl Raft {
 
         if let Some(at) = self.latest_change().filter(|at| *at > commit_before) {
             let is_gone =
-                |server: &NodeId| self.membership().standing(*server) == Standing::NonMember;
+                |server: &ServerId| self.membership().standing(*server) == Standing::NonMember;
             for server in self.membership_at(at.prev()).servers().filter(is_gone) {
                 if server != self.id() {
                     let at = self.log.id_at(at);
@@ -226,7 +226,7 @@ impl Raft {
     /// that was down or cut off when it was removed.
     pub(crate) fn tell_if_removed(
         &self,
-        candidate: NodeId,
+        candidate: ServerId,
         message: &Message,
         effects: &mut Effects,
     ) {

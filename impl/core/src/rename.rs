@@ -9,21 +9,21 @@
 //! it contains a name.
 //!
 //! ```
-//! use raftlab_core::{Command, Config, Durable, Input, Names, NodeId, Raft, Time, Timer, Voters};
+//! use raftlab_core::{Command, Config, Durable, Input, Names, ServerId, Raft, Time, Timer, Voters};
 //!
 //! /// Swaps `n1` and `n2`. Commands contain no names.
 //! struct Swapped;
 //!
 //! impl Names for Swapped {
-//!     fn node(&self, id: NodeId) -> NodeId {
-//!         NodeId([0, 2, 1, 3][id.0 as usize])
+//!     fn id(&self, id: ServerId) -> ServerId {
+//!         ServerId([0, 2, 1, 3][id.0 as usize])
 //!     }
 //!     fn command(&self, command: &Command) -> Command {
 //!         command.clone()
 //!     }
 //! }
 //!
-//! let config = |id| Config::new(NodeId(id), Voters::new([1, 2, 3].map(NodeId))).unwrap();
+//! let config = |id| Config::new(ServerId(id), Voters::new([1, 2, 3].map(ServerId))).unwrap();
 //! let (mut n1, _) = Raft::recover(config(1), Durable::default());
 //! let _ = n1.step(Time::default(), Input::Timeout(Timer::Election));
 //! let n2 = n1.renamed(config(2).into(), &Swapped);
@@ -45,12 +45,12 @@ use crate::membership::{Membership, Refusal};
 use crate::message::{Body, Message};
 use crate::quorum::Voters;
 use crate::raft::{Raft, Role};
-use crate::types::{Command, NodeId};
+use crate::types::{Command, ServerId};
 
 /// Mapping of all servers to new ids. It also replaces the ids in commands and in the state machine's bytes.
 pub trait Names {
     /// Returns the new id of a server. Different servers must get different ids.
-    fn node(&self, id: NodeId) -> NodeId;
+    fn id(&self, id: ServerId) -> ServerId;
 
     /// Returns the command with all server ids in it replaced. Different commands must stay different.
     fn command(&self, command: &Command) -> Command;
@@ -90,11 +90,11 @@ impl Raft {
         } = self;
         assert_eq!(
             config.id(),
-            names.node(old.id()),
+            names.id(old.id()),
             "a server gets the configuration of its new name"
         );
 
-        let voted_for = voted_for.map(|vote| names.node(vote));
+        let voted_for = voted_for.map(|vote| names.id(vote));
         Raft {
             config,
             term: *term,
@@ -116,7 +116,7 @@ impl Role {
     fn renamed(&self, names: &impl Names) -> Role {
         match self {
             Role::Follower { leader, in_contact } => Role::Follower {
-                leader: leader.map(|leader| names.node(leader)),
+                leader: leader.map(|leader| names.id(leader)),
                 in_contact: *in_contact,
             },
             Role::PreCandidate { votes } => Role::PreCandidate {
@@ -136,22 +136,22 @@ impl Role {
                 own_match: *own_match,
                 peers: peers
                     .iter()
-                    .map(|(peer, progress)| (names.node(*peer), *progress))
+                    .map(|(peer, progress)| (names.id(*peer), *progress))
                     .collect(),
                 kept: kept.as_ref().map(|kept| kept.renamed(names).into()),
                 quorum: QuorumCheck {
                     heard: renamed_all(heard, names),
                     awaited: *awaited,
                 },
-                transfer: transfer.map(|to| names.node(to)),
+                transfer: transfer.map(|to| names.id(to)),
                 reads: reads.renamed(names),
             },
         }
     }
 }
 
-fn renamed_all(servers: &BTreeSet<NodeId>, names: &impl Names) -> BTreeSet<NodeId> {
-    servers.iter().map(|server| names.node(*server)).collect()
+fn renamed_all(servers: &BTreeSet<ServerId>, names: &impl Names) -> BTreeSet<ServerId> {
+    servers.iter().map(|server| names.id(*server)).collect()
 }
 
 impl Reads {
@@ -174,7 +174,7 @@ impl Reads {
             } = open;
             let confirmed = confirmed
                 .iter()
-                .map(|(peer, promise)| (names.node(*peer), *promise));
+                .map(|(peer, promise)| (names.id(*peer), *promise));
             OpenRound {
                 index: *index,
                 reads: reads.clone(),
@@ -243,7 +243,7 @@ impl ChunkToSend {
             term,
         } = *self;
         ChunkToSend {
-            to: names.node(to),
+            to: names.id(to),
             snapshot: snapshot.renamed(names).into(),
             offset,
             length,
@@ -265,7 +265,7 @@ impl Durable {
         } = self;
         Durable {
             term: *term,
-            voted_for: voted_for.map(|vote| names.node(vote)),
+            voted_for: voted_for.map(|vote| names.id(vote)),
             snapshot: snapshot
                 .as_ref()
                 .map(|snapshot| snapshot.renamed(names).into()),
@@ -282,7 +282,7 @@ impl Write {
         match self {
             Write::Vote { term, voted_for } => Write::Vote {
                 term: *term,
-                voted_for: voted_for.map(|vote| names.node(vote)),
+                voted_for: voted_for.map(|vote| names.id(vote)),
             },
             Write::Log { after, entries } => Write::Log {
                 after: *after,
@@ -377,7 +377,7 @@ impl Output {
         Output {
             messages: messages
                 .iter()
-                .map(|(to, message)| (names.node(*to), message.renamed(names)))
+                .map(|(to, message)| (names.id(*to), message.renamed(names)))
                 .collect(),
             batch: batch.as_ref().map(|batch| batch.renamed(names)),
             apply: apply.collect(),
@@ -428,28 +428,28 @@ impl Membership {
     /// Returns this configuration with all servers renamed.
     #[must_use]
     pub fn renamed(&self, names: &impl Names) -> Membership {
-        let voters = Voters::new(self.voters().iter().map(|id| names.node(id)));
-        Membership::of(voters).with_learners(self.learners().map(|id| names.node(id)))
+        let voters = Voters::new(self.voters().iter().map(|id| names.id(id)));
+        Membership::of(voters).with_learners(self.learners().map(|id| names.id(id)))
     }
 }
 
 impl Refusal {
     fn renamed(self, names: &impl Names) -> Refusal {
         match self {
-            Refusal::Present(id) => Refusal::Present(names.node(id)),
-            Refusal::Unknown(id) => Refusal::Unknown(names.node(id)),
-            Refusal::NotALearner(id) => Refusal::NotALearner(names.node(id)),
-            Refusal::NotAVoter(id) => Refusal::NotAVoter(names.node(id)),
+            Refusal::Present(id) => Refusal::Present(names.id(id)),
+            Refusal::Unknown(id) => Refusal::Unknown(names.id(id)),
+            Refusal::NotALearner(id) => Refusal::NotALearner(names.id(id)),
+            Refusal::NotAVoter(id) => Refusal::NotAVoter(names.id(id)),
             Refusal::Behind {
                 learner,
                 matched,
                 commit,
             } => Refusal::Behind {
-                learner: names.node(learner),
+                learner: names.id(learner),
                 matched,
                 commit,
             },
-            Refusal::LastVoter(id) => Refusal::LastVoter(names.node(id)),
+            Refusal::LastVoter(id) => Refusal::LastVoter(names.id(id)),
             nameless @ (Refusal::InFlight { .. }
             | Refusal::NoCommitInTerm { .. }
             | Refusal::NoVoters
@@ -534,7 +534,7 @@ impl Effects {
             answer,
         } = self;
         let addressed =
-            |(to, message): &(NodeId, Message)| (names.node(*to), message.renamed(names));
+            |(to, message): &(ServerId, Message)| (names.id(*to), message.renamed(names));
 
         Effects {
             writes: writes.iter().map(|write| write.renamed(names)).collect(),
@@ -566,7 +566,7 @@ impl Timer {
     #[must_use]
     pub fn renamed(self, names: &impl Names) -> Timer {
         if let Timer::Retry(peer) = self {
-            Timer::Retry(names.node(peer))
+            Timer::Retry(names.id(peer))
         } else {
             self
         }
@@ -581,13 +581,11 @@ impl Answer {
             Answer::Proposed(id) => Answer::Proposed(*id),
             Answer::Reading => Answer::Reading,
             Answer::NotLeader { leader } => Answer::NotLeader {
-                leader: leader.map(|leader| names.node(leader)),
+                leader: leader.map(|leader| names.id(leader)),
             },
-            Answer::Transferring { to } => Answer::Transferring {
-                to: names.node(*to),
-            },
+            Answer::Transferring { to } => Answer::Transferring { to: names.id(*to) },
             Answer::StaysLeader => Answer::StaysLeader,
-            Answer::NotAVoter(id) => Answer::NotAVoter(names.node(*id)),
+            Answer::NotAVoter(id) => Answer::NotAVoter(names.id(*id)),
             Answer::Refused(refusal) => Answer::Refused(refusal.renamed(names)),
             Answer::Compacted(last) => Answer::Compacted(*last),
             Answer::NotCompacted { base, commit } => Answer::NotCompacted {

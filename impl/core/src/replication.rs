@@ -32,7 +32,7 @@ use crate::flow::{Flow, Progress};
 use crate::log::{Entry, Payload, is_continuation};
 use crate::message::{AppendResult, Body};
 use crate::raft::{Raft, Role};
-use crate::types::{Command, Index, LogId, NodeId, Round, Span, Term};
+use crate::types::{Command, Index, LogId, Round, ServerId, Span, Term};
 use crate::{guard, rule};
 
 /// Methods of a leader.
@@ -90,7 +90,7 @@ impl Raft {
     /// The message may leave before these entries are on the leader's own disk (dissertation 10.2.1).
     pub(crate) fn send_entries(
         &mut self,
-        to: NodeId,
+        to: ServerId,
         has_entries: bool,
         effects: &mut Effects,
     ) -> Option<Index> {
@@ -132,7 +132,7 @@ impl Raft {
     /// Handles a reply to `AppendEntries`. Replies may be late, duplicated and reordered.
     pub(crate) fn handle_append_reply(
         &mut self,
-        from: NodeId,
+        from: ServerId,
         term: Term,
         answer: AppendResult,
         round: Round,
@@ -151,7 +151,7 @@ impl Raft {
     }
 
     /// Updates nextIndex and matchIndex of a follower whose log now matches up to `matched` (Figure 2, "Leaders").
-    fn accepted(&mut self, from: NodeId, matched: Index, effects: &mut Effects) {
+    fn accepted(&mut self, from: ServerId, matched: Index, effects: &mut Effects) {
         if matched > self.log.last().index {
             return;
         }
@@ -176,7 +176,7 @@ impl Raft {
     /// Decreases nextIndex of a follower that does not have entry `prev`, and tries again (Figure 2, "Leaders").
     ///
     /// `hint` is the last entry of the follower that may match. It skips a whole term at once (§5.3, end).
-    fn rejected(&mut self, from: NodeId, prev: Index, hint: LogId, effects: &mut Effects) {
+    fn rejected(&mut self, from: ServerId, prev: Index, hint: LogId, effects: &mut Effects) {
         let Some(mut progress) = self.progress(from) else {
             return;
         };
@@ -245,7 +245,7 @@ impl Raft {
 
     /// Returns matchIndex of `server`, or 0 if it is unknown. For the leader itself, this is the last entry of its term
     /// on its own disk.
-    pub(crate) fn match_index(&self, server: NodeId) -> Index {
+    pub(crate) fn match_index(&self, server: ServerId) -> Index {
         match &self.role {
             Role::Leader { own_match, .. } if server == self.id() => *own_match,
             Role::Leader { peers, .. } => peers
@@ -261,7 +261,7 @@ impl Raft {
     /// Handles `AppendEntries` in the current term (Figure 2, "Receiver implementation").
     pub(crate) fn handle_append_entries(
         &mut self,
-        leader: NodeId,
+        leader: ServerId,
         prev: LogId,
         entries: &[Entry],
         leader_commit: Index,

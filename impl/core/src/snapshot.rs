@@ -35,7 +35,7 @@ use crate::flow::Flow;
 use crate::log::Log;
 use crate::message::{AppendResult, Body};
 use crate::raft::{Incoming, Raft, Role};
-use crate::types::{Index, LogId, NodeId, Round, Span, Term};
+use crate::types::{Index, LogId, Round, ServerId, Span, Term};
 use crate::{guard, rule};
 
 /// Compaction of a server's own log.
@@ -168,7 +168,7 @@ impl Raft {
     /// which the chunk ends.
     pub(crate) fn send_chunk(
         &self,
-        to: NodeId,
+        to: ServerId,
         offset: u64,
         has_data: bool,
         effects: &mut Effects,
@@ -197,7 +197,7 @@ impl Raft {
     /// back. Otherwise it sends further chunks, as far as the window allows.
     pub(crate) fn handle_snapshot_reply(
         &mut self,
-        from: NodeId,
+        from: ServerId,
         term: Term,
         last: LogId,
         held: u64,
@@ -253,7 +253,7 @@ impl Raft {
     /// Handles `InstallSnapshot` in the current term (Figure 13, whose steps are cited below).
     pub(crate) fn handle_install_snapshot(
         &mut self,
-        leader: NodeId,
+        leader: ServerId,
         chunk: Chunk,
         effects: &mut Effects,
     ) {
@@ -304,7 +304,7 @@ impl Raft {
 
     /// Passes a chunk to the host if it is the next one (Figure 13, steps 2 and 3). Otherwise tells the leader how many
     /// bytes this server has.
-    fn add_chunk(&mut self, leader: NodeId, chunk: Chunk, effects: &mut Effects) {
+    fn add_chunk(&mut self, leader: ServerId, chunk: Chunk, effects: &mut Effects) {
         let Chunk { last, offset, .. } = chunk;
         let current = self.incoming.filter(|incoming| incoming.last == last);
         let incoming = current.unwrap_or(Incoming {
@@ -394,7 +394,7 @@ impl Raft {
     }
 
     /// Commits everything up to `last`, and tells the leader that this server has it, as if it had received the entries.
-    fn accept_snapshot(&mut self, leader: NodeId, last: LogId, effects: &mut Effects) {
+    fn accept_snapshot(&mut self, leader: ServerId, last: LogId, effects: &mut Effects) {
         if last.index > self.commit {
             self.commit_to(last.index, effects);
         }

@@ -16,12 +16,12 @@
 use crate::effects::{Answer, Effects, Timer};
 use crate::message::Body;
 use crate::raft::{Raft, Role};
-use crate::types::NodeId;
+use crate::types::ServerId;
 
 impl Raft {
     /// Starts a transfer of leadership to `to`, in place of any other one. A transfer to this server itself only ends the
     /// other one. Asking for the same transfer again does not extend its timeout.
-    pub(crate) fn start_transfer(&mut self, to: NodeId, effects: &mut Effects) {
+    pub(crate) fn start_transfer(&mut self, to: ServerId, effects: &mut Effects) {
         let id = self.id();
         let leader = self.leader();
         let is_voter = self.membership().voters().contains(to);
@@ -63,7 +63,7 @@ impl Raft {
     }
 
     /// Returns the server to which this leader is transferring leadership, if any.
-    pub(crate) fn transfer_target(&self) -> Option<NodeId> {
+    pub(crate) fn transfer_target(&self) -> Option<ServerId> {
         match self.role {
             Role::Leader { transfer, .. } => transfer,
             _ => None,
@@ -80,7 +80,7 @@ impl Raft {
     /// Handles `TimeoutNow`: starts an election without a pre-vote, if the message comes from this server's leader.
     ///
     /// A delayed message costs an unnecessary election, and nothing else.
-    pub(crate) fn handle_timeout_now(&mut self, from: NodeId, effects: &mut Effects) {
+    pub(crate) fn handle_timeout_now(&mut self, from: ServerId, effects: &mut Effects) {
         if matches!(self.role, Role::Follower { leader, .. } if leader == Some(from))
             && self.may_campaign()
         {

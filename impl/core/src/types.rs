@@ -18,7 +18,7 @@ pub struct Index(pub u64);
 
 /// Id of a server. It is never reused: a server that has lost its disk needs a new one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct NodeId(pub u64);
+pub struct ServerId(pub u64);
 
 /// Monotonic local time in microseconds. Times of different servers are not comparable.
 #[derive(
@@ -157,7 +157,7 @@ impl fmt::Display for ReadId {
     }
 }
 
-impl fmt::Display for NodeId {
+impl fmt::Display for ServerId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "n{}", self.0)
     }
@@ -181,4 +181,4 @@ macro_rules! debug_as_display {
 }
 pub(crate) use debug_as_display;
 
-debug_as_display!(Term, Index, NodeId, LogId, Command, Span, Round, ReadId);
+debug_as_display!(Term, Index, ServerId, LogId, Command, Span, Round, ReadId);

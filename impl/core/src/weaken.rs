@@ -24,7 +24,7 @@ use crate::effects::{Effects, Input, Timer};
 use crate::log::Entry;
 use crate::raft::{Raft, Role};
 use crate::rule::Rule;
-use crate::types::{Index, NodeId, Time};
+use crate::types::{Index, ServerId, Time};
 
 macro_rules! guard {
     ($raft:ident, $rule:ident, $condition:expr) => {
@@ -210,7 +210,7 @@ impl Driver {
 /// Access that only a checker needs. A host must not see these before the writes are on disk.
 impl Effects {
     /// Returns all messages, each with its receiver.
-    pub fn messages(&self) -> impl Iterator<Item = &(NodeId, crate::Message)> {
+    pub fn messages(&self) -> impl Iterator<Item = &(ServerId, crate::Message)> {
         self.at_once.iter().chain(&self.after_writes)
     }
 
@@ -242,7 +242,7 @@ impl Raft {
     }
 
     /// Returns the pre-votes that this server has, to count them as votes.
-    pub(crate) fn pre_votes(&self) -> BTreeSet<NodeId> {
+    pub(crate) fn pre_votes(&self) -> BTreeSet<ServerId> {
         match &self.role {
             Role::PreCandidate { votes } => votes.clone(),
             _ => BTreeSet::new(),
@@ -311,7 +311,7 @@ impl Raft {
     }
 
     /// Counts a follower as informed of commitIndex, without telling it.
-    pub(crate) fn forget_announcement(&mut self, peer: NodeId) {
+    pub(crate) fn forget_announcement(&mut self, peer: ServerId) {
         if let Some(progress) = self.progress(peer) {
             self.set_progress(
                 peer,

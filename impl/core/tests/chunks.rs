@@ -5,15 +5,15 @@ use std::sync::Arc;
 
 use raftlab_core::{
     Answer, AppendResult, Body, Chunk, Command, Config, Durable, Entry, Ignored, Index, Input, Log,
-    LogId, Membership, Message, NodeId, Outbox, Payload, Raft, Round, Snapshot, Span, Term, Time,
+    LogId, Membership, Message, Outbox, Payload, Raft, Round, ServerId, Snapshot, Span, Term, Time,
     Voters,
 };
 
 const STATE: &[u8] = b"abcdef";
-const LEADER: NodeId = NodeId(1);
+const LEADER: ServerId = ServerId(1);
 
 fn voters() -> Voters {
-    Voters::new([1, 2, 3].map(NodeId))
+    Voters::new([1, 2, 3].map(ServerId))
 }
 
 fn position(term: u64, index: u64) -> LogId {
@@ -22,7 +22,7 @@ fn position(term: u64, index: u64) -> LogId {
 
 /// Returns a follower in term 2 with these entries. It does not know any of them to be committed.
 fn follower(entries: &[LogId]) -> Raft {
-    let config = Config::new(NodeId(2), voters()).unwrap();
+    let config = Config::new(ServerId(2), voters()).unwrap();
     let entries: Vec<_> = entries
         .iter()
         .map(|id| Entry {
@@ -293,7 +293,7 @@ fn a_matching_suffix_is_kept_and_a_conflicting_one_deleted() {
 
 #[test]
 fn only_committed_entries_above_the_last_snapshot_can_be_compacted() {
-    let voters = Voters::new([NodeId(1)]);
+    let voters = Voters::new([ServerId(1)]);
     let (mut raft, _) = Raft::recover(Config::new(LEADER, voters).unwrap(), Durable::default());
     let mut step = |input: Input| {
         let effects = raft.step(Time::default(), input);

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 
 use raftlab_core::{
-    Answer, Apply, Batch, Command, Config, Driver, Durable, Index, Input, LogId, Message, NodeId,
-    Options, Output, Span, Term, Time, Timer, Timing, Voters,
+    Answer, Apply, Batch, Command, Config, Driver, Durable, Index, Input, LogId, Message, Options,
+    Output, ServerId, Span, Term, Time, Timer, Timing, Voters,
 };
 
-pub const N1: NodeId = NodeId(1);
-pub const N2: NodeId = NodeId(2);
+pub const N1: ServerId = ServerId(1);
+pub const N2: ServerId = ServerId(2);
 pub const MS: u64 = 1000;
 
 /// Leader n1, which the test drives, with followers that write at once.
@@ -18,11 +18,11 @@ pub struct Cluster {
     pub leader: Driver,
     /// Disk of the leader.
     pub disk: Durable,
-    pub followers: BTreeMap<NodeId, Driver>,
+    pub followers: BTreeMap<ServerId, Driver>,
 }
 
 pub fn config(id: u64) -> Config {
-    Config::new(NodeId(id), Voters::new([1, 2, 3].map(NodeId))).unwrap()
+    Config::new(ServerId(id), Voters::new([1, 2, 3].map(ServerId))).unwrap()
 }
 
 /// Returns options with a heartbeat interval of 100 ms, and an election timeout of 1 s.
@@ -71,7 +71,7 @@ pub fn drain(
     driver: &mut Driver,
     now: Time,
     disk: &mut Durable,
-) -> (Vec<(NodeId, Message)>, Vec<Apply>) {
+) -> (Vec<(ServerId, Message)>, Vec<Apply>) {
     let mut messages = Vec::new();
     let mut work = Vec::new();
     loop {
@@ -144,18 +144,18 @@ impl Cluster {
     }
 
     /// Writes the leader's batches, and returns its messages without delivering them.
-    pub fn sent(&mut self) -> Vec<(NodeId, Message)> {
+    pub fn sent(&mut self) -> Vec<(ServerId, Message)> {
         drain(&mut self.leader, self.now, &mut self.disk).0
     }
 
     /// Delivers messages to the followers that exist, and returns their replies.
-    pub fn replies(&mut self, messages: Vec<(NodeId, Message)>) -> Vec<Input> {
+    pub fn replies(&mut self, messages: Vec<(ServerId, Message)>) -> Vec<Input> {
         let reply = |(to, message)| Some(deliver(self.followers.get_mut(&to)?, message));
         messages.into_iter().filter_map(reply).flatten().collect()
     }
 
     /// Delivers messages, and passes the replies to the leader.
-    pub fn exchange(&mut self, messages: Vec<(NodeId, Message)>) {
+    pub fn exchange(&mut self, messages: Vec<(ServerId, Message)>) {
         self.replies(messages)
             .into_iter()
             .for_each(|reply| _ = self.step(reply));

@@ -4,7 +4,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use raftlab_core::{
     Answer, AppendResult, Apply, Body, Change, Compaction, Config, DiskIo, Driver, Index, Input,
-    Limits, Message, NodeId, Options, ReadId, Round, Span, Term, Time, Timer, Voters,
+    Limits, Message, Options, ReadId, Round, ServerId, Span, Term, Time, Timer, Voters,
 };
 
 use crate::cluster::{
@@ -16,7 +16,7 @@ fn cluster() -> Cluster {
 }
 
 /// Returns the number of entries in each `AppendEntries` that has any.
-fn entry_counts(messages: &[(NodeId, Message)]) -> Vec<usize> {
+fn entry_counts(messages: &[(ServerId, Message)]) -> Vec<usize> {
     let count = |(_, message): &(_, Message)| match &message.body {
         Body::AppendEntries { entries, .. } if !entries.is_empty() => Some(entries.len()),
         _ => None,
@@ -149,7 +149,7 @@ fn a_restart_recovers_everything_written() {
 /// the meantime: their clients are still waiting.
 #[test]
 fn reads_confirmed_by_a_smaller_majority_wait_for_the_disk() {
-    let four = Config::new(N1, Voters::new([1, 2, 3, 4].map(NodeId))).unwrap();
+    let four = Config::new(N1, Voters::new([1, 2, 3, 4].map(ServerId))).unwrap();
     let mut cluster = Cluster::of(four, Options::default());
     let accepted = |matched| {
         let answer = AppendResult::Accepted {
@@ -180,7 +180,7 @@ fn reads_confirmed_by_a_smaller_majority_wait_for_the_disk() {
 
     let removal = step(
         &mut cluster.leader,
-        Input::Reconfigure(Change::Remove(NodeId(4))),
+        Input::Reconfigure(Change::Remove(ServerId(4))),
     );
     assert_eq!(
         removal.apply,
@@ -244,7 +244,7 @@ proptest! {
     #[test]
     fn joined_messages_have_the_same_effect(groups in vec(vec(0u8..8, 1..12), 1..8)) {
         let mut cluster = cluster();
-        cluster.followers.remove(&NodeId(3));
+        cluster.followers.remove(&ServerId(3));
         let mut follower = cluster.followers[&N2].clone();
         for group in groups {
             let mut leader = cluster.leader.clone();
@@ -253,7 +253,7 @@ proptest! {
                 let input = match choice {
                     0 => Input::Timeout(Timer::Heartbeat),
                     1 => Input::Timeout(Timer::Retry(N2)),
-                    2 => Input::Reconfigure(Change::AddLearner(NodeId(4))),
+                    2 => Input::Reconfigure(Change::AddLearner(ServerId(4))),
                     3 => Input::Read(ReadId(1)),
                     _ => Input::Propose(raftlab_core::Command::new(&[choice; 300])),
                 };
@@ -327,7 +327,7 @@ fn a_snapshot_waits_for_a_follower_only_while_that_answers() {
         compaction: Some(Compaction::Entries(2)),
         ..timed()
     });
-    cluster.followers.remove(&NodeId(3));
+    cluster.followers.remove(&ServerId(3));
     let takes_snapshot = |cluster: &mut Cluster| {
         for _ in 0..2 {
             cluster.propose(b"a");
@@ -360,7 +360,7 @@ fn a_snapshot_waits_for_a_follower_only_while_that_answers() {
 fn a_transfer_replaces_the_one_before() {
     for (second, told) in [(N2, vec![N2]), (N1, vec![])] {
         let mut cluster = cluster();
-        cluster.step(Input::Transfer(NodeId(3)));
+        cluster.step(Input::Transfer(ServerId(3)));
         cluster.sent();
         cluster.step(Input::Transfer(second));
         cluster.step(Input::Timeout(Timer::Heartbeat));

@@ -1,12 +1,12 @@
 //! Majority quorums, compared with a simple model that tries every subset of the voters instead of sorting.
 
 use proptest::prelude::*;
-use raftlab_core::{Index, NodeId, Voters};
+use raftlab_core::{Index, ServerId, Voters};
 
 const SERVERS_MAX: u32 = 7;
 
 fn voters(servers: u32) -> Voters {
-    Voters::new((1..=servers).map(|id| NodeId(id.into())))
+    Voters::new((1..=servers).map(|id| ServerId(id.into())))
 }
 
 /// Returns all sets with more than half of `servers`, each as a bit mask.
@@ -92,7 +92,13 @@ fn without_voters_the_quorum_index_is_0() {
 
 #[test]
 fn a_duplicate_voter_counts_once() {
-    let voters = Voters::new([NodeId(1), NodeId(2), NodeId(1), NodeId(3), NodeId(1)]);
+    let voters = Voters::new([
+        ServerId(1),
+        ServerId(2),
+        ServerId(1),
+        ServerId(3),
+        ServerId(1),
+    ]);
     assert_eq!((voters.len(), voters.majority()), (3, 2));
 }
 

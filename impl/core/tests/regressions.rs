@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use raftlab_core::{
     AppendResult, Body, Change, Chunk, Command, Config, Effects, Entry, Features, Index, Input,
-    Log, LogId, Message, NodeId, Payload, Raft, Role, Round, Span, Term, Time, Timer, Voters,
+    Log, LogId, Message, Payload, Raft, Role, Round, ServerId, Span, Term, Time, Timer, Voters,
 };
 
 fn entry(index: u64) -> Entry {
@@ -28,7 +28,7 @@ fn a_log_cannot_be_truncated_after_its_end() {
 }
 
 /// Steps a server, confirms its writes at once, and returns the messages that it may send before them.
-fn step(raft: &mut Raft, input: Input) -> Vec<(NodeId, Message)> {
+fn step(raft: &mut Raft, input: Input) -> Vec<(ServerId, Message)> {
     let mut effects: Effects = raft.step(Time(0), input);
     let mut early = effects.take_at_once();
     let outbox = effects.persist(|_| Ok::<(), ()>(())).unwrap();
@@ -40,7 +40,7 @@ fn step(raft: &mut Raft, input: Input) -> Vec<(NodeId, Message)> {
 
 fn reply(raft: &Raft, from: u64, body: Body) -> Input {
     Input::Receive {
-        from: NodeId(from),
+        from: ServerId(from),
         message: Message {
             term: raft.term(),
             body,
@@ -72,7 +72,7 @@ fn there_is_no_entry_at_index_0() {
 /// A candidate used to keep the beginning of the old leader's snapshot, and to append chunks from the next leader.
 #[test]
 fn a_candidate_forgets_the_beginning_of_the_old_leaders_snapshot() {
-    let config = Config::new(NodeId(3), Voters::new([1, 2, 3].map(NodeId))).unwrap();
+    let config = Config::new(ServerId(3), Voters::new([1, 2, 3].map(ServerId))).unwrap();
     let membership = Arc::new(config.initial_membership().clone());
     let (mut n3, _) = Raft::recover(config, raftlab_core::Durable::default());
     let last = LogId::new(Term(0), Index(5));
@@ -94,14 +94,14 @@ fn a_candidate_forgets_the_beginning_of_the_old_leaders_snapshot() {
 /// had its vote.
 #[test]
 fn a_pre_candidate_that_votes_starts_no_election() {
-    let config = Config::new(NodeId(1), Voters::new([1, 2, 3].map(NodeId))).unwrap();
+    let config = Config::new(ServerId(1), Voters::new([1, 2, 3].map(ServerId))).unwrap();
     let config = config.with(Features {
         pre_vote: true,
         ..Features::default()
     });
     let (mut n1, _) = Raft::recover(config, raftlab_core::Durable::default());
     let in_term_1 = |from, body| Input::Receive {
-        from: NodeId(from),
+        from: ServerId(from),
         message: Message {
             term: Term(1),
             body,
@@ -117,7 +117,7 @@ fn a_pre_candidate_that_votes_starts_no_election() {
         transfer: false,
     };
     step(&mut n1, in_term_1(2, request));
-    assert_eq!(n1.voted_for(), Some(NodeId(2)), "{n1}");
+    assert_eq!(n1.voted_for(), Some(ServerId(2)), "{n1}");
 
     let late_pre_vote = Body::PreVoteReply {
         asked: Term(1),
@@ -130,14 +130,14 @@ fn a_pre_candidate_that_votes_starts_no_election() {
 /// The leader used to send the rest of its log to the follower whose acknowledgement committed the removal.
 #[test]
 fn a_leader_that_commits_its_own_removal_sends_nothing_more() {
-    let config = Config::new(NodeId(1), Voters::new([1, 2, 3].map(NodeId))).unwrap();
+    let config = Config::new(ServerId(1), Voters::new([1, 2, 3].map(ServerId))).unwrap();
     let (mut n1, _) = Raft::recover(config, raftlab_core::Durable::default());
     step(&mut n1, Input::Timeout(Timer::Election));
     let vote = reply(&n1, 2, Body::VoteReply { granted: true });
     step(&mut n1, vote);
     let first = accepted(&n1, 2, 1);
     step(&mut n1, first);
-    step(&mut n1, Input::Reconfigure(Change::Remove(NodeId(1))));
+    step(&mut n1, Input::Reconfigure(Change::Remove(ServerId(1))));
     step(&mut n1, Input::Propose(Command::new(b"a")));
     let ack_from_n3 = accepted(&n1, 3, 2);
     step(&mut n1, ack_from_n3);

@@ -5,16 +5,16 @@
 use std::convert::Infallible;
 
 use raftlab_core::{
-    AppendResult, Body, Config, Durable, Effects, Index, Input, LogId, Message, NodeId, Raft,
-    Round, Span, Term, Time, Timer, Voters,
+    AppendResult, Body, Config, Durable, Effects, Index, Input, LogId, Message, Raft, Round,
+    ServerId, Span, Term, Time, Timer, Voters,
 };
 
 const NOTHING: &[Timer] = &[];
-const RETRY: Timer = Timer::Retry(NodeId(2));
+const RETRY: Timer = Timer::Retry(ServerId(2));
 
 /// Returns `n1` of three servers, at its first start.
 fn n1() -> Raft {
-    let config = Config::new(NodeId(1), Voters::new([1, 2, 3].map(NodeId))).unwrap();
+    let config = Config::new(ServerId(1), Voters::new([1, 2, 3].map(ServerId))).unwrap();
     let (raft, effects) = Raft::recover(config, Durable::default());
     assert_eq!(
         effects.restart,
@@ -34,7 +34,7 @@ fn receive(raft: &mut Raft, from: u64, term: u64, body: Body) -> Vec<Timer> {
     restarted(
         raft,
         Input::Receive {
-            from: NodeId(from),
+            from: ServerId(from),
             message: Message {
                 term: Term(term),
                 body,
@@ -144,7 +144,7 @@ fn a_leader_runs_the_heartbeat_and_retry_timers() {
     assert!(!raft.is_leader());
 
     let elected = persist_vote(&mut raft, candidacy);
-    let timers = [Timer::Heartbeat, RETRY, Timer::Retry(NodeId(3))];
+    let timers = [Timer::Heartbeat, RETRY, Timer::Retry(ServerId(3))];
     assert!(
         timers.iter().all(|timer| elected.contains(timer)),
         "{elected:?}"

@@ -1,6 +1,6 @@
 //! HTTP API of a server: keys and values, members, status, metrics, events and fault injection.
 //!
-//! [`api`](raftlab_node::api) lists the paths and defines the bodies of requests and responses.
+//! [`api`](raftlab_replica::api) lists the paths and defines the bodies of requests and responses.
 //!
 //! HTTP has its own threads. They send requests to the core thread through a bounded queue, and read the state that it
 //! publishes. So HTTP may be slow or overloaded while elections and replication continue.
@@ -22,11 +22,11 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use raftlab_core::{NodeId, Refusal};
-use raftlab_node::api::{Code, ErrorDocument};
-use raftlab_node::metrics::Metrics;
-use raftlab_node::node::{Reply, Request, WAIT_MAX};
-use raftlab_node::quota::Exceeded;
+use raftlab_core::{Refusal, ServerId};
+use raftlab_replica::api::{Code, ErrorDocument};
+use raftlab_replica::metrics::Metrics;
+use raftlab_replica::quota::Exceeded;
+use raftlab_replica::replica::{Reply, Request, WAIT_MAX};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::net::TcpListener;
@@ -282,7 +282,7 @@ impl App {
         error_response(Code::NoSpace, message)
     }
 
-    fn not_leader(&self, leader: Option<NodeId>) -> ErrorResponse {
+    fn not_leader(&self, leader: Option<ServerId>) -> ErrorResponse {
         let server = self.handle.shared().server;
         let message = match leader {
             Some(leader) => format!("{server} is not the leader: send the request to {leader}"),

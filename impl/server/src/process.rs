@@ -1,4 +1,4 @@
-//! A server as a process: threads, sockets and directories around a [`Node`].
+//! A server as a process: threads, sockets and directories around a [`Replica`].
 //!
 //! | thread | job |
 //! |---|---|
@@ -17,7 +17,7 @@
 //!
 //! **Errors.** If the disk fails, or a leader sends an invalid snapshot, the whole process stops, and
 //! [`Process::join`] returns why. Everything that was acknowledged is on disk, and the next start continues from
-//! there. It also stops if a peer proves that the log has lost data ([`amnesia`](raftlab_node::amnesia)).
+//! there. It also stops if a peer proves that the log has lost data ([`amnesia`](raftlab_replica::amnesia)).
 
 mod contacts;
 mod core_thread;
@@ -47,22 +47,22 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use raftlab_core::{Config, DiskIo, Durable, LogId, Message, NodeId, Span, Time};
-use raftlab_node::amnesia::{Amnesia, AmnesiaGuard};
-use raftlab_node::chaos::{ChaosRequest, DiskFault, FaultCounters};
-use raftlab_node::clock::TRUE_RATE_PPM;
-use raftlab_node::disk::{Directory, SharedDiskFault, create_durably};
-use raftlab_node::event::EventKind;
-use raftlab_node::journal::Journal;
-use raftlab_node::kv::FoundingId;
-use raftlab_node::node::{Node, Observer, Reply, Request, Settings};
-use raftlab_node::peers::{Address, AddressBook, Peers, server_name};
-use raftlab_node::quota::Quota;
-use raftlab_node::snapshots::{self, JobError, SnapshotInput};
-use raftlab_node::status::Status;
-use raftlab_node::traffic::Kind;
-use raftlab_node::wal::{Identity, Opened, Recovery, Wal, WriteError};
-use raftlab_node::wire::{self, COMMAND_BYTES_MAX, Codec, Key, cluster_id};
+use raftlab_core::{Config, DiskIo, Durable, LogId, Message, ServerId, Span, Time};
+use raftlab_replica::amnesia::{Amnesia, AmnesiaGuard};
+use raftlab_replica::chaos::{ChaosRequest, DiskFault, FaultCounters};
+use raftlab_replica::clock::TRUE_RATE_PPM;
+use raftlab_replica::disk::{Directory, SharedDiskFault, create_durably};
+use raftlab_replica::event::EventKind;
+use raftlab_replica::journal::Journal;
+use raftlab_replica::kv::FoundingId;
+use raftlab_replica::peers::{Address, AddressBook, Peers, server_name};
+use raftlab_replica::quota::Quota;
+use raftlab_replica::replica::{Observer, Replica, Reply, Request, Settings};
+use raftlab_replica::snapshots::{self, JobError, SnapshotInput};
+use raftlab_replica::status::Status;
+use raftlab_replica::traffic::Kind;
+use raftlab_replica::wal::{Identity, Opened, Recovery, Wal, WriteError};
+use raftlab_replica::wire::{self, COMMAND_BYTES_MAX, Codec, Key, cluster_id};
 
 use self::core_thread::{Core, Disk};
 pub use self::error::{ChaosError, EndError, Rejected, StartError};
@@ -174,7 +174,7 @@ impl Drop for WaitingClient {
 
 /// Input of the core thread.
 enum Input {
-    Message(NodeId, Message),
+    Message(ServerId, Message),
     Request(Request, Respond),
     Written(Result<raftlab_core::Input, WriteError>),
     Snapshot(Result<SnapshotInput, JobError>),
@@ -207,7 +207,7 @@ struct OpenedDisk {
 
 /// Parts of a server that has recovered, but has no threads yet.
 struct Parts {
-    node: Node,
+    replica: Replica,
     wal: disk_thread::Log,
     journal: Option<Journal>,
     share: DiskShare,
@@ -276,12 +276,12 @@ impl Process {
             .mtu
             .unwrap_or_else(|| mtu::guess(listen, &options.peers));
         let founding_id = amnesia.new_founding_id(RandomState::new().hash_one(incarnation));
-        let node = recover_node(&options, wal.disk(), durable, mtu, observer)?
+        let replica = recover_replica(&options, wal.disk(), durable, mtu, observer)?
             .with_founding_id(founding_id)
             .with_quota(share.quota());
 
         let shared = Shared::new(
-            Status::of(&node),
+            Status::of(&replica),
             amnesia,
             options.settings.seed,
             fired,
@@ -292,7 +292,7 @@ impl Process {
         let address = options.address.clone();
         let port = Port::new(socket, codec, mtu, address, share.disk(), Arc::new(shared));
         let parts = Parts {
-            node,
+            replica,
             wal,
             journal,
             share,
@@ -306,7 +306,7 @@ impl Process {
     /// Greets the listed servers, and starts the threads.
     fn start_threads(options: Options, parts: Parts) -> io::Result<Process> {
         let Parts {
-            node,
+            replica,
             wal,
             journal,
             share,
@@ -361,7 +361,7 @@ impl Process {
             port: Arc::downgrade(&port),
             fault_key: options.chaos.then_some(key),
         };
-        let core = Core::new(node, disk, share, snapshots, port, journal);
+        let core = Core::new(replica, disk, share, snapshots, port, journal);
         Ok(Process {
             handle,
             recovery,
@@ -446,18 +446,18 @@ fn read_key(options: &Options) -> Result<Key, StartError> {
     }
 }
 
-/// Loads the snapshot, and starts a node whose messages fit into packets of `mtu` bytes.
-fn recover_node(
+/// Loads the snapshot, and starts a replica whose messages fit into packets of `mtu` bytes.
+fn recover_replica(
     options: &Options,
     disk: &Directory,
     durable: Durable,
     mtu: u16,
     observer: Option<Box<dyn Observer>>,
-) -> Result<Node, StartError> {
+) -> Result<Replica, StartError> {
     let config = options.config.clone().with_limits(wire::limits(mtu));
     let config = config.expect("every MTU has valid limits");
     let store = snapshots::load(disk, durable.snapshot.as_deref())?;
-    Ok(Node::recover(
+    Ok(Replica::recover(
         config,
         durable,
         store,
@@ -592,7 +592,7 @@ impl Handle {
     }
 
     /// Returns the address of a server, if it is known here.
-    pub fn address_of(&self, server: NodeId) -> Option<Address> {
+    pub fn address_of(&self, server: ServerId) -> Option<Address> {
         self.known.read().get(server)
     }
 
@@ -613,7 +613,7 @@ impl Handle {
 
     /// Returns the servers of this cluster that have greeted this one within `period`, each with the last entry of its
     /// log. A running member does so once per election timeout.
-    pub fn greeted_by(&self, period: Span) -> BTreeMap<NodeId, LogId> {
+    pub fn greeted_by(&self, period: Span) -> BTreeMap<ServerId, LogId> {
         let since = self.shared.micros().saturating_sub(period.0);
         match self.port.upgrade() {
             Some(port) => port.contacts.greetings_since(since),
@@ -698,7 +698,7 @@ impl Handle {
     /// Sends or drops a message that a link fault holds back. `place` is 1 for the oldest one to this receiver.
     fn release_message(
         &self,
-        to: NodeId,
+        to: ServerId,
         place: usize,
         is_dropped: bool,
     ) -> Result<(), ChaosError> {
@@ -715,7 +715,7 @@ impl Handle {
     }
 
     /// Returns the peer with this name, or all peers if there is no name.
-    fn select_peers(&self, name: Option<&str>) -> Result<Vec<NodeId>, ChaosError> {
+    fn select_peers(&self, name: Option<&str>) -> Result<Vec<ServerId>, ChaosError> {
         let known = self.known.read();
         let this_server = self.shared.server;
         let Some(name) = name else {

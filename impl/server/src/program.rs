@@ -21,10 +21,10 @@ use std::thread;
 use std::time::Duration;
 
 use clap::Parser;
-use raftlab_core::{NodeId, Term};
-use raftlab_node::event::EventKind;
-use raftlab_node::peers::AddressBook;
-use raftlab_node::wire::cluster_id;
+use raftlab_core::{ServerId, Term};
+use raftlab_replica::event::EventKind;
+use raftlab_replica::peers::AddressBook;
+use raftlab_replica::wire::cluster_id;
 use raftlab_units::{Failure, exit};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
@@ -164,7 +164,7 @@ fn io_failure(problem: &str) -> impl FnOnce(io::Error) -> Failure {
 }
 
 /// Logs each panic as an event, after its usual message. The event has term 0: a panicking thread must take no lock.
-fn log_panics(server: NodeId) {
+fn log_panics(server: ServerId) {
     let print = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         print(panic);
@@ -179,7 +179,7 @@ fn log_panics(server: NodeId) {
 /// The caller puts the server into the returned cell as soon as it runs. If the process still runs [`STOP_TIMEOUT`]
 /// after the signal, it exits without waiting any longer: the core may be paused, the disk may stall, or the start
 /// may hang.
-fn stop_when_asked(name: NodeId, until_stdin_closes: bool) -> io::Result<Arc<OnceLock<Handle>>> {
+fn stop_when_asked(name: ServerId, until_stdin_closes: bool) -> io::Result<Arc<OnceLock<Handle>>> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
@@ -215,7 +215,7 @@ fn stop_when_asked(name: NodeId, until_stdin_closes: bool) -> io::Result<Arc<Onc
 }
 
 /// Stops the server as soon as it is in the cell, and ends the process if that takes longer than [`STOP_TIMEOUT`].
-fn stop_or_exit(name: NodeId, server: Arc<OnceLock<Handle>>, reason: &'static str) {
+fn stop_or_exit(name: ServerId, server: Arc<OnceLock<Handle>>, reason: &'static str) {
     // Even logging can block, if nothing reads stderr. So this thread leaves all messages to others.
     thread::spawn(move || {
         let term = server.get().map_or(Term(0), |server| server.status().term);

@@ -8,10 +8,10 @@ use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use raftlab_core::{Body, Message, NodeId, Term};
-use raftlab_node::wire::{Codec, Header, Key, cluster_id};
+use raftlab_core::{Body, Message, ServerId, Term};
+use raftlab_replica::wire::{Codec, Header, Key, cluster_id};
 
-use crate::support::{Cluster, exchange, fresh_dir, node, wait_for};
+use crate::support::{Cluster, exchange, fresh_dir, program, wait_for};
 
 const PUT: &str = r#"{"op":"put","key":"k","value":"v"}"#;
 
@@ -28,7 +28,7 @@ fn wait_until_dropped(cluster: &Cluster, at: usize, reason: &str) {
 }
 
 /// Returns a datagram as version 1 sent it without a key.
-fn unsealed(cluster: u128, to: NodeId, message: &Message) -> Vec<u8> {
+fn unsealed(cluster: u128, to: ServerId, message: &Message) -> Vec<u8> {
     let mut bytes = b"raft\x01\0\0\0".to_vec();
     bytes.extend(cluster.to_le_bytes());
     let from = 1 + to.0 % 3;
@@ -56,8 +56,8 @@ fn a_forged_datagram_leaves_the_leader_in_place() {
         body: Body::NewerTerm,
     };
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-    for (to, address) in (1..).map(NodeId).zip(&cluster.peers) {
-        let from = NodeId(1 + to.0 % 3);
+    for (to, address) in (1..).map(ServerId).zip(&cluster.peers) {
+        let from = ServerId(1 + to.0 % 3);
         let forger = Codec::new(number, from, u64::MAX, Key::new([0; 32]));
         let mut sealed = Vec::new();
         forger
@@ -88,7 +88,7 @@ fn a_server_of_another_version_is_refused_with_a_log_message() {
         term: Term(1),
         body: Body::NewerTerm,
     };
-    let datagram = unsealed(cluster_id("raftlab"), NodeId(1), &heartbeat);
+    let datagram = unsealed(cluster_id("raftlab"), ServerId(1), &heartbeat);
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
 
     wait_for("ten dropped datagrams", || {
@@ -106,7 +106,7 @@ fn a_server_of_another_version_is_refused_with_a_log_message() {
 const RECORDED: usize = 4;
 
 /// The last datagrams from one server to another.
-type Datagrams = BTreeMap<(NodeId, usize), VecDeque<Vec<u8>>>;
+type Datagrams = BTreeMap<(ServerId, usize), VecDeque<Vec<u8>>>;
 
 /// Network between servers. It records the datagrams, and swaps every two of them.
 pub struct Network {
@@ -191,7 +191,7 @@ impl Network {
 
     /// Returns the last datagrams that a server sent to another one.
     fn last(&self, from: usize, to: usize) -> VecDeque<Vec<u8>> {
-        self.last.lock().unwrap()[&(NodeId(from as u64 + 1), to)].clone()
+        self.last.lock().unwrap()[&(ServerId(from as u64 + 1), to)].clone()
     }
 }
 
@@ -336,7 +336,7 @@ fn servers_that_start_together_without_a_key_file_agree_on_a_key() {
             .iter()
             .position(|argument| argument == "--cluster-key-file")
             .unwrap();
-        command = node();
+        command = program();
         command
             .args(&arguments[..flag])
             .args(&arguments[flag + 2..])

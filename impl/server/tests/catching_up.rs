@@ -1,6 +1,6 @@
 //! Servers that are behind the others, or no longer among them.
 
-use raftlab_node::chaos::{ChaosRequest, DiskFault};
+use raftlab_replica::chaos::{ChaosRequest, DiskFault};
 use serde_json::json;
 
 use crate::access::Network;
@@ -90,7 +90,7 @@ fn a_server_that_was_removed_while_it_was_down_is_told() {
     let mut cluster = Cluster::start("removed", &[]);
     put(&cluster, 0);
     cluster.kill(2);
-    let remove = raftlab_node::api::MemberRequest::Remove {
+    let remove = raftlab_replica::api::MemberRequest::Remove {
         server: "n3".into(),
     };
     cluster.request("/v1/members", &json!(remove).to_string());

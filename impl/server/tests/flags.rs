@@ -2,13 +2,12 @@
 
 use clap::Parser;
 use raftlab_core::{Lease, ReadMode, Span};
-use raftlab_node::wire::cluster_id;
+use raftlab_replica::wire::cluster_id;
 use raftlab_server::program::Flags;
 use raftlab_testing::wording;
 
 fn parse(more: &str) -> Result<Flags, clap::Error> {
-    let always =
-        "node --name n1 --data-dir d --listen-peer 127.0.0.1:7001 --listen-http 127.0.0.1:9001";
+    let always = "raftlab-server --name n1 --data-dir d --listen-peer 127.0.0.1:7001 --listen-http 127.0.0.1:9001";
     Flags::try_parse_from(always.split(' ').chain(more.split(' ')))
 }
 

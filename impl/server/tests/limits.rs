@@ -4,10 +4,10 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::process::{Child, Command};
 
-use raftlab_node::kv::Store;
+use raftlab_replica::kv::Store;
 use serde_json::json;
 
-use crate::support::{TIMEOUT, free_tcp, free_udp, fresh_dir, node, wait_for};
+use crate::support::{TIMEOUT, free_tcp, free_udp, fresh_dir, program, wait_for};
 
 /// Cluster of one server.
 struct LimitedServer {
@@ -22,7 +22,7 @@ impl LimitedServer {
         let dir = fresh_dir(name);
         let peer = free_udp();
         let http = free_tcp();
-        let mut flags = node();
+        let mut flags = program();
         flags
             .args([
                 "--name",

@@ -3,10 +3,10 @@
 use std::fs;
 use std::path::Path;
 
-use raftlab_core::{Index, NodeId, Payload, Write};
-use raftlab_node::disk::Directory;
-use raftlab_node::kv::{Command, FoundingId};
-use raftlab_node::wal::{self, Identity, Wal};
+use raftlab_core::{Index, Payload, ServerId, Write};
+use raftlab_replica::disk::Directory;
+use raftlab_replica::kv::{Command, FoundingId};
+use raftlab_replica::wal::{self, Identity, Wal};
 use serde_json::json;
 
 use crate::support::{Cluster, free_tcp, free_udp, wait_for};
@@ -176,7 +176,7 @@ fn a_log_of_a_cluster_that_ended_during_its_founding_does_not_join_a_new_one() {
 
     let log_of_n3 = Directory::open(cluster.data_dir(2).join("log")).unwrap();
     let identity = Identity {
-        server: NodeId(3),
+        server: ServerId(3),
         ..inspected.identity
     };
     let mut wal = Wal::open(log_of_n3, identity, wal::SEGMENT_BYTES)

@@ -16,6 +16,6 @@ mod support;
 
 use std::process::Command;
 
-fn node_program() -> Command {
+fn server_program() -> Command {
     Command::new(env!("CARGO_BIN_EXE_raftlab-server"))
 }

@@ -7,15 +7,15 @@ use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
 use raftlab_core::{
-    Compaction, Config, DiskIo, Features, NodeId, Request, Sequence, SessionId, Span, Timing,
+    Compaction, Config, DiskIo, Features, Request, Sequence, ServerId, SessionId, Span, Timing,
     Voters,
 };
-use raftlab_node::chaos::{ChaosRequest, DiskFault};
-use raftlab_node::kv::{Applied, Bytes, Command, Operation};
-use raftlab_node::node::{self, Reply, Settings};
-use raftlab_node::peers::{Address, Peers};
-use raftlab_node::role::Role;
-use raftlab_node::wire::{Key, KeyError};
+use raftlab_replica::chaos::{ChaosRequest, DiskFault};
+use raftlab_replica::kv::{Applied, Bytes, Command, Operation};
+use raftlab_replica::peers::{Address, Peers};
+use raftlab_replica::replica::{self, Reply, Settings};
+use raftlab_replica::role::Role;
+use raftlab_replica::wire::{Key, KeyError};
 use raftlab_server::process::{Handle, Options, Process, StartError};
 use raftlab_testing::wording;
 
@@ -35,7 +35,7 @@ fn options(id: u64, peers: &Peers, dir: &Path, disk_io: DiskIo, incarnation: u64
         check_quorum: true,
         ..Features::default()
     };
-    let config = Config::new(NodeId(id), Voters::new(peers.names()))
+    let config = Config::new(ServerId(id), Voters::new(peers.names()))
         .unwrap()
         .with(features);
 
@@ -43,8 +43,8 @@ fn options(id: u64, peers: &Peers, dir: &Path, disk_io: DiskIo, incarnation: u64
         token: "test".into(),
         config,
         peers: peers.clone(),
-        address: peers.get(NodeId(id)).unwrap(),
-        listen_peer: peers.get(NodeId(id)).unwrap().peer.socket_addr().unwrap(),
+        address: peers.get(ServerId(id)).unwrap(),
+        listen_peer: peers.get(ServerId(id)).unwrap().peer.socket_addr().unwrap(),
         listen_http: None,
         data_dir: dir.join(id.to_string()),
         wal_dir: None,
@@ -70,7 +70,7 @@ impl Cluster {
         let mut peers = Peers::default();
         for id in 1..=3 {
             peers.insert(
-                NodeId(id),
+                ServerId(id),
                 Address {
                     peer: crate::support::free_udp().into(),
                     http: None,
@@ -115,7 +115,7 @@ impl Cluster {
     }
 
     /// Sends a request to the current leader until it succeeds.
-    fn request(&self, request: &node::Request) -> Reply {
+    fn request(&self, request: &replica::Request) -> Reply {
         let end = Instant::now() + Duration::from_secs(20);
         while Instant::now() < end {
             if let Some(leader) = self.leader() {
@@ -167,14 +167,14 @@ impl Drop for Cluster {
     }
 }
 
-fn put(session: SessionId, sequence: u64) -> node::Request {
+fn put(session: SessionId, sequence: u64) -> replica::Request {
     let request = Request {
         session,
         sequence: Sequence(sequence),
         unanswered: Sequence(sequence),
     };
     let value = Bytes::from(sequence.to_string().as_str());
-    node::Request::Execute(Command::Execute {
+    replica::Request::Execute(Command::Execute {
         request: Some(request),
         operation: Operation::Put {
             key: "count".into(),
@@ -186,7 +186,7 @@ fn put(session: SessionId, sequence: u64) -> node::Request {
 fn count_through_restarts(parent: &Path, disk_io: DiskIo, name: &str) {
     let mut cluster = Cluster::start(parent, name, disk_io, 50);
     let Reply::Done(_, Applied::Opened(session)) =
-        cluster.request(&node::Request::Execute(Command::Open))
+        cluster.request(&replica::Request::Execute(Command::Open))
     else {
         panic!("no session")
     };
@@ -200,12 +200,12 @@ fn count_through_restarts(parent: &Path, disk_io: DiskIo, name: &str) {
         if count % 70 == 0 {
             let leader = cluster.leader().unwrap_or(1);
             cluster.stop_one(leader);
-            cluster.request(&node::Request::Get("count".into()));
+            cluster.request(&replica::Request::Get("count".into()));
             cluster.start_one(leader, count);
         }
     }
 
-    let Reply::Value(Some(pair)) = cluster.request(&node::Request::Get("count".into())) else {
+    let Reply::Value(Some(pair)) = cluster.request(&replica::Request::Get("count".into())) else {
         panic!("no value")
     };
     assert_eq!(pair.value, "200".into());
@@ -243,7 +243,7 @@ fn a_failed_start_reports_the_reason() {
     let dir = std::env::temp_dir().join(format!("raftlab-process-bad-{}", std::process::id()));
     let mut peers = Peers::default();
     peers.insert(
-        NodeId(1),
+        ServerId(1),
         Address {
             peer: crate::support::free_udp().into(),
             http: None,
@@ -285,7 +285,7 @@ fn incarnations_grow_even_if_the_clock_goes_back() {
     ));
     let mut peers = Peers::default();
     peers.insert(
-        NodeId(1),
+        ServerId(1),
         Address {
             peer: crate::support::free_udp().into(),
             http: None,
@@ -331,7 +331,7 @@ fn no_wake_up_is_lost() {
     let address = crate::support::free_udp();
     let mut peers = Peers::default();
     peers.insert(
-        NodeId(1),
+        ServerId(1),
         Address {
             peer: address.into(),
             http: None,
@@ -345,7 +345,7 @@ fn no_wake_up_is_lost() {
     let read = |handle: &Handle| {
         let (sender, receiver) = channel();
         let start = Instant::now();
-        let request = node::Request::GetStale("k".into());
+        let request = replica::Request::GetStale("k".into());
         handle
             .ask(request, move |reply| drop(sender.send(reply)))
             .unwrap();
@@ -387,7 +387,7 @@ fn the_address_of_an_unknown_server_is_learned_from_its_datagrams() {
     let mut peers = Peers::default();
     for server in [1, 2] {
         peers.insert(
-            NodeId(server),
+            ServerId(server),
             Address {
                 peer: crate::support::free_udp().into(),
                 http: None,
@@ -420,7 +420,7 @@ fn waiting_clients_are_released_when_the_server_stops() {
     let dir = std::env::temp_dir().join(format!("raftlab-process-ends-{}", std::process::id()));
     let mut peers = Peers::default();
     peers.insert(
-        NodeId(1),
+        ServerId(1),
         Address {
             peer: crate::support::free_udp().into(),
             http: None,
@@ -453,7 +453,7 @@ fn waiting_clients_are_released_when_the_server_stops() {
 
     let (sender, receiver) = channel();
     handle
-        .ask(node::Request::Execute(Command::Open), move |reply| {
+        .ask(replica::Request::Execute(Command::Open), move |reply| {
             drop(sender.send(reply));
         })
         .unwrap();
@@ -475,7 +475,7 @@ fn throughput() {
     for clients in [1_u64, 16, 256] {
         let cluster = Cluster::start(&std::env::temp_dir(), "speed", DiskIo::Parallel, 100_000);
         let Reply::Done(_, Applied::Opened(session)) =
-            cluster.request(&node::Request::Execute(Command::Open))
+            cluster.request(&replica::Request::Execute(Command::Open))
         else {
             panic!("no session")
         };

@@ -6,13 +6,13 @@ use raftlab_testing::wording;
 use serde_json::{Value, json};
 
 use crate::support::{
-    Cluster, free_tcp, free_udp, fresh_dir, node, run_to_end, wait_for, write_secret,
+    Cluster, free_tcp, free_udp, fresh_dir, program, run_to_end, wait_for, write_secret,
 };
 
 /// Returns a command with valid flags for a cluster of one server.
 fn single_server(dir: &std::path::Path) -> Command {
     let peer = free_udp();
-    let mut command = node();
+    let mut command = program();
     command
         .args([
             "--name",
@@ -57,7 +57,7 @@ fn invalid_flags_and_files_are_reported_with_an_exit_code() {
     let http = taken.local_addr().unwrap().to_string();
     let peer = free_udp().to_string();
     let command = |name: &str, peer: &str, http: &str, cluster: &str| {
-        let mut command = node();
+        let mut command = program();
         command
             .args([
                 "--name",

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-use raftlab_node::wire::Key;
+use raftlab_replica::wire::Key;
 use serde_json::Value;
 
 /// Timeout of each wait.
@@ -72,8 +72,8 @@ pub fn fresh_dir(name: &str) -> PathBuf {
     dir
 }
 
-pub fn node() -> Command {
-    let mut command = crate::node_program();
+pub fn program() -> Command {
+    let mut command = crate::server_program();
     command
         .stdin(Stdio::null())
         .stdout(Stdio::null())
@@ -135,7 +135,7 @@ impl Cluster {
 
     /// Returns the command that starts a server.
     pub fn command(&self, at: usize) -> Command {
-        let mut command = node();
+        let mut command = program();
         command
             .args([
                 "--name",

@@ -3,14 +3,14 @@
 //!
 //! | target | crate | input | tested code |
 //! |---|---|---|---|
-//! | `datagram` | `raftlab-node` | datagrams | wire format, and Raft cores in every role |
-//! | `log` | `raftlab-node` | files on disk | recovery |
+//! | `datagram` | `raftlab-replica` | datagrams | wire format, and Raft cores in every role |
+//! | `log` | `raftlab-replica` | files on disk | recovery |
 //! | `trace` | `raftlab-checker` | text | parser and replay of counterexamples |
 //! | `history` | `raftlab-judge` | text | client histories, and the linearizability check |
 //! | `scenario` | `raftlab-scenario` | text | parser of scenarios |
 //! | `journal` | `raftlab-judge` | files on disk | recorded inputs of servers, and their replay |
-//! | `body` | `raftlab-node` | text | HTTP bodies, and the flag that lists the servers |
-//! | `store` | `raftlab-node` | bytes from the log | commands and snapshots of the key-value store |
+//! | `body` | `raftlab-replica` | text | HTTP bodies, and the flag that lists the servers |
+//! | `store` | `raftlab-replica` | bytes from the log | commands and snapshots of the key-value store |
 //!
 //! Each target is a function of some bytes, which it uses both for decisions and as content ([`Source`]). Pure noise
 //! fails at the first check. Most cases therefore start from valid input, change a little of it, and update the
@@ -22,11 +22,11 @@
 //! # all targets, in a few seconds
 //! cargo test --workspace fuzz::
 //! # one target with more cases
-//! RAFTLAB_FUZZ_CASES=10000000 cargo test --release -p raftlab-node fuzz::datagram -- --nocapture
+//! RAFTLAB_FUZZ_CASES=10000000 cargo test --release -p raftlab-replica fuzz::datagram -- --nocapture
 //! # one case of one target
-//! RAFTLAB_FUZZ_FIRST=123456 RAFTLAB_FUZZ_CASES=1 cargo test -p raftlab-node fuzz::datagram
+//! RAFTLAB_FUZZ_FIRST=123456 RAFTLAB_FUZZ_CASES=1 cargo test -p raftlab-replica fuzz::datagram
 //! # with libFuzzer, AFL or Honggfuzz
-//! cargo bolero test -p raftlab-node fuzz::datagram
+//! cargo bolero test -p raftlab-replica fuzz::datagram
 //! ```
 //!
 //! Without a fuzzer, `ChaCha8` generates each case from its number. Every run therefore tests the same cases, and

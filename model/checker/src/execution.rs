@@ -1,6 +1,6 @@
 //! An execution, step by step: what each server did, and why. Traces record it, and the viewer draws it.
 
-use raftlab_core::{Command, Index, NodeId, Raft, Role, Standing, Timer};
+use raftlab_core::{Command, Index, Raft, Role, ServerId, Standing, Timer};
 use raftlab_model::{
     Action, Event, Property, RaftModel, Sent, Server, State, StepOutput, at, label,
 };
@@ -28,7 +28,7 @@ pub struct Transition {
     /// Action of the model.
     pub action: Action,
     /// Server and event of this step, or `None` if only the network changes.
-    pub at: Option<(NodeId, Event)>,
+    pub at: Option<(ServerId, Event)>,
     /// The step in one line.
     pub label: String,
     /// Writes that reached the disk of the server, and messages that it sent.
@@ -171,7 +171,7 @@ impl Execution {
 /// # Panics
 ///
 /// Panics if the world has no such server.
-pub fn server(state: &State, id: NodeId) -> &Server {
+pub fn server(state: &State, id: ServerId) -> &Server {
     state
         .servers()
         .into_iter()

@@ -5,11 +5,11 @@
 //! 2". Renderers print these sentences as they are, and never join a cause to other text.
 //!
 //! The server can be one of the model, or a real one that runs the same core. A real server links no checker, so its own
-//! log has only a short reason for each change of its role, the `RoleReason` of `raftlab-node`.
+//! log has only a short reason for each change of its role, the `RoleReason` of `raftlab-replica`.
 
 use std::fmt::Display;
 
-use raftlab_core::{Answer, Change, Index, NodeId, Raft, Role};
+use raftlab_core::{Answer, Change, Index, Raft, Role, ServerId};
 use raftlab_model::{Event, Fault, Server, StepOutput, Tick};
 use raftlab_viewer::stream::Kind;
 
@@ -71,7 +71,7 @@ pub fn explain(before: &Server, input: &Event, after: &Server, output: &StepOutp
 }
 
 /// Returns the kind and the description of an event at server `id`.
-pub fn describe(id: NodeId, input: &Event) -> (Kind, String) {
+pub fn describe(id: ServerId, input: &Event) -> (Kind, String) {
     match input {
         Event::Deliver { from, message } => (
             Kind::Deliver,
@@ -90,12 +90,12 @@ pub fn describe(id: NodeId, input: &Event) -> (Kind, String) {
 }
 
 /// Returns kind, description and reason of an operator's request to change the configuration at a real server.
-pub fn change(id: NodeId, change: &Change, answer: Option<Answer>) -> (Kind, String, Reason) {
+pub fn change(id: ServerId, change: &Change, answer: Option<Answer>) -> (Kind, String, Reason) {
     request(id, &change.to_string(), "D 4.1", answer)
 }
 
 /// Returns kind, description and reason of an operator's request to transfer leadership at a real server.
-pub fn transfer(id: NodeId, to: NodeId, answer: Option<Answer>) -> (Kind, String, Reason) {
+pub fn transfer(id: ServerId, to: ServerId, answer: Option<Answer>) -> (Kind, String, Reason) {
     request(
         id,
         &format!("transfer leadership to {to}"),
@@ -106,7 +106,7 @@ pub fn transfer(id: NodeId, to: NodeId, answer: Option<Answer>) -> (Kind, String
 
 /// Returns kind, description and reason of an operator's request. `request` continues the words "n1 is asked to".
 fn request(
-    id: NodeId,
+    id: ServerId,
     request: &str,
     section: &'static str,
     answer: Option<Answer>,
@@ -219,11 +219,11 @@ fn has_committed_as_leader(was: &Raft, is: &Raft) -> bool {
 }
 
 /// Explains why a candidate becomes the leader. The vote of `last_voter` has just been counted.
-fn of_victory(was: &Raft, last_voter: NodeId, is: &Raft) -> Reason {
+fn of_victory(was: &Raft, last_voter: ServerId, is: &Raft) -> Reason {
     let id = is.id();
     let term = is.term();
     let voters = is.membership().voters();
-    let has_voted = |voter: NodeId| {
+    let has_voted = |voter: ServerId| {
         let is_earlier = matches!(was.role(), Role::Candidate { votes } if votes.contains(&voter));
         is_earlier || voter == id || voter == last_voter
     };
@@ -309,7 +309,7 @@ fn replicas(leader: &Raft, index: Index) -> usize {
         .count()
 }
 
-fn is_counted(leader: &Raft, voter: NodeId, index: Index) -> bool {
+fn is_counted(leader: &Raft, voter: ServerId, index: Index) -> bool {
     match leader.role() {
         Role::Leader { own_match, .. } if voter == leader.id() => *own_match >= index,
         _ => leader
@@ -331,7 +331,7 @@ fn hears_from_leader(raft: &Raft) -> bool {
 }
 
 /// Returns the kind and the description of a tick at server `id`.
-fn describe_tick(id: NodeId, tick: Tick) -> (Kind, String) {
+fn describe_tick(id: ServerId, tick: Tick) -> (Kind, String) {
     match tick {
         Tick::Election => (Kind::Timeout, format!("the election timer of {id} fires")),
         Tick::Heartbeat => (Kind::Timeout, format!("{id} sends heartbeats")),
@@ -387,7 +387,7 @@ fn describe_tick(id: NodeId, tick: Tick) -> (Kind, String) {
     }
 }
 
-fn describe_fault(id: NodeId, fault: Fault) -> String {
+fn describe_fault(id: ServerId, fault: Fault) -> String {
     match fault {
         Fault::Crash { keep, of } if keep < of => format!(
             "{id} crashes, loses {} of {of} unsynced writes, and restarts",

@@ -29,7 +29,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use raftlab_core::{Config, Features, Lease, Limits, NodeId, Raft, ReadMode, Rule, Span};
+use raftlab_core::{Config, Features, Lease, Limits, Raft, ReadMode, Rule, ServerId, Span};
 use raftlab_explorer::{Growth, catch_panic, panic_message};
 use raftlab_model::LongLogs;
 use raftlab_units::format::grouped;
@@ -47,7 +47,7 @@ use crate::catalogue::Tier;
 use crate::search::Plan;
 
 /// The server under test.
-const ME: NodeId = NodeId(1);
+const ME: ServerId = ServerId(1);
 
 /// Distance between numbers that look equal if they are cut to 32 bits or fewer, or are used to select a bit.
 const FAR: u64 = 1 << 32;

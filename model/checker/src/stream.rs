@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_core::{self as core, AppendResult, Body, Command, Entry, NodeId, Payload};
-use raftlab_model::{self as model, Action, Check, Property, Sent, Server, State, node};
+use raftlab_core::{self as core, AppendResult, Body, Command, Entry, Payload, ServerId};
+use raftlab_model::{self as model, Action, Check, Property, Sent, Server, State, server_id};
 use raftlab_units::Verdict;
 use raftlab_viewer::stream::{
     Badge, Detail, Disk, EntryKind, Event, Kind, LogEntry, Mark, Message, Progress, Role, SCHEMA,
@@ -38,7 +38,8 @@ impl Execution {
         let mut next_id = 0;
         for (index, step) in self.steps.iter().enumerate() {
             let mut event = self.event(index);
-            let id_of = |src, dst, message| ids.get(&(node(src), node(dst), message)).copied();
+            let id_of =
+                |src, dst, message| ids.get(&(server_id(src), server_id(dst), message)).copied();
             match &step.action {
                 Action::Deliver { src, dst, msg } => event.delivered = id_of(*src, *dst, msg),
                 Action::Drop(lost) => event.dropped = id_of(lost.src, lost.dst, &lost.msg),
@@ -200,7 +201,7 @@ pub fn recent_state(
     describe: impl Fn(&Command) -> (EntryKind, String),
 ) -> ServerState {
     let raft = server.raft();
-    let name = |id: NodeId| id.to_string();
+    let name = |id: ServerId| id.to_string();
     let votes = match raft.role() {
         core::Role::PreCandidate { votes } | core::Role::Candidate { votes } => {
             votes.iter().copied().map(name).collect()
@@ -299,7 +300,7 @@ pub fn role(role: &core::Role) -> Role {
 }
 
 /// Describes a message between two servers.
-pub fn message(id: u64, from: NodeId, to: NodeId, message: &core::Message) -> Message {
+pub fn message(id: u64, from: ServerId, to: ServerId, message: &core::Message) -> Message {
     Message {
         id,
         from: from.to_string(),

@@ -6,7 +6,7 @@ use raftlab_checker::one_server::{Ending, ServerCheck, ServerResult};
 use raftlab_checker::search::Plan;
 use raftlab_core::{
     AppendResult, Body, Chunk, Config, Durable, Features, Index, Input, LogId, Membership, Message,
-    NodeId, Raft, Round, Rule, Span, Term, Time, Timer, Voters,
+    Raft, Round, Rule, ServerId, Span, Term, Time, Timer, Voters,
 };
 use raftlab_spec::OBLIGATIONS;
 use raftlab_units::Verdict;
@@ -40,7 +40,7 @@ fn a_server_that_campaigns_after_its_demotion_is_noticed() {
 /// The second cause of that bug: the server never stepped down, because only its snapshot had the configuration.
 #[test]
 fn a_leader_that_its_snapshot_demotes_steps_down() {
-    let [n1, n2] = [1, 2].map(NodeId);
+    let [n1, n2] = [1, 2].map(ServerId);
     let features = Features {
         pre_vote: true,
         ..Features::default()

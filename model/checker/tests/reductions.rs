@@ -8,7 +8,7 @@ use raftlab_checker::catalogue::CHECKS;
 use raftlab_checker::gallery;
 use raftlab_checker::search::{Engine, Plan, SearchResult, search};
 use raftlab_checker::trace::Trace;
-use raftlab_core::{Body, Message, NodeId, Rule, Term};
+use raftlab_core::{Body, Message, Rule, ServerId, Term};
 use raftlab_explorer::{Error, Reductions, System, explore};
 use raftlab_model::{
     Bounds, Event, Kept, Lifetime, Property, RaftModel, Seen, Server, ServerActor, Setup,
@@ -69,7 +69,7 @@ fn reached(setup: &Setup, reductions: Reductions) -> (SearchResult, HashSet<Vec<
 /// Returns a server after it has learned of a term, and forgotten the earlier ones.
 fn entered(server: &Server, term: Term, bounds: &Bounds) -> Server {
     let news = Event::Deliver {
-        from: NodeId(0),
+        from: ServerId(0),
         message: Message {
             term,
             body: Body::NewerTerm,

@@ -6,7 +6,7 @@ mod stories;
 
 use raftlab_checker::execution::Execution;
 use raftlab_checker::gallery;
-use raftlab_core::NodeId;
+use raftlab_core::ServerId;
 use raftlab_model::Event;
 use raftlab_viewer::draw::{self, Selection};
 use raftlab_viewer::stream::Stream;
@@ -17,7 +17,7 @@ use stories::{execute, long, short};
 /// Text with characters that every format must escape.
 const NASTY: &str = "a <b> & \"c\" </script> 'd'; #e";
 
-fn deliveries(execution: &Execution) -> Vec<(usize, NodeId, NodeId, raftlab_core::Message)> {
+fn deliveries(execution: &Execution) -> Vec<(usize, ServerId, ServerId, raftlab_core::Message)> {
     let delivered = |(at, step): (usize, &raftlab_checker::execution::Transition)| match &step.at {
         Some((to, Event::Deliver { from, message })) => Some((at, *from, *to, message.clone())),
         _ => None,
@@ -34,8 +34,8 @@ fn deliveries(execution: &Execution) -> Vec<(usize, NodeId, NodeId, raftlab_core
 fn sending(
     execution: &Execution,
     at: usize,
-    from: NodeId,
-    to: NodeId,
+    from: ServerId,
+    to: ServerId,
     message: &raftlab_core::Message,
 ) -> usize {
     let sent = |step: &raftlab_checker::execution::Transition| {

@@ -21,10 +21,10 @@ mod shortcuts;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use raftlab_core::{Config, Driver, Durable, Index, Message, NodeId, Role, Time, Voters, Write};
+use raftlab_core::{Config, Driver, Durable, Index, Message, Role, ServerId, Time, Voters, Write};
 use raftlab_explorer::{catch_panic, panic_message};
 
-pub use self::actor::{actor_id, node};
+pub use self::actor::{actor_id, server_id};
 use self::host::Reaction;
 use crate::bounds::Bounds;
 use crate::event::{Event, Tick};
@@ -56,7 +56,7 @@ pub struct ServerActor {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StepOutput {
     /// Messages sent, in order.
-    pub sent: Vec<(NodeId, Message)>,
+    pub sent: Vec<(ServerId, Message)>,
     /// Writes that reached the disk, as the disk stored them. A host bug may have changed them.
     pub written: Vec<Write>,
 }
@@ -65,7 +65,7 @@ impl ServerActor {
     /// Creates the actor for server `id`. `weakening` is a deliberate defect: a disabled rule or a host bug. If `focus`
     /// is given, it is the only property that is checked after each step.
     pub fn new(
-        id: NodeId,
+        id: ServerId,
         bounds: &Bounds,
         weakening: Option<Weakening>,
         focus: Option<&'static Property>,

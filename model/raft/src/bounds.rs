@@ -8,8 +8,8 @@ use std::ops::RangeInclusive;
 use std::str::FromStr;
 
 use raftlab_core::{
-    Compaction, Config, DiskIo, Entry, Features, Index, Lease, Limits, NodeId, Options, ReadMode,
-    Rule, Span, Term, Voters,
+    Compaction, Config, DiskIo, Entry, Features, Index, Lease, Limits, Options, ReadMode, Rule,
+    ServerId, Span, Term, Voters,
 };
 
 use crate::listed::listed;
@@ -210,8 +210,8 @@ impl Default for Bounds {
 
 impl Bounds {
     /// Returns the names of all servers: `n1`, `n2` and so on.
-    pub fn ids(&self) -> impl Iterator<Item = NodeId> + use<> {
-        (1..=self.servers as u64).map(NodeId)
+    pub fn ids(&self) -> impl Iterator<Item = ServerId> + use<> {
+        (1..=self.servers as u64).map(ServerId)
     }
 
     /// Returns an upper limit on the number of causes in one execution, such as timeouts, commands and crashes.
@@ -230,7 +230,7 @@ impl Bounds {
     /// # Panics
     ///
     /// If `id` is not in [`ids`](Bounds::ids), or if a message, a chunk or a window can hold nothing.
-    pub fn config(&self, id: NodeId, without: Option<Rule>) -> Config {
+    pub fn config(&self, id: ServerId, without: Option<Rule>) -> Config {
         let voters = self.voters();
         let config = if voters.contains(id) {
             Config::new(id, voters)

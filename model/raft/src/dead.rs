@@ -7,7 +7,9 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_core::{AppendResult, Body, Flow, Message, NodeId, Progress, Raft, Reads, Role, Round};
+use raftlab_core::{
+    AppendResult, Body, Flow, Message, Progress, Raft, Reads, Role, Round, ServerId,
+};
 
 use crate::server::Server;
 
@@ -77,7 +79,7 @@ fn lifetime_to_reach(server: &Server, message: &Message) -> Lifetime {
 ///
 /// A crash can lose a term that is not on disk yet. A message is therefore never dead if its term is higher than the
 /// one on disk.
-pub fn is_dead(server: &Server, from: NodeId, message: &Message) -> bool {
+pub fn is_dead(server: &Server, from: ServerId, message: &Message) -> bool {
     let receiver = server.raft();
     let term = receiver.term();
     if message.term > server.disk.term {
@@ -142,7 +144,7 @@ pub fn is_dead(server: &Server, from: NodeId, message: &Message) -> bool {
 }
 
 /// Returns whether a leader still waits for an answer of `peer` to this round of heartbeats.
-fn awaits(leader: &Raft, peer: NodeId, answered: Round) -> bool {
+fn awaits(leader: &Raft, peer: ServerId, answered: Round) -> bool {
     let Some(Reads {
         round,
         open: Some(open),

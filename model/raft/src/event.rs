@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use raftlab_core::{Change, Index, Membership, Message, NodeId, Voters};
+use raftlab_core::{Change, Index, Membership, Message, ServerId, Voters};
 use stateright::actor::ActorModelAction;
 
 /// An event that makes a server take a step.
@@ -11,7 +11,7 @@ pub enum Event {
     /// A message arrives.
     Deliver {
         /// Sender.
-        from: NodeId,
+        from: ServerId,
         /// Message.
         message: Message,
     },
@@ -32,7 +32,7 @@ pub enum Tick {
     /// The retry timers of all followers fire.
     Retry,
     /// The retry timer of one follower fires. Only an unreduced search has this event.
-    RetryOne(NodeId),
+    RetryOne(ServerId),
     /// The commit timer fires: the leader tells its followers of a commit.
     Announce,
     /// The leader-contact timer fires: no message from the leader for the minimum election timeout.
@@ -40,7 +40,7 @@ pub enum Tick {
     /// The leader checks whether it still hears from a majority (check-quorum).
     Quorum,
     /// An operator asks the leader to transfer leadership to this server.
-    Transfer(NodeId),
+    Transfer(ServerId),
     /// The leader abandons a leadership transfer that has not succeeded.
     Abandon,
     /// An operator asks the leader to change the configuration.
@@ -75,16 +75,16 @@ pub enum Tick {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Reconfiguration {
     /// Add this server as a learner.
-    AddLearner(NodeId),
+    AddLearner(ServerId),
     /// Make this learner a voter.
-    Promote(NodeId),
+    Promote(ServerId),
     /// Make this voter a learner.
-    Demote(NodeId),
+    Demote(ServerId),
     /// Remove this server.
-    Remove(NodeId),
+    Remove(ServerId),
     /// Remove all servers except this one. Raft must refuse this in a cluster of more than two, because it would remove
     /// several servers at once.
-    KeepOnly(NodeId),
+    KeepOnly(ServerId),
 }
 
 /// Faults that can be injected into a server. The checker tries each of them.
@@ -117,7 +117,7 @@ pub enum Fault {
 pub type Action = ActorModelAction<Message, Tick, Fault>;
 
 /// An event and the server at which it happens, as every trace, log and Explorer line prints it.
-pub struct Label<'a>(pub NodeId, pub &'a Event);
+pub struct Label<'a>(pub ServerId, pub &'a Event);
 
 impl fmt::Display for Label<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -154,9 +154,9 @@ impl fmt::Display for Label<'_> {
 /// the term of the message.
 pub struct Sent<'a> {
     /// Sender.
-    pub from: NodeId,
+    pub from: ServerId,
     /// Receiver.
-    pub to: NodeId,
+    pub to: ServerId,
     /// Message.
     pub message: &'a Message,
 }
@@ -200,7 +200,7 @@ impl Tick {
 
 impl Reconfiguration {
     /// Returns all changes that concern this server.
-    pub fn all_of(id: NodeId) -> [Reconfiguration; 5] {
+    pub fn all_of(id: ServerId) -> [Reconfiguration; 5] {
         [
             Reconfiguration::AddLearner(id),
             Reconfiguration::Promote(id),
@@ -223,13 +223,13 @@ impl Reconfiguration {
 
     /// Returns the same change with its server renamed.
     #[must_use]
-    pub(crate) fn renamed(self, node: impl Fn(NodeId) -> NodeId) -> Reconfiguration {
+    pub(crate) fn renamed(self, rename: impl Fn(ServerId) -> ServerId) -> Reconfiguration {
         match self {
-            Reconfiguration::AddLearner(id) => Reconfiguration::AddLearner(node(id)),
-            Reconfiguration::Promote(id) => Reconfiguration::Promote(node(id)),
-            Reconfiguration::Demote(id) => Reconfiguration::Demote(node(id)),
-            Reconfiguration::Remove(id) => Reconfiguration::Remove(node(id)),
-            Reconfiguration::KeepOnly(id) => Reconfiguration::KeepOnly(node(id)),
+            Reconfiguration::AddLearner(id) => Reconfiguration::AddLearner(rename(id)),
+            Reconfiguration::Promote(id) => Reconfiguration::Promote(rename(id)),
+            Reconfiguration::Demote(id) => Reconfiguration::Demote(rename(id)),
+            Reconfiguration::Remove(id) => Reconfiguration::Remove(rename(id)),
+            Reconfiguration::KeepOnly(id) => Reconfiguration::KeepOnly(rename(id)),
         }
     }
 }

@@ -7,7 +7,7 @@ use raftlab_explorer::{
 use stateright::Expectation;
 use stateright::actor::{ActorModel, Envelope, Id};
 
-use crate::adapter::{ServerActor, node};
+use crate::adapter::{ServerActor, server_id};
 use crate::budgets;
 use crate::event::Tick;
 use crate::meters::Kind;
@@ -93,7 +93,7 @@ impl System for RaftModel {
     }
 
     fn is_dead(&self, _: Id, state: &Server, sender: Id, message: &Message) -> bool {
-        self.setup.drops(state, node(sender), message)
+        self.setup.drops(state, server_id(sender), message)
     }
 
     fn removes_dead(&self) -> bool {
@@ -103,7 +103,7 @@ impl System for RaftModel {
     fn ignores_all(&self, receiver: Id, state: &Server, messages: &[&Envelope<Message>]) -> bool {
         let messages = messages
             .iter()
-            .map(|envelope| (node(envelope.src), &envelope.msg));
+            .map(|envelope| (server_id(envelope.src), &envelope.msg));
         self.inner.actors[usize::from(receiver)].ignores_all(state, messages)
     }
 

@@ -4,7 +4,7 @@
 //! core belongs here, even if a real system had it inside its Raft implementation.
 
 use raftlab_core::{
-    AppendResult, Body, Durable, Index, LogId, Message, NodeId, Payload, Raft, Round, Write,
+    AppendResult, Body, Durable, Index, LogId, Message, Payload, Raft, Round, ServerId, Write,
 };
 
 use crate::listed::listed;
@@ -226,7 +226,7 @@ impl HostBug {
     }
 
     /// Returns whether `message` is a vote request that this bug checks now, but answers later.
-    pub fn postpones(self, from: NodeId, raft: &Raft, message: &Message) -> bool {
+    pub fn postpones(self, from: ServerId, raft: &Raft, message: &Message) -> bool {
         match (self, &message.body) {
             (HostBug::VoteCheckTornFromGrant, Body::RequestVote { last, .. }) => {
                 from != raft.id() && message.term >= raft.term() && *last >= raft.log().last()

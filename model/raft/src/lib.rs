@@ -71,7 +71,7 @@ mod term_order;
 mod weakening;
 pub mod witness;
 
-pub use adapter::{ServerActor, StepOutput, actor_id, node};
+pub use adapter::{ServerActor, StepOutput, actor_id, server_id};
 pub use bounds::{Bounds, Disk, FEATURES, NetworkKind, ParseBoundsError};
 pub use dead::{Kept, Lifetime, is_dead};
 pub use event::{Action, Event, Fault, Label, Reconfiguration, Sent, Tick};

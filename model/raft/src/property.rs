@@ -14,7 +14,7 @@ mod progress;
 mod safety;
 mod sessions;
 
-use raftlab_core::NodeId;
+use raftlab_core::ServerId;
 use raftlab_spec::obligation;
 
 pub use self::interface::CoreStep;
@@ -410,7 +410,7 @@ impl Property {
     }
 
     /// Returns two servers that violate the property together, if there are any.
-    pub fn violating_pair(&self, servers: &[&Server]) -> Option<[NodeId; 2]> {
+    pub fn violating_pair(&self, servers: &[&Server]) -> Option<[ServerId; 2]> {
         pairs(servers)
             .find(|(first, second)| self.check.is_violated_by_pair(*first, *second))
             .map(|(first, second)| [first.id(), second.id()])

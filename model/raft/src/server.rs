@@ -6,8 +6,8 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 
 use raftlab_core::{
-    Batch, Driver, Durable, Effects, Entry, Index, Membership, Message, NodeId, Payload, Raft,
-    ReadAt, Role, Snapshot, Term, Voters, Write,
+    Batch, Driver, Durable, Effects, Entry, Index, Membership, Message, Payload, Raft, ReadAt,
+    Role, ServerId, Snapshot, Term, Voters, Write,
 };
 
 use crate::host_bug::HostBug;
@@ -37,7 +37,7 @@ pub struct Server {
     pub ghosts: Ghosts,
     /// Request that a host bug handles in two steps: a vote that is checked but not yet granted, or a replacement of
     /// entries that the disk has not finished.
-    pub postponed: Option<(NodeId, Message)>,
+    pub postponed: Option<(ServerId, Message)>,
     /// Clock of the server. Stays at 0 unless leases are used.
     pub clock: Clock,
     /// Number of proposals made at this server, across restarts. It makes proposed values distinct.
@@ -364,7 +364,7 @@ impl Ghosts {
 
 impl Observed<'_> {
     /// Returns the name of the server.
-    pub fn id(&self) -> NodeId {
+    pub fn id(&self) -> ServerId {
         self.raft.id()
     }
 

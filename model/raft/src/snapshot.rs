@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use raftlab_core::{
     Chunk, ChunkToSend, Command, Entry, Index, Input, Log, LogId, Membership, Message, Names,
-    NodeId, Payload, Raft, Snapshot, Term, Voters,
+    Payload, Raft, ServerId, Snapshot, Term, Voters,
 };
 
 use crate::state_machine::renamed_value;
@@ -131,7 +131,7 @@ pub(crate) fn take(raft: &Raft, through: Index) -> Input {
 }
 
 /// Reads a chunk from the snapshot of the server `from`, and returns the receiver and the message.
-pub(crate) fn read(from: NodeId, chunk: &ChunkToSend) -> (NodeId, Message) {
+pub(crate) fn read(from: ServerId, chunk: &ChunkToSend) -> (ServerId, Message) {
     let offset = usize::try_from(chunk.offset).unwrap_or(usize::MAX);
     let length = usize::try_from(chunk.length).unwrap_or(usize::MAX);
 
@@ -240,15 +240,15 @@ pub fn memberships(state: &[u8]) -> Vec<Arc<Membership>> {
 }
 
 /// Returns an encoded state, or a chunk of one, with its servers renamed. A chunk must contain whole entries.
-pub(crate) fn renamed(state: &[u8], node: impl Fn(NodeId) -> NodeId) -> Vec<u8> {
+pub(crate) fn renamed(state: &[u8], rename: impl Fn(ServerId) -> ServerId) -> Vec<u8> {
     let mut entries = decode_any(state);
     for entry in &mut entries {
         entry.payload = match &entry.payload {
             Payload::Noop => Payload::Noop,
-            Payload::Command(command) => Payload::Command(renamed_value(command, &node)),
+            Payload::Command(command) => Payload::Command(renamed_value(command, &rename)),
             Payload::Membership(members) => {
-                let voters = Voters::new(members.voters().iter().map(&node));
-                let learners = members.learners().map(&node);
+                let voters = Voters::new(members.voters().iter().map(&rename));
+                let learners = members.learners().map(&rename);
                 Payload::Membership(Membership::of(voters).with_learners(learners).into())
             }
         };
@@ -259,7 +259,7 @@ pub(crate) fn renamed(state: &[u8], node: impl Fn(NodeId) -> NodeId) -> Vec<u8> 
         if writer == 0 {
             0
         } else {
-            u8::try_from(node(NodeId(writer.into())).0).unwrap_or(writer)
+            u8::try_from(rename(ServerId(writer.into())).0).unwrap_or(writer)
         }
     };
     entries
@@ -289,15 +289,15 @@ fn pad(bytes: &[u8]) -> [u8; 4] {
 }
 
 /// Encodes a set of servers: the bit with a server's number is set.
-fn bits(servers: impl Iterator<Item = NodeId>) -> u16 {
+fn bits(servers: impl Iterator<Item = ServerId>) -> u16 {
     servers.fold(0, |bits, id| bits | (1 << id.0))
 }
 
 /// Decodes a set of servers that [`bits`] has encoded.
-fn servers(bits: u16) -> impl Iterator<Item = NodeId> {
+fn servers(bits: u16) -> impl Iterator<Item = ServerId> {
     (0..16)
         .filter(move |number| bits & (1 << number) != 0)
-        .map(NodeId)
+        .map(ServerId)
 }
 
 /// Returns the entries of a log, preceded by those that its snapshot replaced.

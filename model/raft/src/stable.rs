@@ -10,7 +10,7 @@
 
 use std::collections::VecDeque;
 
-use crate::adapter::{ServerActor, actor_id, node};
+use crate::adapter::{ServerActor, actor_id, server_id};
 use crate::event::{Event, Tick};
 use crate::server::Server;
 
@@ -33,7 +33,7 @@ pub(crate) fn servers(actors: &[ServerActor]) -> Vec<Server> {
             events.push_front((position, Event::Tick(Tick::Sync)));
         }
         for (to, message) in output.sent {
-            let from = node(position.into());
+            let from = server_id(position.into());
             events.push_back((usize::from(actor_id(to)), Event::Deliver { from, message }));
         }
         servers[position] = after;

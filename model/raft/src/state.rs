@@ -13,13 +13,13 @@ use std::fmt;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use raftlab_core::{Index, Message, NodeId};
+use raftlab_core::{Index, Message, ServerId};
 use stateright::actor::{
     ActorModel, ActorModelAction, ActorModelState, Envelope, Id, LossyNetwork, Network,
 };
 use stateright::{Expectation, Model, Property as Expected};
 
-use crate::adapter::{ServerActor, StepOutput, actor_id, node};
+use crate::adapter::{ServerActor, StepOutput, actor_id, server_id};
 use crate::bounds::{Bounds, NetworkKind};
 use crate::budgets;
 use crate::dead::{self, Kept};
@@ -125,7 +125,7 @@ impl Setup {
     }
 
     /// Returns whether `message`, on its way from `from` to `server`, is dead and not kept.
-    pub(crate) fn drops(&self, server: &Server, from: NodeId, message: &Message) -> bool {
+    pub(crate) fn drops(&self, server: &Server, from: ServerId, message: &Message) -> bool {
         dead::is_dead(server, from, message) && !self.kept.contains(server, message)
     }
 
@@ -161,7 +161,7 @@ impl Setup {
     }
 
     /// Returns the actor of the server `id`.
-    fn actor(&self, id: NodeId) -> ServerActor {
+    fn actor(&self, id: ServerId) -> ServerActor {
         let actor = ServerActor::new(id, &self.bounds, self.weakening, self.focus);
         let Some(server) = self.start.iter().find(|server| server.raft().id() == id) else {
             return actor;
@@ -503,18 +503,18 @@ impl State {
 }
 
 /// Returns the server at which an action happens, and the event. `None` if the action concerns only the network.
-pub fn at(action: &Action) -> Option<(NodeId, Event)> {
+pub fn at(action: &Action) -> Option<(ServerId, Event)> {
     match action {
         ActorModelAction::Deliver { src, dst, msg } => Some((
-            node(*dst),
+            server_id(*dst),
             Event::Deliver {
-                from: node(*src),
+                from: server_id(*src),
                 message: msg.clone(),
             },
         )),
-        ActorModelAction::Timeout(id, tick) => Some((node(*id), Event::Tick(*tick))),
+        ActorModelAction::Timeout(id, tick) => Some((server_id(*id), Event::Tick(*tick))),
         ActorModelAction::SelectRandom { actor, random, .. } => {
-            Some((node(*actor), Event::Fault(*random)))
+            Some((server_id(*actor), Event::Fault(*random)))
         }
         ActorModelAction::Drop(_) | ActorModelAction::Crash(_) | ActorModelAction::Recover(_) => {
             None
@@ -529,8 +529,8 @@ pub fn label(action: &Action) -> String {
     }
     if let ActorModelAction::Drop(Envelope { src, dst, msg }) = action {
         let lost = Sent {
-            from: node(*src),
-            to: node(*dst),
+            from: server_id(*src),
+            to: server_id(*dst),
             message: msg,
         };
         return format!("lose {lost}");
@@ -548,7 +548,7 @@ fn remove_dead(setup: &Setup, state: &mut ActorModelState<ServerActor>) {
     let servers = &state.actor_states;
     let alive = |envelope: &Envelope<Message>| {
         let receiver = &servers[usize::from(envelope.dst)];
-        !setup.drops(receiver, node(envelope.src), &envelope.msg)
+        !setup.drops(receiver, server_id(envelope.src), &envelope.msg)
     };
     match &mut state.network {
         Network::UnorderedDuplicating(set, _) => set.retain(alive),
@@ -608,8 +608,8 @@ impl fmt::Debug for State {
 
         for Envelope { src, dst, msg } in self.messages() {
             let sent = Sent {
-                from: node(src),
-                to: node(dst),
+                from: server_id(src),
+                to: server_id(dst),
                 message: msg,
             };
             writeln!(f, "  {sent}")?;

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 
 use raftlab_core::{
-    Command, Entry, Index, Names, NodeId, Payload, Request, Sequence, SessionId, SessionOutcome,
+    Command, Entry, Index, Names, Payload, Request, Sequence, ServerId, SessionId, SessionOutcome,
     Sessions,
 };
 
@@ -36,7 +36,7 @@ pub struct StateMachine {
 }
 
 /// ID of a client: the server that received the client's first command, and that command's number at the server.
-pub(crate) type Client = (NodeId, u64);
+pub(crate) type Client = (ServerId, u64);
 
 /// Maximum number of open sessions.
 pub(crate) const SESSIONS_MAX: usize = 2;
@@ -177,7 +177,7 @@ impl StateMachine {
             sessions: sessions.clone(),
             clients: clients
                 .iter()
-                .map(|((server, number), session)| ((names.node(*server), *number), *session))
+                .map(|((server, number), session)| ((names.id(*server), *number), *session))
                 .collect(),
             fails: *fails,
         }
@@ -185,7 +185,7 @@ impl StateMachine {
 }
 
 /// Returns the value of a server's n-th proposal: `a1` is the first of `n1`.
-pub fn value(proposer: NodeId, number: u32) -> Command {
+pub fn value(proposer: ServerId, number: u32) -> Command {
     Command::new(format!("{}{number}", char::from(letter(proposer))).as_bytes())
 }
 
@@ -202,26 +202,26 @@ pub(crate) fn client(command: &Command) -> Option<(Client, u64)> {
 }
 
 /// Returns the server that proposed a value, and the number of the proposal.
-pub(crate) fn proposer(value: &Command) -> Option<(NodeId, u64)> {
+pub(crate) fn proposer(value: &Command) -> Option<(ServerId, u64)> {
     match &*value.0 {
         [proposer @ b'a'..=b'z', number @ ..] => {
             let number = std::str::from_utf8(number).ok()?.parse().ok()?;
-            Some((NodeId(u64::from(proposer - b'a') + 1), number))
+            Some((ServerId(u64::from(proposer - b'a') + 1), number))
         }
         _ => None,
     }
 }
 
 /// Returns the same value with its proposer renamed.
-pub(crate) fn renamed_value(value: &Command, node: impl Fn(NodeId) -> NodeId) -> Command {
+pub(crate) fn renamed_value(value: &Command, rename: impl Fn(ServerId) -> ServerId) -> Command {
     match (proposer(value), &*value.0) {
         (Some((proposer, _)), [_, number @ ..]) => {
-            Command::new(&[&[letter(node(proposer))], number].concat())
+            Command::new(&[&[letter(rename(proposer))], number].concat())
         }
         _ => value.clone(),
     }
 }
 
-fn letter(proposer: NodeId) -> u8 {
+fn letter(proposer: ServerId) -> u8 {
     b'a' + u8::try_from((proposer.0 - 1) % 26).unwrap_or(0)
 }

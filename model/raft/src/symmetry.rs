@@ -12,10 +12,10 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use raftlab_core::{Command, Config, Message, Names, NodeId};
+use raftlab_core::{Command, Config, Message, Names, ServerId};
 use stateright::actor::{Envelope, Id, Network, Timers};
 
-use crate::adapter::{ServerActor, actor_id, node};
+use crate::adapter::{ServerActor, actor_id, server_id};
 use crate::event::Tick;
 use crate::server::{CommitQuorum, Ghosts, Server};
 use crate::snapshot;
@@ -25,7 +25,7 @@ use crate::state_machine;
 #[derive(Clone, Debug)]
 pub struct Renaming {
     /// New names of `n1`, `n2` and so on.
-    new: Box<[NodeId]>,
+    new: Box<[ServerId]>,
     /// Configurations of `n1`, `n2` and so on, at the first start and after a restart. Renaming does not change them.
     configs: Arc<[[Arc<Config>; 2]]>,
 }
@@ -48,7 +48,7 @@ impl Renaming {
     }
 
     /// Returns the new name of server `id`. A name that belongs to none of the servers stays.
-    pub fn node(&self, id: NodeId) -> NodeId {
+    pub fn id(&self, id: ServerId) -> ServerId {
         self.new
             .get(usize::from(actor_id(id)))
             .copied()
@@ -57,14 +57,14 @@ impl Renaming {
 
     /// Returns the new id of an actor.
     pub fn actor(&self, id: Id) -> Id {
-        actor_id(self.node(node(id)))
+        actor_id(self.id(server_id(id)))
     }
 
     /// Returns a server under its new name, with all names that it knows renamed too. In the renamed world, it also
     /// has to move to the position of its new name: see [`permuted`](Renaming::permuted).
     #[must_use]
     pub fn server(&self, server: &Server) -> Server {
-        let new = self.node(server.raft().id());
+        let new = self.id(server.raft().id());
         let [first, restarted] = &self.configs[usize::from(actor_id(new))];
         let has_restarted = server.raft().config().features() == restarted.features();
         let config = if has_restarted { restarted } else { first };
@@ -107,9 +107,9 @@ impl Renaming {
     #[must_use]
     pub fn tick(&self, tick: Tick) -> Tick {
         match tick {
-            Tick::Transfer(to) => Tick::Transfer(self.node(to)),
-            Tick::RetryOne(follower) => Tick::RetryOne(self.node(follower)),
-            Tick::Change(change) => Tick::Change(change.renamed(|id| self.node(id))),
+            Tick::Transfer(to) => Tick::Transfer(self.id(to)),
+            Tick::RetryOne(follower) => Tick::RetryOne(self.id(follower)),
+            Tick::Change(change) => Tick::Change(change.renamed(|id| self.id(id))),
             without_names => without_names,
         }
     }
@@ -137,16 +137,16 @@ impl Renaming {
 }
 
 impl Names for Renaming {
-    fn node(&self, id: NodeId) -> NodeId {
-        Renaming::node(self, id)
+    fn id(&self, id: ServerId) -> ServerId {
+        Renaming::id(self, id)
     }
 
     fn command(&self, command: &Command) -> Command {
-        state_machine::renamed_value(command, |proposer| self.node(proposer))
+        state_machine::renamed_value(command, |proposer| self.id(proposer))
     }
 
     fn state(&self, state: &[u8]) -> Arc<[u8]> {
-        snapshot::renamed(state, |id| self.node(id)).into()
+        snapshot::renamed(state, |id| self.id(id)).into()
     }
 }
 
@@ -168,7 +168,7 @@ impl Server {
             applied: self.applied,
             machine: self.machine.as_ref().map(|machine| machine.renamed(names)),
             ghosts: self.ghosts.renamed(names),
-            postponed: postponed.map(|(from, message)| (names.node(*from), message.renamed(names))),
+            postponed: postponed.map(|(from, message)| (names.id(*from), message.renamed(names))),
             clock: self.clock,
             proposed: self.proposed,
             violation: self.violation.clone(),

@@ -32,7 +32,7 @@
 
 use std::borrow::Cow;
 
-use raftlab_core::{Body, Message, NodeId, Term};
+use raftlab_core::{Body, Message, ServerId, Term};
 use raftlab_explorer::Terms;
 use stateright::actor::{Id, Out};
 
@@ -44,7 +44,7 @@ use crate::state::{RaftModel, Setup};
 use crate::witness::{LEADER_REELECTED, Seen, TWO_LEADERS_AT_ONCE};
 
 /// Sender of the message that tells a new term. No server has this name.
-const NOBODY: NodeId = NodeId(0);
+const NOBODY: ServerId = ServerId(0);
 
 impl Setup {
     /// Returns why this world cannot be searched in term order, or `None` if it can.

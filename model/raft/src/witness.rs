@@ -9,8 +9,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Body, Entry, Flow, Index, LeaseState, Membership, NodeId, Payload, Progress, Raft, Role, Span,
-    Standing, Term,
+    Body, Entry, Flow, Index, LeaseState, Membership, Payload, Progress, Raft, Role, ServerId,
+    Span, Standing, Term,
 };
 
 use crate::property::{transfer_target, unanswered};
@@ -590,7 +590,7 @@ fn joined(before: &Server, after: &Server) -> bool {
         return false;
     }
 
-    let is_continued = |(to, message): &(NodeId, raftlab_core::Message)| {
+    let is_continued = |(to, message): &(ServerId, raftlab_core::Message)| {
         let Body::AppendEntries { prev, entries, .. } = &message.body else {
             return false;
         };

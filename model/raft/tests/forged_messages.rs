@@ -11,13 +11,13 @@ use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 use raftlab_core::{
     AppendResult, Body, Chunk, Command, Config, Durable, Effects, Entry, Features, Index, Input,
-    Lease, Limits, Log, LogId, Membership, Message, NodeId, Outbox, Payload, Persisted, Raft,
-    ReadId, ReadMode, Role, Round, Rule, Span, Term, Time, Timer, Voters, Write,
+    Lease, Limits, Log, LogId, Membership, Message, Outbox, Payload, Persisted, Raft, ReadId,
+    ReadMode, Role, Round, Rule, ServerId, Span, Term, Time, Timer, Voters, Write,
 };
 
 const CASES: u32 = 4_096;
 const INPUTS: usize = 60;
-const ME: NodeId = NodeId(1);
+const ME: ServerId = ServerId(1);
 
 /// A number in a forged message, relative to a number that the server has, or at the ends of the range.
 #[derive(Clone, Copy, Debug)]
@@ -86,14 +86,14 @@ enum AnyBody {
 #[derive(Clone, Debug)]
 enum Action {
     Message {
-        from: NodeId,
+        from: ServerId,
         term: Number,
         body: AnyBody,
     },
     Timeout(Timer),
     Propose,
     Read,
-    Transfer(NodeId),
+    Transfer(ServerId),
     /// The host compacts the log.
     Compact(Number),
     Sync,
@@ -162,14 +162,14 @@ fn body() -> impl Strategy<Value = AnyBody> {
 
 fn action() -> impl Strategy<Value = Action> {
     let from = prop_oneof![
-        8 => Just(NodeId(2)),
-        8 => Just(NodeId(3)),
+        8 => Just(ServerId(2)),
+        8 => Just(ServerId(3)),
         1 => Just(ME),
-        1 => Just(NodeId(0)),
-        1 => Just(NodeId(u64::MAX)),
+        1 => Just(ServerId(0)),
+        1 => Just(ServerId(u64::MAX)),
     ];
     let timer = prop_oneof![
-        2 => Just(Timer::Election), 1 => Just(Timer::Heartbeat), 1 => Just(Timer::Retry(NodeId(2))),
+        2 => Just(Timer::Election), 1 => Just(Timer::Heartbeat), 1 => Just(Timer::Retry(ServerId(2))),
         1 => Just(Timer::LeaderContact), 1 => Just(Timer::Quorum), 1 => Just(Timer::Transfer),
         1 => Just(Timer::Commit),
     ];
@@ -178,7 +178,7 @@ fn action() -> impl Strategy<Value = Action> {
         5 => timer.prop_map(Action::Timeout),
         5 => Just(Action::Propose),
         2 => Just(Action::Read),
-        2 => (1_u64..=4).prop_map(|id| Action::Transfer(NodeId(id))),
+        2 => (1_u64..=4).prop_map(|id| Action::Transfer(ServerId(id))),
         2 => number().prop_map(Action::Compact),
         8 => Just(Action::Sync),
         3 => any::<prop::sample::Index>().prop_map(Action::OldToken),
@@ -198,7 +198,7 @@ struct Host {
     /// lastApplied.
     applied: Index,
     /// Candidate that the server has voted for in each term, across restarts.
-    votes: BTreeMap<Term, NodeId>,
+    votes: BTreeMap<Term, ServerId>,
     proposals: u64,
     /// Running timers. As in a real host, a timer starts only if the core says so.
     timers: BTreeSet<Timer>,
@@ -208,7 +208,7 @@ struct Host {
 
 impl Host {
     fn new(is_slow: bool, is_extended: bool, without: Option<Rule>) -> Host {
-        let config = Config::new(ME, Voters::new([ME, NodeId(2), NodeId(3)])).unwrap();
+        let config = Config::new(ME, Voters::new([ME, ServerId(2), ServerId(3)])).unwrap();
         let limits = Limits {
             message_entries: 2,
             chunk_bytes: 1,
@@ -577,7 +577,7 @@ impl Host {
     }
 
     /// Checks and records a message that is sent, because it cannot be taken back.
-    fn send(&mut self, to: NodeId, message: &Message) {
+    fn send(&mut self, to: ServerId, message: &Message) {
         assert!(
             message.term <= self.disk.term,
             "{message} was sent, but the disk is in term {}",

@@ -6,8 +6,8 @@
 use std::collections::{HashSet, VecDeque};
 
 use raftlab_core::{
-    AppendResult, Body, Driver, Durable, Entry, Index, Log, LogId, Message, NodeId, Payload, Raft,
-    Round, Rule, Span, Term,
+    AppendResult, Body, Driver, Durable, Entry, Index, Log, LogId, Message, Payload, Raft, Round,
+    Rule, ServerId, Span, Term,
 };
 use raftlab_model::{
     Bounds, COMPACTION, Check, Event, HostBug, MEMBERSHIP, NO_PANIC, PROPERTIES, Phase, Property,
@@ -270,7 +270,7 @@ fn a_timer_outside_its_limits_is_reported() {
     // With n1 as the hasty server, its timer is early. Without any server of that name, all timers are late.
     for hasty in [1, 9] {
         let phase = Phase {
-            hasty: Some(NodeId(hasty)),
+            hasty: Some(ServerId(hasty)),
             ..timed.phases[0]
         };
         let schedule = Schedule {
@@ -349,7 +349,7 @@ fn entries(terms: &[u64]) -> Vec<Entry> {
 }
 
 fn actor(id: u64) -> ServerActor {
-    ServerActor::new(NodeId(id), &Bounds::default(), None, None)
+    ServerActor::new(ServerId(id), &Bounds::default(), None, None)
 }
 
 /// Returns server `id` of three, restarted in `term` with a log of these terms.
@@ -361,7 +361,7 @@ fn server(id: u64, term: u64, terms: &[u64]) -> Server {
         log,
         ..Durable::default()
     };
-    let config = Bounds::default().config(NodeId(id), None);
+    let config = Bounds::default().config(ServerId(id), None);
     let (raft, _) = Raft::recover(config, disk.clone());
     Server::new(Driver::resume(raft), disk)
 }
@@ -373,7 +373,7 @@ fn after(server: &Server, from: u64, body: Body) -> Server {
         body,
     };
     let event = Event::Deliver {
-        from: NodeId(from),
+        from: ServerId(from),
         message,
     };
     actor(server.raft().id().0).react(server, &event).0
@@ -494,7 +494,7 @@ fn the_term_of_the_commit_counts_before_the_entry_is_applied() {
     let knows = after(&server(2, 1, &[1]), 3, commit);
 
     let event = Event::Deliver {
-        from: NodeId(3),
+        from: ServerId(3),
         message: Message {
             term: Term(3),
             body: Body::NewerTerm,
@@ -612,7 +612,7 @@ fn a_stored_violation_belongs_to_one_property() {
 #[test]
 fn a_panic_of_the_core_is_reported_with_its_message() {
     let weakening = Weakening::Rule(Rule::OnlyLeaderAppends);
-    let actor = ServerActor::new(NodeId(1), &Bounds::default(), Some(weakening), None);
+    let actor = ServerActor::new(ServerId(1), &Bounds::default(), Some(weakening), None);
     let (after, output) = actor.react(&actor.start(), &Event::Tick(Tick::Propose));
     let why = property(NO_PANIC).holds(&[&after]).unwrap_err();
     wording(&why);
@@ -628,7 +628,7 @@ fn a_panic_of_the_core_is_reported_with_its_message() {
 #[ignore = "the next test runs it, and reads its output"]
 fn the_core_panics_with_and_without_the_model() {
     let actor = ServerActor::new(
-        NodeId(1),
+        ServerId(1),
         &Bounds::default(),
         Some(Weakening::Rule(Rule::OnlyLeaderAppends)),
         None,
@@ -669,7 +669,7 @@ fn a_server_takes_no_step_after_a_violation() {
 
     for event in [
         Event::Deliver {
-            from: NodeId(2),
+            from: ServerId(2),
             message,
         },
         Event::Tick(Tick::Election),

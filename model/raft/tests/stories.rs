@@ -15,7 +15,7 @@ use std::str::FromStr;
 
 use raftlab_core::{
     Answer, AppendResult, Body, Change, Driver, Durable, Entry, Index, Input, Lease, Log, LogId,
-    Membership, Message, NodeId, Payload, Raft, ReadMode, Role, Span, Term, Time, Voters,
+    Membership, Message, Payload, Raft, ReadMode, Role, ServerId, Span, Term, Time, Voters,
 };
 use raftlab_model::{
     Bounds, COMPACTION, Disk, Event, FEATURES, Fault, Label, MEMBERSHIP, PROPERTIES,
@@ -149,14 +149,14 @@ enum Command {
 
 /// A server name, such as `n1`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Name(NodeId);
+struct Name(ServerId);
 
 impl FromStr for Name {
     type Err = String;
 
     fn from_str(name: &str) -> Result<Name, String> {
         let id = name.strip_prefix('n').and_then(|id| id.parse().ok());
-        id.map(|id| Name(NodeId(id)))
+        id.map(|id| Name(ServerId(id)))
             .ok_or_else(|| format!("`{name}` is not a server name"))
     }
 }
@@ -164,8 +164,8 @@ impl FromStr for Name {
 /// A message in flight.
 #[derive(Clone)]
 struct InFlight {
-    from: NodeId,
-    to: NodeId,
+    from: ServerId,
+    to: ServerId,
     message: Message,
 }
 
@@ -194,7 +194,7 @@ impl InFlight {
 }
 
 /// A server with its constants.
-struct Node {
+struct Machine {
     actor: ServerActor,
     server: Server,
     is_down: bool,
@@ -203,12 +203,12 @@ struct Node {
 #[derive(Default)]
 struct Cluster {
     bounds: Bounds,
-    nodes: BTreeMap<NodeId, Node>,
+    machines: BTreeMap<ServerId, Machine>,
     waiting: Vec<InFlight>,
     late: Vec<InFlight>,
     /// Servers that are separated from the others.
-    separated: BTreeSet<NodeId>,
-    rejections: BTreeMap<NodeId, usize>,
+    separated: BTreeSet<ServerId>,
+    rejections: BTreeMap<ServerId, usize>,
     output: String,
 }
 
@@ -314,7 +314,7 @@ impl Cluster {
                     disk: Disk::Buffered,
                     ..self.bounds.clone()
                 };
-                self.node(*id)?.actor = ServerActor::new(*id, &bounds, None, None);
+                self.machine(*id)?.actor = ServerActor::new(*id, &bounds, None, None);
             }
             Command::Rejections => self.print_rejections()?,
             Command::State => self.print_state()?,
@@ -360,15 +360,21 @@ impl Cluster {
 
     fn change(&mut self, Name(at): Name, requested: Reconfiguration) -> Result<(), Box<dyn Error>> {
         let change = requested.change();
-        if self.node(at)?.server.raft().check_change(&change).is_err() {
+        if self
+            .machine(at)?
+            .server
+            .raft()
+            .check_change(&change)
+            .is_err()
+        {
             return self.refuse(at, &change);
         }
         self.event(Name(at), &Event::Tick(Tick::Change(requested)), true)
     }
 
     /// Checks that the core refuses a change and stays as it was.
-    fn refuse(&mut self, at: NodeId, change: &Change) -> Result<(), Box<dyn Error>> {
-        let mut raft = self.node(at)?.server.raft().clone();
+    fn refuse(&mut self, at: ServerId, change: &Change) -> Result<(), Box<dyn Error>> {
+        let mut raft = self.machine(at)?.server.raft().clone();
         let answer = raft
             .step(Time::default(), Input::Reconfigure(change.clone()))
             .answer;
@@ -376,7 +382,7 @@ impl Cluster {
             Some(Answer::Refused(refusal)) => refusal.to_string(),
             other => format!("{other:?}"),
         };
-        if raft != *self.node(at)?.server.raft() {
+        if raft != *self.machine(at)?.server.raft() {
             return Err(format!("{change} was not refused").into());
         }
         writeln!(self.output, "change {at}: {change}\n  refused: {reason}")?;
@@ -399,13 +405,13 @@ impl Cluster {
             *feature(&mut bounds.features) = true;
         }
 
-        let mut nodes = BTreeMap::new();
+        let mut machines = BTreeMap::new();
         for id in bounds.ids() {
             let actor = ServerActor::new(id, &bounds, None, None);
             let server = actor.start();
-            nodes.insert(
+            machines.insert(
                 id,
-                Node {
+                Machine {
                     actor,
                     server,
                     is_down: false,
@@ -414,7 +420,7 @@ impl Cluster {
         }
         *self = Cluster {
             bounds,
-            nodes,
+            machines,
             ..Cluster::default()
         };
         Ok(())
@@ -446,16 +452,16 @@ impl Cluster {
         };
 
         let config = self.bounds.config(id, None);
-        let server = &mut self.node(id)?.server;
+        let server = &mut self.machine(id)?.server;
         server.driver = Driver::resume(Raft::recover(config, disk.clone()).0);
         server.disk = disk;
-        writeln!(self.output, "{}", self.nodes[&id].server.raft())?;
+        writeln!(self.output, "{}", self.machines[&id].server.raft())?;
         Ok(())
     }
 
     fn crash(&mut self, Name(id): Name) -> Result<(), Box<dyn Error>> {
-        self.node(id)?.is_down = true;
-        let disk = &self.nodes[&id].server.disk;
+        self.machine(id)?.is_down = true;
+        let disk = &self.machines[&id].server.disk;
         let vote = disk
             .voted_for
             .map_or_else(String::new, |vote| format!(" vote={vote}"));
@@ -468,17 +474,17 @@ impl Cluster {
     }
 
     fn restart(&mut self, Name(id): Name) -> Result<(), Box<dyn Error>> {
-        let node = self.node(id)?;
+        let machine = self.machine(id)?;
         let crash = Event::Fault(Fault::Crash {
             keep: 0,
-            of: node.server.unsynced().count(),
+            of: machine.server.unsynced().count(),
         });
-        (node.server, _) = node.actor.react(&node.server, &crash);
-        node.is_down = false;
+        (machine.server, _) = machine.actor.react(&machine.server, &crash);
+        machine.is_down = false;
         writeln!(
             self.output,
             "restart {id}\n  {}",
-            self.nodes[&id].server.raft()
+            self.machines[&id].server.raft()
         )?;
         Ok(())
     }
@@ -497,8 +503,8 @@ impl Cluster {
 
 /// Events.
 impl Cluster {
-    fn node(&mut self, id: NodeId) -> Result<&mut Node, String> {
-        self.nodes
+    fn machine(&mut self, id: ServerId) -> Result<&mut Machine, String> {
+        self.machines
             .get_mut(&id)
             .ok_or_else(|| format!("there is no {id}"))
     }
@@ -524,7 +530,7 @@ impl Cluster {
     fn reaches(&self, message: &InFlight) -> bool {
         let same_side =
             self.separated.contains(&message.from) == self.separated.contains(&message.to);
-        same_side && !self.nodes[&message.to].is_down
+        same_side && !self.machines[&message.to].is_down
     }
 
     fn deliver(&mut self, messages: Vec<InFlight>, show_sent: bool) -> Result<(), Box<dyn Error>> {
@@ -552,13 +558,13 @@ impl Cluster {
         event: &Event,
         show_sent: bool,
     ) -> Result<(), Box<dyn Error>> {
-        let node = self.node(id)?;
-        if node.is_down {
+        let machine = self.machine(id)?;
+        if machine.is_down {
             return Err(format!("{id} is down").into());
         }
-        let before = node.server.clone();
-        let (after, output) = node.actor.react(&before, event);
-        node.server = after.clone();
+        let before = machine.server.clone();
+        let (after, output) = machine.actor.react(&before, event);
+        machine.server = after.clone();
 
         let has_pending_writes = !before.is_synced() || !after.is_synced();
         let mut lines = changes(&before, &after);
@@ -597,7 +603,11 @@ impl Cluster {
     }
 
     fn check_properties(&self) -> Result<(), String> {
-        let servers: Vec<_> = self.nodes.values().map(|node| &node.server).collect();
+        let servers: Vec<_> = self
+            .machines
+            .values()
+            .map(|machine| &machine.server)
+            .collect();
         let properties = [PROPERTIES, MEMBERSHIP, COMPACTION, SESSIONS];
         for property in properties.into_iter().flatten() {
             if let Err(why) = property.holds(&servers) {
@@ -608,7 +618,7 @@ impl Cluster {
     }
 
     fn print_rejections(&mut self) -> Result<(), Box<dyn Error>> {
-        for id in self.nodes.keys() {
+        for id in self.machines.keys() {
             let count = self.rejections.get(id).copied().unwrap_or(0);
             writeln!(self.output, "{id} rejected {count}")?;
         }
@@ -616,9 +626,9 @@ impl Cluster {
     }
 
     fn print_state(&mut self) -> Result<(), Box<dyn Error>> {
-        for node in self.nodes.values() {
-            let down = if node.is_down { "✗ " } else { "" };
-            writeln!(self.output, "{down}{}", node.server.raft())?;
+        for machine in self.machines.values() {
+            let down = if machine.is_down { "✗ " } else { "" };
+            writeln!(self.output, "{down}{}", machine.server.raft())?;
         }
         Ok(())
     }

@@ -10,13 +10,13 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use raftlab_core::{
     Answer, Body, Command, Config, Driver, Durable, Effects, Index, Input, LogId, Message, Names,
-    NodeId, Raft, Round, Rule, Term, Time, Timer,
+    Raft, Round, Rule, ServerId, Term, Time, Timer,
 };
 use raftlab_explorer::Permutation;
 use raftlab_model::{
     Bounds, Event, HostBug, NO_PANIC, PROPERTIES, Property, RaftModel, Renaming, SESSIONS, Seen,
     Server, ServerActor, Setup, State, StepOutput, WITNESSES, Weakening, Witness, actor_id,
-    is_dead, node,
+    is_dead, server_id,
 };
 use raftlab_testing::{Share, long_test};
 
@@ -44,7 +44,7 @@ impl Audit {
         let is_initial = |id| initial_voters.contains(id);
         let keeps_initial_members = |renaming: &Renaming| {
             let mut ids = setup.bounds.ids();
-            ids.all(|id| is_initial(id) == is_initial(renaming.node(id)))
+            ids.all(|id| is_initial(id) == is_initial(renaming.id(id)))
         };
         let renamings = all_renamings(&actors)
             .into_iter()
@@ -62,7 +62,7 @@ impl Audit {
         }
     }
 
-    fn actor(&self, id: NodeId) -> &ServerActor {
+    fn actor(&self, id: ServerId) -> &ServerActor {
         &self.actors[usize::from(actor_id(id))]
     }
 
@@ -107,9 +107,9 @@ impl Audit {
         let id = server.raft().id();
         let mut events = Vec::new();
         for envelope in state.messages() {
-            if node(envelope.dst) == id {
+            if server_id(envelope.dst) == id {
                 events.push(Event::Deliver {
-                    from: node(envelope.src),
+                    from: server_id(envelope.src),
                     message: envelope.msg.clone(),
                 });
             }
@@ -128,7 +128,7 @@ impl Audit {
         server: &Server,
         steps: &[(&Event, (Server, StepOutput))],
     ) -> Result<(), String> {
-        let id = renaming.node(server.raft().id());
+        let id = renaming.id(server.raft().id());
         let renamed = (self.rename)(renaming, server);
         expect(renamed.raft().id() == id, || {
             format!("{} became {}", server.raft(), renamed.raft())
@@ -169,7 +169,7 @@ impl Audit {
             let sent = output
                 .sent
                 .iter()
-                .map(|(to, message)| (renaming.node(*to), renaming.message(message)));
+                .map(|(to, message)| (renaming.id(*to), renaming.message(message)));
             let written: Vec<_> = output
                 .written
                 .iter()
@@ -251,7 +251,7 @@ fn expect(holds: bool, why: impl FnOnce() -> String) -> Result<(), String> {
 }
 
 /// Sorts messages by receiver, and keeps their order per receiver. Only that order matters to a queue.
-fn by_receiver(sent: impl IntoIterator<Item = (NodeId, Message)>) -> Vec<(NodeId, Message)> {
+fn by_receiver(sent: impl IntoIterator<Item = (ServerId, Message)>) -> Vec<(ServerId, Message)> {
     let mut sent: Vec<_> = sent.into_iter().collect();
     sent.sort_by_key(|(to, _)| *to);
     sent
@@ -336,7 +336,7 @@ impl Random {
 fn effects_in_all_roles(names: &Renaming, config: Config) -> Vec<Effects> {
     let command = || Input::Propose(names.command(&Command::new(b"a1")));
     let receive = |from, term, body| Input::Receive {
-        from: names.node(NodeId(from)),
+        from: names.id(ServerId(from)),
         message: names.message(&Message {
             term: Term(term),
             body,
@@ -376,7 +376,7 @@ fn all_parts_of_effects_are_renamed() {
     let Setup { bounds, .. } = setup(WITHOUT_DEAD_MESSAGES[0]);
     let renamings = all_renamings(&actors(&setup(WITHOUT_DEAD_MESSAGES[0])));
     let effects = |renaming: &Renaming| {
-        effects_in_all_roles(renaming, bounds.config(renaming.node(NodeId(1)), None))
+        effects_in_all_roles(renaming, bounds.config(renaming.id(ServerId(1)), None))
     };
     let parts = |mut effects: Effects| {
         effects.restart.sort_unstable();
@@ -385,7 +385,7 @@ fn all_parts_of_effects_are_renamed() {
 
     let original = effects(&renamings[0]);
     let refused = Some(Answer::NotLeader {
-        leader: Some(NodeId(2)),
+        leader: Some(ServerId(2)),
     });
     assert!(
         original.iter().any(|effects| effects.answer == refused),
@@ -698,8 +698,8 @@ fn orbits_of_an_incomplete_search_are_incomplete() {
 struct WithoutCommands<'a>(&'a Renaming);
 
 impl Names for WithoutCommands<'_> {
-    fn node(&self, id: NodeId) -> NodeId {
-        self.0.node(id)
+    fn id(&self, id: ServerId) -> ServerId {
+        self.0.id(id)
     }
 
     fn command(&self, command: &Command) -> Command {
@@ -833,7 +833,7 @@ fn all_renamings(servers: &[ServerActor]) -> Vec<Renaming> {
 fn renamed_event(renaming: &Renaming, event: &Event) -> Event {
     match event {
         Event::Deliver { from, message } => Event::Deliver {
-            from: renaming.node(*from),
+            from: renaming.id(*from),
             message: renaming.message(message),
         },
         Event::Tick(tick) => Event::Tick(renaming.tick(*tick)),

@@ -7,9 +7,9 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 
-use raftlab_core::{Change, NodeId, Request, Sequence, SessionId, Span, Time};
-use raftlab_node::kv::{Applied, Bytes, Command, Operation, Response};
-use raftlab_node::node::{self, Reply};
+use raftlab_core::{Change, Request, Sequence, ServerId, SessionId, Span, Time};
+use raftlab_replica::kv::{Applied, Bytes, Command, Operation, Response};
+use raftlab_replica::replica::{self, Reply};
 use raftlab_workload::retry::{FailedAttempt, NextServer, Retry, RetryDecision};
 use rand_chacha::ChaCha8Rng;
 
@@ -39,7 +39,7 @@ pub enum ClientRequest {
     /// Changes the configuration.
     Change(Change),
     /// Transfers leadership.
-    Transfer(NodeId),
+    Transfer(ServerId),
 }
 
 /// The final response to a request.
@@ -93,11 +93,11 @@ pub enum ClientAction {
     /// Send a request to a server.
     Request {
         /// Server.
-        server: NodeId,
+        server: ServerId,
         /// Id of the attempt, unique among all clients. Pass it to [`Clients::end_attempt`] with the result.
         attempt: u64,
         /// Request.
-        ask: node::Request,
+        ask: replica::Request,
         /// Time at which the attempt times out.
         timeout_at: Time,
     },
@@ -119,7 +119,7 @@ pub enum ClientAction {
 pub struct Clients {
     all: BTreeMap<ClientId, Client>,
     /// Servers that the clients know, in the order in which they are tried.
-    pub servers: Vec<NodeId>,
+    pub servers: Vec<ServerId>,
     attempts: u64,
     /// Number of sessions that the servers keep.
     sessions_max: NonZeroUsize,
@@ -149,7 +149,7 @@ struct Session {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ClientOptions {
     /// The only server that this client uses, if restricted to one.
-    pub only: Option<NodeId>,
+    pub only: Option<ServerId>,
     /// True if the first failed attempt ends a request.
     pub never_retries: bool,
     /// True if an attempt may take the whole time of its request.
@@ -240,7 +240,7 @@ impl AttemptResult {
     }
 
     /// Returns which of `servers` to try after a failed attempt.
-    fn next_server(&self, servers: &[NodeId]) -> NextServer {
+    fn next_server(&self, servers: &[ServerId]) -> NextServer {
         match self {
             AttemptResult::Reply(Reply::NotLeader(Some(leader)) | Reply::Transferring(leader)) => {
                 let position = servers.iter().position(|known| known == leader);
@@ -284,7 +284,7 @@ impl Clients {
     }
 
     /// Lets all clients use these servers of a new cluster. They keep their sessions, and go on with their requests.
-    pub fn move_to_cluster(&mut self, servers: &[NodeId]) {
+    pub fn move_to_cluster(&mut self, servers: &[ServerId]) {
         self.servers = servers.to_vec();
         for client in self.all.values_mut() {
             client.has_changed_cluster = true;
@@ -410,7 +410,7 @@ impl Clients {
 
 impl Client {
     /// Begins the next attempt at the request in progress.
-    fn attempt(&mut self, servers: &[NodeId], now: Time) -> ClientAction {
+    fn attempt(&mut self, servers: &[ServerId], now: Time) -> ClientAction {
         // If there are no servers, `max(1)` avoids a division by zero, and `get` returns `None`.
         let turn = self.retry.server() % servers.len().max(1);
         let next_in_turn = servers.get(turn);
@@ -422,14 +422,14 @@ impl Client {
         };
 
         let ask = match &in_progress.request {
-            ClientRequest::Get(key) => node::Request::Get(key.clone()),
-            ClientRequest::GetStale(key) => node::Request::GetStale(key.clone()),
-            ClientRequest::Export => node::Request::Export,
+            ClientRequest::Get(key) => replica::Request::Get(key.clone()),
+            ClientRequest::GetStale(key) => replica::Request::GetStale(key.clone()),
+            ClientRequest::Export => replica::Request::Export,
             ClientRequest::Change(Change::AddLearner(id)) => {
-                node::Request::Add(*id, crate::server::address_of(*id))
+                replica::Request::Add(*id, crate::server::address_of(*id))
             }
-            ClientRequest::Change(change) => node::Request::Change(change.clone()),
-            ClientRequest::Transfer(to) => node::Request::Transfer(*to),
+            ClientRequest::Change(change) => replica::Request::Change(change.clone()),
+            ClientRequest::Transfer(to) => replica::Request::Transfer(*to),
             ClientRequest::ExecuteOnce(operation) => execute(None, operation),
             ClientRequest::Execute(operation) => {
                 if let Some(session) = &mut self.session {
@@ -442,7 +442,7 @@ impl Client {
                 } else {
                     // The client first needs a session. It sends the command when the session is open.
                     self.opens_sent += 1;
-                    node::Request::Execute(Command::Open)
+                    replica::Request::Execute(Command::Open)
                 }
             }
         };
@@ -472,7 +472,7 @@ impl Client {
         &mut self,
         id: ClientId,
         result: &AttemptResult,
-        servers: &[NodeId],
+        servers: &[ServerId],
         now: Time,
         rng: &mut ChaCha8Rng,
     ) -> ClientAction {
@@ -527,7 +527,7 @@ impl Client {
     fn leave_expired_session(
         &mut self,
         id: ClientId,
-        servers: &[NodeId],
+        servers: &[ServerId],
         now: Time,
         rng: &mut ChaCha8Rng,
     ) -> ClientAction {
@@ -561,7 +561,7 @@ impl Client {
         &mut self,
         id: ClientId,
         decision: RetryDecision,
-        servers: &[NodeId],
+        servers: &[ServerId],
         now: Time,
     ) -> ClientAction {
         let Some(InProgress {
@@ -627,8 +627,8 @@ impl Session {
     }
 }
 
-fn execute(request: Option<Request>, operation: &Operation) -> node::Request {
-    node::Request::Execute(Command::Execute {
+fn execute(request: Option<Request>, operation: &Operation) -> replica::Request {
+    replica::Request::Execute(Command::Execute {
         request,
         operation: operation.clone(),
     })

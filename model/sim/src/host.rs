@@ -1,4 +1,4 @@
-//! A running server: the node that real processes use, over the real write-ahead log on a disk in memory.
+//! A running server: the replica that real processes use, over the real write-ahead log on a disk in memory.
 //!
 //! A host does nothing by itself. Its caller decides what happens next: an event, a timer, a write that starts or
 //! finishes, a crash.
@@ -6,15 +6,17 @@
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
-use raftlab_core::{Batch, Config, ConfigError, Durable, Entry, Index, LogId, NodeId, Time, Write};
-use raftlab_node::amnesia::{Amnesia, AmnesiaGuard, GuardError};
-use raftlab_node::backup;
-use raftlab_node::disk::{Disk, Fault, MemoryDisk};
-use raftlab_node::kv::{FoundingId, RestoreError, Store};
-use raftlab_node::node::{Node, NodeInput, NodeLimits, Observer, Output, Settings};
-use raftlab_node::peers::Peers;
-use raftlab_node::snapshots::{self, JobError, Snapshots};
-use raftlab_node::wal::{Identity, OpenError, Wal, WriteError};
+use raftlab_core::{
+    Batch, Config, ConfigError, Durable, Entry, Index, LogId, ServerId, Time, Write,
+};
+use raftlab_replica::amnesia::{Amnesia, AmnesiaGuard, GuardError};
+use raftlab_replica::backup;
+use raftlab_replica::disk::{Disk, Fault, MemoryDisk};
+use raftlab_replica::kv::{FoundingId, RestoreError, Store};
+use raftlab_replica::peers::Peers;
+use raftlab_replica::replica::{Observer, Output, Replica, ReplicaInput, ReplicaLimits, Settings};
+use raftlab_replica::snapshots::{self, JobError, Snapshots};
+use raftlab_replica::wal::{Identity, OpenError, Wal, WriteError};
 
 use crate::host_bugs::{HostBugs, NoBugs};
 
@@ -28,7 +30,7 @@ const RECORD_BYTES_MIN: u64 = 16;
 #[derive(Debug)]
 pub struct Host {
     /// Core, state machine and timers.
-    pub node: Node,
+    pub replica: Replica,
     /// Guard against lost data. Its clock is the server's own.
     pub amnesia: AmnesiaGuard,
     /// Runner of the jobs on snapshot files.
@@ -55,16 +57,16 @@ pub struct Host {
 /// Settings of a [`Host`]: those of a real server, and the limits that are constants there.
 #[derive(Clone, Debug)]
 pub struct HostSettings {
-    /// Settings of the node.
-    pub node: Settings,
-    /// Limits of the node.
-    pub limits: NodeLimits,
+    /// Settings of the replica.
+    pub replica: Settings,
+    /// Limits of the replica.
+    pub limits: ReplicaLimits,
     /// Maximum number of sessions. A store that is loaded from a snapshot keeps its own.
     pub sessions_max: NonZeroUsize,
     /// Size of a log segment in bytes.
     pub segment_bytes: u64,
     /// Servers whose addresses the server is started with.
-    pub listed: Vec<NodeId>,
+    pub listed: Vec<ServerId>,
     /// Token of the cluster, unless it is the default one.
     pub token: Option<String>,
     /// Founding id that the server proposes if it leads a cluster without one. With `None`, it proposes none.
@@ -76,7 +78,7 @@ pub struct HostSettings {
 pub enum StartError {
     /// The server is already running.
     #[error("{0} is already running")]
-    Runs(NodeId),
+    Runs(ServerId),
     /// The configuration is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
@@ -91,10 +93,10 @@ pub enum StartError {
     Guard(#[from] GuardError),
     /// The server is an initial member of a restored cluster, but its log does not have the backup.
     #[error("{0} belongs to a restored cluster, but its log does not have the backup")]
-    NoBackup(NodeId),
+    NoBackup(ServerId),
     /// The server cannot start while its disk is stalled.
     #[error("{0} cannot start because its disk is stalled; heal the disk first")]
-    Stalls(NodeId),
+    Stalls(ServerId),
 }
 
 /// An error that ends a running server.
@@ -141,7 +143,7 @@ impl Host {
             &mut opened.wal,
             incarnation,
             settings.listed,
-            settings.node.timing,
+            settings.replica.timing,
         )?
         .with_initial_members(config.initial_membership());
 
@@ -151,21 +153,21 @@ impl Host {
         };
         let log_bytes = size_of_entries(opened.durable.log.entries());
         let first_files = disk.names().map_or(0, |names| names.len() as u64);
-        let mut node = Node::recover(
+        let mut replica = Replica::recover(
             config,
             opened.durable,
             store,
-            settings.node,
+            settings.replica,
             now,
             observer(),
         )
         .with_limits(settings.limits);
         if let Some(candidate) = settings.founding_id {
-            node = node.with_founding_id(amnesia.new_founding_id(candidate.0));
+            replica = replica.with_founding_id(amnesia.new_founding_id(candidate.0));
         }
 
         Ok(Host {
-            node,
+            replica,
             amnesia,
             snapshots: Snapshots::new(disk.clone()),
             wal: opened.wal,
@@ -198,9 +200,9 @@ impl Host {
         entry.index <= log.base().index || log.contains(entry)
     }
 
-    /// Takes the node's output with at most `applied_max` applied entries, and starts to write its batch, if it has one.
+    /// Takes the replica's output with at most `applied_max` applied entries, and starts to write its batch, if it has one.
     pub fn output(&mut self, applied_max: usize) -> Output {
-        let mut output = self.node.output_applying(applied_max);
+        let mut output = self.replica.output_applying(applied_max);
         if let Some(batch) = output.batch.take() {
             self.writing = Some(batch);
         }
@@ -223,7 +225,7 @@ impl Host {
             return Ok(());
         };
         let confirmation = batch.write(|writes| self.write_with_ids(writes))?;
-        self.node.step(now, NodeInput::Core(confirmation));
+        self.replica.step(now, ReplicaInput::Core(confirmation));
         Ok(())
     }
 
@@ -289,7 +291,7 @@ impl Host {
             return;
         }
 
-        let id = self.node.raft().id();
+        let id = self.replica.raft().id();
         let recover = |disk: &MemoryDisk| -> Result<Durable, StartError> {
             let durable = Wal::open(disk.clone(), self.identity, self.segment_bytes)?.durable;
             snapshots::load(disk, durable.snapshot.as_deref())?;
@@ -314,7 +316,7 @@ impl Host {
     /// Asserts that old snapshots and segments do not pile up. The server may keep the segments of its longest log, to
     /// reuse them.
     fn assert_few_files(&self) {
-        let id = self.node.raft().id();
+        let id = self.replica.raft().id();
         let count = self.disk.names().unwrap_or_default().len() as u64;
         let bytes = self.longest_log_bytes;
         let count_max = self.first_files + SPARE_FILES_MAX + 4 * bytes / self.segment_bytes;
@@ -330,7 +332,7 @@ impl Host {
             match write {
                 Write::Log { entries, .. } => self.log_bytes += size_of_entries(entries),
                 Write::Snapshot(_) => {
-                    self.log_bytes = size_of_entries(self.node.raft().log().entries());
+                    self.log_bytes = size_of_entries(self.replica.raft().log().entries());
                 }
                 Write::Vote { .. } | Write::Promise(_) => self.log_bytes += RECORD_BYTES_MIN,
             }

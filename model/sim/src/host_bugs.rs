@@ -1,12 +1,12 @@
 //! Bugs that a server's host can have. By default there are none.
 //!
-//! Core, node and log stay as they are. The bugs act between them and the simulation, as those of real hosts do. They are
+//! Core, replica and log stay as they are. The bugs act between them and the simulation, as those of real hosts do. They are
 //! not counted when they act, so a test must detect the effect itself.
 
 use std::fmt;
 
-use raftlab_core::{Message, NodeId, Raft, Write};
-use raftlab_node::node::Request;
+use raftlab_core::{Message, Raft, ServerId, Write};
+use raftlab_replica::replica::Request;
 
 /// The bugs of all hosts in a simulation. Every default method behaves correctly.
 pub trait HostBugs: fmt::Debug + Send + Sync {
@@ -42,7 +42,7 @@ pub trait HostBugs: fmt::Debug + Send + Sync {
     }
 
     /// Returns whether the host never checks that it and its peers still have their data
-    /// ([`amnesia`](raftlab_node::amnesia)).
+    /// ([`amnesia`](raftlab_replica::amnesia)).
     fn trusts_disks(&self) -> bool {
         false
     }
@@ -99,7 +99,7 @@ pub trait HostBugs: fmt::Debug + Send + Sync {
     fn corrupt_message(&self, _raft: &Raft, _message: &mut Message) {}
 
     /// Returns whether the server checks this request now but acts on it later, when the check may be out of date.
-    fn postpones(&self, _raft: &Raft, _from: NodeId, _message: &Message) -> bool {
+    fn postpones(&self, _raft: &Raft, _from: ServerId, _message: &Message) -> bool {
         false
     }
 
@@ -114,9 +114,9 @@ pub trait HostBugs: fmt::Debug + Send + Sync {
         &self,
         _before: &Raft,
         _after: &Raft,
-        _sender: NodeId,
+        _sender: ServerId,
         _message: &Message,
-    ) -> Vec<(NodeId, Message)> {
+    ) -> Vec<(ServerId, Message)> {
         Vec::new()
     }
 

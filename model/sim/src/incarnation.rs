@@ -7,22 +7,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raftlab_core::{
-    Body, ChunkToSend, Compaction, Index, Input as CoreInput, LogId, Message, NodeId, Raft,
+    Body, ChunkToSend, Compaction, Index, Input as CoreInput, LogId, Message, Raft, ServerId,
     Snapshot, Span, Time, Write,
 };
-use raftlab_node::amnesia::Amnesia;
-use raftlab_node::chaos::{DiskFault, Fault, FaultCounters};
-use raftlab_node::clock::Clock;
-use raftlab_node::disk::MemoryDisk;
-use raftlab_node::event::EventKind;
-use raftlab_node::kv::Store;
-use raftlab_node::node::{NodeInput, Output, PendingWork, Reply, Request};
-use raftlab_node::peers::{Address, HostPort};
-use raftlab_node::snapshots::{self, Done, Job, SnapshotInput};
-use raftlab_node::status::Status;
-use raftlab_node::syncs::SyncDurations;
-use raftlab_node::wal::snapshot_name;
-use raftlab_node::wire::Received;
+use raftlab_replica::amnesia::Amnesia;
+use raftlab_replica::chaos::{DiskFault, Fault, FaultCounters};
+use raftlab_replica::clock::Clock;
+use raftlab_replica::disk::MemoryDisk;
+use raftlab_replica::event::EventKind;
+use raftlab_replica::kv::Store;
+use raftlab_replica::peers::{Address, HostPort};
+use raftlab_replica::replica::{Output, PendingWork, ReplicaInput, Reply, Request};
+use raftlab_replica::snapshots::{self, Done, Job, SnapshotInput};
+use raftlab_replica::status::Status;
+use raftlab_replica::syncs::SyncDurations;
+use raftlab_replica::wal::snapshot_name;
+use raftlab_replica::wire::Received;
 use raftlab_units::micros;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::RngCore;
@@ -45,7 +45,7 @@ const INBOX_MAX: usize = 8192;
 /// The part of a server that is lost when its process ends.
 #[derive(Debug)]
 pub struct Incarnation {
-    /// Node, log and disk.
+    /// Replica, log and disk.
     pub host: Host,
     /// Time at which the process started, on the simulator's clock, not the server's own.
     pub began: Time,
@@ -68,7 +68,7 @@ pub struct Incarnation {
     chunks_stored_at: Time,
     /// Time until which the state machine applies nothing.
     applies_from: Time,
-    /// Store whose snapshot is being taken, until the node has heard of the result.
+    /// Store whose snapshot is being taken, until the replica has heard of the result.
     snapshotted_store: Option<Store>,
     /// Last entry of the latest snapshot that the server has begun to take.
     last_snapshot_index: Index,
@@ -90,10 +90,10 @@ pub struct Incarnation {
 /// An input for the core.
 #[derive(Debug)]
 pub enum Input {
-    /// Input for the node.
-    Node(NodeInput),
+    /// Input for the replica.
+    Replica(ReplicaInput),
     /// Message that a host bug checked on arrival and then postponed, with its sender.
-    Deferred(NodeId, Message),
+    Deferred(ServerId, Message),
     /// Rest of a job on snapshot files.
     Job(Job),
     /// Proof that this server has lost data.
@@ -135,9 +135,9 @@ pub struct DiskCondition<'a> {
 #[derive(Debug, Default)]
 pub struct Outgoing {
     /// Messages to other servers.
-    pub messages: Vec<(NodeId, Message)>,
+    pub messages: Vec<(ServerId, Message)>,
     /// Servers to greet, unless one of the messages goes to them.
-    pub greetings: Vec<NodeId>,
+    pub greetings: Vec<ServerId>,
     /// Responses to clients: the client, its attempt, and the response.
     pub replies: Vec<(ClientId, u64, Reply)>,
     /// Inputs that come after a delay: results of jobs, and messages that a host bug has checked and postponed.
@@ -149,7 +149,7 @@ pub struct Outgoing {
     pub events: Vec<EventKind>,
     /// Error that ended the process.
     pub ended: Option<EndError>,
-    /// Names of the API's operations that the node has handled, one for each request.
+    /// Names of the API's operations that the replica has handled, one for each request.
     pub operations: Vec<&'static str>,
     /// Last entry of a received snapshot that did not match its checksum.
     pub rejected_snapshot: Option<LogId>,
@@ -174,7 +174,7 @@ impl Incarnation {
         };
 
         Incarnation {
-            status: Status::of(&host.node),
+            status: Status::of(&host.replica),
             host: host.with_host_bugs(Arc::clone(&bugs)),
             began: now,
             routes,
@@ -204,9 +204,9 @@ impl Incarnation {
         self.tickets.waiting() + self.inbox.len()
     }
 
-    /// Returns the length of every queue of the node and its host, and every count of work in progress.
+    /// Returns the length of every queue of the replica and its host, and every count of work in progress.
     pub fn pending_work(&self) -> Vec<PendingWork> {
-        let mut work = self.host.node.pending_work();
+        let mut work = self.host.replica.pending_work();
         work.extend([
             ("requests without a reply", self.tickets.waiting() as u64),
             ("inputs in the inbox", self.inbox.len() as u64),
@@ -227,7 +227,10 @@ impl Incarnation {
     #[expect(clippy::result_large_err, reason = "the input is only handed back")]
     pub fn enqueue(&mut self, input: Input) -> Result<(), Input> {
         // In a real process, the thread of a job waits until there is room, so an input from a job is never refused.
-        let is_from_job = matches!(input, Input::Node(NodeInput::Snapshot(_)) | Input::Job(_));
+        let is_from_job = matches!(
+            input,
+            Input::Replica(ReplicaInput::Snapshot(_)) | Input::Job(_)
+        );
         if self.inbox.len() >= INBOX_MAX && !is_from_job {
             return Err(input);
         }
@@ -236,7 +239,7 @@ impl Incarnation {
     }
 
     /// Returns the server to greet because of a peer's greeting, and the address to use.
-    pub fn prompted_greeting(&self, received: &Received) -> Option<(NodeId, HostPort)> {
+    pub fn prompted_greeting(&self, received: &Received) -> Option<(ServerId, HostPort)> {
         let announcement = received.announcement.as_ref()?;
         let guard = &self.host.amnesia;
         let is_believed = !guard.is_from_stranger(received) && guard.is_from_intact_log(received);
@@ -256,7 +259,7 @@ impl Incarnation {
 
         // A server without a leader greets the one that its peer follows.
         let (leader, address) = announcement.leader?;
-        let raft = self.host.node.raft();
+        let raft = self.host.replica.raft();
         (raft.leader().is_none() && leader != raft.id()).then(|| (leader, address.into()))
     }
 
@@ -271,14 +274,14 @@ impl Incarnation {
     pub fn accept(&mut self, received: Received, source: &Address, local: Time) -> Option<Input> {
         let from = received.from;
         // Only host bugs let a datagram bypass the guard.
-        let is_member = || self.host.node.raft().peers().any(|peer| peer == from);
+        let is_member = || self.host.replica.raft().peers().any(|peer| peer == from);
         let is_trusted = self.bugs.trusts_disks() || (self.trusts_members && is_member());
         let is_outside = self.is_from_outside(&received);
 
         let guard = &mut self.host.amnesia;
         if self.bugs.takes_senders_for_members() {
             // `greetings` also tells the guard who the members are. Only that effect is wanted here.
-            guard.greetings(self.host.node.raft().peers().chain([from]), local);
+            guard.greetings(self.host.replica.raft().peers().chain([from]), local);
         }
         guard.note_sender(&received, local);
         if !is_trusted && guard.is_from_stranger(&received) {
@@ -300,7 +303,7 @@ impl Incarnation {
             guard.receive(&received, local)
         };
         match may_use_message {
-            Ok(true) => Some(Input::Node(receive(from, received.message?))),
+            Ok(true) => Some(Input::Replica(receive(from, received.message?))),
             Ok(false) => None,
             Err(proof) => Some(Input::Amnesia(proof)),
         }
@@ -357,7 +360,7 @@ impl Incarnation {
 
     /// Passes on what a turn has changed: addresses and the founding id to the host, and the rest to peers and the user.
     fn follow_up(&mut self, now: Time, local: Time) {
-        let store = self.host.node.store();
+        let store = self.host.replica.store();
         self.routes.note_logged(store.peers());
         if let Some(founding_id) = store.founding_id()
             && !self.bugs.hides_founding_id()
@@ -365,26 +368,27 @@ impl Incarnation {
             self.host.amnesia.set_founding_id(founding_id);
         }
 
-        if self.takes_input() && !self.bugs.trusts_disks() && !self.host.node.raft().is_removed() {
+        if self.takes_input() && !self.bugs.trusts_disks() && !self.host.replica.raft().is_removed()
+        {
             self.out.greetings = self.greetings(now, local);
         }
-        if self.status.is_outdated(&self.host.node) {
-            let before = mem::replace(&mut self.status, Status::of(&self.host.node));
+        if self.status.is_outdated(&self.host.replica) {
+            let before = mem::replace(&mut self.status, Status::of(&self.host.replica));
             self.out.events = before.changes(&self.status);
         }
     }
 
     /// Returns the servers to greet after this turn.
-    fn greetings(&mut self, now: Time, local: Time) -> Vec<NodeId> {
-        let node = &self.host.node;
-        let mut greetings = self.host.amnesia.greetings(node.raft().peers(), local);
+    fn greetings(&mut self, now: Time, local: Time) -> Vec<ServerId> {
+        let replica = &self.host.replica;
+        let mut greetings = self.host.amnesia.greetings(replica.raft().peers(), local);
         greetings.retain(|peer| self.out.messages.iter().all(|(to, _)| to != peer));
 
         // A message to a peer usually makes a greeting unnecessary. But only a greeting carries this server's address,
         // which a member may lack, so all members are greeted once per election timeout.
         if self.announces && self.announce_at <= now {
-            self.announce_at = now.after(node.timing().election());
-            greetings.extend(node.raft().peers());
+            self.announce_at = now.after(replica.timing().election());
+            greetings.extend(replica.raft().peers());
             greetings.sort();
             greetings.dedup();
         }
@@ -422,8 +426,8 @@ impl Incarnation {
         }
         self.drain_output(now, local, disk, rng)?;
 
-        if is_awake && self.tickets.is_any_overdue(&self.host.node, local) {
-            let id = self.host.node.raft().id();
+        if is_awake && self.tickets.is_any_overdue(&self.host.replica, local) {
+            let id = self.host.replica.raft().id();
             let message =
                 format!("{id} lets a client wait for longer than its limit, without a reply");
             self.out.violations.push(Violation::Reply(message));
@@ -464,22 +468,22 @@ impl Incarnation {
             self.host.assert_recoverable(|| coin_flip(rng));
         }
 
-        self.tickets.note_commits(self.host.node.raft());
+        self.tickets.note_commits(self.host.replica.raft());
         self.host.prepare()
     }
 
-    /// Lets the node do whatever is due.
+    /// Lets the replica do whatever is due.
     fn fire_timers(&mut self, local: Time) {
-        let node = &mut self.host.node;
-        let last_before = node.raft().log().last();
-        node.wake(local);
-        self.tickets.note_promotion(last_before, node.raft());
+        let replica = &mut self.host.replica;
+        let last_before = replica.raft().log().last();
+        replica.wake(local);
+        self.tickets.note_promotion(last_before, replica.raft());
         if self.announces {
-            node.record_addresses(local, self.routes.announced());
+            replica.record_addresses(local, self.routes.announced());
         }
     }
 
-    /// Carries out the node's output, and starts its next write if the disk is idle.
+    /// Carries out the replica's output, and starts its next write if the disk is idle.
     fn drain_output(
         &mut self,
         now: Time,
@@ -491,7 +495,7 @@ impl Incarnation {
             let applied_max = if now < self.applies_from {
                 0
             } else {
-                self.host.node.limits().applied_at_once
+                self.host.replica.limits().applied_at_once
             };
             let mut output = self.host.output(applied_max);
             self.answer_clients(&mut output, local);
@@ -503,7 +507,7 @@ impl Incarnation {
             if is_disk_busy || writes.is_empty() {
                 return Ok(());
             }
-            if !self.bugs.skips_sync(self.host.node.raft(), writes) {
+            if !self.bugs.skips_sync(self.host.replica.raft(), writes) {
                 self.start_write(now, disk, rng);
                 return Ok(());
             }
@@ -525,21 +529,21 @@ impl Incarnation {
         });
     }
 
-    /// Asserts that the node has forgotten no work: it still knows of every client that waits for a reply, and it has
+    /// Asserts that the replica has forgotten no work: it still knows of every client that waits for a reply, and it has
     /// begun a snapshot if one is due.
     fn assert_nothing_is_forgotten(&self) {
-        let node = &self.host.node;
-        let raft = node.raft();
+        let replica = &self.host.replica;
+        let raft = replica.raft();
         let id = raft.id();
         assert!(
-            self.tickets.waiting() <= node.proposals() + node.promotions() + node.reads(),
+            self.tickets.waiting() <= replica.proposals() + replica.promotions() + replica.reads(),
             "{id} will never answer a request"
         );
 
         // A snapshot may wait for the previous one, for the state machine, or for a follower that still needs the old one.
-        let applied = node.store().applied().index;
+        let applied = replica.store().applied().index;
         let base = raft.log().base().index;
-        let is_idle = self.snapshotted_store.is_none() && node.next_due() != Some(Time(0));
+        let is_idle = self.snapshotted_store.is_none() && replica.next_due() != Some(Time(0));
         let waits_for_follower = raft
             .all_progress()
             .any(|(_, progress)| progress.match_index < base);
@@ -557,7 +561,7 @@ impl Incarnation {
         }
     }
 
-    /// Converts an input into the event that the node receives, and applies the host's bugs to it. Returns `None` if a
+    /// Converts an input into the event that the replica receives, and applies the host's bugs to it. Returns `None` if a
     /// host bug postpones it, and an error if it proves that this server has lost data. `write_time` draws the duration
     /// of a disk write, which is how long those bugs last.
     fn event_for(
@@ -566,8 +570,8 @@ impl Incarnation {
         now: Time,
         local: Time,
         mut write_time: impl FnMut() -> Span,
-    ) -> Result<Option<NodeInput>, Amnesia> {
-        let raft = self.host.node.raft();
+    ) -> Result<Option<ReplicaInput>, Amnesia> {
+        let raft = self.host.replica.raft();
 
         Ok(match input {
             Input::Amnesia(proof) => {
@@ -576,7 +580,7 @@ impl Incarnation {
                 }
                 return Err(proof);
             }
-            Input::Node(NodeInput::Core(CoreInput::Receive { from, mut message })) => {
+            Input::Replica(ReplicaInput::Core(CoreInput::Receive { from, mut message })) => {
                 self.bugs.corrupt_message(raft, &mut message);
                 if self.bugs.postpones(raft, from, &message) {
                     self.out
@@ -592,7 +596,7 @@ impl Incarnation {
                 }
                 Some(receive(from, message))
             }
-            Input::Node(event) => {
+            Input::Replica(event) => {
                 if ends_own_snapshot(&event) {
                     self.snapshotted_store = None;
                 }
@@ -609,56 +613,56 @@ impl Incarnation {
                 self.out.operations.push(operation_name(&ask, raft));
                 let id = self
                     .tickets
-                    .open(client, attempt, ask.clone(), &self.host.node, local);
-                Some(NodeInput::Request(id, ask))
+                    .open(client, attempt, ask.clone(), &self.host.replica, local);
+                Some(ReplicaInput::Request(id, ask))
             }
         })
     }
 
     /// Passes an event to the core, and then the messages that a host bug injects.
-    fn step(&mut self, local: Time, event: NodeInput) {
+    fn step(&mut self, local: Time, event: ReplicaInput) {
         // A bug that injects messages needs the received message, and the core as it was before. The step consumes the
         // one and changes the other, so copy both.
         let before_message = match &event {
-            NodeInput::Core(CoreInput::Receive { from, message })
+            ReplicaInput::Core(CoreInput::Receive { from, message })
                 if self.bugs.injects_messages() =>
             {
-                Some((self.host.node.raft().clone(), *from, message.clone()))
+                Some((self.host.replica.raft().clone(), *from, message.clone()))
             }
             _ => None,
         };
         let request = match event {
-            NodeInput::Request(id, _) => Some(id),
+            ReplicaInput::Request(id, _) => Some(id),
             _ => None,
         };
 
-        self.host.node.step(local, event);
+        self.host.replica.step(local, event);
         if let Some(id) = request {
-            self.tickets.note_entry(id, self.host.node.raft());
+            self.tickets.note_entry(id, self.host.replica.raft());
         }
-        self.tickets.note_commits(self.host.node.raft());
+        self.tickets.note_commits(self.host.replica.raft());
 
         let Some((before, from, message)) = before_message else {
             return;
         };
-        let after = self.host.node.raft();
+        let after = self.host.replica.raft();
         for (from, message) in self.bugs.inject_messages(&before, after, from, &message) {
-            self.host.node.step(local, receive(from, message));
+            self.host.replica.step(local, receive(from, message));
         }
     }
 
     /// Takes the replies out of an output, checks them, and sends them.
     fn answer_clients(&mut self, output: &mut Output, local: Time) {
-        let node = &self.host.node;
-        self.tickets.note_commits(node.raft());
+        let replica = &self.host.replica;
+        self.tickets.note_commits(replica.raft());
 
         for (request_id, reply) in output.replies.drain(..) {
             let Some(ticket) = self.tickets.close(request_id) else {
-                let message = format!("{} answered a request twice", node.raft().id());
+                let message = format!("{} answered a request twice", replica.raft().id());
                 self.out.violations.push(Violation::Reply(message));
                 continue;
             };
-            if let Err(message) = ticket.check(&reply, node, local) {
+            if let Err(message) = ticket.check(&reply, replica, local) {
                 self.out.violations.push(Violation::Reply(message));
             }
             self.out
@@ -685,8 +689,9 @@ impl Incarnation {
         Ok(())
     }
 
-    fn send(&mut self, to: NodeId, mut message: Message) {
-        self.bugs.forge_message(self.host.node.raft(), &mut message);
+    fn send(&mut self, to: ServerId, mut message: Message) {
+        self.bugs
+            .forge_message(self.host.replica.raft(), &mut message);
         self.out.messages.push((to, message));
     }
 
@@ -741,7 +746,7 @@ impl Incarnation {
             }
             ControlFlow::Break(Done::Input(input)) => {
                 self.check_job_result(&input);
-                (Span(0), Input::Node(NodeInput::Snapshot(input)))
+                (Span(0), Input::Replica(ReplicaInput::Snapshot(input)))
             }
             ControlFlow::Continue(rest) => (time_before(&rest, physics, rng), Input::Job(rest)),
         };
@@ -792,7 +797,7 @@ impl Incarnation {
 
         self.has_begun_damaged_transfer |= *offset == 0;
         if self.has_begun_damaged_transfer && offset + length == snapshot.length {
-            let id = self.host.node.raft().id();
+            let id = self.host.replica.raft().id();
             let message = format!(
                 "{id} sent its damaged snapshot up to {} to {to}, without noticing",
                 snapshot.last
@@ -806,7 +811,7 @@ impl Incarnation {
         let Some(store) = &self.snapshotted_store else {
             return;
         };
-        let id = self.host.node.raft().id();
+        let id = self.host.replica.raft().id();
         let last = store.applied();
         let snapshot = Snapshot {
             last,
@@ -822,7 +827,7 @@ impl Incarnation {
     }
 
     fn takes_input(&self) -> bool {
-        self.host.node.driver().accepts_input()
+        self.host.replica.driver().accepts_input()
     }
 
     /// Returns the true time of the server's next work: a timer fires, or a delayed state machine applies entries again.
@@ -830,12 +835,12 @@ impl Incarnation {
         if !self.takes_input() {
             return None;
         }
-        let node = &self.host.node;
+        let replica = &self.host.replica;
 
-        // The node is due at once as long as it has entries to apply.
-        let has_backlog = node.next_due() == Some(Time(0));
+        // The replica is due at once as long as it has entries to apply.
+        let has_backlog = replica.next_due() == Some(Time(0));
         let applies_at = has_backlog.then_some(self.applies_from.max(now));
-        let timer_due = node.driver().next_due();
+        let timer_due = replica.driver().next_due();
         let until_timer = timer_due.and_then(|due| clock.until(due, now));
         let timer_at = until_timer.map(|span| now.after(span));
 
@@ -875,7 +880,7 @@ impl Incarnation {
 
         let asked = self.inbox.into_iter().filter_map(|input| match input {
             Input::Request(client, attempt, _) => Some((client, attempt)),
-            Input::Node(_) | Input::Job(_) | Input::Deferred(..) | Input::Amnesia(_) => None,
+            Input::Replica(_) | Input::Job(_) | Input::Deferred(..) | Input::Amnesia(_) => None,
         });
         (disk, self.tickets.into_clients().chain(asked).collect())
     }
@@ -905,18 +910,18 @@ impl DiskCondition<'_> {
     }
 }
 
-/// Returns whether an event tells the node that its own snapshot was taken, or was given up.
-fn ends_own_snapshot(event: &NodeInput) -> bool {
+/// Returns whether an event tells the replica that its own snapshot was taken, or was given up.
+fn ends_own_snapshot(event: &ReplicaInput) -> bool {
     matches!(
         event,
-        NodeInput::Snapshot(
+        ReplicaInput::Snapshot(
             SnapshotInput::Finished(CoreInput::Compact { .. }, _) | SnapshotInput::DiskFull(None)
         )
     )
 }
 
-fn receive(from: NodeId, message: Message) -> NodeInput {
-    NodeInput::Core(CoreInput::Receive { from, message })
+fn receive(from: ServerId, message: Message) -> ReplicaInput {
+    ReplicaInput::Core(CoreInput::Receive { from, message })
 }
 
 /// Draws the duration of the step that a job has just taken, given the `rest` of the job. If only the publication is

@@ -1,12 +1,12 @@
 //! A simulator for whole clusters: real servers on simulated machines, in virtual time, from one seed.
 //!
-//! The servers are the [`Node`](raftlab_node::node::Node)s of real processes, with the real write-ahead log on disks in
+//! The servers are the [`Replica`](raftlab_replica::replica::Replica)s of real processes, with the real write-ahead log on disks in
 //! memory. Everything between them is simulated: the latency of datagrams, the duration of syncs, what a crash leaves
 //! on a disk, the reading of a clock. All of it is chosen at random from the seed, so a run can be repeated exactly.
 //!
 //! ```
-//! # use raftlab_core::{DiskIo, Features, Limits, NodeId, Span, Time, Timing};
-//! # use raftlab_node::kv::Operation;
+//! # use raftlab_core::{DiskIo, Features, Limits, ServerId, Span, Time, Timing};
+//! # use raftlab_replica::kv::Operation;
 //! use raftlab_sim::{ClientRequest, ClientResponse, Durations, JoinMode, NoObserver, Spec, Simulation};
 //!
 //! # let spec = Spec {
@@ -16,11 +16,11 @@
 //! #     compaction: None,
 //! #     limits: Limits::default(),
 //! #     segment_bytes: 1 << 16,
-//! #     node_limits: raftlab_node::node::NodeLimits::default(),
-//! #     sessions_max: raftlab_node::kv::SESSIONS_MAX,
+//! #     replica_limits: raftlab_replica::replica::ReplicaLimits::default(),
+//! #     sessions_max: raftlab_replica::kv::SESSIONS_MAX,
 //! # };
 //! let mut simulation = Simulation::new(42, spec, Durations::default(), Box::new(NoObserver));
-//! let ids = [1, 2, 3].map(NodeId);
+//! let ids = [1, 2, 3].map(ServerId);
 //! for id in ids {
 //!     simulation.add(id, JoinMode::InitialVoters(ids.to_vec()));
 //!     simulation.start(id).unwrap();
@@ -43,7 +43,7 @@
 //! | [`server`] | one server: its process, disk, clock and links |
 //! | `incarnation` | one run of that process: its inbox, its core, and the write in progress |
 //! | `routes` | the addresses that it knows |
-//! | [`host`] | node, log and disk without a schedule |
+//! | [`host`] | replica, log and disk without a schedule |
 //! | [`client`] | clients that retry, as the real client library does |
 //! | [`tickets`], `violation` | the replies that a request can get, and what is reported otherwise |
 //! | [`host_bugs`] | bugs that a test can give to the hosts |
@@ -53,7 +53,7 @@
 //!
 //! # What is real, and what is absent
 //!
-//! Core and driver, node, log and recovery, snapshot files, key-value store, and the injected faults of links, disks and
+//! Core and driver, replica, log and recovery, snapshot files, key-value store, and the injected faults of links, disks and
 //! clocks are the code that real processes run. A datagram has its real size, travels in packets of 1,500 bytes, and needs
 //! the receiver's address. There are no threads, datagrams are not sealed, and a core needs no time to compute.
 

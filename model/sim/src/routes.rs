@@ -1,7 +1,7 @@
 //! Addresses to which one process sends its datagrams.
 
-use raftlab_core::NodeId;
-use raftlab_node::peers::{Address, AddressBook, Peers};
+use raftlab_core::ServerId;
+use raftlab_replica::peers::{Address, AddressBook, Peers};
 
 /// Addresses that a process knows, from the same sources as a real one.
 #[derive(Debug)]
@@ -15,7 +15,7 @@ pub struct Routes {
 
 impl Routes {
     /// Creates the routes of a process with these `listed` addresses in its flags.
-    pub fn new(id: NodeId, address: Address, listed: Peers, prefers_log: bool) -> Routes {
+    pub fn new(id: ServerId, address: Address, listed: Peers, prefers_log: bool) -> Routes {
         let announced = Peers::from_iter([(id, address)]);
         let book = AddressBook {
             listed,
@@ -30,7 +30,7 @@ impl Routes {
     }
 
     /// Returns the address for a server, if one is known.
-    pub fn get(&self, server: NodeId) -> Option<Address> {
+    pub fn get(&self, server: ServerId) -> Option<Address> {
         self.in_use.get(server)
     }
 
@@ -40,14 +40,14 @@ impl Routes {
     }
 
     /// Notes where a datagram came from, unless its sender has an address already.
-    pub fn note_source(&mut self, server: NodeId, source: &Address) {
+    pub fn note_source(&mut self, server: ServerId, source: &Address) {
         if self.get(server).is_none() {
             self.in_use.insert(server, source.clone());
         }
     }
 
     /// Notes the address in a greeting.
-    pub fn note_announced(&mut self, server: NodeId, address: Address) {
+    pub fn note_announced(&mut self, server: ServerId, address: Address) {
         self.book.announced.insert(server, address);
         self.update();
     }

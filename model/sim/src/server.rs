@@ -5,25 +5,25 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Compaction, Config, ConfigError, DiskIo, Features, Index, Limits, NodeId, Time, Timing, Voters,
-    Write,
+    Compaction, Config, ConfigError, DiskIo, Features, Index, Limits, ServerId, Time, Timing,
+    Voters, Write,
 };
-use raftlab_node::amnesia::GuardError;
-use raftlab_node::chaos::{DiskFault, Fault, FaultCounters, Links};
-use raftlab_node::clock::{Clock, TRUE_RATE_PPM};
-use raftlab_node::disk::{self, Disk, MemoryDisk};
-use raftlab_node::event::EventKind;
-use raftlab_node::kv::FoundingId;
-use raftlab_node::metrics::Metrics;
-use raftlab_node::node::{Node, NodeLimits, Observer, PendingWork, Settings};
-use raftlab_node::peers::{Address, Peers};
-use raftlab_node::quota::DiskId;
-use raftlab_node::snapshots::JobError;
-use raftlab_node::status::Status;
-use raftlab_node::syncs::SyncDurations;
-use raftlab_node::traffic::Traffic;
-use raftlab_node::wal::{Damage, Identity, Wal};
-use raftlab_node::wire::{Announcement, cluster_id};
+use raftlab_replica::amnesia::GuardError;
+use raftlab_replica::chaos::{DiskFault, Fault, FaultCounters, Links};
+use raftlab_replica::clock::{Clock, TRUE_RATE_PPM};
+use raftlab_replica::disk::{self, Disk, MemoryDisk};
+use raftlab_replica::event::EventKind;
+use raftlab_replica::kv::FoundingId;
+use raftlab_replica::metrics::Metrics;
+use raftlab_replica::peers::{Address, Peers};
+use raftlab_replica::quota::DiskId;
+use raftlab_replica::replica::{Observer, PendingWork, Replica, ReplicaLimits, Settings};
+use raftlab_replica::snapshots::JobError;
+use raftlab_replica::status::Status;
+use raftlab_replica::syncs::SyncDurations;
+use raftlab_replica::traffic::Traffic;
+use raftlab_replica::wal::{Damage, Identity, Wal};
+use raftlab_replica::wire::{Announcement, cluster_id};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::RngCore;
 
@@ -59,7 +59,7 @@ pub struct Spec {
     /// Size of a log segment in bytes.
     pub segment_bytes: u64,
     /// Limits on waiting clients and on applied entries.
-    pub node_limits: NodeLimits,
+    pub replica_limits: ReplicaLimits,
     /// Maximum number of sessions. It is part of the replicated state, so it must not change during a simulation.
     pub sessions_max: NonZeroUsize,
 }
@@ -68,7 +68,7 @@ pub struct Spec {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum JoinMode {
     /// The server is one of these initial voters, which form a new cluster.
-    InitialVoters(Vec<NodeId>),
+    InitialVoters(Vec<ServerId>),
     /// The server joins an existing cluster.
     Joining,
 }
@@ -114,7 +114,7 @@ pub(crate) struct DiskCopy {
 #[derive(Debug)]
 pub struct SimulatedServer {
     /// Name.
-    pub id: NodeId,
+    pub id: ServerId,
     /// Way in which the server becomes a member, from its next start on.
     pub join_mode: JoinMode,
     pub(crate) cluster: ClusterFlags,
@@ -169,12 +169,12 @@ pub struct SimulatedServer {
 }
 
 /// Returns the first address of a server: 10.0.0.4:7001 for n4.
-pub fn address_of(id: NodeId) -> Address {
+pub fn address_of(id: ServerId) -> Address {
     address_at(id, 0)
 }
 
 /// Returns the address of a server in a network: 10.2.0.4:7001 for n4 in network 2.
-pub(crate) fn address_at(id: NodeId, network: u8) -> Address {
+pub(crate) fn address_at(id: ServerId, network: u8) -> Address {
     let [.., high, low] = id.0.to_be_bytes();
     Address {
         peer: SocketAddr::from(([10, network, high, low], 7001)).into(),
@@ -184,7 +184,7 @@ pub(crate) fn address_at(id: NodeId, network: u8) -> Address {
 
 impl SimulatedServer {
     pub(crate) fn new(
-        id: NodeId,
+        id: ServerId,
         join_mode: JoinMode,
         seed: u64,
         bugs: Arc<dyn HostBugs>,
@@ -226,11 +226,11 @@ impl SimulatedServer {
         self.incarnation.is_some()
     }
 
-    /// Returns the node, if the process is running.
-    pub fn node(&self) -> Option<&Node> {
+    /// Returns the replica, if the process is running.
+    pub fn replica(&self) -> Option<&Replica> {
         self.incarnation
             .as_ref()
-            .map(|incarnation| &incarnation.host.node)
+            .map(|incarnation| &incarnation.host.replica)
     }
 
     /// Returns whether the server would answer a request now. A paused server would not.
@@ -241,7 +241,7 @@ impl SimulatedServer {
     }
 
     /// Returns the address that the process has for another server, if any.
-    pub(crate) fn route_to(&self, peer: NodeId) -> Option<Address> {
+    pub(crate) fn route_to(&self, peer: ServerId) -> Option<Address> {
         self.incarnation.as_ref()?.routes.get(peer)
     }
 
@@ -250,8 +250,8 @@ impl SimulatedServer {
         if !self.has_operator {
             return None;
         }
-        let node = self.node()?;
-        let raft = node.raft();
+        let replica = self.replica()?;
+        let raft = replica.raft();
         let followed = raft.leader().filter(|leader| *leader != self.id);
         let leader =
             followed.and_then(|leader| Some((leader, self.route_to(leader)?.peer.socket_addr()?)));
@@ -259,7 +259,7 @@ impl SimulatedServer {
             address: self.address.clone(),
             last: raft.log().last(),
             leader,
-            quota: node.own_quota(),
+            quota: replica.own_quota(),
             disk: DiskId::default(),
         })
     }
@@ -279,7 +279,7 @@ impl SimulatedServer {
         }
         let incarnation = self.incarnation.as_ref()?;
         Some(Metrics {
-            status: Arc::new(Status::of(&incarnation.host.node)),
+            status: Arc::new(Status::of(&incarnation.host.replica)),
             cluster: self.identity().cluster,
             pid: None,
             now_us: now.0,
@@ -374,7 +374,7 @@ impl SimulatedServer {
 
     /// Returns the settings for one start, with a new seed.
     fn host_settings(&self, spec: &Spec, peers: &Peers, rng: &mut ChaCha8Rng) -> HostSettings {
-        let node = Settings {
+        let replica = Settings {
             timing: spec.timing,
             seed: rng.next_u64(),
             disk_io: spec.disk_io,
@@ -389,8 +389,8 @@ impl SimulatedServer {
         };
 
         HostSettings {
-            node,
-            limits: spec.node_limits,
+            replica,
+            limits: spec.replica_limits,
             sessions_max: spec.sessions_max,
             segment_bytes: spec.segment_bytes,
             listed: peers.names().collect(),
@@ -577,7 +577,7 @@ impl SimulatedServer {
         };
         match incarnation.enqueue(input) {
             Ok(()) => return true,
-            Err(Input::Node(_) | Input::Job(_) | Input::Deferred(..) | Input::Amnesia(_)) => {
+            Err(Input::Replica(_) | Input::Job(_) | Input::Deferred(..) | Input::Amnesia(_)) => {
                 self.traffic.overflowed();
             }
             Err(Input::Request(..)) => self.refused += 1,
@@ -631,7 +631,7 @@ impl Spec {
     /// # Errors
     ///
     /// If the settings are invalid.
-    pub fn config(&self, id: NodeId, join_mode: &JoinMode) -> Result<Config, ConfigError> {
+    pub fn config(&self, id: ServerId, join_mode: &JoinMode) -> Result<Config, ConfigError> {
         let config = match join_mode {
             JoinMode::InitialVoters(initial_voters) => {
                 Config::new(id, Voters::new(initial_voters.iter().copied()))

@@ -14,13 +14,13 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use raftlab_core::{Config, LogId, NodeId, Span, Time};
-use raftlab_node::event::{Event, EventKind};
-use raftlab_node::node::Request;
-use raftlab_node::queue::Queue;
-use raftlab_node::status::Status;
-use raftlab_node::wal::snapshot_name;
-use raftlab_node::wire::Received;
+use raftlab_core::{Config, LogId, ServerId, Span, Time};
+use raftlab_replica::event::{Event, EventKind};
+use raftlab_replica::queue::Queue;
+use raftlab_replica::replica::Request;
+use raftlab_replica::status::Status;
+use raftlab_replica::wal::snapshot_name;
+use raftlab_replica::wire::Received;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 
@@ -54,9 +54,9 @@ pub struct Simulation {
     real: Arc<AtomicU64>,
     queue: Queue<Scheduled>,
     rng: ChaCha8Rng,
-    servers: BTreeMap<NodeId, SimulatedServer>,
+    servers: BTreeMap<ServerId, SimulatedServer>,
     /// Links between servers, by sender and receiver.
-    wires: BTreeMap<(NodeId, NodeId), Wire>,
+    wires: BTreeMap<(ServerId, ServerId), Wire>,
     clients: Clients,
     operator: Operator,
     /// Events of the servers that the caller has not taken yet.
@@ -78,22 +78,28 @@ pub struct Simulation {
 #[derive(Debug)]
 enum Scheduled {
     /// A datagram arrives.
-    Datagram { to: NodeId, received: Box<Received> },
+    Datagram {
+        to: ServerId,
+        received: Box<Received>,
+    },
     /// A datagram arrives that a faulty link at the receiver has delayed.
-    DelayedDatagram { to: NodeId, received: Box<Received> },
+    DelayedDatagram {
+        to: ServerId,
+        received: Box<Received>,
+    },
     /// A timer fires, or a pause ends.
-    Wakeup { server: NodeId, incarnation: u64 },
+    Wakeup { server: ServerId, incarnation: u64 },
     /// The disk finishes a write.
-    DiskFinished { server: NodeId, incarnation: u64 },
+    DiskFinished { server: ServerId, incarnation: u64 },
     /// A job on snapshot files ends, or a server acts on a message that a host bug has postponed.
     Input {
-        server: NodeId,
+        server: ServerId,
         incarnation: u64,
         input: Box<Input>,
     },
     /// A client's request arrives at a server.
     Request {
-        server: NodeId,
+        server: ServerId,
         client: ClientId,
         attempt: u64,
         ask: Request,
@@ -202,10 +208,10 @@ impl Simulation {
         let mut hasher = self.fingerprint.clone();
         for (id, server) in &self.servers {
             (id, server.incarnations, server.is_up()).hash(&mut hasher);
-            if let Some(node) = server.node() {
-                let raft = node.raft();
+            if let Some(replica) = server.replica() {
+                let raft = replica.raft();
                 (raft.term(), raft.commit(), raft.log()).hash(&mut hasher);
-                node.store().summary().checksum.hash(&mut hasher);
+                replica.store().summary().checksum.hash(&mut hasher);
             }
         }
         hasher.finish()
@@ -228,7 +234,7 @@ impl Simulation {
     }
 
     /// Adds a server that is not running yet. Clients know it from now on.
-    pub fn add(&mut self, id: NodeId, join_mode: JoinMode) {
+    pub fn add(&mut self, id: ServerId, join_mode: JoinMode) {
         let mut server =
             SimulatedServer::new(id, join_mode, self.rng.next_u64(), Arc::clone(&self.bugs));
         // A server that joins is told where the present ones are.
@@ -240,7 +246,7 @@ impl Simulation {
     }
 
     /// Stops and removes a server. Clients forget it.
-    pub fn remove(&mut self, id: NodeId) {
+    pub fn remove(&mut self, id: ServerId) {
         self.stop(id);
         self.servers.remove(&id);
         self.clients.servers.retain(|known| *known != id);
@@ -252,21 +258,21 @@ impl Simulation {
     }
 
     /// Returns a server.
-    pub fn server(&self, id: NodeId) -> Option<&SimulatedServer> {
+    pub fn server(&self, id: ServerId) -> Option<&SimulatedServer> {
         self.servers.get(&id)
     }
 
     /// Returns the status of a server, or `None` if it is unknown, down or paused.
-    pub fn status(&self, id: NodeId) -> Option<Status> {
+    pub fn status(&self, id: ServerId) -> Option<Status> {
         self.servers
             .get(&id)
             .filter(|server| server.answers())?
-            .node()
+            .replica()
             .map(Status::of)
     }
 
     /// Changes how a server becomes a member, from its next start on.
-    pub fn set_join_mode(&mut self, id: NodeId, join_mode: JoinMode) {
+    pub fn set_join_mode(&mut self, id: ServerId, join_mode: JoinMode) {
         if let Some(server) = self.servers.get_mut(&id) {
             server.join_mode = join_mode;
         }
@@ -277,7 +283,7 @@ impl Simulation {
     /// # Errors
     ///
     /// If the server is already running, or cannot start.
-    pub fn start(&mut self, id: NodeId) -> Result<(), StartError> {
+    pub fn start(&mut self, id: ServerId) -> Result<(), StartError> {
         let Some(server) = self.servers.get_mut(&id) else {
             return Ok(());
         };
@@ -312,7 +318,7 @@ impl Simulation {
     }
 
     /// Adds a client. If `only` is given, it sends its requests to that server and no other.
-    pub fn client(&mut self, only: Option<NodeId>) -> ClientId {
+    pub fn client(&mut self, only: Option<ServerId>) -> ClientId {
         self.clients.add(ClientOptions {
             only,
             ..ClientOptions::default()
@@ -419,7 +425,7 @@ impl Simulation {
     }
 
     /// Ends the pause of a server if it is over, and lets the server check its timers.
-    fn wake(&mut self, id: NodeId, incarnation: u64) {
+    fn wake(&mut self, id: ServerId, incarnation: u64) {
         let now = self.now;
         let Some(running) = self.incarnation(id, incarnation) else {
             return;
@@ -435,7 +441,7 @@ impl Simulation {
     }
 
     /// Lets a client's request arrive at a server.
-    fn receive_request(&mut self, id: NodeId, client: ClientId, attempt: u64, request: Request) {
+    fn receive_request(&mut self, id: ServerId, client: ClientId, attempt: u64, request: Request) {
         let server = self.servers.get(&id);
         let is_reachable =
             server.is_some_and(|server| server.is_up() && self.is_in_cluster(server));
@@ -466,7 +472,7 @@ impl Simulation {
     }
 
     /// Returns the incarnation with this number, if it is still running.
-    fn incarnation(&mut self, id: NodeId, number: u64) -> Option<&mut Incarnation> {
+    fn incarnation(&mut self, id: ServerId, number: u64) -> Option<&mut Incarnation> {
         let server = self.servers.get_mut(&id)?;
         if server.incarnations != number {
             return None;
@@ -525,7 +531,7 @@ impl Simulation {
     }
 
     /// Gives a server an input, and a turn to handle it. Returns false if its inbox is full, or it is down.
-    fn enqueue(&mut self, id: NodeId, input: Input) -> bool {
+    fn enqueue(&mut self, id: ServerId, input: Input) -> bool {
         let Some(server) = self.servers.get_mut(&id) else {
             return false;
         };
@@ -537,13 +543,13 @@ impl Simulation {
     }
 
     /// Lets a server work, and carries out its output.
-    fn turn(&mut self, id: NodeId) {
+    fn turn(&mut self, id: ServerId) {
         let Some(server) = self.servers.get_mut(&id) else {
             return;
         };
         let out = server.turn(self.now, &self.physics, &mut self.rng);
-        if let Some(node) = server.node() {
-            let raft = node.raft();
+        if let Some(replica) = server.replica() {
+            let raft = replica.raft();
             (self.now, id, raft.term(), raft.commit(), raft.log().last())
                 .hash(&mut self.fingerprint);
         }
@@ -554,7 +560,7 @@ impl Simulation {
     }
 
     /// Schedules the next check of a server's timers.
-    fn schedule_wakeup(&mut self, id: NodeId) {
+    fn schedule_wakeup(&mut self, id: ServerId) {
         let Some(server) = self.servers.get_mut(&id) else {
             return;
         };
@@ -579,7 +585,7 @@ impl Simulation {
     }
 
     /// Carries out the output of a server's turn.
-    fn carry_out(&mut self, id: NodeId, out: Outgoing) {
+    fn carry_out(&mut self, id: ServerId, out: Outgoing) {
         for operation in out.operations {
             *self.operations.entry(operation).or_default() += 1;
         }
@@ -633,7 +639,7 @@ impl Simulation {
     }
 
     /// Checks that a fault explains why a server has received a damaged snapshot.
-    fn check_rejected_snapshot(&mut self, server: NodeId, last: LogId) {
+    fn check_rejected_snapshot(&mut self, server: ServerId, last: LogId) {
         if !self.damaged_snapshots.contains(&snapshot_name(last)) {
             let message = format!(
                 "{server} received a damaged snapshot up to {last}, but no fault has damaged it"
@@ -643,7 +649,7 @@ impl Simulation {
     }
 
     /// Keeps an event of a server for [`take_events`](Simulation::take_events).
-    fn report(&mut self, id: NodeId, kind: EventKind) {
+    fn report(&mut self, id: ServerId, kind: EventKind) {
         let Some(server) = self.servers.get(&id) else {
             return;
         };
@@ -655,7 +661,9 @@ impl Simulation {
         self.reported.push(Event {
             unix_us: self.now.0,
             server: id.to_string(),
-            term: server.node().map_or(0, |node| node.raft().term().0),
+            term: server
+                .replica()
+                .map_or(0, |replica| replica.raft().term().0),
             kind,
         });
     }

@@ -4,14 +4,14 @@
 //! stays linearizable.
 //!
 //! **Idea.** The simulator notes how the server stood when a request arrived, and what became of the request's entry.
-//! It reads both from the core's log and role, not from the node's own lists of clients. A reply must agree with these
-//! notes, as the table in [`raftlab_node::node`] describes.
+//! It reads both from the core's log and role, not from the replica's own lists of clients. A reply must agree with these
+//! notes, as the table in [`raftlab_replica::replica`] describes.
 
 use std::collections::BTreeMap;
 
-use raftlab_core::{Change, Index, LogId, NodeId, Raft, Role, Standing, Term, Time};
-use raftlab_node::kv::{Applied, Command, Operation, Response, Store};
-use raftlab_node::node::{Node, Reply, Request, RequestId};
+use raftlab_core::{Change, Index, LogId, Raft, Role, ServerId, Standing, Term, Time};
+use raftlab_replica::kv::{Applied, Command, Operation, Response, Store};
+use raftlab_replica::replica::{Replica, Reply, Request, RequestId};
 
 use crate::client::ClientId;
 
@@ -51,9 +51,9 @@ struct Arrival {
     last: LogId,
     term: Term,
     is_leader: bool,
-    leader: Option<NodeId>,
+    leader: Option<ServerId>,
     /// Target of the leadership transfer in progress.
-    successor: Option<NodeId>,
+    successor: Option<ServerId>,
     /// True if the server has a reason to refuse this request as busy.
     is_busy: bool,
     /// True if the request is a transfer to a voter.
@@ -81,18 +81,18 @@ impl Tickets {
         self.open.len()
     }
 
-    /// Notes a request that `node` is about to handle, at the time `now` on its clock. Returns the id for it.
+    /// Notes a request that `replica` is about to handle, at the time `now` on its clock. Returns the id for it.
     pub fn open(
         &mut self,
         client: ClientId,
         attempt: u64,
         request: Request,
-        node: &Node,
+        replica: &Replica,
         now: Time,
     ) -> RequestId {
         self.last_id += 1;
         let id = RequestId(self.last_id);
-        let arrival = Arrival::new(&request, node, now);
+        let arrival = Arrival::new(&request, replica, now);
         self.open.insert(
             id,
             Ticket {
@@ -170,14 +170,14 @@ impl Tickets {
         self.open.remove(&id)
     }
 
-    /// Returns whether a request has waited for as long as `node` may let it wait.
-    pub fn is_any_overdue(&self, node: &Node, now: Time) -> bool {
+    /// Returns whether a request has waited for as long as `replica` may let it wait.
+    pub fn is_any_overdue(&self, replica: &Replica, now: Time) -> bool {
         let Some(oldest) = self.open.values().next() else {
             return false;
         };
-        let mut deadline = oldest.arrival.at.after(node.limits().wait);
+        let mut deadline = oldest.arrival.at.after(replica.limits().wait);
         if oldest.learner().is_some() {
-            deadline = deadline.after(node.timing().election());
+            deadline = deadline.after(replica.timing().election());
         }
         deadline <= now
     }
@@ -191,15 +191,15 @@ impl Tickets {
 }
 
 impl Arrival {
-    fn new(request: &Request, node: &Node, now: Time) -> Arrival {
-        let raft = node.raft();
+    fn new(request: &Request, replica: &Replica, now: Time) -> Arrival {
+        let raft = replica.raft();
         let successor = match raft.role() {
             Role::Leader { transfer, .. } => *transfer,
             _ => None,
         };
         let local_reply = match request {
-            Request::GetStale(key) => Some(Reply::Value(node.store().get(&key.0))),
-            Request::Export => Some(Reply::Store(Box::new(node.store().clone()))),
+            Request::GetStale(key) => Some(Reply::Value(replica.store().get(&key.0))),
+            Request::Export => Some(Reply::Store(Box::new(replica.store().clone()))),
             _ => None,
         };
 
@@ -210,17 +210,17 @@ impl Arrival {
             is_leader: raft.is_leader(),
             leader: raft.leader(),
             successor,
-            is_busy: is_busy(request, node),
+            is_busy: is_busy(request, replica),
             names_voter: matches!(request, Request::Transfer(to) if raft.membership().voters().contains(*to)),
-            snapshots_installed: node.counters().snapshots_installed,
+            snapshots_installed: replica.counters().snapshots_installed,
             local_reply,
         }
     }
 }
 
 /// Returns whether a server has a reason to refuse a request as busy.
-fn is_busy(request: &Request, node: &Node) -> bool {
-    let raft = node.raft();
+fn is_busy(request: &Request, replica: &Replica) -> bool {
+    let raft = replica.raft();
     // Only a leader has reads, and only a leader can be busy.
     let Some(reads) = raft.reads() else {
         return false;
@@ -232,13 +232,13 @@ fn is_busy(request: &Request, node: &Node) -> bool {
             let uncommitted = raft.log().between(raft.commit(), raft.log().last().index);
             let inherited = uncommitted.partition_point(|entry| entry.id.term < raft.term());
             let backlog = (uncommitted.len() - inherited).max(reads.waiting.len());
-            backlog as u64 >= node.limits().uncommitted
+            backlog as u64 >= replica.limits().uncommitted
         }
         // A change has to wait until the previous change is applied.
         Request::Change(_) | Request::Add(..) => raft
             .log()
             .changes()
-            .any(|(index, _)| index > node.store().applied().index),
+            .any(|(index, _)| index > replica.store().applied().index),
         Request::GetStale(_) | Request::Export | Request::Transfer(_) => false,
     }
 }
@@ -268,18 +268,18 @@ impl Fate {
 }
 
 impl Ticket {
-    /// Checks the reply that `node` has just given, at the time `now` on its clock.
+    /// Checks the reply that `replica` has just given, at the time `now` on its clock.
     ///
     /// # Errors
     ///
     /// Returns a sentence that says why the protocol cannot give this reply.
-    pub fn check(&self, reply: &Reply, node: &Node, now: Time) -> Result<(), String> {
-        let Err(why) = self.check_reply(reply, node, now) else {
+    pub fn check(&self, reply: &Reply, replica: &Replica, now: Time) -> Result<(), String> {
+        let Err(why) = self.check_reply(reply, replica, now) else {
             return Ok(());
         };
 
-        let server = node.raft().id();
-        let operation = operation_name(&self.request, node.raft());
+        let server = replica.raft().id();
+        let operation = operation_name(&self.request, replica.raft());
         let entry = match self.entry {
             Some((entry, _)) => format!(" (entry {entry})"),
             None => String::new(),
@@ -292,7 +292,7 @@ impl Ticket {
 
     /// Checks that a reply agrees with the server's state when the request arrived, and with the fate of the request's
     /// entry.
-    fn check_reply(&self, reply: &Reply, node: &Node, now: Time) -> Possible {
+    fn check_reply(&self, reply: &Reply, replica: &Replica, now: Time) -> Possible {
         if let Some(expected) = &self.arrival.local_reply {
             require(reply == expected, "its store held something else")?;
             return if let Reply::Store(store) = reply {
@@ -309,16 +309,16 @@ impl Ticket {
         }
 
         match reply {
-            Reply::Done(id, applied) => self.check_done(*id, applied, node.store()),
+            Reply::Done(id, applied) => self.check_done(*id, applied, replica.store()),
             Reply::Replaced => {
                 let is_lost = self.entry.is_some_and(|(_, fate)| fate == Fate::Lost);
                 require(is_lost, "the entry may be committed")
             }
             Reply::Unknown => {
                 let was_restored =
-                    node.counters().snapshots_installed > self.arrival.snapshots_installed;
+                    replica.counters().snapshots_installed > self.arrival.snapshots_installed;
                 let has_reason =
-                    self.has_timed_out(node, now) || (was_restored && self.entry.is_some());
+                    self.has_timed_out(replica, now) || (was_restored && self.entry.is_some());
                 require(
                     has_reason,
                     "the request has not timed out, and no snapshot covers it",
@@ -339,13 +339,13 @@ impl Ticket {
                     !has_entry,
                     "it has appended the entry, which may take effect",
                 )?;
-                self.check_refusal(refusal, node)
+                self.check_refusal(refusal, replica)
             }
         }
     }
 
     /// Checks a reply that says that the request has not appended an entry.
-    fn check_refusal(&self, reply: &Reply, node: &Node) -> Possible {
+    fn check_refusal(&self, reply: &Reply, replica: &Replica) -> Possible {
         let Arrival {
             is_leader,
             leader,
@@ -355,7 +355,7 @@ impl Ticket {
             term,
             ..
         } = self.arrival;
-        let raft = node.raft();
+        let raft = replica.raft();
 
         match (reply, &self.request) {
             (Reply::Busy, _) => require(is_busy, "it was below its limit of waiting requests"),
@@ -403,7 +403,7 @@ impl Ticket {
                 Reply::WasRemoved(server),
                 Request::Add(wanted, _) | Request::Change(Change::AddLearner(wanted)),
             ) => require(
-                server == wanted && node.store().is_removed(*server),
+                server == wanted && replica.store().is_removed(*server),
                 "that server was not removed",
             ),
             // The judge checks the core's reason when it replays the journal.
@@ -452,15 +452,15 @@ impl Ticket {
     }
 
     /// Returns the learner, if this request is for a promotion.
-    fn learner(&self) -> Option<NodeId> {
+    fn learner(&self) -> Option<ServerId> {
         match self.request {
             Request::Change(Change::Promote(learner)) => Some(learner),
             _ => None,
         }
     }
 
-    fn has_timed_out(&self, node: &Node, now: Time) -> bool {
-        self.arrival.at.after(node.limits().wait) <= now
+    fn has_timed_out(&self, replica: &Replica, now: Time) -> bool {
+        self.arrival.at.after(replica.limits().wait) <= now
     }
 }
 

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use raftlab_core::{Change, NodeId};
-use raftlab_node::kv::Operation;
-use raftlab_node::role::Role;
-use raftlab_node::wal::Damage;
+use raftlab_core::{Change, ServerId};
+use raftlab_replica::kv::Operation;
+use raftlab_replica::role::Role;
+use raftlab_replica::wal::Damage;
 use raftlab_sim::{
     ClientRequest, ClientResponse, Durations, HostBugs, JoinMode, NoBugs, NoObserver, Refusal,
     Simulation, Spec,
@@ -49,7 +49,7 @@ fn value(value: &str) -> ClientResponse {
 }
 
 /// Returns a cluster of three that has written "1", its leader, and its two followers.
-fn cluster(seed: u64, bugs: Arc<dyn HostBugs>) -> (Simulation, [NodeId; 3]) {
+fn cluster(seed: u64, bugs: Arc<dyn HostBugs>) -> (Simulation, [ServerId; 3]) {
     let mut simulation = start_cluster(
         seed,
         3,
@@ -65,7 +65,7 @@ fn cluster(seed: u64, bugs: Arc<dyn HostBugs>) -> (Simulation, [NodeId; 3]) {
     (simulation, [leader, followers[0], followers[1]])
 }
 
-fn refusal(simulation: &Simulation, id: NodeId) -> Option<Refusal> {
+fn refusal(simulation: &Simulation, id: ServerId) -> Option<Refusal> {
     assert_eq!(
         simulation
             .servers()
@@ -79,8 +79,8 @@ fn refusal(simulation: &Simulation, id: NodeId) -> Option<Refusal> {
 fn lose_after_commit(
     seed: u64,
     bugs: Arc<dyn HostBugs>,
-    lose: fn(&mut Simulation, NodeId) -> bool,
-) -> (Simulation, [NodeId; 3]) {
+    lose: fn(&mut Simulation, ServerId) -> bool,
+) -> (Simulation, [ServerId; 3]) {
     let (mut simulation, all @ [_, victim, behind]) = cluster(seed, bugs);
     simulation.copy_disk(victim);
     put(&mut simulation, "2");
@@ -194,8 +194,8 @@ fn a_server_returns_once_its_disk_is_mounted_again() {
 #[test]
 fn an_empty_start_that_wrote_nothing_does_not_discredit_the_real_disk() {
     let mut simulation = Simulation::new(8, spec(), Durations::default(), Box::new(NoObserver));
-    let victim = NodeId(2);
-    let late = NodeId(5);
+    let victim = ServerId(2);
+    let late = ServerId(5);
     for id in servers(5) {
         simulation.add(id, JoinMode::InitialVoters(servers(5)));
     }
@@ -219,7 +219,7 @@ fn an_empty_start_that_wrote_nothing_does_not_discredit_the_real_disk() {
     simulation.stop(victim);
     simulation.restore_disk(victim);
     // A majority needs both of them.
-    for id in [NodeId(1), victim] {
+    for id in [ServerId(1), victim] {
         simulation.start(id).unwrap();
     }
     elect_leader(&mut simulation);
@@ -286,7 +286,7 @@ fn a_refusal_to_start_without_an_injected_fault_is_a_failure() {
 #[test]
 fn no_leader_adds_a_removed_server_again() {
     let (mut simulation, [_, removed, _]) = cluster(6, Arc::new(NoBugs));
-    let new = NodeId(4);
+    let new = ServerId(4);
     assert_eq!(
         ask(
             &mut simulation,

@@ -1,17 +1,17 @@
 //! A host that a test controls step by step: writes that survive a crash.
 
 use raftlab_core::{
-    Config, DiskIo, Durable, Input, NodeId, Span, Term, Time, Timer, Timing, Voters, Write,
+    Config, DiskIo, Durable, Input, ServerId, Span, Term, Time, Timer, Timing, Voters, Write,
 };
-use raftlab_node::disk::MemoryDisk;
-use raftlab_node::kv::SESSIONS_MAX;
-use raftlab_node::node::NodeLimits;
-use raftlab_node::node::{NodeInput, Settings};
-use raftlab_node::wal::{Identity, Wal};
+use raftlab_replica::disk::MemoryDisk;
+use raftlab_replica::kv::SESSIONS_MAX;
+use raftlab_replica::replica::ReplicaLimits;
+use raftlab_replica::replica::{ReplicaInput, Settings};
+use raftlab_replica::wal::{Identity, Wal};
 use raftlab_sim::Host;
 use raftlab_sim::host::HostSettings;
 
-const N1: NodeId = NodeId(1);
+const N1: ServerId = ServerId(1);
 const SEGMENT_BYTES: u64 = 4096;
 /// More disk operations than any write needs.
 const ALL: u64 = 100;
@@ -24,17 +24,17 @@ fn identity() -> Identity {
 }
 
 fn start(disk: MemoryDisk) -> Host {
-    let config = Config::new(N1, Voters::new([1, 2, 3].map(NodeId))).unwrap();
+    let config = Config::new(N1, Voters::new([1, 2, 3].map(ServerId))).unwrap();
     let timing = Timing::new(Span(1), Span(10)).unwrap();
-    let node = Settings {
+    let replica = Settings {
         timing,
         seed: 1,
         disk_io: DiskIo::Parallel,
         compaction: None,
     };
     let settings = HostSettings {
-        node,
-        limits: NodeLimits::default(),
+        replica,
+        limits: ReplicaLimits::default(),
         sessions_max: SESSIONS_MAX,
         segment_bytes: SEGMENT_BYTES,
         listed: Vec::new(),
@@ -47,8 +47,8 @@ fn start(disk: MemoryDisk) -> Host {
 /// Returns a server that has just started an election.
 fn candidate() -> Host {
     let mut host = start(MemoryDisk::default());
-    host.node
-        .step(Time(0), NodeInput::Core(Input::Timeout(Timer::Election)));
+    host.replica
+        .step(Time(0), ReplicaInput::Core(Input::Timeout(Timer::Election)));
     host
 }
 

@@ -4,20 +4,20 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use raftlab_core::{
-    AppendResult, Body, Entry, Features, Lease, Message, NodeId, Payload, Raft, ReadMode, Round,
+    AppendResult, Body, Entry, Features, Lease, Message, Payload, Raft, ReadMode, Round, ServerId,
     Span, Time, Write,
 };
-use raftlab_node::chaos::LinkFault;
-use raftlab_node::kv::{Command, Operation};
-use raftlab_node::node::Request;
-use raftlab_node::wal::Damage;
+use raftlab_replica::chaos::LinkFault;
+use raftlab_replica::kv::{Command, Operation};
+use raftlab_replica::replica::Request;
+use raftlab_replica::wal::Damage;
 use raftlab_sim::{ClientRequest, ClientResponse, HostBugs, NoBugs, Simulation, Spec};
 
 use crate::clients::{execute, request, run_for};
 use crate::faults::cut;
 use crate::support::{MS, SECOND, elect_leader, servers, spec, start_cluster};
 
-const N1: NodeId = NodeId(1);
+const N1: ServerId = ServerId(1);
 
 fn put(value: &str) -> ClientRequest {
     ClientRequest::Execute(Operation::Put {
@@ -160,8 +160,8 @@ fn dropped_writes_are_lost_even_after_an_orderly_stop() {
             }),
         );
         let writes = |simulation: &Simulation| {
-            let node = simulation.server(N1).and_then(|server| server.node());
-            node.is_some_and(|node| node.driver().writing().is_some())
+            let replica = simulation.server(N1).and_then(|server| server.replica());
+            replica.is_some_and(|replica| replica.driver().writing().is_some())
         };
         while !writes(&simulation) {
             run_for(&mut simulation, 10);
@@ -427,7 +427,7 @@ impl HostBugs for CountedBugs {
         }
     }
 
-    fn postpones(&self, _: &Raft, _: NodeId, message: &Message) -> bool {
+    fn postpones(&self, _: &Raft, _: ServerId, message: &Message) -> bool {
         matches!(message.body, Body::RequestVote { .. })
     }
 
@@ -453,9 +453,9 @@ impl HostBugs for CountedBugs {
         &self,
         before: &Raft,
         after: &Raft,
-        _: NodeId,
+        _: ServerId,
         _: &Message,
-    ) -> Vec<(NodeId, Message)> {
+    ) -> Vec<(ServerId, Message)> {
         if before.is_leader() || !after.is_leader() {
             return Vec::new();
         }
@@ -564,8 +564,8 @@ fn replacing_entries_in_two_writes_may_lose_old_and_new() {
         let mut simulation = start_cluster(1, 3, spec(), bugs);
         let old = elect_leader(&mut simulation);
         let last = |simulation: &Simulation| {
-            let node = simulation.server(old).unwrap().node().unwrap();
-            node.raft().log().last()
+            let replica = simulation.server(old).unwrap().replica().unwrap();
+            replica.raft().log().last()
         };
 
         // The old leader is cut off, and appends an entry.

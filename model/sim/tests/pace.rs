@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use raftlab_core::Time;
-use raftlab_node::kv::Operation;
+use raftlab_replica::kv::Operation;
 use raftlab_sim::{ClientRequest, NoBugs};
 
 fn main() {

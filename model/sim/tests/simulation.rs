@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use raftlab_core::Timing;
-use raftlab_core::{Features, Lease, NodeId, ReadMode, Span, Time};
-use raftlab_node::chaos::{DiskFault, Fault};
-use raftlab_node::kv::{Bytes, Operation, Response};
-use raftlab_node::role::Role;
-use raftlab_node::wal::Damage;
+use raftlab_core::{Features, Lease, ReadMode, ServerId, Span, Time};
+use raftlab_replica::chaos::{DiskFault, Fault};
+use raftlab_replica::kv::{Bytes, Operation, Response};
+use raftlab_replica::role::Role;
+use raftlab_replica::wal::Damage;
 use raftlab_sim::host::StartError;
 use raftlab_sim::{ClientRequest, ClientResponse, JoinMode, NoBugs, Simulation, Spec};
 
@@ -27,9 +27,10 @@ fn put(key: &str, value: &str) -> ClientRequest {
     })
 }
 
-fn value(simulation: &Simulation, id: NodeId, key: &str) -> Option<Bytes> {
-    let node = simulation.server(id).and_then(|server| server.node())?;
-    node.store()
+fn value(simulation: &Simulation, id: ServerId, key: &str) -> Option<Bytes> {
+    let replica = simulation.server(id).and_then(|server| server.replica())?;
+    replica
+        .store()
         .get(key.as_bytes())
         .map(|pair| pair.value.clone())
 }
@@ -131,7 +132,7 @@ fn a_power_failure_may_lose_unsynced_writes() {
         simulation.request(client, put("a", "1"));
         // The write has reached the disk, but is not synced.
         run_for(&mut simulation, 450);
-        simulation.cut_power(NodeId(1));
+        simulation.cut_power(ServerId(1));
         assert!(matches!(
             simulation
                 .run(Time(simulation.now().0 + 10 * SECOND))
@@ -139,9 +140,9 @@ fn a_power_failure_may_lose_unsynced_writes() {
                 .response,
             ClientResponse::Unknown(_) | ClientResponse::NotDone(_)
         ));
-        simulation.start(NodeId(1)).unwrap();
+        simulation.start(ServerId(1)).unwrap();
         elect_leader(&mut simulation);
-        lost += u32::from(value(&simulation, NodeId(1), "a").is_none());
+        lost += u32::from(value(&simulation, ServerId(1), "a").is_none());
     }
     assert!(lost > 0);
 }
@@ -155,7 +156,7 @@ fn a_crashed_leader_is_replaced() {
     let second = elect_leader(&mut simulation);
     assert!(second != first && simulation.status(second).unwrap().term > term);
     let notes = simulation.take_events();
-    let became_leader = |note: &&raftlab_node::event::Event| note.role() == Some(Role::Leader);
+    let became_leader = |note: &&raftlab_replica::event::Event| note.role() == Some(Role::Leader);
     assert_eq!(notes.iter().filter(became_leader).count(), 2, "{notes:?}");
 }
 
@@ -214,7 +215,7 @@ fn a_stalled_write_finishes_when_the_disk_is_healed() {
     elect_leader(&mut simulation);
     let client = simulation.client(None);
     simulation.set_disk(
-        NodeId(1),
+        ServerId(1),
         DiskFault {
             stall: true,
             ..DiskFault::default()
@@ -225,7 +226,7 @@ fn a_stalled_write_finishes_when_the_disk_is_healed() {
     run_for(&mut simulation, 30 * SECOND);
     assert_eq!(
         simulation
-            .server(NodeId(1))
+            .server(ServerId(1))
             .unwrap()
             .fired
             .count(Fault::DiskStall),
@@ -256,7 +257,7 @@ fn timers_fire_early_on_a_fast_clock() {
     let mut simulation = simulation(6, 3, spec());
     let first = elect_leader(&mut simulation);
     let other = servers(3).into_iter().find(|id| *id != first).unwrap();
-    let pre_votes = |simulation: &Simulation, of: NodeId| {
+    let pre_votes = |simulation: &Simulation, of: ServerId| {
         let sent = simulation
             .server(of)
             .unwrap()
@@ -299,20 +300,20 @@ fn a_flipped_bit_is_detected_or_harmless() {
         let client = simulation.client(None);
         request(&mut simulation, client, put("a", "1"));
         assert_eq!(
-            simulation.damage_log(NodeId(1), Damage::Bit),
+            simulation.damage_log(ServerId(1), Damage::Bit),
             None,
             "the server is running"
         );
 
-        simulation.stop(NodeId(1));
-        assert!(simulation.damage_log(NodeId(1), Damage::Bit).is_some());
-        match simulation.start(NodeId(1)) {
+        simulation.stop(ServerId(1));
+        assert!(simulation.damage_log(ServerId(1), Damage::Bit).is_some());
+        match simulation.start(ServerId(1)) {
             Err(StartError::Log(_)) => refused += 1,
             Err(other) => panic!("{other}"),
             Ok(()) => {
                 elect_leader(&mut simulation);
                 assert_eq!(
-                    value(&simulation, NodeId(1), "a"),
+                    value(&simulation, ServerId(1), "a"),
                     Some("1".into()),
                     "seed {seed}"
                 );
@@ -326,7 +327,7 @@ fn a_flipped_bit_is_detected_or_harmless() {
 fn a_server_joins_and_becomes_a_voter() {
     let mut simulation = simulation(8, 3, spec());
     elect_leader(&mut simulation);
-    let n4 = NodeId(4);
+    let n4 = ServerId(4);
     let client = simulation.client(None);
     request(&mut simulation, client, put("a", "1"));
 

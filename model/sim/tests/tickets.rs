@@ -1,33 +1,33 @@
 //! The replies that a request can get.
 
 use raftlab_core::{
-    Config, DiskIo, Durable, Index, Input, LogId, NodeId, Span, Time, Timer, Timing, Voters,
+    Config, DiskIo, Durable, Index, Input, LogId, ServerId, Span, Time, Timer, Timing, Voters,
 };
-use raftlab_node::kv::{Applied, Command, Operation, Store};
-use raftlab_node::node::{Node, NodeInput, Reply, Request, Settings};
+use raftlab_replica::kv::{Applied, Command, Operation, Store};
+use raftlab_replica::replica::{Replica, ReplicaInput, Reply, Request, Settings};
 use raftlab_sim::ClientId;
 use raftlab_sim::tickets::Tickets;
 
-const N1: NodeId = NodeId(1);
+const N1: ServerId = ServerId(1);
 const NOW: Time = Time(0);
 
-/// Lets the node's disk finish all writes, and returns the node's replies.
-fn settle(node: &mut Node) -> Vec<Reply> {
+/// Lets the replica's disk finish all writes, and returns the replica's replies.
+fn settle(replica: &mut Replica) -> Vec<Reply> {
     let mut replies = Vec::new();
     loop {
-        let output = node.output();
+        let output = replica.output();
         replies.extend(output.replies.into_iter().map(|(_, reply)| reply));
         let Some(batch) = output.batch else {
             return replies;
         };
-        node.step(
+        replica.step(
             NOW,
-            NodeInput::Core(batch.write(|_| Ok::<(), ()>(())).unwrap()),
+            ReplicaInput::Core(batch.write(|_| Ok::<(), ()>(())).unwrap()),
         );
     }
 }
 
-fn sole_leader() -> Node {
+fn sole_leader() -> Replica {
     let config = Config::new(N1, Voters::new([N1])).unwrap();
     let timing = Timing::new(Span(100), Span(1000)).unwrap();
     let settings = Settings {
@@ -36,7 +36,7 @@ fn sole_leader() -> Node {
         disk_io: DiskIo::Parallel,
         compaction: None,
     };
-    let mut node = Node::recover(
+    let mut replica = Replica::recover(
         config,
         Durable::default(),
         Store::default(),
@@ -44,14 +44,14 @@ fn sole_leader() -> Node {
         NOW,
         None,
     );
-    node.step(NOW, NodeInput::Core(Input::Timeout(Timer::Election)));
-    settle(&mut node);
-    node
+    replica.step(NOW, ReplicaInput::Core(Input::Timeout(Timer::Election)));
+    settle(&mut replica);
+    replica
 }
 
 #[test]
 fn a_committed_write_has_exactly_one_possible_reply() {
-    let mut node = sole_leader();
+    let mut replica = sole_leader();
     let mut tickets = Tickets::default();
     let operation = Operation::Put {
         key: "x".into(),
@@ -61,14 +61,14 @@ fn a_committed_write_has_exactly_one_possible_reply() {
         request: None,
         operation,
     });
-    let id = tickets.open(ClientId(1), 1, request.clone(), &node, NOW);
-    node.step(NOW, NodeInput::Request(id, request));
-    tickets.note_entry(id, node.raft());
+    let id = tickets.open(ClientId(1), 1, request.clone(), &replica, NOW);
+    replica.step(NOW, ReplicaInput::Request(id, request));
+    tickets.note_entry(id, replica.raft());
 
-    let reply = settle(&mut node).remove(0);
-    tickets.note_commits(node.raft());
+    let reply = settle(&mut replica).remove(0);
+    tickets.note_commits(replica.raft());
     let ticket = tickets.close(id).unwrap();
-    assert_eq!(ticket.check(&reply, &node, NOW), Ok(()));
+    assert_eq!(ticket.check(&reply, &replica, NOW), Ok(()));
 
     let Reply::Done(entry, outcome) = reply else {
         panic!("the write has failed")
@@ -88,6 +88,6 @@ fn a_committed_write_has_exactly_one_possible_reply() {
         Reply::Unknown,
     ];
     for reply in impossible {
-        assert!(ticket.check(&reply, &node, NOW).is_err(), "{reply:?}");
+        assert!(ticket.check(&reply, &replica, NOW).is_err(), "{reply:?}");
     }
 }

@@ -11,7 +11,7 @@ mod words;
 use std::cell::{Cell, OnceCell};
 
 use raftlab_core::{
-    Chunk, ChunkToSend, Durable, Effects, Input, Message, NodeId, Raft, Snapshot, Time, Write,
+    Chunk, ChunkToSend, Durable, Effects, Input, Message, Raft, ServerId, Snapshot, Time, Write,
 };
 
 pub use self::log::ConfigScan;
@@ -162,7 +162,7 @@ impl<'a> Transition<'a> {
     }
 
     /// Adds messages to those that the step sends.
-    pub fn add_messages(&mut self, messages: impl Iterator<Item = &'a (NodeId, Message)>) {
+    pub fn add_messages(&mut self, messages: impl Iterator<Item = &'a (ServerId, Message)>) {
         let me = self.after.id();
         self.sent
             .extend(messages.map(|(to, message)| Note::of_message(me, *to, message)));

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use raftlab_client::client::{Client, Options, Reason, RequestError};
 use raftlab_client::load::{self, Limits, Running, Target};
-use raftlab_node::api::Code;
+use raftlab_replica::api::Code;
 use raftlab_workload::load::Plan;
 use raftlab_workload::operation::{Action, Operation, Outcome};
 

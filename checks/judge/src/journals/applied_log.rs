@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
-use raftlab_core::{Command, Entry, Index, LogId, Membership, NodeId, Payload, Term};
+use raftlab_core::{Command, Entry, Index, LogId, Membership, Payload, ServerId, Term};
 use raftlab_model::AppliedHistory;
 
 use super::figures::Digest;
@@ -29,7 +29,7 @@ struct Summary {
     /// Fingerprint of the payload.
     payload: u64,
     committed_in: Term,
-    server: NodeId,
+    server: ServerId,
     /// Digest of all entries up to this one.
     digest: Digest,
 }
@@ -41,7 +41,7 @@ impl AppliedLog {
     }
 
     /// Appends the next entry. `server` applied it first, in term `committed_in`.
-    pub fn push(&mut self, entry: &Entry, committed_in: Term, server: NodeId) {
+    pub fn push(&mut self, entry: &Entry, committed_in: Term, server: ServerId) {
         debug_assert_eq!(entry.id.index, self.end().next());
         self.summaries.push(Summary {
             term: entry.id.term,
@@ -73,7 +73,7 @@ impl AppliedLog {
     }
 
     /// Returns the server that applied the entry at `index` first.
-    pub fn first_applied_by(&self, index: Index) -> Option<NodeId> {
+    pub fn first_applied_by(&self, index: Index) -> Option<ServerId> {
         self.summary(index).map(|summary| summary.server)
     }
 

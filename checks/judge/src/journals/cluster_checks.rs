@@ -4,7 +4,7 @@
 use std::iter::once;
 use std::mem::discriminant;
 
-use raftlab_core::{Apply, Entry, Index, Input, NodeId, Payload, Raft, Snapshot};
+use raftlab_core::{Apply, Entry, Index, Input, Payload, Raft, ServerId, Snapshot};
 use raftlab_model::{Check, CheckResult, Ghosts, Observed};
 
 use super::properties::When;
@@ -25,7 +25,7 @@ enum Followers {
 
 impl Run {
     /// Adds the output of a server's driver to `result`, records its messages, and passes the rest to the state machine.
-    pub(super) fn take_output(&mut self, id: NodeId, result: &mut StepResult) {
+    pub(super) fn take_output(&mut self, id: ServerId, result: &mut StepResult) {
         if let Some(server) = self.servers.get_mut(&id) {
             server.take_output(result, &mut self.checks);
         }
@@ -50,7 +50,7 @@ impl Run {
 
     /// Applies entries to a server's state machine. The first server to apply an index sets what all others must apply
     /// there.
-    pub fn apply(&mut self, id: NodeId, entries: &[Entry]) {
+    pub fn apply(&mut self, id: ServerId, entries: &[Entry]) {
         if entries.is_empty() {
             return;
         }
@@ -89,7 +89,7 @@ impl Run {
 
     /// Compares the `entries` that a server has just applied with those that were first applied at their indexes.
     /// `misapplied` is the first one that was out of order.
-    fn compare_applied(&mut self, id: NodeId, entries: &[Entry], misapplied: Option<Entry>) {
+    fn compare_applied(&mut self, id: ServerId, entries: &[Entry], misapplied: Option<Entry>) {
         let log = &self.applied_log;
         let first = entries[0].id.index;
         let last = self.servers[&id].applied;
@@ -116,7 +116,7 @@ impl Run {
     }
 
     /// Restores a server's state machine from a snapshot. Some server must have applied the entries that it covers.
-    pub fn restore(&mut self, id: NodeId, snapshot: &Snapshot) {
+    pub fn restore(&mut self, id: ServerId, snapshot: &Snapshot) {
         let Some(server) = self.servers.get_mut(&id) else {
             return;
         };
@@ -146,7 +146,7 @@ impl Run {
     }
 
     /// Checks the properties that a step could violate.
-    pub(super) fn check_step(&mut self, id: NodeId, input: &Input, result: &StepResult) {
+    pub(super) fn check_step(&mut self, id: ServerId, input: &Input, result: &StepResult) {
         let Some(server) = self.servers.get_mut(&id) else {
             return;
         };
@@ -203,7 +203,12 @@ impl Run {
     /// # Errors
     ///
     /// Explains the difference.
-    pub fn check_snapshot(&mut self, id: NodeId, snapshot: &Snapshot, is_own: bool) -> CheckResult {
+    pub fn check_snapshot(
+        &mut self,
+        id: ServerId,
+        snapshot: &Snapshot,
+        is_own: bool,
+    ) -> CheckResult {
         if !is_own {
             if self.snapshots_taken.contains(snapshot) {
                 return Ok(());
@@ -242,7 +247,7 @@ impl Run {
     }
 
     /// Returns the leaders for which `is_wanted` holds.
-    fn leaders(&self, is_wanted: impl Fn(&Raft) -> bool) -> Vec<NodeId> {
+    fn leaders(&self, is_wanted: impl Fn(&Raft) -> bool) -> Vec<ServerId> {
         let rafts = self.servers.values().map(ReplayedServer::raft);
         rafts
             .filter(|raft| raft.is_leader() && is_wanted(raft))
@@ -252,7 +257,7 @@ impl Run {
 
     /// Checks the properties of a leader on the entries after `after`. This is needed when it has just been elected,
     /// and when an entry that was committed in an earlier term is first applied during its leadership.
-    fn check_leader(&mut self, id: NodeId, after: Index) {
+    fn check_leader(&mut self, id: ServerId, after: Index) {
         let leader = &self.servers[&id];
         let log = &self.applied_log;
         let after = after
@@ -290,7 +295,7 @@ impl Run {
     }
 
     /// Compares the entries that two state machines applied, from `after` on.
-    fn check_applied(&mut self, both: [(NodeId, &Ghosts); 2], after: Index) {
+    fn check_applied(&mut self, both: [(ServerId, &Ghosts); 2], after: Index) {
         let observed = |(id, ghosts)| Observed {
             ghosts,
             ..self.servers[&id].observed(after, &self.applied_log)
@@ -310,7 +315,7 @@ impl Run {
     }
 
     /// Checks the matchIndex values of a leader: all of them, or only what its last step changed.
-    fn check_match_index(&mut self, id: NodeId, followers: Followers) {
+    fn check_match_index(&mut self, id: ServerId, followers: Followers) {
         let leader = &self.servers[&id];
         for peer in leader.raft().peers() {
             let matched = |raft: &Raft| raft.progress(peer).map(|progress| progress.match_index);
@@ -333,7 +338,7 @@ impl Run {
 
     /// Checks configurations, elections and logs after a change at server `id`. Without an `id`, compares the whole
     /// logs of all servers.
-    pub(super) fn check_cluster(&mut self, id: Option<NodeId>) {
+    pub(super) fn check_cluster(&mut self, id: Option<ServerId>) {
         let all: Vec<_> = self
             .servers
             .values()

@@ -11,11 +11,11 @@ use std::ops::Range;
 use raftlab_checker::explain::{self, Reason};
 use raftlab_checker::stream;
 use raftlab_core::{
-    Answer, AppendResult, Body, Change, Command, Entry, Index, Input, NodeId, Payload, Raft,
+    Answer, AppendResult, Body, Change, Command, Entry, Index, Input, Payload, Raft, ServerId,
     Stored, Timer,
 };
 use raftlab_model::{self as model, StepOutput, Tick};
-use raftlab_node::kv::{self, Operation};
+use raftlab_replica::kv::{self, Operation};
 use raftlab_viewer::stream::{
     EntryKind, Event, Kind, Mark, Message, ServerState, Stream, Violation,
 };
@@ -55,7 +55,7 @@ struct InFlight {
 #[derive(Clone, Debug, PartialEq)]
 struct UnseenCommit {
     at: u64,
-    leader: NodeId,
+    leader: ServerId,
     index: Index,
 }
 
@@ -86,7 +86,7 @@ pub struct Events {
     /// True if only heartbeats and their replies are left out while `is_brief`.
     pub keeps_changes: bool,
     /// Messages on their way, by sender and receiver.
-    in_flight: BTreeMap<(NodeId, NodeId), VecDeque<InFlight>>,
+    in_flight: BTreeMap<(ServerId, ServerId), VecDeque<InFlight>>,
     /// Time of the last step.
     now: u64,
     /// Periods in which a link loses all messages.
@@ -94,11 +94,11 @@ pub struct Events {
     /// Number of messages that the events show.
     messages: u64,
     /// Last state shown for each server, in two forms: the model's, for fast comparison, and the viewer's.
-    states: BTreeMap<NodeId, (model::Server, ServerState)>,
+    states: BTreeMap<ServerId, (model::Server, ServerState)>,
     /// Servers whose latest steps are not in `list`.
-    changed: BTreeSet<NodeId>,
+    changed: BTreeSet<ServerId>,
     /// Time at which each server last started its election timer.
-    timers: BTreeMap<NodeId, u64>,
+    timers: BTreeMap<ServerId, u64>,
     /// Time of the last step that was left out of `list`.
     left_out_at: u64,
     /// Number of steps kept so far to show named writes: those not from a load generator.
@@ -115,11 +115,11 @@ pub struct Events {
 
 /// Periods in which a link is cut or its receiver is down, by sender and receiver. Times are in microseconds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Outages(pub BTreeMap<(NodeId, NodeId), Vec<Range<u64>>>);
+pub struct Outages(pub BTreeMap<(ServerId, ServerId), Vec<Range<u64>>>);
 
 impl Outages {
     /// Returns whether a message that is on its way during `flight` meets an outage.
-    pub fn has_lost(&self, from: NodeId, to: NodeId, flight: Range<u64>) -> bool {
+    pub fn has_lost(&self, from: ServerId, to: ServerId, flight: Range<u64>) -> bool {
         let Some(outages) = self.0.get(&(from, to)) else {
             return false;
         };
@@ -152,9 +152,9 @@ impl Events {
     pub fn record(
         &mut self,
         at: u64,
-        id: NodeId,
+        id: ServerId,
         cause: Cause<'_>,
-        servers: &BTreeMap<NodeId, ReplayedServer>,
+        servers: &BTreeMap<ServerId, ReplayedServer>,
         done: &StepResult,
     ) {
         let Some(server) = servers.get(&id) else {
@@ -238,7 +238,7 @@ impl Events {
     }
 
     /// Notes when a step restarts the election timer. If it was that timer that fired, returns how long it had run.
-    fn note_timer(&mut self, id: NodeId, cause: Cause<'_>, done: &StepResult) -> Option<u64> {
+    fn note_timer(&mut self, id: ServerId, cause: Cause<'_>, done: &StepResult) -> Option<u64> {
         if !done.restarts_timer {
             return None;
         }
@@ -267,7 +267,7 @@ impl Events {
     }
 
     /// Stores in `end` the final server states that no event shows yet. `servers` are all servers after the last step.
-    pub fn finish(&mut self, servers: &BTreeMap<NodeId, ReplayedServer>) {
+    pub fn finish(&mut self, servers: &BTreeMap<ServerId, ReplayedServer>) {
         let after = self.changed_states(servers, None);
         let label = "the run ends".to_string();
         let end = Event {
@@ -297,7 +297,7 @@ impl Events {
 
     /// Adds one event that stands for the steps that were left out, and shows the server states `after` them. Without
     /// it, the next event would seem to have caused all their changes. Server `id` took the last step.
-    fn catch_up(&mut self, id: NodeId, after: BTreeMap<String, ServerState>) {
+    fn catch_up(&mut self, id: ServerId, after: BTreeMap<String, ServerState>) {
         let event = match self.last_commit.take() {
             Some(UnseenCommit { at, leader, index }) => {
                 let label = format!("{leader} commits index {index}");
@@ -318,7 +318,7 @@ impl Events {
 
     /// Adds the messages in `done` to the last event. Server `id` sent them in an output that did not directly follow a
     /// step, so they have no event of their own.
-    pub fn release(&mut self, id: NodeId, done: &StepResult) {
+    pub fn release(&mut self, id: ServerId, done: &StepResult) {
         // If the server's latest step was left out, its messages do not belong to the last event, and are left out too.
         if done.sent.is_empty() || self.changed.contains(&id) {
             return;
@@ -332,9 +332,9 @@ impl Events {
     /// Records that the last step violates a property. Server `id` took it, and `servers` are all servers after it.
     pub fn violate(
         &mut self,
-        id: NodeId,
+        id: ServerId,
         violated: &Violated,
-        servers: &BTreeMap<NodeId, ReplayedServer>,
+        servers: &BTreeMap<ServerId, ReplayedServer>,
     ) {
         if self.changed.contains(&id) {
             // The violating step is not in `list`: add an event that shows its result.
@@ -356,8 +356,8 @@ impl Events {
     /// state that this server had before its last step.
     fn changed_states(
         &mut self,
-        servers: &BTreeMap<NodeId, ReplayedServer>,
-        before: Option<NodeId>,
+        servers: &BTreeMap<ServerId, ReplayedServer>,
+        before: Option<ServerId>,
     ) -> BTreeMap<String, ServerState> {
         let mut states = BTreeMap::new();
         for id in mem::take(&mut self.changed) {
@@ -377,7 +377,7 @@ impl Events {
     }
 
     /// Returns the state of a server for the viewer, or `None` if it has not changed since it was last shown.
-    fn changed_state(&mut self, id: NodeId, server: model::Server) -> Option<ServerState> {
+    fn changed_state(&mut self, id: ServerId, server: model::Server) -> Option<ServerState> {
         // Most steps change nothing, and comparing servers is much faster than describing them.
         if let Some((shown, _)) = self.states.get(&id)
             && *shown == server
@@ -393,7 +393,7 @@ impl Events {
     }
 
     /// Returns the messages that an event shows, and remembers that they are on their way.
-    fn send(&mut self, from: NodeId, sent: &[(NodeId, raftlab_core::Message)]) -> Vec<Message> {
+    fn send(&mut self, from: ServerId, sent: &[(ServerId, raftlab_core::Message)]) -> Vec<Message> {
         let shows_all = !self.is_brief || self.keeps_changes;
         let mut shown = Vec::new();
         for (to, message) in sent {
@@ -420,7 +420,12 @@ impl Events {
     }
 
     /// Removes an arriving message from those on their way, and returns its id. `None` if it is not one of them.
-    fn arrive(&mut self, from: NodeId, to: NodeId, message: &raftlab_core::Message) -> Option<u64> {
+    fn arrive(
+        &mut self,
+        from: ServerId,
+        to: ServerId,
+        message: &raftlab_core::Message,
+    ) -> Option<u64> {
         let link = self.in_flight.get_mut(&(from, to))?;
         if link.is_empty() {
             return None;
@@ -438,7 +443,7 @@ impl Events {
     }
 }
 
-fn event(at: u64, id: NodeId, kind: Kind, label: String, because: &[Reason]) -> Event {
+fn event(at: u64, id: ServerId, kind: Kind, label: String, because: &[Reason]) -> Event {
     Event {
         at,
         kind,
@@ -538,7 +543,7 @@ pub fn is_generated(key: &[u8]) -> bool {
 /// Describes a step and its reasons. `is` is the server after the step, in the form of the model.
 fn describe(
     at: u64,
-    id: NodeId,
+    id: ServerId,
     cause: Cause<'_>,
     server: &ReplayedServer,
     is: &model::Server,
@@ -595,7 +600,7 @@ fn describe(
 }
 
 /// Explains why the leader `id` proposes a command that no client has sent. Returns `None` for a client's command.
-fn explain_own_entry(id: NodeId, command: &Command) -> Option<Reason> {
+fn explain_own_entry(id: ServerId, command: &Command) -> Option<Reason> {
     Some(match kv::Command::decode(command).ok()? {
         kv::Command::Open | kv::Command::Execute { .. } => return None,
         kv::Command::Found(_) => Reason::plain(

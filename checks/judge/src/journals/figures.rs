@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hasher;
 
-use raftlab_core::{Entry, Index, NodeId, Raft, Term};
+use raftlab_core::{Entry, Index, Raft, ServerId, Term};
 use serde::{Deserialize, Serialize};
 use siphasher::sip::SipHasher13;
 
@@ -30,7 +30,7 @@ pub struct Figures {
     faults: BTreeSet<u64>,
     /// Current term of each server.
     #[serde(skip)]
-    terms: BTreeMap<NodeId, Term>,
+    terms: BTreeMap<ServerId, Term>,
     /// Last advance of commitIndex, if it is not in `commits`.
     #[serde(skip)]
     skipped: Option<Commit>,
@@ -136,7 +136,7 @@ impl Figures {
         let raft = server.raft();
         let id = raft.id();
         let voters = raft.membership().voters();
-        let held = |voter: NodeId| {
+        let held = |voter: ServerId| {
             if voter == id {
                 server.disk.log.last().index
             } else {
@@ -187,14 +187,14 @@ impl Figures {
     }
 
     /// Stores the last index that a server's state machine applied, and the digest of all entries up to it.
-    pub fn set_applied(&mut self, server: NodeId, applied: Index, digest: Digest) {
+    pub fn set_applied(&mut self, server: ServerId, applied: Index, digest: Digest) {
         let figures = self.servers.entry(server.to_string()).or_default();
         figures.applied = applied.0;
         figures.digest = digest.to_string();
     }
 }
 
-fn matched(raft: &Raft, peer: NodeId) -> Index {
+fn matched(raft: &Raft, peer: ServerId) -> Index {
     raft.progress(peer)
         .map_or(Index(0), |progress| progress.match_index)
 }

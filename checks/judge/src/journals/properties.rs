@@ -7,7 +7,7 @@
 
 use std::collections::BTreeSet;
 
-use raftlab_core::{Index, NodeId, Raft};
+use raftlab_core::{Index, Raft, ServerId};
 use raftlab_model::{
     Check, CheckResult, CoreStep, Observed, PROOF_OBLIGATIONS, Property, restart_meets_obligations,
 };
@@ -140,7 +140,7 @@ pub struct Violated {
     /// Description of the violation.
     pub why: String,
     /// The two servers that violate it together, if there are any.
-    pub pair: Option<[NodeId; 2]>,
+    pub pair: Option<[ServerId; 2]>,
 }
 
 impl Default for PropertyChecks {

@@ -6,20 +6,20 @@ use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};
 use std::slice;
 
-use raftlab_core::NodeId;
-use raftlab_node::journal::{self, Kind, ReadError, Reader, Record};
+use raftlab_core::ServerId;
+use raftlab_replica::journal::{self, Kind, ReadError, Reader, Record};
 
 use super::report::{ReplayFinding, refused};
 use super::{Journals, Options};
 
 /// One incarnation of a server: the server, and the number of its process, from 1.
-pub type IncarnationId = (NodeId, u64);
+pub type IncarnationId = (ServerId, u64);
 
 /// A position in the journals. Step 0 is before the first step of an incarnation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Position {
     /// Server.
-    pub id: NodeId,
+    pub id: ServerId,
     /// Number of the incarnation, from 1.
     pub incarnation: u64,
     /// Number of the step in its incarnation.
@@ -52,7 +52,7 @@ pub enum Source<'a> {
     Memory(slice::Iter<'a, Record>),
 }
 
-type Sources<'a> = BTreeMap<NodeId, VecDeque<Source<'a>>>;
+type Sources<'a> = BTreeMap<ServerId, VecDeque<Source<'a>>>;
 
 impl Position {
     /// Returns the name of the journal's file.
@@ -105,7 +105,7 @@ pub fn open<'a>(
 }
 
 fn in_memory(
-    servers: &BTreeMap<NodeId, Vec<Vec<Record>>>,
+    servers: &BTreeMap<ServerId, Vec<Vec<Record>>>,
 ) -> Result<(Sources<'_>, u64), ReplayFinding> {
     let mut sources = Sources::new();
     let mut steps = 0;

@@ -7,10 +7,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::{io, mem};
 
 use parking_lot::Mutex;
-use raftlab_core::{Body, Config, DiskIo, Durable, Effects, Input, NodeId, Raft, Rule, Time};
-use raftlab_node::journal::{CoreConfig, CoreStart, Journal, Record, RecordedInput};
-use raftlab_node::node::Observer;
-use raftlab_node::wal::Identity;
+use raftlab_core::{Body, Config, DiskIo, Durable, Effects, Input, Raft, Rule, ServerId, Time};
+use raftlab_replica::journal::{CoreConfig, CoreStart, Journal, Record, RecordedInput};
+use raftlab_replica::replica::Observer;
+use raftlab_replica::wal::Identity;
 
 use super::Journals;
 
@@ -21,7 +21,7 @@ pub struct Recorder(Arc<Mutex<Recorded>>);
 
 #[derive(Debug, Default)]
 struct Recorded {
-    servers: BTreeMap<NodeId, Vec<Vec<Record>>>,
+    servers: BTreeMap<ServerId, Vec<Vec<Record>>>,
     /// Number of inputs, plus the number of entries in them and in the logs with which cores start.
     size: u64,
 }
@@ -30,14 +30,14 @@ struct Recorded {
 #[derive(Debug)]
 struct Incarnation {
     recorder: Recorder,
-    server: NodeId,
+    server: ServerId,
     real: Arc<AtomicU64>,
 }
 
 impl Recorder {
     /// Starts the journal of a server's next incarnation, and returns the observer for its core. `real` is the current
     /// time in microseconds, shared by all servers of the run.
-    pub fn start(&self, server: NodeId, real: &Arc<AtomicU64>) -> Box<dyn Observer> {
+    pub fn start(&self, server: ServerId, real: &Arc<AtomicU64>) -> Box<dyn Observer> {
         let mut recorded = self.0.lock();
         recorded.servers.entry(server).or_default().push(Vec::new());
 

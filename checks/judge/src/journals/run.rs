@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Config, Driver, Durable, Entry, Index, Input, LogId, Membership, Message, NodeId, Payload,
-    Raft, Span, Voters,
+    Config, Driver, Durable, Entry, Index, Input, LogId, Membership, Message, Payload, Raft,
+    ServerId, Span, Voters,
 };
 use raftlab_model::{self as model, Ghosts};
-use raftlab_node::journal::{CoreStart, Record, RecordedInput};
+use raftlab_replica::journal::{CoreStart, Record, RecordedInput};
 use raftlab_units::Verdict;
 
 use super::applied_log::AppliedLog;
@@ -35,9 +35,9 @@ const STEPS_WITH_ALL_EVENTS: u64 = 2_000;
 pub struct Run {
     options: Options,
     /// Servers that have journals.
-    recorded: Vec<NodeId>,
+    recorded: Vec<ServerId>,
     /// Servers after the last step.
-    pub servers: BTreeMap<NodeId, ReplayedServer>,
+    pub servers: BTreeMap<ServerId, ReplayedServer>,
     pub(super) applied_log: AppliedLog,
     pub(super) sent: SentMessages,
     pub(super) writes: Writes,
@@ -57,7 +57,7 @@ pub struct Run {
     /// Largest initial configuration of any server. Servers that joined later do not know it.
     pub(super) initial: Membership,
     /// Records of incarnations that started from a replaced disk. They are replayed only if the server takes part.
-    held_back: BTreeMap<NodeId, Vec<Pending>>,
+    held_back: BTreeMap<ServerId, Vec<Pending>>,
     /// Buffer for computing the digest of a step.
     scratch: Vec<u8>,
 }
@@ -173,7 +173,7 @@ impl Run {
 
     /// Returns the current state of each server in the form of the model. Unsynced writes count as written. A server
     /// that is not in `running` is returned as it is after a restart.
-    pub fn model_servers(&self, running: &[NodeId]) -> Vec<model::Server> {
+    pub fn model_servers(&self, running: &[ServerId]) -> Vec<model::Server> {
         let terms = self.servers.values().map(|server| server.raft().term());
         let highest_term = terms.max().unwrap_or_default();
 
@@ -349,7 +349,7 @@ impl Run {
     }
 
     /// Returns whether a server starts from a disk that was replaced, and needs others to commit anything.
-    fn has_lost_data_on_purpose(&self, id: NodeId, start: &CoreStart) -> bool {
+    fn has_lost_data_on_purpose(&self, id: ServerId, start: &CoreStart) -> bool {
         if !self.options.replaced_disks.contains(&id) {
             return false;
         }
@@ -363,7 +363,7 @@ impl Run {
         !server.can_contain_after_crash(&start.durable) && !commits_alone
     }
 
-    fn replay_held_back(&mut self, id: NodeId) -> Replayed {
+    fn replay_held_back(&mut self, id: ServerId) -> Replayed {
         for pending in self.held_back.remove(&id).unwrap_or_default() {
             self.replay_record(pending)?;
         }
@@ -494,7 +494,7 @@ impl Run {
                     id: LogId::new(term, Index(index)),
                     payload: Payload::Noop,
                 };
-                self.applied_log.push(&entry, term, NodeId(0));
+                self.applied_log.push(&entry, term, ServerId(0));
             }
             self.snapshots_taken.add_backup(snapshot);
         }
@@ -537,7 +537,7 @@ impl Run {
     /// Starts or restarts server `id` from the disk that its journal records.
     fn recover(
         &mut self,
-        id: NodeId,
+        id: ServerId,
         config: Arc<Config>,
         start: &CoreStart,
     ) -> Result<StepResult, Divergence> {
@@ -617,7 +617,7 @@ impl Run {
     }
 
     /// Checks that a message that arrives at this position is in the journal of its sender.
-    fn check_was_sent(&self, at: Position, from: NodeId, message: &Message) -> Replayed {
+    fn check_was_sent(&self, at: Position, from: ServerId, message: &Message) -> Replayed {
         if self.sent.has(from, at.id, message) {
             return Ok(());
         }
@@ -637,7 +637,7 @@ impl Run {
         )))
     }
 
-    fn record_event(&mut self, id: NodeId, real: u64, cause: Cause<'_>, result: &StepResult) {
+    fn record_event(&mut self, id: ServerId, real: u64, cause: Cause<'_>, result: &StepResult) {
         if let Some(Shown { figures, events }) = &mut self.shown {
             events.record(real, id, cause, &self.servers, result);
             figures.update(real, &self.servers[&id]);

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::hash::{BuildHasherDefault, Hasher};
 
-use raftlab_core::{Body, Chunk, Message, NodeId};
+use raftlab_core::{Body, Chunk, Message, ServerId};
 
 use super::applied_log::fingerprint;
 
@@ -17,19 +17,19 @@ struct FingerprintHasher(u64);
 
 impl SentMessages {
     /// Records a message.
-    pub fn record(&mut self, from: NodeId, to: NodeId, message: &Message) {
+    pub fn record(&mut self, from: ServerId, to: ServerId, message: &Message) {
         self.0.insert(fingerprint_of(from, to, message));
     }
 
     /// Returns whether `from` has sent this message.
-    pub fn has(&self, from: NodeId, to: NodeId, message: &Message) -> bool {
+    pub fn has(&self, from: ServerId, to: ServerId, message: &Message) -> bool {
         self.0.contains(&fingerprint_of(from, to, message))
     }
 }
 
 /// Returns the fingerprint of a message. It leaves out the contents of entries, which Log Matching checks, and the bytes of a
 /// snapshot, which are checked when it is complete.
-pub fn fingerprint_of(from: NodeId, to: NodeId, message: &Message) -> u64 {
+pub fn fingerprint_of(from: ServerId, to: ServerId, message: &Message) -> u64 {
     match &message.body {
         Body::AppendEntries {
             prev,

@@ -8,14 +8,14 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Answer, Apply, Batch, Body, Config, Driver, Durable, Effects, Index, Input, Message, NodeId,
-    Options, Part, Raft, Snapshot, Time, Timer, Voters, Write,
+    Answer, Apply, Batch, Body, Config, Driver, Durable, Effects, Index, Input, Message, Options,
+    Part, Raft, ServerId, Snapshot, Time, Timer, Voters, Write,
 };
 use raftlab_model::{
     self as model, AppliedHistory, ConfigScan, CoreStep, Ghosts, Observed, panic_message,
 };
-use raftlab_node::journal::{CoreStart, RecordedInput, StepDigest};
-use raftlab_node::kv::Store;
+use raftlab_replica::journal::{CoreStart, RecordedInput, StepDigest};
+use raftlab_replica::kv::Store;
 
 use super::properties::PropertyChecks;
 use super::state_machine::StateMachine;
@@ -43,7 +43,7 @@ pub struct ReplayedServer {
     pub(super) state_machine: StateMachine,
     config_scan: ConfigScan,
     /// Messages that the core has produced since the driver last held nothing back. `None` if steps are not checked.
-    produced: Option<BTreeSet<(NodeId, Message)>>,
+    produced: Option<BTreeSet<(ServerId, Message)>>,
 }
 
 /// A difference between what a process did and what the core does.
@@ -70,7 +70,7 @@ pub enum RecordedOutcome<'a> {
 #[derive(Debug, Default)]
 pub struct StepResult {
     /// Messages sent. The bytes of a snapshot are replaced by zeros.
-    pub sent: Vec<(NodeId, Message)>,
+    pub sent: Vec<(ServerId, Message)>,
     /// Output for the state machine, in order.
     pub apply: Vec<Apply>,
     /// Last index that stayed in the log, if the log changed.
@@ -228,13 +228,13 @@ impl ReplayedServer {
     }
 
     /// Checks that the core has produced the messages that the driver sends.
-    fn check_not_forged(&mut self, messages: &[(NodeId, Message)], checks: &mut PropertyChecks) {
+    fn check_not_forged(&mut self, messages: &[(ServerId, Message)], checks: &mut PropertyChecks) {
         let Some(produced) = &mut self.produced else {
             return;
         };
 
         let is_forged =
-            |sent: &&(NodeId, Message)| is_never_joined(sent) && !produced.contains(*sent);
+            |sent: &&(ServerId, Message)| is_never_joined(sent) && !produced.contains(*sent);
         if let Some((to, message)) = messages.iter().find(is_forged) {
             let id = self.driver.raft().id();
             let why = format!("{id} sends {message} to {to}, which its core has not produced");
@@ -389,7 +389,7 @@ fn lower_to(lowest: &mut Option<Index>, index: Index) {
 }
 
 /// Returns whether the driver must send a message as it is, if at all.
-fn is_never_joined((_, message): &(NodeId, Message)) -> bool {
+fn is_never_joined((_, message): &(ServerId, Message)) -> bool {
     !matches!(message.body, Body::AppendEntries { .. })
 }
 

@@ -6,9 +6,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use raftlab_core::{Entry, LogId, Membership, NodeId, Snapshot};
+use raftlab_core::{Entry, LogId, Membership, ServerId, Snapshot};
 use raftlab_model::CheckResult;
-use raftlab_node::kv::{Store, Summary};
+use raftlab_replica::kv::{Store, Summary};
 
 use super::applied_log::fingerprint;
 use super::figures::Digest;
@@ -93,7 +93,7 @@ impl StateMachine {
     /// Explains the difference.
     pub fn check_snapshot(
         &mut self,
-        id: NodeId,
+        id: ServerId,
         snapshot: &Snapshot,
         in_force: &Membership,
     ) -> CheckResult {

@@ -8,11 +8,11 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use raftlab_core::{
-    Config, Durable, Features, Input, Message, NodeId, ReadId, Time, Timer, Voters,
+    Config, Durable, Features, Input, Message, ReadId, ServerId, Time, Timer, Voters,
 };
 use raftlab_judge::journals::{Journals, Options, judge};
-use raftlab_node::journal::Reader;
-use raftlab_node::kv::{Command, Operation};
+use raftlab_replica::journal::Reader;
+use raftlab_replica::kv::{Command, Operation};
 use raftlab_units::Verdict;
 
 use crate::recorded_driver::RecordedDriver;
@@ -190,17 +190,17 @@ fn recorded() -> &'static Files {
 /// Servers whose messages and writes take no time.
 struct Cluster {
     servers: Vec<RecordedDriver>,
-    in_flight: Vec<(NodeId, NodeId, Message)>,
+    in_flight: Vec<(ServerId, ServerId, Message)>,
     now: Time,
 }
 
 fn record(directory: &Path) {
     let mut servers = Vec::new();
     let clock = std::sync::Arc::new(AtomicU64::new(1));
-    for id in [1, 2, 3].map(NodeId) {
+    for id in [1, 2, 3].map(ServerId) {
         let clock = std::sync::Arc::clone(&clock);
         let config =
-            Config::new(id, Voters::new([1, 2, 3].map(NodeId))).expect("the server is a voter");
+            Config::new(id, Voters::new([1, 2, 3].map(ServerId))).expect("the server is a voter");
         let config = config.with(Features {
             check_quorum: true,
             ..Features::default()
@@ -240,7 +240,7 @@ fn record(directory: &Path) {
         (0, Input::Timeout(Timer::Heartbeat)),
         (1, Input::Timeout(Timer::Election)),
         (1, put("b")),
-        (1, Input::Timeout(Timer::Retry(NodeId(1)))),
+        (1, Input::Timeout(Timer::Retry(ServerId(1)))),
     ];
 
     for (server, input) in inputs {
@@ -264,7 +264,7 @@ impl Cluster {
 
     fn process(&mut self, server: usize, input: Input) {
         self.now = Time(self.now.0 + 1000);
-        let from = NodeId(server as u64 + 1);
+        let from = ServerId(server as u64 + 1);
         let mut next = Some(input);
         while let Some(input) = next {
             self.servers[server].step(self.now, input);

@@ -1,6 +1,6 @@
 //! Entries that state machines applied.
 
-use raftlab_core::{Command, Entry, Index, LogId, NodeId, Payload, Term};
+use raftlab_core::{Command, Entry, Index, LogId, Payload, ServerId, Term};
 use raftlab_judge::journals::applied_log::{AppliedLog, RECENT_MAX};
 use raftlab_model::AppliedHistory;
 
@@ -16,7 +16,7 @@ fn entry(index: u64, value: &str) -> Entry {
 fn old_entries_are_compared_by_fingerprint() {
     let mut applied_log = AppliedLog::default();
     let count = RECENT_MAX as u64 + 10;
-    (1..=count).for_each(|index| applied_log.push(&entry(index, "a"), Term(1), NodeId(1)));
+    (1..=count).for_each(|index| applied_log.push(&entry(index, "a"), Term(1), ServerId(1)));
     assert_eq!(
         (applied_log.end(), applied_log.summarized_to()),
         (Index(count), Index(10))

@@ -4,16 +4,16 @@
 use std::collections::BTreeMap;
 
 use raftlab_core::{
-    Config, DiskIo, Durable, Entry, Index, LogId, Membership, NodeId, Payload, Raft, Snapshot,
+    Config, DiskIo, Durable, Entry, Index, LogId, Membership, Payload, Raft, ServerId, Snapshot,
     Term, Voters,
 };
 use raftlab_judge::journals::run::Run;
 use raftlab_judge::journals::{Journals, Options};
-use raftlab_node::journal::{CoreConfig, CoreStart, Record, StepDigest};
-use raftlab_node::kv::{Store, Summary};
+use raftlab_replica::journal::{CoreConfig, CoreStart, Record, StepDigest};
+use raftlab_replica::kv::{Store, Summary};
 use raftlab_testing::wording;
 
-const N1: NodeId = NodeId(1);
+const N1: ServerId = ServerId(1);
 
 /// Returns a run with n1 alone, one of three initial voters.
 fn run() -> Run {
@@ -36,7 +36,7 @@ fn run() -> Run {
 }
 
 fn initial_membership() -> Membership {
-    Membership::of(Voters::new([1, 2, 3].map(NodeId)))
+    Membership::of(Voters::new([1, 2, 3].map(ServerId)))
 }
 
 fn entries() -> Vec<Entry> {
@@ -69,7 +69,7 @@ fn a_snapshot_must_match_the_state_machine_and_the_configuration() {
     run.apply(N1, &entries());
     assert_eq!(run.check_snapshot(N1, &snapshot(), true), Ok(()));
 
-    let other = Membership::of(Voters::new([1, 2].map(NodeId)));
+    let other = Membership::of(Voters::new([1, 2].map(ServerId)));
     let wrong = Snapshot {
         membership: other.into(),
         ..snapshot()

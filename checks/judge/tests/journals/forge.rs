@@ -1,10 +1,10 @@
 //! Takes journals apart, changes them, and writes them with valid checksums. The format is described in `journal.rs` of
-//! `raftlab-node`.
+//! `raftlab-replica`.
 
 use std::fs;
 use std::path::Path;
 
-use raftlab_node::journal::{RecordedInput, StepDigest};
+use raftlab_replica::journal::{RecordedInput, StepDigest};
 
 const FILE_HEAD: usize = 72;
 const HEAD: usize = 12;

@@ -1,4 +1,4 @@
-//! A cluster of real nodes in virtual time, in which a test triggers every event. Disks are fast, and messages wait
+//! A cluster of real replicas in virtual time, in which a test triggers every event. Disks are fast, and messages wait
 //! until a test delivers them.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,24 +8,24 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use raftlab_core::{
-    Config, DiskIo, Durable, Input, Limits, Message, NodeId, Rule, Span, Time, Timing, Voters,
+    Config, DiskIo, Durable, Input, Limits, Message, Rule, ServerId, Span, Time, Timing, Voters,
 };
 use raftlab_judge::journals::{IncarnationId, Options, Report};
-use raftlab_node::disk::MemoryDisk;
-use raftlab_node::journal::Journal;
-use raftlab_node::node::{Node, NodeInput, Request, RequestId, Settings};
-use raftlab_node::snapshots::{self, Done, Job, Snapshots};
-use raftlab_node::wal::Identity;
+use raftlab_replica::disk::MemoryDisk;
+use raftlab_replica::journal::Journal;
+use raftlab_replica::replica::{Replica, ReplicaInput, Request, RequestId, Settings};
+use raftlab_replica::snapshots::{self, Done, Job, Snapshots};
+use raftlab_replica::wal::Identity;
 
 use super::world::{MS, validate};
 
 struct Process {
-    node: Node,
+    replica: Replica,
     journal: Journal,
     snapshots: Snapshots<MemoryDisk>,
 }
 
-/// A cluster of real nodes that record journals.
+/// A cluster of real replicas that record journals.
 pub struct ManualCluster {
     pub dir: PathBuf,
     pub killed: BTreeSet<IncarnationId>,
@@ -65,8 +65,8 @@ impl ManualCluster {
     }
 
     pub fn start(&mut self, id: u64) {
-        let voters = Voters::new((1..=self.initial_voters).map(NodeId));
-        let config = Config::new(NodeId(id), voters).unwrap();
+        let voters = Voters::new((1..=self.initial_voters).map(ServerId));
+        let config = Config::new(ServerId(id), voters).unwrap();
         let config = config
             .with_limits(Limits {
                 message_entries: 1,
@@ -87,7 +87,7 @@ impl ManualCluster {
 
         let identity = Identity {
             cluster: 7,
-            server: NodeId(id),
+            server: ServerId(id),
         };
         let now = self.tick();
         let clock = Arc::clone(&self.now);
@@ -99,11 +99,11 @@ impl ManualCluster {
         let disk = self.disks[&id].clone();
         let files = self.files.entry(id).or_default().clone();
         let store = snapshots::load(&files, disk.snapshot.as_deref()).unwrap();
-        let node = Node::recover(config, disk, store, settings, now, observer);
+        let replica = Replica::recover(config, disk, store, settings, now, observer);
         self.processes.insert(
             id,
             Process {
-                node,
+                replica,
                 journal,
                 snapshots: Snapshots::new(files),
             },
@@ -114,7 +114,7 @@ impl ManualCluster {
     pub fn kill(&mut self, id: u64) {
         let process = self.processes.remove(&id).unwrap();
         self.killed
-            .insert((NodeId(id), process.journal.incarnation()));
+            .insert((ServerId(id), process.journal.incarnation()));
     }
 
     /// Stops all servers and validates their journals.
@@ -134,7 +134,7 @@ impl ManualCluster {
         let running = self
             .processes
             .iter()
-            .map(|(id, process)| (NodeId(*id), process.journal.incarnation()));
+            .map(|(id, process)| (ServerId(*id), process.journal.incarnation()));
         let killed = self.killed.iter().copied().chain(running).collect();
         validate(
             &self.dir,
@@ -160,11 +160,11 @@ impl ManualCluster {
         loop {
             let now = self.tick();
             let Process {
-                node,
+                replica,
                 journal,
                 snapshots,
             } = self.processes.get_mut(&id).unwrap();
-            let mut output = node.output();
+            let mut output = replica.output();
             journal.flush().unwrap();
 
             let mut inputs = Vec::new();
@@ -173,12 +173,14 @@ impl ManualCluster {
                 for write in batch.writes() {
                     disk.apply(write);
                 }
-                inputs.push(NodeInput::Core(batch.write(|_| Ok::<(), ()>(())).unwrap()));
+                inputs.push(ReplicaInput::Core(
+                    batch.write(|_| Ok::<(), ()>(())).unwrap(),
+                ));
             }
             for job in output.jobs {
                 match snapshots.run(job).unwrap() {
                     Done::Message(to, message) => output.messages.push((to, message)),
-                    Done::Input(input) => inputs.push(NodeInput::Snapshot(input)),
+                    Done::Input(input) => inputs.push(ReplicaInput::Snapshot(input)),
                     Done::Nothing => {}
                 }
             }
@@ -190,14 +192,14 @@ impl ManualCluster {
                 return;
             }
             for input in inputs {
-                node.step(now, input);
+                replica.step(now, input);
             }
         }
     }
 
     /// Lets the election timer of one server expire.
     pub fn election_timeout(&mut self, id: u64) {
-        let term = |cluster: &ManualCluster| cluster.processes[&id].node.raft().term();
+        let term = |cluster: &ManualCluster| cluster.processes[&id].replica.raft().term();
         let before = term(self);
         while term(self) == before {
             self.fire_next_timer(id);
@@ -213,26 +215,32 @@ impl ManualCluster {
     }
 
     fn fire_next_timer(&mut self, id: u64) {
-        let due = self.processes[&id].node.driver().next_due().unwrap();
+        let due = self.processes[&id].replica.driver().next_due().unwrap();
         self.now.fetch_max(due.0, Ordering::Relaxed);
         let now = self.tick();
-        self.processes.get_mut(&id).unwrap().node.wake(now);
+        self.processes.get_mut(&id).unwrap().replica.wake(now);
         self.carry_out(id);
     }
 
-    pub fn event(&mut self, id: u64, event: NodeInput) {
+    pub fn event(&mut self, id: u64, event: ReplicaInput) {
         let now = self.tick();
-        self.processes.get_mut(&id).unwrap().node.step(now, event);
+        self.processes
+            .get_mut(&id)
+            .unwrap()
+            .replica
+            .step(now, event);
         self.carry_out(id);
     }
 
     /// Kills the server after its disk has written the effects of an event, but before the server gets the
     /// confirmation.
-    pub fn crash_in_write(&mut self, id: u64, event: NodeInput) {
+    pub fn crash_in_write(&mut self, id: u64, event: ReplicaInput) {
         let now = self.tick();
-        let Process { node, journal, .. } = self.processes.get_mut(&id).unwrap();
-        node.step(now, event);
-        let batch = node.output().batch.unwrap();
+        let Process {
+            replica, journal, ..
+        } = self.processes.get_mut(&id).unwrap();
+        replica.step(now, event);
+        let batch = replica.output().batch.unwrap();
         journal.flush().unwrap();
         let disk = self.disks.get_mut(&id).unwrap();
         batch.writes().iter().for_each(|write| disk.apply(write));
@@ -240,15 +248,15 @@ impl ManualCluster {
     }
 
     /// Passes an event to a server, whose core must panic. Its process ends without closing the journal.
-    pub fn panic_on(&mut self, id: u64, event: NodeInput) {
+    pub fn panic_on(&mut self, id: u64, event: ReplicaInput) {
         let now = self.tick();
         let mut process = self.processes.remove(&id).unwrap();
-        let result = catch_unwind(AssertUnwindSafe(|| process.node.step(now, event)));
+        let result = catch_unwind(AssertUnwindSafe(|| process.replica.step(now, event)));
         assert!(result.is_err(), "the core does not panic");
     }
 
     pub fn request(&mut self, id: u64, request: Request) {
-        self.event(id, NodeInput::Request(RequestId(0), request));
+        self.event(id, ReplicaInput::Request(RequestId(0), request));
     }
 
     /// Delivers all messages from `from` to `to`, but not the replies.
@@ -278,28 +286,28 @@ impl ManualCluster {
     }
 
     pub fn commit(&self, id: u64) -> u64 {
-        self.processes[&id].node.raft().commit().0
+        self.processes[&id].replica.raft().commit().0
     }
 
     pub fn is_leader(&self, id: u64) -> bool {
-        self.processes[&id].node.raft().is_leader()
+        self.processes[&id].replica.raft().is_leader()
     }
 
     /// Writes a snapshot file, and returns the input that reports it.
-    pub fn snapshot(&mut self, id: u64) -> NodeInput {
+    pub fn snapshot(&mut self, id: u64) -> ReplicaInput {
         let Process {
-            node, snapshots, ..
+            replica, snapshots, ..
         } = self.processes.get_mut(&id).unwrap();
-        let Ok(Done::Input(input)) = snapshots.run(Job::Take(node.store().clone())) else {
+        let Ok(Done::Input(input)) = snapshots.run(Job::Take(replica.store().clone())) else {
             panic!("no snapshot")
         };
-        NodeInput::Snapshot(input)
+        ReplicaInput::Snapshot(input)
     }
 }
 
-pub fn receive(from: u64, message: Message) -> NodeInput {
-    NodeInput::Core(Input::Receive {
-        from: NodeId(from),
+pub fn receive(from: u64, message: Message) -> ReplicaInput {
+    ReplicaInput::Core(Input::Receive {
+        from: ServerId(from),
         message,
     })
 }

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use raftlab_core::{Config, Durable, Input, NodeId, Rule, Time, Timer, Voters};
+use raftlab_core::{Config, Durable, Input, Rule, ServerId, Time, Timer, Voters};
 use raftlab_judge::journals::{self, Options, Recorder, Report, judge};
-use raftlab_node::journal::{Reader, Record, named};
+use raftlab_replica::journal::{Reader, Record, named};
 use raftlab_testing::wording;
 
 use super::manual_cluster::ManualCluster;
@@ -14,7 +14,7 @@ use super::world::{
     DIVERGED, REFUSED, VACUOUS, VERIFIED, VIOLATED, findings, grade, put, scratch, validate,
 };
 
-type Journals = BTreeMap<NodeId, Vec<Vec<Record>>>;
+type Journals = BTreeMap<ServerId, Vec<Vec<Record>>>;
 
 fn replay(records: Journals, options: &Options) -> Report {
     judge(&journals::Journals::Records(records), options)
@@ -179,11 +179,11 @@ fn an_incomplete_journal_in_memory_is_refused() {
     let mut cluster = run("memory-cut", None);
     cluster.stop();
     let mut journals = read(&cluster.dir);
-    journals.get_mut(&NodeId(1)).unwrap()[1].remove(0);
+    journals.get_mut(&ServerId(1)).unwrap()[1].remove(0);
     let report = replay(journals.clone(), &Options::default());
     assert_eq!(grade(&report), REFUSED);
     wording(findings(&report));
-    journals.remove(&NodeId(1));
+    journals.remove(&ServerId(1));
     assert_eq!(grade(&replay(journals, &Options::default())), REFUSED);
     assert_eq!(
         grade(&replay(Journals::new(), &Options::default())),
@@ -195,8 +195,8 @@ fn an_incomplete_journal_in_memory_is_refused() {
 #[test]
 fn a_recorder_keeps_the_input_on_which_the_core_panicked() {
     let recorder = Recorder::default();
-    let mut observer = recorder.start(NodeId(1), &Arc::default());
-    let config = Config::new(NodeId(1), Voters::new([NodeId(1)])).unwrap();
+    let mut observer = recorder.start(ServerId(1), &Arc::default());
+    let config = Config::new(ServerId(1), Voters::new([ServerId(1)])).unwrap();
     let (mut raft, effects) = {
         observer.before_recovery(&config, raftlab_core::DiskIo::Parallel, &Durable::default());
         raftlab_core::Raft::recover(config, Durable::default())
@@ -215,7 +215,7 @@ fn a_recorder_keeps_the_input_on_which_the_core_panicked() {
     let journals::Journals::Records(kept) = recorder.take() else {
         panic!("the records are in memory")
     };
-    let kept = &kept[&NodeId(1)][0];
+    let kept = &kept[&ServerId(1)][0];
     let kinds = kept.iter().map(|record| match record {
         Record::CoreStart(start) => start.outcome.is_none().into(),
         Record::Step(_, outcome) => 10 + u8::from(outcome.is_none()),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use raftlab_core::DiskIo;
-use raftlab_core::NodeId;
+use raftlab_core::ServerId;
 use raftlab_judge::journals::When;
 use raftlab_testing::{Share, long_test};
 
@@ -27,12 +27,12 @@ fn correct_servers_pass_and_every_property_is_checked(share: Share) {
 
         // The random faults do not always hit the leader.
         let successor =
-            raftlab_core::NodeId(if world.leader().is_some_and(|leader| leader.0 == 4) {
+            raftlab_core::ServerId(if world.leader().is_some_and(|leader| leader.0 == 4) {
                 3
             } else {
                 4
             });
-        world.send(raftlab_node::node::Request::Transfer(successor));
+        world.send(raftlab_replica::replica::Request::Transfer(successor));
         world.run(500);
         world.stop();
 
@@ -92,7 +92,7 @@ fn a_disk_may_contain_an_unconfirmed_write() {
     cluster.crash_in_write(1, receive(2, message));
     assert_eq!(
         cluster.disks[&1].voted_for,
-        Some(NodeId(2)),
+        Some(ServerId(2)),
         "the vote is on disk, but the server never got the confirmation"
     );
 

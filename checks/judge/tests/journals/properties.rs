@@ -1,15 +1,15 @@
 //! Properties, and the moments at which they are checked.
 
 use raftlab_core::{
-    Command, Config, DiskIo, Durable, Entry, Index, Input, LogId, NodeId, Payload, Raft, Snapshot,
-    Term, Time, Timer, Voters, Write,
+    Command, Config, DiskIo, Durable, Entry, Index, Input, LogId, Payload, Raft, ServerId,
+    Snapshot, Term, Time, Timer, Voters, Write,
 };
 use raftlab_judge::journals::applied_log::AppliedLog;
 use raftlab_judge::journals::properties::{CheckedProperty, MOMENTS, PropertyChecks, When};
 use raftlab_judge::journals::server::ReplayedServer;
 use raftlab_model::{AppliedHistory, Check, Property};
-use raftlab_node::journal::{CoreConfig, CoreStart, StepDigest};
-use raftlab_node::kv::Store;
+use raftlab_replica::journal::{CoreConfig, CoreStart, StepDigest};
+use raftlab_replica::kv::Store;
 use raftlab_testing::wording;
 
 #[test]
@@ -24,7 +24,7 @@ fn every_listed_moment_is_that_of_a_property() {
 
 /// Returns n1, the only server of its cluster.
 fn single_server() -> ReplayedServer {
-    let config = Config::new(NodeId(1), Voters::new([NodeId(1)])).unwrap();
+    let config = Config::new(ServerId(1), Voters::new([ServerId(1)])).unwrap();
     let (raft, effects) = Raft::recover(config.clone(), Durable::default());
     let outcome = Some(StepDigest::of(&raft, &effects, &mut Vec::new()));
     let start = CoreStart {

@@ -1,6 +1,6 @@
 //! Messages that servers sent.
 
-use raftlab_core::{Body, Command, Entry, Index, LogId, Message, NodeId, Payload, Term};
+use raftlab_core::{Body, Command, Entry, Index, LogId, Message, Payload, ServerId, Term};
 use raftlab_judge::journals::sent_messages::SentMessages;
 
 fn entry(index: u64, value: &str) -> Entry {
@@ -13,7 +13,7 @@ fn entry(index: u64, value: &str) -> Entry {
 
 #[test]
 fn a_sent_append_entries_neither_loses_nor_gains_entries() {
-    let [n1, n2] = [1, 2].map(NodeId);
+    let [n1, n2] = [1, 2].map(ServerId);
     let append = |entries: &[Entry], commit| {
         let body = Body::AppendEntries {
             prev: LogId::ZERO,

@@ -3,11 +3,11 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use raftlab_core::{Body, Durable, Input, Lease, Message, NodeId, Part, ReadMode, Span, Term};
+use raftlab_core::{Body, Durable, Input, Lease, Message, Part, ReadMode, ServerId, Span, Term};
 use raftlab_judge::journals::{Options, Report};
-use raftlab_node::journal::{CoreConfig, StepDigest};
-use raftlab_node::node::NodeInput;
-use raftlab_node::snapshots::SnapshotInput;
+use raftlab_replica::journal::{CoreConfig, StepDigest};
+use raftlab_replica::replica::ReplicaInput;
+use raftlab_replica::snapshots::SnapshotInput;
 
 use super::forge::Forged;
 use super::manual_cluster::{ManualCluster, receive, single_server, three_servers};
@@ -31,7 +31,7 @@ fn killed(dir: &Path) -> Report {
     validate(
         dir,
         &Options {
-            killed: [(NodeId(1), 1)].into(),
+            killed: [(ServerId(1), 1)].into(),
             ..Options::default()
         },
     )
@@ -520,9 +520,9 @@ fn the_error_names_what_is_missing() {
         "n1-1.journal is missing: another server received messages from it",
     );
 
-    cluster.killed.insert((NodeId(2), 5));
+    cluster.killed.insert((ServerId(2), 5));
     assert_finding(&cluster.validate(None), REFUSED, "n2-5.journal is missing");
-    cluster.killed.remove(&(NodeId(2), 5));
+    cluster.killed.remove(&(ServerId(2), 5));
 
     fs::write(dir.join("n03-1.journal"), "").unwrap();
     assert_finding(
@@ -591,7 +591,7 @@ fn a_snapshot_that_differs_from_the_state_machine_is_found() {
     let dir = scratch("snapshot");
     let mut cluster = three_servers(&dir);
     let mut snapshot = cluster.snapshot(1);
-    let NodeInput::Snapshot(SnapshotInput::Finished(
+    let ReplicaInput::Snapshot(SnapshotInput::Finished(
         raftlab_core::Input::Compact { reference, .. },
         _,
     )) = &mut snapshot

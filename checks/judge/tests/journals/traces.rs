@@ -9,7 +9,7 @@ use raftlab_checker::execution::{self, Execution};
 use raftlab_checker::gallery;
 use raftlab_checker::trace::Trace;
 use raftlab_core::{
-    Batch, Command, DiskIo, Durable, Input, NodeId, ReadId, Rule, Snapshot, Time, Timer,
+    Batch, Command, DiskIo, Durable, Input, ReadId, Rule, ServerId, Snapshot, Time, Timer,
 };
 use raftlab_judge::journals::{IncarnationId, Options, When, when};
 use raftlab_model::{Bounds, Disk, Event, Fault, Group, Received, Server, Tick, Weakening};
@@ -24,7 +24,7 @@ struct RecordedReplay {
     rule: Rule,
     clock: Arc<AtomicU64>,
     killed: BTreeSet<IncarnationId>,
-    running: BTreeMap<NodeId, Process>,
+    running: BTreeMap<ServerId, Process>,
 }
 
 /// A recorded server, with a host like that of the model.
@@ -36,7 +36,7 @@ struct Process {
 }
 
 impl RecordedReplay {
-    fn start(&mut self, id: NodeId, disk: Durable) {
+    fn start(&mut self, id: ServerId, disk: Durable) {
         let clock = Arc::clone(&self.clock);
         let config = self.bounds.config(id, Some(self.rule));
         let server = RecordedDriver::start(&self.dir, config, disk, DiskIo::Parallel, move || {
@@ -52,7 +52,7 @@ impl RecordedReplay {
     }
 
     /// Makes an event of the model happen to the recorded server.
-    fn replay_event(&mut self, id: NodeId, event: &Event, before: &Server, after: &Server) {
+    fn replay_event(&mut self, id: ServerId, event: &Event, before: &Server, after: &Server) {
         self.clock.fetch_add(1, Ordering::Relaxed);
         if let Event::Fault(Fault::Crash { .. }) = event {
             let crashed = self.running.remove(&id).unwrap();
@@ -117,7 +117,7 @@ impl Process {
     }
 }
 
-fn input(id: NodeId, event: &Event, before: &Server, after: &Server) -> Input {
+fn input(id: ServerId, event: &Event, before: &Server, after: &Server) -> Input {
     let letter = char::from(b'a' + u8::try_from(id.0 - 1).unwrap());
     match event {
         Event::Deliver { from, message } => Input::Receive {

@@ -1,4 +1,4 @@
-//! Real nodes with unreliable disks and an unreliable network, in virtual time. All of them record journals.
+//! Real replicas with unreliable disks and an unreliable network, in virtual time. All of them record journals.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -6,16 +6,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use raftlab_core::{
-    Batch, Change, Compaction, Config, DiskIo, Features, Input, Limits, Message, NodeId, Rule,
+    Batch, Change, Compaction, Config, DiskIo, Features, Input, Limits, Message, Rule, ServerId,
     Span, Time, Timing, Voters,
 };
 use raftlab_judge::journals::{FindingKind, IncarnationId, Journals, Options, Report, judge};
-use raftlab_node::disk::MemoryDisk;
-use raftlab_node::journal::Journal;
-use raftlab_node::kv::{Command, Operation};
-use raftlab_node::node::{Node, NodeInput, Reply, Request, RequestId, Settings};
-use raftlab_node::snapshots::{self, Done, Snapshots};
-use raftlab_node::wal::{Identity, Wal};
+use raftlab_replica::disk::MemoryDisk;
+use raftlab_replica::journal::Journal;
+use raftlab_replica::kv::{Command, Operation};
+use raftlab_replica::replica::{Replica, ReplicaInput, Reply, Request, RequestId, Settings};
+use raftlab_replica::snapshots::{self, Done, Snapshots};
+use raftlab_replica::wal::{Identity, Wal};
 use raftlab_units::Verdict;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
@@ -82,7 +82,7 @@ pub fn put(key: &str, value: u64) -> Request {
 }
 
 struct Process {
-    node: Node,
+    replica: Replica,
     wal: Wal<MemoryDisk>,
     writing: Option<(Time, Batch)>,
     journal: Journal,
@@ -101,9 +101,9 @@ pub struct World {
     now: Time,
     true_time: Arc<AtomicU64>,
     rng: ChaCha8Rng,
-    disks: BTreeMap<NodeId, MemoryDisk>,
-    processes: BTreeMap<NodeId, Process>,
-    network: Vec<(Time, NodeId, NodeId, Message)>,
+    disks: BTreeMap<ServerId, MemoryDisk>,
+    processes: BTreeMap<ServerId, Process>,
+    network: Vec<(Time, ServerId, ServerId, Message)>,
     replies: BTreeMap<RequestId, Reply>,
     request_id: u64,
 }
@@ -121,7 +121,7 @@ impl World {
             true_time: Arc::default(),
             rng: ChaCha8Rng::seed_from_u64(seed),
             disks: (1..=4)
-                .map(|id| (NodeId(id), MemoryDisk::default()))
+                .map(|id| (ServerId(id), MemoryDisk::default()))
                 .collect(),
             processes: BTreeMap::new(),
             network: Vec::new(),
@@ -142,7 +142,7 @@ impl World {
     }
 
     pub fn start(&mut self, id: u64) {
-        let id = NodeId(id);
+        let id = ServerId(id);
         let seed = self.rng.next_u64();
         let identity = Identity {
             cluster: 7,
@@ -161,10 +161,10 @@ impl World {
             ..Features::default()
         };
         let entries = if self.snapshot_entries > 1000 { 64 } else { 8 };
-        let config = if id == NodeId(4) {
+        let config = if id == ServerId(4) {
             Config::joining(id)
         } else {
-            Config::new(id, Voters::new([1, 2, 3].map(NodeId))).unwrap()
+            Config::new(id, Voters::new([1, 2, 3].map(ServerId))).unwrap()
         };
         let config = config
             .with(features)
@@ -192,10 +192,10 @@ impl World {
             Journal::create_with_clock(&self.dir, identity, true_time).unwrap();
         let observer = Some(Box::new(recorder) as _);
         let store = snapshots::load(&self.disks[&id], opened.durable.snapshot.as_deref()).unwrap();
-        let node = Node::recover(config, opened.durable, store, settings, self.now, observer);
+        let replica = Replica::recover(config, opened.durable, store, settings, self.now, observer);
 
         let process = Process {
-            node,
+            replica,
             wal: opened.wal,
             writing: None,
             journal,
@@ -207,7 +207,7 @@ impl World {
 
     /// Crashes a server. Its disk loses any part of what was not synced.
     pub fn crash(&mut self, id: u64) {
-        let id = NodeId(id);
+        let id = ServerId(id);
         let mut bits = self.rng.next_u64();
         let Some(Process {
             mut wal,
@@ -240,20 +240,20 @@ impl World {
         }
     }
 
-    fn carry_out(&mut self, id: NodeId) {
+    fn carry_out(&mut self, id: ServerId) {
         let write_time = if self.is_healthy {
             MS
         } else {
             1 + self.below(30 * MS)
         };
         let Process {
-            node,
+            replica,
             journal,
             snapshots,
             writing,
             ..
         } = self.processes.get_mut(&id).unwrap();
-        let mut output = node.output();
+        let mut output = replica.output();
         journal.flush().unwrap();
         if let Some(batch) = output.batch {
             *writing = Some((self.now.after(Span(write_time)), batch));
@@ -263,7 +263,7 @@ impl World {
         for job in output.jobs {
             match snapshots.run(job).unwrap() {
                 Done::Message(to, message) => output.messages.push((to, message)),
-                Done::Input(input) => inputs.push(NodeInput::Snapshot(input)),
+                Done::Input(input) => inputs.push(ReplicaInput::Snapshot(input)),
                 Done::Nothing => {}
             }
         }
@@ -278,7 +278,7 @@ impl World {
     }
 
     /// Puts a message on the network. An unhealthy network delays it, and sometimes loses or duplicates it.
-    fn transmit(&mut self, from: NodeId, to: NodeId, message: Message) {
+    fn transmit(&mut self, from: ServerId, to: ServerId, message: Message) {
         if self.is_healthy {
             let arrival = self.now.after(Span(500));
             self.network.push((arrival, from, to, message));
@@ -297,12 +297,12 @@ impl World {
         }
     }
 
-    fn step(&mut self, id: NodeId, event: NodeInput) {
+    fn step(&mut self, id: ServerId, event: ReplicaInput) {
         let now = self.now;
         let Some(process) = self.processes.get_mut(&id) else {
             return;
         };
-        process.node.step(now, event);
+        process.replica.step(now, event);
         self.carry_out(id);
     }
 
@@ -316,13 +316,13 @@ impl World {
             .iter()
             .filter_map(|(id, p)| Some((p.writing.as_ref()?.0, *id)))
             .min();
-        let is_free = |process: &Process| process.node.driver().accepts_input();
+        let is_free = |process: &Process| process.replica.driver().accepts_input();
         let free = self
             .processes
             .iter()
             .filter(|(_, process)| is_free(process));
         let timer = free
-            .filter_map(|(id, process)| Some((process.node.next_due()?, *id)))
+            .filter_map(|(id, process)| Some((process.replica.next_due()?, *id)))
             .min();
 
         let due = [
@@ -338,11 +338,14 @@ impl World {
         match (message, disk, timer) {
             (_, Some((done, id)), _) if done == at => {
                 let Process {
-                    node, wal, writing, ..
+                    replica,
+                    wal,
+                    writing,
+                    ..
                 } = self.processes.get_mut(&id).unwrap();
                 let (_, batch) = writing.take().unwrap();
                 let written = batch.write(|writes| wal.write(writes)).unwrap();
-                node.step(self.now, NodeInput::Core(written));
+                replica.step(self.now, ReplicaInput::Core(written));
                 self.carry_out(id);
             }
             (Some(next), ..) if message_at == Some(at) => {
@@ -355,11 +358,11 @@ impl World {
                     self.network
                         .push((self.now.after(Span(MS)), from, to, message));
                 } else {
-                    self.step(to, NodeInput::Core(Input::Receive { from, message }));
+                    self.step(to, ReplicaInput::Core(Input::Receive { from, message }));
                 }
             }
             (_, _, Some((_, id))) => {
-                self.processes.get_mut(&id).unwrap().node.wake(self.now);
+                self.processes.get_mut(&id).unwrap().replica.wake(self.now);
                 self.carry_out(id);
             }
             _ => {}
@@ -372,9 +375,9 @@ impl World {
         while self.next(until) {}
     }
 
-    pub fn leader(&self) -> Option<NodeId> {
+    pub fn leader(&self) -> Option<ServerId> {
         let leaders = self.processes.iter().filter_map(|(id, process)| {
-            let raft = process.node.raft();
+            let raft = process.replica.raft();
             raft.is_leader().then(|| (raft.term(), *id))
         });
         leaders.max().map(|(_, id)| id)
@@ -385,10 +388,10 @@ impl World {
         self.request_id += 1;
         let request_id = RequestId(self.request_id);
         let leader = self.leader()?;
-        if !self.processes[&leader].node.driver().accepts_input() {
+        if !self.processes[&leader].replica.driver().accepts_input() {
             return None;
         }
-        self.step(leader, NodeInput::Request(request_id, request));
+        self.step(leader, ReplicaInput::Request(request_id, request));
         for _ in 0..20 {
             self.run(10);
             if let Some(reply) = self.replies.remove(&request_id) {
@@ -403,7 +406,7 @@ impl World {
         self.request_id += 1;
         let request_id = RequestId(self.request_id);
         if let Some(leader) = self.leader() {
-            self.step(leader, NodeInput::Request(request_id, request));
+            self.step(leader, ReplicaInput::Request(request_id, request));
         }
     }
 
@@ -440,13 +443,13 @@ pub fn run_with_faults(dir: &Path, seed: u64, disk_io: DiskIo) -> World {
     }
 
     world.is_healthy = true;
-    world.request_until_done(&Request::Change(Change::AddLearner(NodeId(4))));
+    world.request_until_done(&Request::Change(Change::AddLearner(ServerId(4))));
     world.run(500);
-    world.request_until_done(&Request::Change(Change::Promote(NodeId(4))));
+    world.request_until_done(&Request::Change(Change::Promote(ServerId(4))));
     world.crash(2);
     world.request_until_done(&put("count", 61));
     world.start(2);
-    world.request_until_done(&Request::Change(Change::Remove(NodeId(1))));
+    world.request_until_done(&Request::Change(Change::Remove(ServerId(1))));
     world.run(500);
     world.request_until_done(&put("count", 62));
     world.run(500);

@@ -6,9 +6,9 @@ use std::path::Path;
 use clap::Args;
 use raftlab_cli::console::{Console, fit};
 use raftlab_cli::{Common, WriteOut};
-use raftlab_core::NodeId;
+use raftlab_core::ServerId;
 use raftlab_live::control::{Connection, Reply, RunStatus, STATUS, ServerStatus};
-use raftlab_node::chaos::FaultCount;
+use raftlab_replica::chaos::FaultCount;
 use raftlab_runner::Setup;
 use raftlab_runner::cluster::Cluster;
 use raftlab_scenario::plan::Plan;
@@ -171,7 +171,7 @@ pub fn text(reply: &Reply) -> String {
 
 /// Describes what a command has done, such as "killed n2 (the leader)". If the user wrote `leader` in the command,
 /// `leader` is the server that the word stood for.
-fn describe(command: &Command, leader: Option<NodeId>) -> String {
+fn describe(command: &Command, leader: Option<ServerId>) -> String {
     let role = if leader.is_some() {
         " (the leader)"
     } else {

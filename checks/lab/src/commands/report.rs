@@ -6,7 +6,7 @@ use clap::Args;
 use raftlab_cli::console::{Console, fit, wrap_words};
 use raftlab_judge::journals::{self, IncarnationId, Journals, Options};
 use raftlab_live::directory::{self, PAGE};
-use raftlab_node::journal;
+use raftlab_replica::journal;
 use raftlab_units::Failure;
 
 use super::start::{is_good, print_verdict};

@@ -11,7 +11,7 @@ use raftlab_cli::console::{
 use raftlab_cli::rundir::{self, RunDir};
 use raftlab_cli::{Common, WriteOut};
 use raftlab_live::directory::{self, PAGE};
-use raftlab_live::processes::{Launcher, Live, etcd::Etcd, hashicorp::Hashicorp, node::Node};
+use raftlab_live::processes::{Launcher, Live, etcd::Etcd, hashicorp::Hashicorp, udp::Udp};
 use raftlab_live::supervise;
 use raftlab_runner::cluster::Cluster;
 use raftlab_runner::record::Entry;
@@ -74,7 +74,7 @@ impl BackendKind {
     pub fn launcher(self) -> Option<&'static dyn Launcher> {
         match self {
             BackendKind::Sim => None,
-            BackendKind::Udp => Some(&Live::<Node>(PhantomData)),
+            BackendKind::Udp => Some(&Live::<Udp>(PhantomData)),
             BackendKind::Etcd => Some(&Live::<Etcd>(PhantomData)),
             BackendKind::Hashicorp => Some(&Live::<Hashicorp>(PhantomData)),
         }

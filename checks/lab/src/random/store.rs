@@ -10,8 +10,8 @@ use std::fmt::Debug;
 use std::panic::catch_unwind;
 
 use raftlab_core::{Entry, Index, LogId, Payload, Term};
-use raftlab_node::kv::{Applied, Store};
-use raftlab_node::peers::Peers;
+use raftlab_replica::kv::{Applied, Store};
+use raftlab_replica::peers::Peers;
 
 use self::load::{EntryContents, Load, SERVERS};
 use self::model::Model;

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use raftlab_core::NodeId;
+use raftlab_core::ServerId;
 use raftlab_observe::Second;
 use raftlab_units::{Failure, exit};
 use raftlab_workload::operation::Outcome;
@@ -116,7 +116,7 @@ async fn reply_to(
 async fn resolve_targets(
     cluster: &Arc<Cluster>,
     command: &mut Command,
-) -> Result<Option<NodeId>, Failure> {
+) -> Result<Option<ServerId>, Failure> {
     let mut leader = None;
     for target in targets(command) {
         let server = resolve(cluster, *target, LEADS_WITHIN).await?;

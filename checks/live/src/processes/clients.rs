@@ -6,8 +6,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use raftlab_client::client::{FailureObserver, Options, Reason, RequestError};
 use raftlab_client::load::{self, Limits, Running, Target};
-use raftlab_core::NodeId;
-use raftlab_node::api::Code;
+use raftlab_core::ServerId;
+use raftlab_replica::api::Code;
 use raftlab_units::Failure;
 
 use super::Processes;
@@ -66,7 +66,7 @@ pub fn options(in_session: bool, seed: u64) -> Options {
 /// change anything, which matters for how long it waits for each server.
 pub fn client<S: System>(
     processes: &Processes<S>,
-    to: Option<NodeId>,
+    to: Option<ServerId>,
     in_session: bool,
     is_write: bool,
 ) -> Result<S::Client, Failure> {

@@ -5,8 +5,8 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use fs_err as fs;
-use raftlab_node::disk::{Directory, LOCK, PROFILE};
-use raftlab_node::wal::Damage;
+use raftlab_replica::disk::{Directory, LOCK, PROFILE};
+use raftlab_replica::wal::Damage;
 use raftlab_units::Failure;
 
 use raftlab_scenario::DataFault;

@@ -16,13 +16,13 @@ use std::time::Duration;
 use fs_err as fs;
 use parking_lot::Mutex;
 use raftlab_client::client::{HttpRequest, Options, RequestError, ServerHandle};
-use raftlab_core::{Membership, NodeId, Voters};
+use raftlab_core::{Membership, ServerId, Voters};
 use raftlab_judge::history::Outcome;
-use raftlab_node::api::{Member, Members, PeerStatus, Standing, StatusDocument};
-use raftlab_node::event::{Event, EventKind};
-use raftlab_node::peers::server_name;
-use raftlab_node::role::Role;
 use raftlab_observe::metrics::{self, Labels};
+use raftlab_replica::api::{Member, Members, PeerStatus, Standing, StatusDocument};
+use raftlab_replica::event::{Event, EventKind};
+use raftlab_replica::peers::server_name;
+use raftlab_replica::role::Role;
 use raftlab_units::Failure;
 use raftlab_units::micros;
 use rustix::process::Signal;
@@ -59,16 +59,16 @@ pub struct Etcd {
     /// Output of `--help`.
     help: String,
     /// Names of the members, by their ids in hexadecimal.
-    names: Mutex<BTreeMap<String, NodeId>>,
+    names: Mutex<BTreeMap<String, ServerId>>,
     /// Members according to the last server that listed them.
     members: Mutex<Members>,
     /// Members that each server has listed.
-    listed: Mutex<BTreeMap<NodeId, Membership>>,
-    syncs: Mutex<BTreeMap<NodeId, Syncs>>,
+    listed: Mutex<BTreeMap<ServerId, Membership>>,
+    syncs: Mutex<BTreeMap<ServerId, Syncs>>,
     /// Servers that were not added, because another change was in progress.
-    refused: Mutex<BTreeSet<NodeId>>,
+    refused: Mutex<BTreeSet<ServerId>>,
     /// Server that stops after all others at the end of the run.
-    stops_last: OnceLock<NodeId>,
+    stops_last: OnceLock<ServerId>,
 }
 
 /// Latencies of a server's latest fsyncs.
@@ -198,7 +198,7 @@ impl System for Etcd {
 
     fn arguments(
         processes: &Processes<Etcd>,
-        name: NodeId,
+        name: ServerId,
         server: &ManagedServer,
     ) -> Result<Vec<String>, Failure> {
         let servers = processes.servers().clone();
@@ -270,7 +270,7 @@ impl System for Etcd {
 
     async fn status(
         processes: &Processes<Etcd>,
-        name: NodeId,
+        name: ServerId,
         connection: &mut ServerHandle,
     ) -> Option<StatusDocument> {
         let variables = connection
@@ -336,7 +336,7 @@ impl System for Etcd {
         as_peer.request(&HttpRequest::get("/version")).await.is_ok()
     }
 
-    async fn follow(processes: Processes<Etcd>, name: NodeId) {
+    async fn follow(processes: Processes<Etcd>, name: ServerId) {
         let mut reader = LogReader::new(name);
         follow::read_log(&processes, name, |line| reader.read(line, &processes)).await;
     }
@@ -375,7 +375,11 @@ impl System for Etcd {
         )
     }
 
-    async fn read(processes: &Processes<Etcd>, name: NodeId, key: &str) -> Option<Option<String>> {
+    async fn read(
+        processes: &Processes<Etcd>,
+        name: ServerId,
+        key: &str,
+    ) -> Option<Option<String>> {
         let server = processes.server(name).ok()?;
         let in_session = false;
         let mut client = Etcd::client(&[server.http], options(in_session, DEFAULT_SEED)).ok()?;
@@ -414,7 +418,7 @@ impl System for Etcd {
         }
     }
 
-    async fn release(processes: &Processes<Etcd>, server: NodeId) {
+    async fn release(processes: &Processes<Etcd>, server: ServerId) {
         nemesis::release_all(processes, server).await;
 
         let is_ending = *processes.stops_monitoring.borrow();
@@ -437,7 +441,7 @@ impl System for Etcd {
         }
     }
 
-    fn count_faults(processes: &Processes<Etcd>, server: NodeId, page: Option<&str>) {
+    fn count_faults(processes: &Processes<Etcd>, server: ServerId, page: Option<&str>) {
         nemesis::count_faults(processes, server);
         if let Some(page) = page {
             let mut syncs = processes.system.syncs.lock();
@@ -449,7 +453,7 @@ impl System for Etcd {
 impl Etcd {
     /// Returns the last member list that any server has given, if that list has `name` as a learner. A learner never
     /// answers a request for the members, so this list stands in for its answer.
-    fn members_known_to_learner(&self, name: NodeId) -> Option<Members> {
+    fn members_known_to_learner(&self, name: ServerId) -> Option<Members> {
         let known = self.members.lock().clone();
         let name = name.to_string();
         let member = known.members.iter().find(|member| member.server == name)?;
@@ -514,7 +518,7 @@ impl Bucket {
 
 impl EtcdMember {
     /// Returns the server that this member is. It is found by its address, because etcd knows no name for a new member.
-    fn name(&self, processes: &Processes<Etcd>) -> Option<NodeId> {
+    fn name(&self, processes: &Processes<Etcd>) -> Option<ServerId> {
         processes.find_by_peer(|peer| self.peer_urls.contains(&url(peer)))
     }
 }
@@ -536,9 +540,9 @@ fn output_of(program: &str, argument: &str) -> Result<String, Failure> {
 /// Returns what a leader knows about its followers. `names` has the servers by their member ids.
 fn peers_of(
     processes: &Processes<Etcd>,
-    leader: NodeId,
+    leader: ServerId,
     raft: &RaftStatus,
-    names: &BTreeMap<String, NodeId>,
+    names: &BTreeMap<String, ServerId>,
 ) -> Vec<PeerStatus> {
     let last = raft.last_index();
     let mut peers = Vec::new();
@@ -595,7 +599,7 @@ fn members_of(processes: &Processes<Etcd>, members: &[EtcdMember]) -> Members {
 /// Records the members that a server knows, if they have changed.
 fn report_members(
     processes: &Processes<Etcd>,
-    name: NodeId,
+    name: ServerId,
     term: u64,
     now: Moment,
     members: &Members,

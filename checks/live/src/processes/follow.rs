@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raftlab_client::client::ServerHandle;
-use raftlab_core::NodeId;
-use raftlab_node::event::Event;
+use raftlab_core::ServerId;
+use raftlab_replica::event::Event;
 
 use futures_util::future::join_all;
 use raftlab_observe::EventLine;
@@ -28,7 +28,7 @@ const READS_EVERY: Duration = Duration::from_millis(50);
 const SCRAPES_EVERY: Duration = Duration::from_secs(1);
 
 /// Starts to record a server's samples and events. This continues in the background until the run ends.
-pub fn follow<S: System>(processes: &Processes<S>, server: NodeId) {
+pub fn follow<S: System>(processes: &Processes<S>, server: ServerId) {
     tokio::spawn(until_the_end(
         processes.clone(),
         sample(processes.clone(), server),
@@ -42,7 +42,7 @@ pub fn follow<S: System>(processes: &Processes<S>, server: NodeId) {
 /// Reads the log of a server that reports no events itself, and records the event in each line that has one.
 pub async fn read_log<S: System>(
     processes: &Processes<S>,
-    name: NodeId,
+    name: ServerId,
     mut event_in: impl FnMut(&[u8]) -> Option<Event>,
 ) {
     let run = &processes.run;
@@ -75,7 +75,7 @@ pub async fn read_log<S: System>(
 /// Waits until a process ends. If the supervisor did not end it, records that as a crash. The process is not restarted.
 pub async fn report_end<S: System>(
     processes: Processes<S>,
-    name: NodeId,
+    name: ServerId,
     process: Arc<Incarnation>,
 ) {
     let Some(status) = process.ended().await else {
@@ -108,7 +108,7 @@ pub async fn report_end<S: System>(
 }
 
 /// Returns whether the run has removed a server, or another server no longer lists it as a member.
-async fn is_removed<S: System>(processes: &Processes<S>, name: NodeId) -> bool {
+async fn is_removed<S: System>(processes: &Processes<S>, name: ServerId) -> bool {
     let servers = processes.run.servers().into_iter();
     let statuses = join_all(servers.map(|server| processes.status(server, Duration::MAX))).await;
     if processes.run.server(name).is_err() {
@@ -131,7 +131,7 @@ async fn until_the_end<S: System>(processes: Processes<S>, work: impl Future<Out
     }
 }
 
-async fn sample<S: System>(processes: Processes<S>, server: NodeId) {
+async fn sample<S: System>(processes: Processes<S>, server: ServerId) {
     let is_scraped = processes.run.setup.samples == Samples::Scrapes;
     let every = if is_scraped {
         SCRAPES_EVERY
@@ -163,7 +163,7 @@ async fn sample<S: System>(processes: Processes<S>, server: NodeId) {
 /// Saves a server's metrics, and its log so far. If the server does not answer, the page is `up 0`, as in Prometheus.
 async fn scrape<S: System>(
     processes: &Processes<S>,
-    server: NodeId,
+    server: ServerId,
     connection: &mut ServerHandle,
 ) -> std::io::Result<u64> {
     let log = format!("{server}.log");
@@ -181,7 +181,7 @@ async fn scrape<S: System>(
 /// Records the status and the metrics of a server.
 pub async fn take_sample<S: System>(
     processes: &Processes<S>,
-    server: NodeId,
+    server: ServerId,
     connection: &mut ServerHandle,
 ) {
     let Ok(managed) = processes.server(server) else {

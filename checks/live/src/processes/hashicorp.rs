@@ -11,13 +11,13 @@ use std::process::Command;
 
 use fs_err as fs;
 use raftlab_client::client::{Client, Options};
-use raftlab_core::NodeId;
+use raftlab_core::ServerId;
 use raftlab_units::Failure;
 
 use self::log::LogReader;
 use super::etcd::{last_value, pairs};
 use super::system::System;
-use super::{ManagedServer, Processes, follow, nemesis, node, parent_death};
+use super::{ManagedServer, Processes, follow, nemesis, parent_death, udp};
 use crate::directory::{JOURNALS, disk_logs};
 use raftlab_runner::Journals;
 use raftlab_runner::backend::Answer;
@@ -85,7 +85,7 @@ impl System for Hashicorp {
 
     fn arguments(
         processes: &Processes<Hashicorp>,
-        name: NodeId,
+        name: ServerId,
         server: &ManagedServer,
     ) -> Result<Vec<String>, Failure> {
         let run = &processes.run;
@@ -129,7 +129,7 @@ impl System for Hashicorp {
         Ok(())
     }
 
-    async fn follow(processes: Processes<Hashicorp>, name: NodeId) {
+    async fn follow(processes: Processes<Hashicorp>, name: ServerId) {
         let mut reader = LogReader::new(name);
         follow::read_log(&processes, name, |line| reader.read(line)).await;
     }
@@ -144,14 +144,14 @@ impl System for Hashicorp {
 
     async fn read(
         processes: &Processes<Hashicorp>,
-        name: NodeId,
+        name: ServerId,
         key: &str,
     ) -> Option<Option<String>> {
-        node::read(processes, name, key).await
+        udp::read(processes, name, key).await
     }
 
     async fn change(processes: &Processes<Hashicorp>, proposal: Proposal) -> Answer {
-        node::change(processes, proposal).await
+        udp::change(processes, proposal).await
     }
 }
 

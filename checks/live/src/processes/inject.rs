@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
-use raftlab_core::NodeId;
-use raftlab_node::wal::Damage;
+use raftlab_core::ServerId;
+use raftlab_replica::wal::Damage;
 use raftlab_units::Failure;
 
-use super::node::Node;
 use super::system::System;
+use super::udp::Udp;
 use super::{Processes, disks};
 use raftlab_runner::backend::{Lifecycle, Request, Workload};
 use raftlab_scenario::{DataFault, Injection, Proposal};
@@ -28,7 +28,7 @@ pub async fn inject<S: System>(
         }
         Injection::MoveLog(name, to) => return move_log(processes, name, to.as_deref()),
         // The lab does not know the log format of other systems, so it flips a bit without parsing the file.
-        Injection::Data(name, DataFault::Rot(Damage::Bit)) if S::NAME != Node::NAME => {
+        Injection::Data(name, DataFault::Rot(Damage::Bit)) if S::NAME != Udp::NAME => {
             return flip_bit(processes, name).map(Some);
         }
         Injection::Data(name, fault) => {
@@ -61,7 +61,7 @@ pub async fn inject<S: System>(
 /// Moves the log of a stopped server to a healthy disk. Returns the new directory, unless the caller has chosen it.
 fn move_log<S: System>(
     processes: &Processes<S>,
-    name: NodeId,
+    name: ServerId,
     to: Option<&Path>,
 ) -> Result<Option<String>, Failure> {
     let server = processes.server(name)?;
@@ -73,7 +73,7 @@ fn move_log<S: System>(
 }
 
 /// Flips a bit in the log of another system's server, and describes the place.
-fn flip_bit<S: System>(processes: &Processes<S>, name: NodeId) -> Result<String, Failure> {
+fn flip_bit<S: System>(processes: &Processes<S>, name: ServerId) -> Result<String, Failure> {
     let files = S::files(&processes.server(name)?);
     if let Some(log) = files.first()
         && let Some(place) = disks::flip_bit(log)?

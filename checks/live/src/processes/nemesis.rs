@@ -8,10 +8,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use raftlab_core::NodeId;
-use raftlab_node::api::Consistency;
-use raftlab_node::chaos::{Delivery, Direction, DiskFault, Fault as Counter, FaultCounters, Links};
-use raftlab_node::wal::Damage;
+use raftlab_core::ServerId;
+use raftlab_replica::api::Consistency;
+use raftlab_replica::chaos::{
+    Delivery, Direction, DiskFault, Fault as Counter, FaultCounters, Links,
+};
+use raftlab_replica::wal::Damage;
 use raftlab_units::Failure;
 use raftlab_units::micros;
 use rustix::process::Signal;
@@ -27,7 +29,7 @@ const RETRANSMITS_AFTER: Duration = Duration::from_millis(200);
 
 /// The fault injectors of all servers, which work from outside the servers' processes.
 #[derive(Debug, Default)]
-pub struct Nemesis(Mutex<BTreeMap<NodeId, Arc<Injector>>>);
+pub struct Nemesis(Mutex<BTreeMap<ServerId, Arc<Injector>>>);
 
 /// Injects faults into one server.
 #[derive(Debug)]
@@ -36,13 +38,13 @@ struct Injector {
     links: Links,
     fired: FaultCounters,
     /// For each other server, the time at which it sent the last bytes that arrived here.
-    heard: Mutex<BTreeMap<NodeId, Instant>>,
+    heard: Mutex<BTreeMap<ServerId, Instant>>,
     disk: Mutex<DiskFault>,
     tracer: tokio::sync::Mutex<Option<Tracer>>,
 }
 
 impl Nemesis {
-    fn of(&self, server: NodeId) -> Arc<Injector> {
+    fn of(&self, server: ServerId) -> Arc<Injector> {
         let new = || {
             Arc::new(Injector {
                 links: Links::new(server.0),
@@ -63,17 +65,17 @@ impl Nemesis {
     }
 
     /// Forgets the fault of a server's disk, so that it is not injected again.
-    pub fn heal_disk(&self, server: NodeId) {
+    pub fn heal_disk(&self, server: ServerId) {
         *self.of(server).disk.lock() = DiskFault::default();
     }
 
     /// Returns whether the disk of a server is slow or stalled.
-    pub fn is_disk_slow(&self, server: NodeId) -> bool {
+    pub fn is_disk_slow(&self, server: ServerId) -> bool {
         *self.of(server).disk.lock() != DiskFault::default()
     }
 
     /// Returns the time since one server sent the last bytes that arrived at another one, in milliseconds.
-    pub fn heard_ms_ago(&self, server: NodeId, from: NodeId) -> Option<u64> {
+    pub fn heard_ms_ago(&self, server: ServerId, from: ServerId) -> Option<u64> {
         let heard = self.of(server).heard.lock().get(&from).copied()?;
         // Rounded up: a server must not seem to have heard something later than it has.
         Some(micros(heard.elapsed()).div_ceil(1000))
@@ -83,7 +85,7 @@ impl Nemesis {
 impl Injector {
     /// Waits until a segment to another server gets through, and returns its delay. TCP sends a lost segment again, so
     /// every loss is a delay.
-    async fn pass(&self, to: NodeId) -> Duration {
+    async fn pass(&self, to: ServerId) -> Duration {
         let goes_out = true;
         loop {
             match self.links.delivery(to, goes_out, &self.fired) {
@@ -265,7 +267,7 @@ pub async fn inject<S: System>(
 /// # Errors
 ///
 /// If `strace` cannot attach to the server.
-pub async fn repeat<S: System>(processes: &Processes<S>, server: NodeId) -> Result<(), Failure> {
+pub async fn repeat<S: System>(processes: &Processes<S>, server: ServerId) -> Result<(), Failure> {
     release(processes, server).await;
     let injector = processes.nemesis.of(server);
     let fault = *injector.disk.lock();
@@ -277,7 +279,7 @@ pub async fn repeat<S: System>(processes: &Processes<S>, server: NodeId) -> Resu
 }
 
 /// Lets all writes of a server's disk finish, and counts those that were delayed.
-pub async fn release<S: System>(processes: &Processes<S>, server: NodeId) {
+pub async fn release<S: System>(processes: &Processes<S>, server: ServerId) {
     if let Some(tracer) = processes.nemesis.of(server).tracer.lock().await.take() {
         tracer.stop().await;
     }
@@ -285,7 +287,7 @@ pub async fn release<S: System>(processes: &Processes<S>, server: NodeId) {
 }
 
 /// Removes what would keep a server from stopping: the fault of its disk, and at the end of the run those of all links.
-pub async fn release_all<S: System>(processes: &Processes<S>, server: NodeId) {
+pub async fn release_all<S: System>(processes: &Processes<S>, server: ServerId) {
     release(processes, server).await;
     if *processes.stops_monitoring.borrow() {
         processes.nemesis.heal_links();
@@ -293,14 +295,14 @@ pub async fn release_all<S: System>(processes: &Processes<S>, server: NodeId) {
 }
 
 /// Records how often each fault took effect at a server.
-pub fn count_faults<S: System>(processes: &Processes<S>, server: NodeId) {
+pub fn count_faults<S: System>(processes: &Processes<S>, server: ServerId) {
     let counts = processes.nemesis.of(server).fired.counts();
     // The lab keeps these counts across the server's restarts, so they are all recorded under incarnation 0.
     processes.run.fault_counts().update(server, 0, &counts);
 }
 
 /// Describes the faults that are in force at a server.
-pub fn faults<S: System>(processes: &Processes<S>, server: NodeId) -> Vec<String> {
+pub fn faults<S: System>(processes: &Processes<S>, server: ServerId) -> Vec<String> {
     let injector = processes.nemesis.of(server);
     let disk = *injector.disk.lock();
     let disk = (disk != DiskFault::default()).then(|| format!("{disk:?}"));

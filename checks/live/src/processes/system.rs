@@ -10,9 +10,9 @@ use std::process::ExitStatus;
 use raftlab_client::client::RequestError;
 use raftlab_client::client::{Options, ServerHandle};
 use raftlab_client::load::Target;
-use raftlab_core::NodeId;
-use raftlab_node::api::Consistency;
-use raftlab_node::api::StatusDocument;
+use raftlab_core::ServerId;
+use raftlab_replica::api::Consistency;
+use raftlab_replica::api::StatusDocument;
 use raftlab_runner::Journals;
 use raftlab_runner::backend::Answer;
 use raftlab_scenario::{Expected, Injection, Proposal, Scenario};
@@ -79,7 +79,7 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
     /// If a file for the server cannot be written.
     fn arguments(
         processes: &Processes<Self>,
-        name: NodeId,
+        name: ServerId,
         server: &ManagedServer,
     ) -> Result<Vec<String>, Failure>;
 
@@ -101,7 +101,7 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
     /// Returns the status of a server, if it answers.
     fn status(
         _: &Processes<Self>,
-        _: NodeId,
+        _: ServerId,
         connection: &mut ServerHandle,
     ) -> impl Future<Output = Option<StatusDocument>> + Send {
         async { connection.status().await.ok() }
@@ -113,7 +113,7 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
     }
 
     /// Records the events of a server until the run ends.
-    fn follow(processes: Processes<Self>, name: NodeId) -> impl Future<Output = ()> + Send;
+    fn follow(processes: Processes<Self>, name: ServerId) -> impl Future<Output = ()> + Send;
 
     /// Creates a client that knows these servers.
     ///
@@ -125,7 +125,7 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
     /// Returns the value of a key in the state machine of one server.
     fn read(
         processes: &Processes<Self>,
-        name: NodeId,
+        name: ServerId,
         key: &str,
     ) -> impl Future<Output = Option<Option<String>>> + Send;
 
@@ -177,18 +177,18 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
     /// If a fault cannot be injected.
     fn repeat(
         processes: &Processes<Self>,
-        name: NodeId,
+        name: ServerId,
     ) -> impl Future<Output = Result<(), Failure>> + Send {
         nemesis::repeat(processes, name)
     }
 
     /// Removes anything that would keep a server from stopping, such as a stalled disk. Also called after a kill.
-    fn release(processes: &Processes<Self>, name: NodeId) -> impl Future<Output = ()> + Send {
+    fn release(processes: &Processes<Self>, name: ServerId) -> impl Future<Output = ()> + Send {
         nemesis::release_all(processes, name)
     }
 
     /// Records how often each fault took effect at a server. The page has its metrics, if it answers.
-    fn count_faults(processes: &Processes<Self>, name: NodeId, _page: Option<&str>) {
+    fn count_faults(processes: &Processes<Self>, name: ServerId, _page: Option<&str>) {
         nemesis::count_faults(processes, name);
     }
 
@@ -202,7 +202,7 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
     /// Describes the faults that are in force at a server.
     fn faults(
         processes: &Processes<Self>,
-        name: NodeId,
+        name: ServerId,
     ) -> impl Future<Output = Vec<String>> + Send {
         std::future::ready(nemesis::faults(processes, name))
     }

@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use raftlab_core::NodeId;
-use raftlab_node::chaos::{Fault as Counter, LinkFault};
+use raftlab_core::ServerId;
+use raftlab_replica::chaos::{Fault as Counter, LinkFault};
 use raftlab_scenario::{DataFault, Fault, Proposal, Target};
 use raftlab_units::Failure;
 
@@ -91,7 +91,7 @@ pub async fn inject(
     carry_out(cluster, &fault, insistence).await
 }
 
-async fn start(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
+async fn start(cluster: &Cluster, server: ServerId) -> Result<(), Failure> {
     cluster.start(server, ChangeKind::Started(Vec::new())).await
 }
 
@@ -119,7 +119,7 @@ pub async fn resolve(
     cluster: &Cluster,
     target: Target,
     within: Duration,
-) -> Result<NodeId, Failure> {
+) -> Result<ServerId, Failure> {
     match target {
         Target::Server(server) => cluster.run.server(server),
         Target::Leader => cluster.await_leader(within).await,
@@ -251,7 +251,7 @@ async fn carry_out(
 }
 
 /// Declares the counters that a fault must increase, on at least one of `servers`.
-fn expect_to_fire(cluster: &Cluster, fault: &Fault, servers: &[NodeId], insistence: Insistence) {
+fn expect_to_fire(cluster: &Cluster, fault: &Fault, servers: &[ServerId], insistence: Insistence) {
     let text = fault.to_string();
     let mut counts = cluster.run.fault_counts();
     match Evidence::of(fault) {
@@ -269,7 +269,7 @@ fn expect_to_fire(cluster: &Cluster, fault: &Fault, servers: &[NodeId], insisten
 }
 
 /// Records a change. A crash is recorded once for each server that it has ended, with the incarnation that it lost.
-fn record(cluster: &Cluster, change: Change, crashed: &[NodeId]) {
+fn record(cluster: &Cluster, change: Change, crashed: &[ServerId]) {
     if crashed.is_empty() {
         return cluster.run.add(Fact::Change(change));
     }

@@ -3,19 +3,19 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use raftlab_core::NodeId;
-use raftlab_node::api::Standing;
-use raftlab_node::api::StatusDocument;
-use raftlab_node::peers::server_name;
-use raftlab_node::role::Role;
+use raftlab_core::ServerId;
+use raftlab_replica::api::Standing;
+use raftlab_replica::api::StatusDocument;
+use raftlab_replica::peers::server_name;
+use raftlab_replica::role::Role;
 
 /// Status of each running server; `None` if it does not answer.
 #[derive(Clone, Debug, Default)]
-pub struct View(pub BTreeMap<NodeId, Option<StatusDocument>>);
+pub struct View(pub BTreeMap<ServerId, Option<StatusDocument>>);
 
 impl View {
     /// Returns the leader with the highest term, if a majority of its voters follow it.
-    pub fn leader(&self) -> Option<NodeId> {
+    pub fn leader(&self) -> Option<ServerId> {
         let leader = self.highest()?;
         let is_supporter = |status: &&StatusDocument| {
             is_voter(leader, &status.server)
@@ -52,7 +52,7 @@ impl View {
 
     /// Returns whether the server `name` may be a leader with a majority behind it. `claim` is its status, or `None` if
     /// it does not answer. A server that does not answer may be that leader, or one of its followers.
-    fn may_lead(&self, name: NodeId, claim: Option<&StatusDocument>) -> bool {
+    fn may_lead(&self, name: ServerId, claim: Option<&StatusDocument>) -> bool {
         if claim.is_some_and(|claim| claim.role != Role::Leader) {
             return false;
         }

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use raftlab_core::NodeId;
-use raftlab_node::api::{Standing, StatusDocument};
-use raftlab_node::role::Role;
+use raftlab_core::ServerId;
+use raftlab_replica::api::{Standing, StatusDocument};
+use raftlab_replica::role::Role;
 use raftlab_scenario::{Expect, Expected, ExpectedOutcome};
 use raftlab_workload::operation::Outcome;
 
@@ -366,7 +366,7 @@ async fn has_value(
     cluster: &Cluster,
     key: &str,
     value: Option<&str>,
-    only: Option<NodeId>,
+    only: Option<ServerId>,
 ) -> bool {
     let servers = match only {
         Some(server) => BTreeSet::from([server]),
@@ -432,7 +432,7 @@ fn standings(status: &StatusDocument) -> Vec<(&str, Standing)> {
 }
 
 /// Describes the state of a server.
-fn describe(server: NodeId, view: &View) -> String {
+fn describe(server: ServerId, view: &View) -> String {
     let Some(status) = view.0.get(&server) else {
         return format!("{server}  down");
     };

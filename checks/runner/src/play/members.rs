@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
-use raftlab_core::NodeId;
-use raftlab_node::api::{Standing, StatusDocument};
+use raftlab_core::ServerId;
+use raftlab_replica::api::{Standing, StatusDocument};
 use raftlab_scenario::{Member, Proposal, Target};
 use raftlab_units::{Failure, exit};
 
@@ -39,7 +39,7 @@ pub async fn change(cluster: &Cluster, member: &Member) -> Result<(), Failure> {
 }
 
 /// Proposes to add a server, without waiting. The outcome is recorded under `name`.
-fn propose_add(cluster: &Cluster, server: NodeId, name: &str) -> Result<(), Failure> {
+fn propose_add(cluster: &Cluster, server: ServerId, name: &str) -> Result<(), Failure> {
     // A removed server can be proposed, to show that the leader refuses it.
     let was_removed = cluster.is_known(server) && cluster.run.server(server).is_err();
     if !was_removed {
@@ -50,7 +50,7 @@ fn propose_add(cluster: &Cluster, server: NodeId, name: &str) -> Result<(), Fail
 }
 
 /// Starts a new server, adds it as a learner, and promotes it.
-async fn add(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
+async fn add(cluster: &Cluster, server: ServerId) -> Result<(), Failure> {
     cluster.add(server)?;
     let is_added_first = cluster.backend.adds_before_start();
     if !is_added_first {
@@ -90,7 +90,7 @@ async fn await_known_by_all(cluster: &Cluster, name: &str) {
     }
 }
 
-async fn promote(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
+async fn promote(cluster: &Cluster, server: ServerId) -> Result<(), Failure> {
     let name = server.to_string();
     let is_foreign = cluster.run.setup.system.is_some();
     let lag_max = if is_foreign { LAG_MAX } else { u64::MAX };
@@ -109,7 +109,7 @@ async fn promote(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn demote(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
+async fn demote(cluster: &Cluster, server: ServerId) -> Result<(), Failure> {
     let name = server.to_string();
     let next = |leader: &StatusDocument| match standing(leader, &name) {
         Some(Standing::Learner) => Next::Commit,
@@ -120,7 +120,7 @@ async fn demote(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn remove(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
+async fn remove(cluster: &Cluster, server: ServerId) -> Result<(), Failure> {
     let name = server.to_string();
     let next = |leader: &StatusDocument| match standing(leader, &name) {
         Some(_) => Next::Request(Proposal::Remove(server)),
@@ -138,7 +138,7 @@ async fn remove(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
 }
 
 /// Records that a server's place in the cluster has changed just now.
-fn record(cluster: &Cluster, server: NodeId, kind: ChangeKind) {
+fn record(cluster: &Cluster, server: ServerId, kind: ChangeKind) {
     cluster.run.add_change(cluster.run.now(), server, kind);
 }
 
@@ -155,7 +155,7 @@ async fn grow(cluster: &Cluster, voters: u64) -> Result<(), Failure> {
     }
 }
 
-async fn move_leader(cluster: &Cluster, server: NodeId) -> Result<(), Failure> {
+async fn move_leader(cluster: &Cluster, server: ServerId) -> Result<(), Failure> {
     let name = server.to_string();
     let began = cluster.run.now();
     let next = |leader: &StatusDocument| {

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use raftlab_core::NodeId;
+use raftlab_core::ServerId;
 use raftlab_scenario::{DataFault, Fault, Procedure};
 use serde::{Deserialize, Serialize};
 
@@ -12,7 +12,7 @@ pub struct Change {
     /// Time in microseconds, on the clock of the run.
     pub at_us: u64,
     /// The affected server. `None` if there are several, as for a partition, or if all are, as for `heal`.
-    pub server: Option<NodeId>,
+    pub server: Option<ServerId>,
     /// What changed.
     pub kind: ChangeKind,
     /// Number of the incarnation that crashed or was killed, from 1. Its journal has no end. `None` for other changes.
@@ -62,7 +62,7 @@ pub enum ServerFailure {
 
 impl Change {
     /// Creates the change of one server.
-    pub fn new(at_us: u64, server: NodeId, kind: ChangeKind) -> Change {
+    pub fn new(at_us: u64, server: ServerId, kind: ChangeKind) -> Change {
         Change {
             at_us,
             server: Some(server),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use raftlab_core::NodeId;
+use raftlab_core::ServerId;
 use raftlab_scenario::Procedure;
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +13,7 @@ use super::{Change, ChangeKind, Fact, Record};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Backup {
     /// Server that it was taken from.
-    pub server: NodeId,
+    pub server: ServerId,
     /// Position of that server's cluster among those of the run, from 0.
     pub cluster: usize,
     /// Last time at which that server had everything that its cluster had committed, in microseconds.

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use raftlab_core::NodeId;
-use raftlab_node::chaos::{DiskFault, LinkFault};
+use raftlab_core::ServerId;
 use raftlab_observe::Span;
+use raftlab_replica::chaos::{DiskFault, LinkFault};
 use raftlab_scenario::{Fault, Injection};
 use raftlab_units::micros;
 
@@ -180,7 +180,7 @@ impl FaultWindow {
             .collect()
     }
 
-    pub(crate) fn cut_ids(&self, record: &Record) -> Vec<(NodeId, NodeId)> {
+    pub(crate) fn cut_ids(&self, record: &Record) -> Vec<(ServerId, ServerId)> {
         let Some(fault) = self.change.fault() else {
             return Vec::new();
         };

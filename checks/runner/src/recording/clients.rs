@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use raftlab_node::api::Consistency;
-use raftlab_node::syncs::percentile;
 use raftlab_observe::Second;
+use raftlab_replica::api::Consistency;
+use raftlab_replica::syncs::percentile;
 use raftlab_scenario::Load;
 use raftlab_units::Failure;
 use raftlab_workload::load::{Mix, Plan, Report};

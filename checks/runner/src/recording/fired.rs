@@ -6,8 +6,8 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_core::NodeId;
-use raftlab_node::chaos::FaultCount;
+use raftlab_core::ServerId;
+use raftlab_replica::chaos::FaultCount;
 
 /// Counts by the name of the fault.
 type Counts = BTreeMap<String, u64>;
@@ -15,7 +15,7 @@ type Counts = BTreeMap<String, u64>;
 /// Counts of all servers, and the injected faults.
 #[derive(Clone, Debug, Default)]
 pub struct FaultCounts {
-    servers: BTreeMap<NodeId, Tally>,
+    servers: BTreeMap<ServerId, Tally>,
     declared: Vec<ExpectedFault>,
 }
 
@@ -36,7 +36,7 @@ struct ExpectedFault {
     /// Description for people. `None` stands for all faults with this counter.
     text: Option<String>,
     /// The servers where it may fire.
-    servers: Vec<NodeId>,
+    servers: Vec<ServerId>,
     /// Name of its counter.
     fault: &'static str,
     /// Total count at these servers when the fault was injected.
@@ -45,7 +45,7 @@ struct ExpectedFault {
 
 impl FaultCounts {
     /// Records the counts that a server reports. Counts of an earlier incarnation than the latest are ignored.
-    pub fn update(&mut self, server: NodeId, incarnation: u64, counts: &[FaultCount]) {
+    pub fn update(&mut self, server: ServerId, incarnation: u64, counts: &[FaultCount]) {
         let tally = self.servers.entry(server).or_default();
         if incarnation < tally.incarnation {
             return;
@@ -65,13 +65,13 @@ impl FaultCounts {
     }
 
     /// Counts a fault that the server cannot count itself, such as a kill.
-    pub fn count(&mut self, server: NodeId, fault: &str) {
+    pub fn count(&mut self, server: ServerId, fault: &str) {
         let tally = self.servers.entry(server).or_default();
         *tally.before.entry(fault.to_string()).or_default() += 1;
     }
 
     /// Returns how often a fault has fired at a server.
-    pub fn fired(&self, server: NodeId, fault: &str) -> u64 {
+    pub fn fired(&self, server: ServerId, fault: &str) -> u64 {
         let Some(tally) = self.servers.get(&server) else {
             return 0;
         };
@@ -80,7 +80,7 @@ impl FaultCounts {
     }
 
     /// Returns how often a fault has fired at these servers together.
-    fn fired_at(&self, servers: &[NodeId], fault: &str) -> u64 {
+    fn fired_at(&self, servers: &[ServerId], fault: &str) -> u64 {
         servers
             .iter()
             .map(|server| self.fired(*server, fault))
@@ -88,11 +88,11 @@ impl FaultCounts {
     }
 
     /// Registers an injected fault. It has to fire from now on, at one of these servers at least.
-    pub fn expect(&mut self, text: &str, servers: Vec<NodeId>, fault: &'static str) {
+    pub fn expect(&mut self, text: &str, servers: Vec<ServerId>, fault: &'static str) {
         self.declare(Some(text.to_string()), servers, fault);
     }
 
-    fn declare(&mut self, text: Option<String>, servers: Vec<NodeId>, fault: &'static str) {
+    fn declare(&mut self, text: Option<String>, servers: Vec<ServerId>, fault: &'static str) {
         let before = self.fired_at(&servers, fault);
         self.declared.push(ExpectedFault {
             text,
@@ -104,7 +104,7 @@ impl FaultCounts {
 
     /// Requires that at least one fault with the counter `fault` takes effect, but not each of them. This suits random
     /// faults, which may be injected too late to have an effect.
-    pub fn expect_kind(&mut self, fault: &'static str, servers: &[NodeId]) {
+    pub fn expect_kind(&mut self, fault: &'static str, servers: &[ServerId]) {
         let is_kind = |declared: &ExpectedFault| declared.fault == fault && declared.text.is_none();
         let Some(position) = self.declared.iter().position(is_kind) else {
             return self.declare(None, servers.to_vec(), fault);

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use raftlab_judge::history::HistoryReport;
 use raftlab_judge::journals::brief;
-use raftlab_node::role::Role;
 use raftlab_observe::{Monitoring, Sample};
+use raftlab_replica::role::Role;
 use raftlab_units::format::{grouped, seconds};
 use raftlab_units::{Verdict, micros};
 

@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use raftlab_node::event::{Event, EventKind};
+use raftlab_replica::event::{Event, EventKind};
 use serde::{Deserialize, Serialize};
 
 use crate::record::Record;

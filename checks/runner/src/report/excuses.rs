@@ -1,8 +1,8 @@
 //! What the verdict excuses, and by which injected fault. `checks/PROPERTIES.md` has the whole list.
 
-use raftlab_node::event::EventKind;
-use raftlab_node::wal::Damage;
 use raftlab_observe::{EventLine, Monitoring, Sample};
+use raftlab_replica::event::EventKind;
+use raftlab_replica::wal::Damage;
 use raftlab_scenario::{DataFault, Fault};
 
 use super::Analysis;

@@ -3,9 +3,9 @@
 //! A fault is the cause of an election only if it was in force when the candidate stopped hearing from the leader, and
 //! if it explains that silence. Without such a fault, the servers' own reason is the cause.
 
-use raftlab_node::role::{Role, RoleReason};
 use raftlab_observe::EventLine;
 use raftlab_observe::roles::Leadership;
+use raftlab_replica::role::{Role, RoleReason};
 use raftlab_scenario::Fault;
 use raftlab_units::format::float;
 use serde::Serialize;

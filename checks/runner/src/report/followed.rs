@@ -1,8 +1,8 @@
 //! Consequences of each fault: the next leader, the time until a restarted server answers, a new configuration. And the
 //! results of the whole run.
 
-use raftlab_node::event::EventKind;
 use raftlab_observe::roles::leader_at;
+use raftlab_replica::event::EventKind;
 use raftlab_scenario::{Command, Expect, Expected, ExpectedOutcome, Fault, Proposal};
 use raftlab_units::format::{duration, grouped, latency, seconds};
 use raftlab_viewer::stream::Kind;

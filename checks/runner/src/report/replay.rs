@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftlab_core::NodeId;
+use raftlab_core::ServerId;
 use raftlab_judge::history::{self, HistoryReport, LoggedWrite, OtherClients};
 use raftlab_judge::journals::{self, Events, Figures, FindingKind, Options, Outages};
 use raftlab_judge::linearizable::Limits;
@@ -167,7 +167,7 @@ pub fn options(record: &Record) -> Options {
 }
 
 /// Counts the starts of each server that must have left a journal: those of processes that ran until the run ended them.
-fn certain_starts(record: &Record) -> BTreeMap<NodeId, u64> {
+fn certain_starts(record: &Record) -> BTreeMap<ServerId, u64> {
     let mut starts = BTreeMap::new();
     let mut running = BTreeSet::new();
     for change in &record.changes {

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
-use raftlab_core::{NodeId, Time};
+use raftlab_core::{ServerId, Time};
 use raftlab_judge::journals::{Journals, Recorder};
-use raftlab_node::event::EventKind;
-use raftlab_node::metrics::{self, Metrics};
-use raftlab_node::peers::server_name;
 use raftlab_observe::{EventLine, Sample};
+use raftlab_replica::event::EventKind;
+use raftlab_replica::metrics::{self, Metrics};
+use raftlab_replica::peers::server_name;
 use raftlab_sim::{ClientId, ClientResponse, FinishedRequest, Simulation, Violation};
 use raftlab_workload::operation::Outcome;
 
@@ -33,7 +33,7 @@ pub struct Inner {
     /// Time of the next samples.
     pub sample_at: u64,
     /// Metrics that were last read of each server. They remain when the server ends.
-    pub last_metrics: BTreeMap<NodeId, Metrics>,
+    pub last_metrics: BTreeMap<ServerId, Metrics>,
     /// Number of times that the simulation was stopped to look at it. That takes time even if it has no events.
     pub stops: u64,
     /// Limits. Each stop counts as a step.
@@ -155,7 +155,7 @@ impl Inner {
     }
 
     /// Records the current metrics of a server.
-    pub fn read_metrics(&mut self, run: &Recording, name: NodeId) {
+    pub fn read_metrics(&mut self, run: &Recording, name: ServerId) {
         let Some(server) = self.simulation.server(name) else {
             return;
         };

@@ -1,6 +1,6 @@
 //! The clients of a load in a simulation.
 
-use raftlab_core::NodeId;
+use raftlab_core::ServerId;
 use raftlab_scenario::Load;
 use raftlab_sim::{FinishedRequest, Simulation};
 use raftlab_units::micros;
@@ -32,7 +32,7 @@ impl RunningLoad {
         simulation: &mut Simulation,
         run: &Recording,
         load: &Load,
-        only: &[NodeId],
+        only: &[ServerId],
     ) -> RunningLoad {
         let now = simulation.now().0;
         let mut workers = Workers::default();

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use raftlab_checker::gallery::Counterexample;
-use raftlab_core::{Body, Message, NodeId, Raft, Role, Round, Span, Write};
+use raftlab_core::{Body, Message, Raft, Role, Round, ServerId, Span, Write};
 use raftlab_model::{HostBug, Weakening};
-use raftlab_node::kv::Command;
-use raftlab_node::node::Request;
+use raftlab_replica::kv::Command;
+use raftlab_replica::replica::Request;
 use raftlab_sim::{HostBugs, Simulation};
 use raftlab_units::Failure;
 
@@ -35,13 +35,13 @@ pub fn why_impossible(weakening: Weakening) -> Option<&'static str> {
             Some("the bug is inside the core, where no rule can be disabled to cause it")
         }
         HostBug::AnswersBeforeApply => {
-            Some("the bug is between core and state machine, inside a real node")
+            Some("the bug is between core and state machine, inside a real replica")
         }
         HostBug::EffectsOutliveApplied
         | HostBug::ApplyErrorSwallowed
         | HostBug::CommittedTakenForApplied
         | HostBug::SnapshotWithoutSessions => {
-            Some("the bug is in the model's state machine, and real nodes have their own")
+            Some("the bug is in the model's state machine, and real replicas have their own")
         }
         HostBug::CompactedBeforeSnapshot => {
             Some("the bug leaves a disk state that a real log cannot represent")
@@ -141,7 +141,7 @@ impl HostBugs for BuggyHost {
         self.0.corrupt_message(raft, message);
     }
 
-    fn postpones(&self, raft: &Raft, from: NodeId, message: &Message) -> bool {
+    fn postpones(&self, raft: &Raft, from: ServerId, message: &Message) -> bool {
         self.0.postpones(from, raft, message)
     }
 
@@ -153,9 +153,9 @@ impl HostBugs for BuggyHost {
         &self,
         before: &Raft,
         after: &Raft,
-        sender: NodeId,
+        sender: ServerId,
         message: &Message,
-    ) -> Vec<(NodeId, Message)> {
+    ) -> Vec<(ServerId, Message)> {
         invented_replies(self.0, before, after, sender, message)
     }
 
@@ -173,7 +173,7 @@ impl HostBugs for BuggyHost {
 
 /// Returns whether the disk of this server confirms these writes before they are durable.
 ///
-/// A real node gets a single confirmation for a batch. So all effects that wait for this batch are released, not only
+/// A real replica gets a single confirmation for a batch. So all effects that wait for this batch are released, not only
 /// those that the model releases.
 fn syncs_later(bug: HostBug, raft: &Raft, writes: &[Write]) -> bool {
     let appends = writes
@@ -192,9 +192,9 @@ fn invented_replies(
     bug: HostBug,
     before: &Raft,
     after: &Raft,
-    sender: NodeId,
+    sender: ServerId,
     message: &Message,
-) -> Vec<(NodeId, Message)> {
+) -> Vec<(ServerId, Message)> {
     let Some(answer) = bug.injected_reply(before, after, Some(message)) else {
         return Vec::new();
     };

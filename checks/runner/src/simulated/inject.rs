@@ -1,8 +1,8 @@
 //! Fault injection in a simulation.
 
-use raftlab_core::{NodeId, Span};
-use raftlab_node::chaos::{Direction, DiskFault, LinkFault};
-use raftlab_node::wal::Damage;
+use raftlab_core::{ServerId, Span};
+use raftlab_replica::chaos::{Direction, DiskFault, LinkFault};
+use raftlab_replica::wal::Damage;
 use raftlab_scenario::{DataFault, Injection, Proposal};
 use raftlab_sim::{ClientId, JoinMode, Simulation};
 use raftlab_units::{Failure, micros};
@@ -67,7 +67,7 @@ pub fn inject(
 
 /// Sets the faults of a link. A cut is also made or repaired at the receiver, so that messages which are already on their
 /// way are lost, as they are between real processes.
-fn set_link(simulation: &mut Simulation, from: NodeId, to: NodeId, fault: LinkFault) {
+fn set_link(simulation: &mut Simulation, from: ServerId, to: ServerId, fault: LinkFault) {
     simulation.set_link(from, to, fault);
     if let Some(receiver) = simulation.server(to) {
         let only_cut = LinkFault {

@@ -1,7 +1,7 @@
 //! Procedures of an operator, on simulated machines.
 
-use raftlab_core::NodeId;
-use raftlab_node::kv::{Bytes, SESSIONS_MAX};
+use raftlab_core::ServerId;
+use raftlab_replica::kv::{Bytes, SESSIONS_MAX};
 use raftlab_scenario::Procedure;
 use raftlab_sim::Simulation;
 use raftlab_units::Failure;
@@ -46,7 +46,7 @@ impl Operator for Simulated {
 }
 
 /// Takes a backup of a server, and returns it as the record keeps it, with keys and values as text.
-fn save_backup(simulation: &mut Simulation, server: NodeId) -> Result<Backup, Failure> {
+fn save_backup(simulation: &mut Simulation, server: ServerId) -> Result<Backup, Failure> {
     // The backup of a stopped server is made by applying the entries in its log. A log does not record the maximum
     // number of sessions, so that uses the default, and could give another store than the servers have if their maximum
     // differs.

@@ -5,10 +5,10 @@ use std::num::{NonZero, NonZeroUsize};
 use raftlab_checker::gallery;
 use raftlab_core::{Features, Limits, Rule, Span, Time};
 use raftlab_model::Weakening;
-use raftlab_node::kv::SESSIONS_MAX;
-use raftlab_node::node::NodeLimits;
-use raftlab_node::protocol::{FLAGS, Protocol, parse};
-use raftlab_node::wire::{self, ETHERNET_MTU};
+use raftlab_replica::kv::SESSIONS_MAX;
+use raftlab_replica::protocol::{FLAGS, Protocol, parse};
+use raftlab_replica::replica::ReplicaLimits;
+use raftlab_replica::wire::{self, ETHERNET_MTU};
 use raftlab_sim::{Bandwidth, Durations, Latency, Spec};
 use raftlab_units::{Failure, duration, micros, size};
 
@@ -104,7 +104,7 @@ pub struct Settings {
 /// Returns the settings of a simulation. Its servers have the flags of the protocol, and some that real servers lack:
 /// `--disregard-votes BOOL` (dissertation 4.2.3), `--message-entries N`, `--chunk-bytes N`,
 /// `--window-bytes N` or `MIN..MAX`, `--kept-bytes N` (entries behind a snapshot), `--segment-bytes N`, `--max-sessions N`,
-/// and the [limits of a node](NodeLimits): `--max-uncommitted N`, `--max-wait TIME` and `--applied-at-once N`.
+/// and the [limits of a replica](ReplicaLimits): `--max-uncommitted N`, `--max-wait TIME` and `--applied-at-once N`.
 ///
 /// # Errors
 ///
@@ -144,7 +144,7 @@ struct FlagValues {
     limits: Limits,
     chunk_bytes: Option<u64>,
     segment_bytes: u64,
-    node_limits: NodeLimits,
+    replica_limits: ReplicaLimits,
     sessions_max: NonZeroUsize,
     durations: Durations,
     pins_clients: bool,
@@ -173,7 +173,7 @@ impl FlagValues {
             limits: Limits::default(),
             chunk_bytes: None,
             segment_bytes: SEGMENT_BYTES,
-            node_limits: NodeLimits::default(),
+            replica_limits: ReplicaLimits::default(),
             sessions_max: SESSIONS_MAX,
             durations: Durations::default(),
             pins_clients: false,
@@ -187,7 +187,7 @@ impl FlagValues {
         const BOOL: &str = "true or false";
         let FlagValues {
             limits,
-            node_limits,
+            replica_limits,
             durations,
             ..
         } = self;
@@ -200,10 +200,12 @@ impl FlagValues {
             "window-bytes" => (limits.window_bytes_min, limits.window_bytes_max) = window(value)?,
             "kept-bytes" => limits.kept_bytes = size(value)?,
 
-            // The node and its log.
-            "max-uncommitted" => node_limits.uncommitted = NonZero::get(parse(value, NUMBER)?),
-            "max-wait" => node_limits.wait = Span(micros(duration(value)?)),
-            "applied-at-once" => node_limits.applied_at_once = NonZero::get(parse(value, NUMBER)?),
+            // The replica and its log.
+            "max-uncommitted" => replica_limits.uncommitted = NonZero::get(parse(value, NUMBER)?),
+            "max-wait" => replica_limits.wait = Span(micros(duration(value)?)),
+            "applied-at-once" => {
+                replica_limits.applied_at_once = NonZero::get(parse(value, NUMBER)?)
+            }
             "max-sessions" => self.sessions_max = parse(value, NUMBER)?,
             "segment-bytes" => self.segment_bytes = NonZero::get(parse(value, NUMBER)?),
 
@@ -229,7 +231,7 @@ impl FlagValues {
     fn spec(&self) -> Result<Spec, Failure> {
         // The seed is not used: the simulation draws one for each start of a server.
         let unused_seed = 0;
-        let node = self
+        let replica = self
             .protocol
             .settings(unused_seed)
             .map_err(|error| Failure::usage(error.to_string()))?;
@@ -255,12 +257,12 @@ impl FlagValues {
                 disregard_votes: self.disregard_votes,
                 ..self.protocol.features()
             },
-            timing: node.timing,
-            disk_io: node.disk_io,
-            compaction: node.compaction,
+            timing: replica.timing,
+            disk_io: replica.disk_io,
+            compaction: replica.compaction,
             limits,
             segment_bytes: self.segment_bytes,
-            node_limits: self.node_limits,
+            replica_limits: self.replica_limits,
             sessions_max: self.sessions_max,
         })
     }

@@ -1,8 +1,8 @@
 //! Connects the workers of the load generator to a simulation.
 
-use raftlab_core::{NodeId, Span};
+use raftlab_core::{ServerId, Span};
 use raftlab_judge::history::{Action, Operation, Outcome};
-use raftlab_node::kv::{Bytes, Operation as Write, Response};
+use raftlab_replica::kv::{Bytes, Operation as Write, Response};
 use raftlab_sim::{
     ClientId, ClientOptions, ClientRequest, ClientResponse, FinishedRequest, Simulation,
 };
@@ -37,7 +37,7 @@ impl Workers {
     /// last client looks for the leader, which may be a server that joins later.
     ///
     /// Otherwise, with `--buggify`, some clients have unusual options or values.
-    pub fn add(&mut self, simulation: &mut Simulation, plan: &Plan, only: &[NodeId]) {
+    pub fn add(&mut self, simulation: &mut Simulation, plan: &Plan, only: &[ServerId]) {
         let now = simulation.now().0;
         let mut workers: Vec<_> = if only.is_empty() {
             plan.workers(now).collect()

@@ -4,7 +4,7 @@
 //! removed, or may have lost its log, as an operator would. It also promotes those that may have been
 //! demoted. Then the members are known, and lines can name them.
 
-use raftlab_core::NodeId;
+use raftlab_core::ServerId;
 
 use super::settings::Settings;
 use super::{Part, Plan, RECOVERS};
@@ -108,7 +108,7 @@ impl Check {
 
 impl LargeCheck {
     /// Returns the lines of the check. The first of `members` leads, and no server has the name `unused` yet.
-    fn part(self, members: &[NodeId], unused: NodeId) -> Part {
+    fn part(self, members: &[ServerId], unused: ServerId) -> Part {
         let leader = members[0];
         let follower = members[1];
         let keeps_up = |server| format!("expect {server} lags at most 100 entries for 3s\n");
@@ -163,9 +163,9 @@ impl LargeCheck {
 
 impl Plan {
     /// Returns the parts after the random faults. `known` are the initial servers, and those that may have joined.
-    pub(super) fn ending(&self, known: &[NodeId]) -> Vec<Part> {
+    pub(super) fn ending(&self, known: &[ServerId]) -> Vec<Part> {
         let faults = || self.faults.iter().map(|(_, fault)| fault);
-        let may_be_gone = |server: &NodeId| faults().any(|fault| lost_by(fault) == Some(*server));
+        let may_be_gone = |server: &ServerId| faults().any(|fault| lost_by(fault) == Some(*server));
         let (initial, joined): (Vec<_>, Vec<_>) =
             known.iter().partition(|server| server.0 <= self.servers);
         let (gone, members): (Vec<_>, Vec<_>) = initial.into_iter().partition(may_be_gone);
@@ -194,10 +194,10 @@ impl Plan {
 
         let highest = known.iter().map(|server| server.0).max().unwrap_or(0);
         if let Some(check) = self.check {
-            parts.extend(self.withstand(check, &members, NodeId(highest + 1)));
+            parts.extend(self.withstand(check, &members, ServerId(highest + 1)));
         }
         if let Some(loss) = self.loss {
-            parts.extend(self.lose_data(loss, &members, NodeId(highest + 2)));
+            parts.extend(self.lose_data(loss, &members, ServerId(highest + 2)));
         }
         parts.extend(self.operate(&members, known));
         parts.extend(become_idle());
@@ -205,7 +205,7 @@ impl Plan {
     }
 
     /// Returns the lines of a check, for at least three `members`. No server has the name `unused` yet.
-    fn withstand(&self, check: Check, members: &[NodeId], unused: NodeId) -> Vec<Part> {
+    fn withstand(&self, check: Check, members: &[ServerId], unused: ServerId) -> Vec<Part> {
         if check == Check::OneLink && members.len() < 5 {
             return Vec::new();
         }
@@ -215,7 +215,7 @@ impl Plan {
     }
 
     /// Returns the fault and the expectations of a check. The first of `members` leads.
-    fn check_part(&self, check: Check, members: &[NodeId], unused: NodeId) -> Part {
+    fn check_part(&self, check: Check, members: &[ServerId], unused: ServerId) -> Part {
         let leader = members[0];
         let follower = members[1];
         let other = members[2];
@@ -308,9 +308,9 @@ impl Plan {
     /// The loss comes at the worst moment. Only a bare majority has the last write, and of that majority only the server
     /// without its data returns. If the others count its vote, they elect a leader without the write.
     ///
-    /// A peer can prove a loss only if it has heard of the lost data ([`amnesia`](raftlab_node::amnesia)). So this check
+    /// A peer can prove a loss only if it has heard of the lost data ([`amnesia`](raftlab_replica::amnesia)). So this check
     /// begins with a healthy cluster, and is not one of the random faults.
-    fn lose_data(&self, loss: DataFault, members: &[NodeId], unused: NodeId) -> Vec<Part> {
+    fn lose_data(&self, loss: DataFault, members: &[ServerId], unused: ServerId) -> Vec<Part> {
         let leader = members[0];
         let victim = members[1];
         // The `informed` servers complete a bare majority with the leader and the victim. Those `behind` miss the
@@ -366,7 +366,7 @@ impl Plan {
 }
 
 /// Returns the server that a fault may remove from the cluster, or leave without its log.
-pub(super) fn lost_by(fault: &Fault) -> Option<NodeId> {
+pub(super) fn lost_by(fault: &Fault) -> Option<ServerId> {
     match *fault {
         Fault::Propose(Proposal::Remove(server)) => Some(server),
         Fault::Data(target, _) => target.server(),
@@ -401,7 +401,7 @@ fn become_idle() -> [Part; 2] {
 }
 
 /// Returns the lines that make a server the leader of a healthy cluster.
-pub(super) fn lead(server: NodeId) -> String {
+pub(super) fn lead(server: ServerId) -> String {
     format!("move-leader {server}\nexpect all caught up within 20s\n")
 }
 
@@ -411,7 +411,7 @@ pub(super) fn write(key: &str) -> String {
 }
 
 /// Returns a line with this verb for each server.
-pub(super) fn each(verb: &str, servers: &[NodeId]) -> String {
+pub(super) fn each(verb: &str, servers: &[ServerId]) -> String {
     servers
         .iter()
         .map(|server| format!("{verb} {server}\n"))

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use raftlab_core::NodeId;
-use raftlab_node::chaos::{DiskFault, LinkFault};
-use raftlab_node::wal::Damage;
+use raftlab_core::ServerId;
+use raftlab_replica::chaos::{DiskFault, LinkFault};
+use raftlab_replica::wal::Damage;
 use raftlab_units::format::float;
 
 use super::random::Random;
@@ -22,7 +22,7 @@ pub struct Faults {
     /// Maximum drift of one clock in parts per million, if servers read by lease. Then some faults target leases.
     lease_drift_ppm: Option<u64>,
     /// Initial servers that no fault has tried to remove or demote, and whose logs are intact.
-    intact: BTreeSet<NodeId>,
+    intact: BTreeSet<ServerId>,
     /// Whether a log was damaged. That happens once at most, because a server with a damaged log never returns.
     has_rotted: bool,
     /// Time of the next fault.
@@ -61,7 +61,7 @@ impl Faults {
             initial_voters,
             joined: initial_voters,
             lease_drift_ppm,
-            intact: (1..=initial_voters).map(NodeId).collect(),
+            intact: (1..=initial_voters).map(ServerId).collect(),
             has_rotted: false,
             now: Duration::ZERO,
             timeline: Vec::new(),
@@ -143,24 +143,24 @@ impl Faults {
         self.now += Duration::from_millis(self.random.between(min_ms, max_ms));
     }
 
-    fn servers(&self) -> impl Iterator<Item = NodeId> + use<> {
-        (1..=self.initial_voters).map(NodeId)
+    fn servers(&self) -> impl Iterator<Item = ServerId> + use<> {
+        (1..=self.initial_voters).map(ServerId)
     }
 
     /// Returns one of the initial servers.
-    fn server(&mut self) -> NodeId {
-        NodeId(self.random.between(1, self.initial_voters))
+    fn server(&mut self) -> ServerId {
+        ServerId(self.random.between(1, self.initial_voters))
     }
 
     /// Returns one of the initial servers, or of those that may have joined.
-    fn any_server(&mut self) -> NodeId {
-        NodeId(self.random.between(1, self.joined))
+    fn any_server(&mut self) -> ServerId {
+        ServerId(self.random.between(1, self.joined))
     }
 
     /// Returns an initial server other than this one.
-    fn other(&mut self, than: NodeId) -> NodeId {
+    fn other(&mut self, than: ServerId) -> ServerId {
         let skipped = self.random.below(self.initial_voters - 1);
-        NodeId((than.0 + skipped) % self.initial_voters + 1)
+        ServerId((than.0 + skipped) % self.initial_voters + 1)
     }
 
     /// Returns the leader in half of the cases, and a random server in the others.
@@ -227,7 +227,7 @@ impl Faults {
 
     /// Cuts one server off from the leader. Then all servers that hear the leader, and have promised to wait for it,
     /// restart at once.
-    fn forget_promises(&mut self, leader: NodeId) {
+    fn forget_promises(&mut self, leader: ServerId) {
         let deaf = self.other(leader);
         self.add(Fault::Partition {
             from: vec![Target::Server(leader)],
@@ -289,7 +289,7 @@ impl Faults {
     /// Decides whether the cluster can afford to lose `server` as a voter, by a removal, a demotion or damage to its
     /// log. If so, no longer counts it as intact, and returns true. Returns false if the cluster might lose its
     /// majority for good.
-    fn give_up(&mut self, server: NodeId, loss: Loss) -> bool {
+    fn give_up(&mut self, server: ServerId, loss: Loss) -> bool {
         // A server with a damaged log remains a voter, so it takes two others to outvote it.
         let has_rotted = self.has_rotted || loss == Loss::Damage;
         let needed = if has_rotted { 2 } else { 1 };
@@ -348,7 +348,7 @@ impl Faults {
             } else {
                 &mut to
             };
-            side.push(Target::Server(NodeId(number)));
+            side.push(Target::Server(ServerId(number)));
         }
         let is_one_way = !self.random.one_in(2);
         self.add(Fault::Partition {
@@ -392,7 +392,7 @@ impl Faults {
         self.link(from, to, fault);
     }
 
-    fn link(&mut self, from: NodeId, to: NodeId, fault: LinkFault) {
+    fn link(&mut self, from: ServerId, to: ServerId, fault: LinkFault) {
         self.add(Fault::Link {
             from: Target::Server(from),
             to: Target::Server(to),
@@ -423,7 +423,7 @@ impl Faults {
         self.skew(server, ppm);
     }
 
-    fn skew(&mut self, server: NodeId, ppm: u64) {
+    fn skew(&mut self, server: ServerId, ppm: u64) {
         self.add(Fault::Skew {
             server: Target::Server(server),
             percent: float(ppm) / 10_000.0,
@@ -463,9 +463,9 @@ impl Faults {
     }
 
     /// Proposes a new server as a learner, and returns it.
-    fn add_learner(&mut self) -> NodeId {
+    fn add_learner(&mut self) -> ServerId {
         self.joined += 1;
-        let learner = NodeId(self.joined);
+        let learner = ServerId(self.joined);
         self.add(Fault::Propose(Proposal::Add(learner)));
         learner
     }

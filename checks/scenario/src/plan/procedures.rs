@@ -6,13 +6,13 @@
 //! Most lines expect nothing. The judge decides from the outcome: what clients read, what a backup contains, and which
 //! servers end.
 //!
-//! The guard against lost data has [limits](raftlab_node::amnesia): a loss is noticed only by a peer that is running and
+//! The guard against lost data has [limits](raftlab_replica::amnesia): a loss is noticed only by a peer that is running and
 //! reachable, and that heard of the lost write. So a task in which disks are lost begins with a healthy cluster.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use raftlab_core::NodeId;
+use raftlab_core::ServerId;
 
 use super::ending::{LIVENESS, each, lead, lost_by, write};
 use super::faults::{Faults, Repairs};
@@ -81,13 +81,13 @@ enum Job {
 struct Operator<'a> {
     plan: &'a Plan,
     random: Random,
-    members: Vec<NodeId>,
+    members: Vec<ServerId>,
     /// Initial voters of the present cluster. Every member has their addresses in its flags.
-    founders: Vec<NodeId>,
+    founders: Vec<ServerId>,
     /// Initial members of each cluster before that one.
-    earlier_founders: Vec<Vec<NodeId>>,
+    earlier_founders: Vec<Vec<ServerId>>,
     /// Every server so far. Those that are not members are old machines.
-    machines: BTreeSet<NodeId>,
+    machines: BTreeSet<ServerId>,
     is_restored: bool,
     /// True if a member may have no entries yet, and so may give no backup.
     may_be_empty: bool,
@@ -139,7 +139,7 @@ impl Plan {
     }
 
     /// Returns the parts of the tasks. `members` are the initial servers, and `known` also has those that have left.
-    pub(super) fn operate(&self, members: &[NodeId], known: &[NodeId]) -> Vec<Part> {
+    pub(super) fn operate(&self, members: &[ServerId], known: &[ServerId]) -> Vec<Part> {
         if self.tasks.is_empty() {
             return Vec::new();
         }
@@ -330,7 +330,7 @@ impl Operator<'_> {
         self.add(each("boot", &booted));
     }
 
-    fn old_machines(&self) -> Vec<NodeId> {
+    fn old_machines(&self) -> Vec<ServerId> {
         let machines = self.machines.iter().copied();
         machines
             .filter(|machine| !self.members.contains(machine))
@@ -445,7 +445,7 @@ impl Operator<'_> {
         self.restore_directory_of(survivors[0]);
     }
 
-    fn restore_directory_of(&mut self, survivor: NodeId) {
+    fn restore_directory_of(&mut self, survivor: ServerId) {
         self.add(format!("save-backup {survivor}\n"));
         self.has_backup = true;
         self.restore();
@@ -459,12 +459,12 @@ impl Operator<'_> {
     }
 
     /// Returns the servers of a new cluster: the present members, or the first few machines.
-    fn draw_founders(&mut self) -> Vec<NodeId> {
+    fn draw_founders(&mut self) -> Vec<ServerId> {
         if self.random.one_in(4) {
             return self.members.clone();
         }
         let count = self.random.choose(&[1, 2, 3, 3, 3, 3, 5, 5]);
-        (1..=count).map(NodeId).collect()
+        (1..=count).map(ServerId).collect()
     }
 
     /// Begins a new cluster by this procedure.
@@ -505,7 +505,7 @@ impl Operator<'_> {
         }
     }
 
-    fn replace(&mut self, server: NodeId) {
+    fn replace(&mut self, server: ServerId) {
         let successor = crate::check::next(&self.machines);
         self.add(format!("remove {server}\nadd {successor}\n"));
         self.members.retain(|member| *member != server);
@@ -563,13 +563,13 @@ impl Operator<'_> {
 
     /// Returns the member at a position, from 1. Beyond the last one it returns a name that no server has, so that
     /// [`attempt`] leaves it out.
-    fn member_at(&self, position: u64) -> NodeId {
+    fn member_at(&self, position: u64) -> ServerId {
         let mut numbered = (1..).zip(&self.members);
         let found = numbered.find(|(number, _)| *number == position);
-        found.map_or(NodeId(0), |(_, member)| *member)
+        found.map_or(ServerId(0), |(_, member)| *member)
     }
 
-    fn shuffled_members(&mut self) -> Vec<NodeId> {
+    fn shuffled_members(&mut self) -> Vec<ServerId> {
         let mut members = self.members.clone();
         members.sort_by_cached_key(|_| self.random.below(u64::MAX));
         members

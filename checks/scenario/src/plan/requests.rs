@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use raftlab_core::NodeId;
-use raftlab_node::api::Consistency;
+use raftlab_core::ServerId;
+use raftlab_replica::api::Consistency;
 use raftlab_workload::operation::Action;
 
 use super::random::Random;
@@ -29,7 +29,7 @@ pub fn draw(
         }
 
         let key = format!("{KEY_PREFIX}{}", random.below(load.keys.into()));
-        let to = Some(Target::Server(NodeId(random.between(1, servers))));
+        let to = Some(Target::Server(ServerId(random.between(1, servers))));
         let read = |consistency| {
             Command::Operate(Operate {
                 name: key.clone(),

@@ -17,7 +17,7 @@ use hyper::client::conn::http1;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST, HeaderMap, HeaderValue};
 use hyper::{Method, Uri};
 use hyper_util::rt::TokioIo;
-use raftlab_node::api::ErrorDocument;
+use raftlab_replica::api::ErrorDocument;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 

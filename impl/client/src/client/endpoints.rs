@@ -3,7 +3,7 @@
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::time::Duration;
 
-use raftlab_node::peers::HostPort;
+use raftlab_replica::peers::HostPort;
 
 /// Reason why a list of endpoints is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use raftlab_node::api::Code;
-use raftlab_node::peers::HostPort;
+use raftlab_replica::api::Code;
+use raftlab_replica::peers::HostPort;
 
 /// Error of a request that may change something. Together with success, these are all possible outcomes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

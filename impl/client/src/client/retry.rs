@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use hyper::body::Bytes;
 use raftlab_core::Time;
-use raftlab_node::api::Code;
+use raftlab_replica::api::Code;
 use raftlab_units::micros;
 use raftlab_workload::retry::{FailedAttempt, NextServer, RetryDecision};
 use tokio::time::{Instant, sleep_until};

@@ -4,8 +4,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use hyper::header::HeaderValue;
-use raftlab_node::api::{ChaosDocument, Members, StatusDocument};
-use raftlab_node::chaos::ChaosRequest;
+use raftlab_replica::api::{ChaosDocument, Members, StatusDocument};
+use raftlab_replica::chaos::ChaosRequest;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
@@ -62,7 +62,7 @@ impl ServerHandle {
     }
 
     /// Injects a fault, or heals all faults. `token` is the cluster's [token for fault
-    /// injection](raftlab_node::wire::Key::fault_token).
+    /// injection](raftlab_replica::wire::Key::fault_token).
     ///
     /// # Errors
     ///

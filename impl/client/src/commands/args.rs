@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args, Parser, Subcommand, ValueEnum};
-use raftlab_core::NodeId;
-use raftlab_node::api::Consistency;
-use raftlab_node::peers::{HostPort, Peers, PeersError, server_name};
+use raftlab_core::ServerId;
+use raftlab_replica::api::Consistency;
+use raftlab_replica::peers::{HostPort, Peers, PeersError, server_name};
 use raftlab_units::duration;
 
 /// Read, write and administer a raftlab cluster
@@ -243,7 +243,7 @@ pub struct RestoreArgs {
     pub file: PathBuf,
     /// Name of this server in the new cluster, such as n1
     #[arg(long, value_name = "NAME", value_parser = server_name)]
-    pub name: NodeId,
+    pub name: ServerId,
     /// Data directory to create; it must be empty if it exists
     #[arg(long, value_name = "DIR")]
     pub data_dir: PathBuf,

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use raftlab_node::api::{Member, Members, StatusDocument};
+use raftlab_replica::api::{Member, Members, StatusDocument};
 use raftlab_units::format::{float, latency};
 use raftlab_units::{Failure, exit};
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! `put`, `get`, `cas` and `del`: the contents of the store.
 
-use raftlab_node::api::Consistency;
+use raftlab_replica::api::Consistency;
 use raftlab_units::Failure;
 use raftlab_units::untrusted::printable;
 

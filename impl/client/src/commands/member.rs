@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use raftlab_node::api::{Member, MemberRequest, Members, Standing};
-use raftlab_node::peers::HostPort;
-use raftlab_node::wire::cluster_id;
+use raftlab_replica::api::{Member, MemberRequest, Members, Standing};
+use raftlab_replica::peers::HostPort;
+use raftlab_replica::wire::cluster_id;
 use raftlab_units::Failure;
 use raftlab_units::shell::ShellCommand;
 use serde_json::json;

@@ -6,14 +6,14 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{self, Path, PathBuf};
 
 use raftlab_core::LogId;
-use raftlab_node::backup::{self, Salvaged};
-use raftlab_node::disk::{
+use raftlab_replica::backup::{self, Salvaged};
+use raftlab_replica::disk::{
     Directory, Disk, LOST_AND_FOUND, create_durably, replace_file, sync_parent,
 };
-use raftlab_node::kv::{RestoreError, Store};
-use raftlab_node::peers::Address;
-use raftlab_node::wal::{Identity, segment_number};
-use raftlab_node::wire::cluster_id;
+use raftlab_replica::kv::{RestoreError, Store};
+use raftlab_replica::peers::Address;
+use raftlab_replica::wal::{Identity, segment_number};
+use raftlab_replica::wire::cluster_id;
 use raftlab_units::Failure;
 use raftlab_units::shell::ShellCommand;
 use serde_json::json;

@@ -4,9 +4,9 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use raftlab_core::{Entry, Payload, Write};
-use raftlab_node::disk::Directory;
-use raftlab_node::kv;
-use raftlab_node::wal::{Identity, Inspected, OpenError, Record, inspect};
+use raftlab_replica::disk::Directory;
+use raftlab_replica::kv;
+use raftlab_replica::wal::{Identity, Inspected, OpenError, Record, inspect};
 use raftlab_units::Failure;
 use serde_json::json;
 

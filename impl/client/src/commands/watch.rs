@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use raftlab_node::event::Event;
+use raftlab_replica::event::Event;
 use raftlab_units::Failure;
 use tokio::sync::mpsc;
 

@@ -1,6 +1,6 @@
 //! Interface to the system under test.
 
-use raftlab_node::api::Consistency;
+use raftlab_replica::api::Consistency;
 use raftlab_workload::operation::{Action, Outcome};
 
 use crate::client::{Client, RequestError};

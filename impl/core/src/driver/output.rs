@@ -9,14 +9,14 @@ use crate::durable::{Persisted, Snapshot, Write};
 use crate::effects::{Input, ReadAt};
 use crate::log::Entry;
 use crate::message::{Body, Message};
-use crate::types::{Index, NodeId, ReadId};
+use crate::types::{Index, ReadId, ServerId};
 
 /// Everything that a host must do now. The fields are independent, and may be carried out on different threads.
 #[must_use = "the host must write the batch, send the messages, and apply the entries"]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Output {
     /// Messages to send, in order. The network may lose, duplicate and reorder them.
-    pub messages: Vec<(NodeId, Message)>,
+    pub messages: Vec<(ServerId, Message)>,
     /// Writes for the log. There is no further batch until this one is confirmed.
     pub batch: Option<Batch>,
     /// Work for the state machine, in order.
@@ -82,7 +82,7 @@ impl Output {
     }
 
     /// Adds a message. If it continues the last message to the same server, and both fit into one, they are joined.
-    pub(super) fn send(&mut self, to: NodeId, message: Message, limits: &Limits) {
+    pub(super) fn send(&mut self, to: ServerId, message: Message, limits: &Limits) {
         let last = self
             .messages
             .iter_mut()

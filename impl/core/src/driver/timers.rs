@@ -17,7 +17,7 @@ use super::Driver;
 use crate::effects::{Effects, Input, Timer};
 use crate::flow::Flow;
 use crate::raft::Raft;
-use crate::types::{Index, NodeId, Span, Time};
+use crate::types::{Index, ServerId, Span, Time};
 
 /// Time for which a commit waits for new entries to carry it to the followers.
 const COMMIT_DELAY: Span = Span(5_000);
@@ -97,7 +97,7 @@ pub struct Timers {
     pub(crate) seed: u64,
     pub(crate) deadlines: Vec<(Time, Timer)>,
     /// Measurements of each follower, while this server leads.
-    pub(crate) links: BTreeMap<NodeId, Link>,
+    pub(crate) links: BTreeMap<ServerId, Link>,
     /// Time of the last step.
     pub(crate) now: Time,
 }
@@ -138,7 +138,7 @@ impl Driver {
 
     /// Returns the time of a follower's last message to this leader. Before the first one, that is when the leader began
     /// to replicate to it. Returns `None` if this server does not replicate to `peer`, or has no timers.
-    pub fn last_heard(&self, peer: NodeId) -> Option<Time> {
+    pub fn last_heard(&self, peer: ServerId) -> Option<Time> {
         self.timers
             .as_ref()?
             .links
@@ -168,7 +168,7 @@ impl Timers {
     }
 
     /// Returns whether a follower has sent nothing for an election timeout, or answers without getting any further.
-    pub(super) fn is_stalled(&self, peer: NodeId) -> bool {
+    pub(super) fn is_stalled(&self, peer: ServerId) -> bool {
         let patience = Span(self.timing.election.0.saturating_mul(STALLED_AFTER));
         self.links.get(&peer).is_none_or(|link| {
             let silent_at = link.heard.after(self.timing.election);
@@ -271,7 +271,7 @@ impl Timers {
     }
 
     /// Returns the duration of a follower's retry timer. Before the first measurement it is a heartbeat interval.
-    fn retry_timeout(&self, peer: NodeId) -> Span {
+    fn retry_timeout(&self, peer: ServerId) -> Span {
         let link = self.links.get(&peer).copied().unwrap_or_default();
         let with_margin = |(mean, deviation): (u64, u64)| mean + (4 * deviation).max(RETRY_MIN.0);
         let timeout = link.round_trip.map_or(self.timing.heartbeat.0, with_margin);

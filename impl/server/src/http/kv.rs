@@ -4,11 +4,11 @@ use axum::body::Bytes;
 use axum::extract::State;
 use axum::response::Response as HttpResponse;
 use raftlab_core::{Index, Request, Sequence, SessionId};
-use raftlab_node::api::{
+use raftlab_replica::api::{
     Code, Consistency, KvRequest, Opened, SessionRequest, Swapped, Value, Written,
 };
-use raftlab_node::kv::{Applied, Command, Operation, Response, UNANSWERED_MAX};
-use raftlab_node::node::{self, Reply};
+use raftlab_replica::kv::{Applied, Command, Operation, Response, UNANSWERED_MAX};
+use raftlab_replica::replica::{self, Reply};
 use tracing::{Instrument, debug_span};
 
 use super::{App, ErrorResponse, error_response, ok, read};
@@ -77,7 +77,10 @@ async fn answer(app: &App, request: KvRequest) -> Result<HttpResponse, ErrorResp
         }
     };
 
-    match app.ask(node::Request::Execute(command), timeout_ms).await? {
+    match app
+        .ask(replica::Request::Execute(command), timeout_ms)
+        .await?
+    {
         Reply::Done(_, outcome) => outcome_response(outcome, is_swap),
         other => Err(error_response(
             Code::Unknown,
@@ -151,13 +154,13 @@ async fn get(
 ) -> Result<HttpResponse, ErrorResponse> {
     let has_lease = app.handle.status().features.lease().is_some();
     let request = match consistency {
-        Consistency::Stale => node::Request::GetStale(bytes(key)),
+        Consistency::Stale => replica::Request::GetStale(bytes(key)),
         Consistency::Lease if !has_lease => {
             let message = "lease reads are disabled: start the servers with --read-mode lease, or use linearizable \
                            reads";
             return Err(error_response(Code::NoLease, message));
         }
-        Consistency::Lease | Consistency::Linearizable => node::Request::Get(bytes(key)),
+        Consistency::Lease | Consistency::Linearizable => replica::Request::Get(bytes(key)),
     };
 
     match app.ask(request, timeout_ms).await? {
@@ -209,11 +212,11 @@ fn in_session(session: SessionRequest) -> Result<Request, ErrorResponse> {
     })
 }
 
-fn bytes(text: &str) -> raftlab_node::kv::Bytes {
+fn bytes(text: &str) -> raftlab_replica::kv::Bytes {
     text.into()
 }
 
 /// Converts a value to text. Clients can only write text over HTTP.
-fn text(bytes: &raftlab_node::kv::Bytes) -> String {
+fn text(bytes: &raftlab_replica::kv::Bytes) -> String {
     String::from_utf8_lossy(&bytes.0).into_owned()
 }

@@ -5,12 +5,12 @@ use std::time::Duration;
 use axum::body::Bytes;
 use axum::extract::State;
 use axum::response::Response;
-use raftlab_core::{Change, Index, NodeId};
-use raftlab_node::api::{Code, MemberRequest};
-use raftlab_node::metrics::members;
-use raftlab_node::node::{Reply, Request};
-use raftlab_node::peers::{Address, server_name};
-use raftlab_node::status::Status;
+use raftlab_core::{Change, Index, ServerId};
+use raftlab_replica::api::{Code, MemberRequest};
+use raftlab_replica::metrics::members;
+use raftlab_replica::peers::{Address, server_name};
+use raftlab_replica::replica::{Reply, Request};
+use raftlab_replica::status::Status;
 
 use super::{App, ErrorResponse, error_response, ok, read};
 use crate::process::Handle;
@@ -73,7 +73,11 @@ async fn apply(app: &App, request: MemberRequest) -> Result<Index, ErrorResponse
 
 /// Refuses addresses that no server can be reached at, or that another member uses. The addresses of a removed server
 /// are free for its replacement.
-fn check_address(handle: &Handle, server: NodeId, address: &Address) -> Result<(), ErrorResponse> {
+fn check_address(
+    handle: &Handle,
+    server: ServerId,
+    address: &Address,
+) -> Result<(), ErrorResponse> {
     let Address { peer, http } = address;
     for host in http.iter().chain([peer]) {
         if !host.is_specific() {
@@ -109,7 +113,7 @@ fn check_address(handle: &Handle, server: NodeId, address: &Address) -> Result<(
     Ok(())
 }
 
-fn parse_name(server: &str) -> Result<NodeId, ErrorResponse> {
+fn parse_name(server: &str) -> Result<ServerId, ErrorResponse> {
     server_name(server).map_err(|error| error_response(Code::Malformed, error.to_string()))
 }
 

@@ -6,10 +6,10 @@ use axum::body::{Body, Bytes};
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use raftlab_node::api::{ChaosDocument, Code};
-use raftlab_node::chaos::ChaosRequest;
-use raftlab_node::metrics;
-use raftlab_node::node::{Blockage, Reply, Request};
+use raftlab_replica::api::{ChaosDocument, Code};
+use raftlab_replica::chaos::ChaosRequest;
+use raftlab_replica::metrics;
+use raftlab_replica::replica::{Blockage, Reply, Request};
 use tokio::sync::Semaphore;
 
 use super::connections::end_at;
@@ -77,7 +77,7 @@ pub async fn readyz(State(app): State<App>) -> Response {
 }
 
 /// Handles `GET /v1/snapshot`: sends the current contents of the store, in the format that
-/// [`Store::restore`](raftlab_node::kv::Store::restore) reads.
+/// [`Store::restore`](raftlab_replica::kv::Store::restore) reads.
 ///
 /// Each part is encoded when the client has read the previous one. Meanwhile the snapshot keeps overwritten values in
 /// memory, which is why only [`SNAPSHOTS_MAX`] are sent at once.

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
-use raftlab_core::{LogId, NodeId};
-use raftlab_node::quota::{DiskId, Quota};
-use raftlab_node::wire::Announcement;
+use raftlab_core::{LogId, ServerId};
+use raftlab_replica::quota::{DiskId, Quota};
+use raftlab_replica::wire::Announcement;
 
 /// Minimum time between two challenges of one process. Two servers that doubt each other would never stop otherwise.
 const CHALLENGE_INTERVAL_US: u64 = 20_000;
@@ -15,7 +15,7 @@ const REPORT_INTERVAL_US: u64 = 60_000_000;
 
 /// Latest contacts with other servers.
 #[derive(Debug, Default)]
-pub struct Contacts(Mutex<BTreeMap<NodeId, Contact>>);
+pub struct Contacts(Mutex<BTreeMap<ServerId, Contact>>);
 
 #[derive(Debug, Default)]
 struct Contact {
@@ -42,7 +42,7 @@ struct Challenge {
 
 impl Contacts {
     /// Notes a greeting from a server of this cluster.
-    pub fn note_greeting(&self, server: NodeId, announcement: Announcement, now: u64) {
+    pub fn note_greeting(&self, server: ServerId, announcement: Announcement, now: u64) {
         let greeting = Greeting {
             received_at: now,
             announcement,
@@ -51,7 +51,7 @@ impl Contacts {
     }
 
     /// Returns the quota that each server has last announced, however long ago: one that is down must catch up later.
-    pub fn quotas(&self) -> BTreeMap<NodeId, Quota> {
+    pub fn quotas(&self) -> BTreeMap<ServerId, Quota> {
         let mut quotas = BTreeMap::new();
         for (server, contact) in self.0.lock().iter() {
             if let Some(greeting) = &contact.greeting {
@@ -62,14 +62,14 @@ impl Contacts {
     }
 
     /// Returns the disk that a server has last announced.
-    pub fn disk_of(&self, server: NodeId) -> Option<DiskId> {
+    pub fn disk_of(&self, server: ServerId) -> Option<DiskId> {
         let contacts = self.0.lock();
         let greeting = contacts.get(&server)?.greeting.as_ref()?;
         Some(greeting.announcement.disk)
     }
 
     /// Returns the servers that have greeted this one at `since` or later, each with its last entry.
-    pub fn greetings_since(&self, since: u64) -> BTreeMap<NodeId, LogId> {
+    pub fn greetings_since(&self, since: u64) -> BTreeMap<ServerId, LogId> {
         let mut greetings = BTreeMap::new();
         for (server, contact) in self.0.lock().iter() {
             if let Some(greeting) = &contact.greeting
@@ -82,7 +82,7 @@ impl Contacts {
     }
 
     /// Returns whether to challenge this incarnation of a server now, and notes it if so.
-    pub fn may_challenge(&self, server: NodeId, incarnation: u64, now: u64) -> bool {
+    pub fn may_challenge(&self, server: ServerId, incarnation: u64, now: u64) -> bool {
         let mut contacts = self.0.lock();
         let challenge = &mut contacts.entry(server).or_default().challenge;
         let is_due = challenge.is_none_or(|last| {
@@ -98,7 +98,7 @@ impl Contacts {
     }
 
     /// Returns whether to log a stranger of this name now, and notes it if so.
-    pub fn may_report(&self, server: NodeId, now: u64) -> bool {
+    pub fn may_report(&self, server: ServerId, now: u64) -> bool {
         let mut contacts = self.0.lock();
         let reported_at = &mut contacts.entry(server).or_default().reported_at;
         let is_due = reported_at.is_none_or(|last| last + REPORT_INTERVAL_US <= now);

@@ -8,13 +8,13 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use raftlab_core::{Batch, Input as CoreInput, Time, Timer};
-use raftlab_node::chaos::Fault;
-use raftlab_node::clock::{Clock, TRUE_RATE_PPM};
-use raftlab_node::event::EventKind;
-use raftlab_node::journal::Journal;
-use raftlab_node::node::{Node, NodeInput, Output, RequestId};
-use raftlab_node::peers::Peers;
-use raftlab_node::status::Status;
+use raftlab_replica::chaos::Fault;
+use raftlab_replica::clock::{Clock, TRUE_RATE_PPM};
+use raftlab_replica::event::EventKind;
+use raftlab_replica::journal::Journal;
+use raftlab_replica::peers::Peers;
+use raftlab_replica::replica::{Output, Replica, ReplicaInput, RequestId};
+use raftlab_replica::status::Status;
 use tracing::trace_span;
 
 use super::disk_thread::{self, Log};
@@ -44,7 +44,7 @@ pub enum Disk {
 
 /// State of the core thread.
 pub struct Core {
-    node: Node,
+    replica: Replica,
     disk: Disk,
     share: DiskShare,
     snapshots: SnapshotThreads,
@@ -68,7 +68,7 @@ pub struct Core {
 impl Core {
     /// Returns the state of a core thread that has not run yet.
     pub fn new(
-        node: Node,
+        replica: Replica,
         disk: Disk,
         share: DiskShare,
         snapshots: SnapshotThreads,
@@ -76,7 +76,7 @@ impl Core {
         journal: Option<Journal>,
     ) -> Core {
         Core {
-            node,
+            replica,
             disk,
             share,
             snapshots,
@@ -130,10 +130,10 @@ impl Core {
             }
 
             if !self.is_waiting_for_leader() {
-                self.node.wake(self.now());
+                self.replica.wake(self.now());
             }
-            if self.node.raft().is_leader() {
-                self.node
+            if self.replica.raft().is_leader() {
+                self.replica
                     .record_addresses(self.now(), &self.port.announced());
             }
 
@@ -146,13 +146,13 @@ impl Core {
 
     /// Returns whether the timers rest, because this server may have lost its directory.
     fn is_waiting_for_leader(&self) -> bool {
-        self.node.store().founding_id().is_none()
+        self.replica.store().founding_id().is_none()
             && self.shared.amnesia().is_waiting_for_leader(self.real())
     }
 
     /// Tells the guard the founding id in the store. Fails if the guard has learned another one from a peer.
     fn check_founding_id(&self) -> Result<(), EndError> {
-        let Some(stored) = self.node.store().founding_id() else {
+        let Some(stored) = self.replica.store().founding_id() else {
             return Ok(());
         };
         let mut guard = self.shared.amnesia();
@@ -166,13 +166,13 @@ impl Core {
 
     /// Tells the guard who the members are, and greets those that are due.
     fn greet_members(&mut self) {
-        let raft = self.node.raft();
+        let raft = self.replica.raft();
         if raft.is_removed() {
             return;
         }
 
         // Messages usually take the place of greetings. But only a greeting has the address, which a member may lack.
-        if self.announced_at.after(self.node.timing().election()) <= self.real() {
+        if self.announced_at.after(self.replica.timing().election()) <= self.real() {
             self.announced_at = self.real();
             for member in raft.peers() {
                 self.port.greet(member);
@@ -181,7 +181,7 @@ impl Core {
         self.port.greet_if_due(raft.peers());
     }
 
-    /// Carries out the node's output. The journal is written first: nothing may leave the server before the inputs that
+    /// Carries out the replica's output. The journal is written first: nothing may leave the server before the inputs that
     /// caused it are recorded.
     fn carry_out(&mut self) -> Result<(), EndError> {
         let mut has_written = false;
@@ -191,7 +191,7 @@ impl Core {
                 replies,
                 mut batch,
                 jobs,
-            } = self.node.output();
+            } = self.replica.output();
             if let Some(journal) = &mut self.journal {
                 journal.flush().map_err(EndError::Journal)?;
             }
@@ -222,7 +222,7 @@ impl Core {
                 break;
             };
             let confirmation = disk_thread::write(wal, batch, &self.shared)?;
-            self.step(NodeInput::Core(confirmation));
+            self.step(ReplicaInput::Core(confirmation));
             has_written = true;
         }
 
@@ -250,7 +250,7 @@ impl Core {
             return WAIT_MAX;
         }
 
-        let due = self.node.next_due();
+        let due = self.replica.next_due();
         match due.and_then(|due| self.clock.until(due, self.real())) {
             Some(span) => Duration::from_micros(span.0).min(WAIT_MAX),
             None => WAIT_MAX,
@@ -258,7 +258,7 @@ impl Core {
     }
 
     fn handle(&mut self, input: Input) -> Result<(), EndError> {
-        let raft = self.node.raft();
+        let raft = self.replica.raft();
         let span = trace_span!(
             "input",
             kind = input.kind(),
@@ -268,24 +268,24 @@ impl Core {
         let _entered = span.enter();
 
         match input {
-            Input::Written(confirmation) => self.step(NodeInput::Core(confirmation?)),
+            Input::Written(confirmation) => self.step(ReplicaInput::Core(confirmation?)),
             Input::Message(from, message) => {
-                self.step(NodeInput::Core(CoreInput::Receive { from, message }));
+                self.step(ReplicaInput::Core(CoreInput::Receive { from, message }));
             }
             Input::Request(request, respond) => {
                 self.request_id += 1;
                 let id = RequestId(self.request_id);
                 self.clients.insert(id, respond);
-                self.step(NodeInput::Request(id, request));
+                self.step(ReplicaInput::Request(id, request));
             }
             Input::Amnesia(proof) => return Err(EndError::Amnesia(proof)),
-            Input::Snapshot(done) => self.step(NodeInput::Snapshot(done?)),
+            Input::Snapshot(done) => self.step(ReplicaInput::Snapshot(done?)),
             Input::Pause(span) => {
                 self.shared.fired.increment(Fault::Pause);
                 thread::sleep(span);
             }
             Input::ElectionTimeout => {
-                self.step(NodeInput::Core(CoreInput::Timeout(Timer::Election)));
+                self.step(ReplicaInput::Core(CoreInput::Timeout(Timer::Election)));
             }
             Input::Clock { rate_ppm, jump_us } => self.adjust_clock(rate_ppm, jump_us),
             Input::Stop => {}
@@ -293,8 +293,8 @@ impl Core {
         Ok(())
     }
 
-    fn step(&mut self, input: NodeInput) {
-        self.node.step(self.now(), input);
+    fn step(&mut self, input: ReplicaInput) {
+        self.replica.step(self.now(), input);
     }
 
     fn adjust_clock(&mut self, rate_ppm: Option<u64>, jump_us: i64) {
@@ -318,7 +318,7 @@ impl Core {
         let is_time = self
             .published_at
             .is_none_or(|last| last.elapsed() >= PUBLISH_INTERVAL);
-        if is_time || before.is_outdated(&self.node) {
+        if is_time || before.is_outdated(&self.replica) {
             self.publish(&before);
         }
     }
@@ -327,19 +327,20 @@ impl Core {
     fn update_quotas(&mut self) {
         let contacts = &self.port.contacts;
         let disks: Vec<_> = self
-            .node
+            .replica
             .raft()
             .peers()
             .map(|member| contacts.disk_of(member))
             .collect();
         self.share.divide(&disks);
-        self.node.set_quotas(self.share.quota(), &contacts.quotas());
+        self.replica
+            .set_quotas(self.share.quota(), &contacts.quotas());
     }
 
     /// Publishes a new status, and emits an event for each difference from the previous status, `before`.
     fn publish(&mut self, before: &Status) {
         self.update_quotas();
-        let status = Status::of(&self.node);
+        let status = Status::of(&self.replica);
         if status.peers != self.logged {
             self.logged = status.peers.clone();
             self.port
@@ -359,8 +360,8 @@ impl Core {
 
         // Greetings tell the members this server's quota. If it has shrunk, greet them at once, because clients could
         // fill a small quota before the next regular greeting.
-        if self.node.own_quota() < before.own_quota {
-            for member in self.node.raft().peers() {
+        if self.replica.own_quota() < before.own_quota {
+            for member in self.replica.raft().peers() {
                 self.port.greet(member);
             }
         }

@@ -4,8 +4,8 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use raftlab_core::{Batch, Time, Write};
-use raftlab_node::disk::Directory;
-use raftlab_node::wal::{Wal, WriteError};
+use raftlab_replica::disk::Directory;
+use raftlab_replica::wal::{Wal, WriteError};
 
 use super::inputs::Inputs;
 use super::shared::Shared;

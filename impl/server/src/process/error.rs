@@ -4,13 +4,13 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use raftlab_core::NodeId;
-use raftlab_node::amnesia::{Amnesia, GuardError};
-use raftlab_node::kv::RestoreError;
-use raftlab_node::peers::PeersError;
-use raftlab_node::snapshots::JobError;
-use raftlab_node::wal::{OpenError, WriteError};
-use raftlab_node::wire::KeyError;
+use raftlab_core::ServerId;
+use raftlab_replica::amnesia::{Amnesia, GuardError};
+use raftlab_replica::kv::RestoreError;
+use raftlab_replica::peers::PeersError;
+use raftlab_replica::snapshots::JobError;
+use raftlab_replica::wal::{OpenError, WriteError};
+use raftlab_replica::wire::KeyError;
 use raftlab_units::{DURATION_MAX, Failure};
 
 /// Reason why a server did not start.
@@ -61,7 +61,7 @@ pub enum StartError {
     )]
     LogGone {
         /// Name of the server.
-        server: NodeId,
+        server: ServerId,
         /// Directory in which the log was.
         log_dir: PathBuf,
         /// Data directory of the server.
@@ -282,7 +282,7 @@ pub enum ChaosError {
     Name(#[from] PeersError),
     /// The peer is unknown, or it is this server.
     #[error("there is no link to {0}: name another server of the cluster")]
-    NoPeer(NodeId),
+    NoPeer(ServerId),
     /// The election timer cannot fire, because the server is the leader.
     #[error("a leader has no election timer: choose a follower")]
     NoTimer,
@@ -290,7 +290,7 @@ pub enum ChaosError {
     #[error(
         "no such message is on its way: hold messages back first, with `link {0} {1} delay 300ms`"
     )]
-    NoMessage(NodeId, NodeId),
+    NoMessage(ServerId, ServerId),
     /// The link's probabilities or delays are out of range.
     #[error(
         "invalid link fault: drop and duplicate must be 0 to 1, and delay_ms and jitter_ms must not be negative"

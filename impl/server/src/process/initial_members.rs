@@ -10,8 +10,8 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use raftlab_core::{Config, Durable};
-use raftlab_node::disk::{Directory, replace_file};
-use raftlab_node::{backup, wal};
+use raftlab_replica::disk::{Directory, replace_file};
+use raftlab_replica::{backup, wal};
 
 use super::{Options, StartError};
 

@@ -2,8 +2,8 @@
 
 use std::net::SocketAddr;
 
-use raftlab_node::peers::Peers;
-use raftlab_node::wire::ETHERNET_MTU;
+use raftlab_replica::peers::Peers;
+use raftlab_replica::wire::ETHERNET_MTU;
 
 /// Returns the MTU for a server that listens on `listen`, in bytes: unlimited on loopback, otherwise that of Ethernet,
 /// or that of the route to a peer if it is lower, as through a tunnel.

@@ -10,8 +10,8 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use raftlab_node::disk::{Directory, Disk};
-use raftlab_node::quota::{DiskId, Quota};
+use raftlab_replica::disk::{Directory, Disk};
+use raftlab_replica::quota::{DiskId, Quota};
 use raftlab_units::format::size;
 use tracing::{info, warn};
 

@@ -10,8 +10,8 @@ use std::sync::{Arc, Weak};
 use std::thread;
 use std::time::Duration;
 
-use raftlab_core::NodeId;
-use raftlab_node::peers::HostPort;
+use raftlab_core::ServerId;
+use raftlab_replica::peers::HostPort;
 use tracing::warn;
 
 use super::transport::Port;
@@ -24,7 +24,7 @@ const BACKOFF_MIN: Duration = Duration::from_millis(100);
 
 /// Starts a thread that tells `port` the IP address of `server`, until the server gets another address than `name`, or
 /// the process ends.
-pub fn spawn(port: &Arc<Port>, server: NodeId, name: HostPort) {
+pub fn spawn(port: &Arc<Port>, server: ServerId, name: HostPort) {
     let is_ipv6 = port.socket.local_addr().is_ok_and(|local| local.is_ipv6());
     // The socket must close when the server ends, even during a lookup.
     let port = Arc::downgrade(port);
@@ -32,7 +32,7 @@ pub fn spawn(port: &Arc<Port>, server: NodeId, name: HostPort) {
 }
 
 /// Looks up `name` again and again, as long as it is the address of `server`.
-fn follow(port: &Weak<Port>, server: NodeId, name: &HostPort, is_ipv6: bool) {
+fn follow(port: &Weak<Port>, server: ServerId, name: &HostPort, is_ipv6: bool) {
     let port_if_current = || {
         let port = port.upgrade()?;
         let address = port.known.read().get(server)?;

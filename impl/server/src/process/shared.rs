@@ -7,14 +7,14 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering}
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use parking_lot::{Mutex, MutexGuard};
-use raftlab_core::{NodeId, Term};
-use raftlab_node::amnesia::AmnesiaGuard;
-use raftlab_node::chaos::{FaultCounters, Links};
-use raftlab_node::disk::SharedDiskFault;
-use raftlab_node::event::{Event, EventKind};
-use raftlab_node::status::Status;
-use raftlab_node::syncs::SyncDurations;
-use raftlab_node::traffic::Traffic;
+use raftlab_core::{ServerId, Term};
+use raftlab_replica::amnesia::AmnesiaGuard;
+use raftlab_replica::chaos::{FaultCounters, Links};
+use raftlab_replica::disk::SharedDiskFault;
+use raftlab_replica::event::{Event, EventKind};
+use raftlab_replica::status::Status;
+use raftlab_replica::syncs::SyncDurations;
+use raftlab_replica::traffic::Traffic;
 use raftlab_units::micros;
 use tokio::sync::broadcast;
 
@@ -25,7 +25,7 @@ const EVENTS_MAX: usize = 1024;
 #[derive(Debug)]
 pub struct Shared {
     /// Name of this server.
-    pub server: NodeId,
+    pub server: ServerId,
     status: Mutex<Arc<Status>>,
     amnesia: Mutex<AmnesiaGuard>,
     /// Number of clients that wait for a reply.
@@ -150,7 +150,7 @@ impl Shared {
 }
 
 /// Writes an event that happens now to the log, as a sentence and as JSON, and returns it.
-pub fn log_event(server: NodeId, term: Term, kind: EventKind) -> Event {
+pub fn log_event(server: ServerId, term: Term, kind: EventKind) -> Event {
     let event = Event {
         unix_us: unix_micros(),
         server: server.to_string(),

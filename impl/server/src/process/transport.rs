@@ -4,7 +4,7 @@
 //!
 //! A datagram names the sender's and the receiver's incarnation. A server that starts sends every peer a greeting, a
 //! datagram without a message, and so tells it the new incarnation. Later greetings tell it about synced writes
-//! ([`amnesia`](raftlab_node::amnesia)). Each greeting also announces its sender's address, so that servers can move.
+//! ([`amnesia`](raftlab_replica::amnesia)). Each greeting also announces its sender's address, so that servers can move.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
@@ -14,13 +14,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex, RwLock};
-use raftlab_core::{LogId, Message, NodeId, Span, Time};
-use raftlab_node::chaos::Delivery;
-use raftlab_node::peers::{Address, AddressBook, HostPort, Peers};
-use raftlab_node::queue::Queue;
-use raftlab_node::quota::DiskId;
-use raftlab_node::traffic::Kind;
-use raftlab_node::wire::{
+use raftlab_core::{LogId, Message, ServerId, Span, Time};
+use raftlab_replica::chaos::Delivery;
+use raftlab_replica::peers::{Address, AddressBook, HostPort, Peers};
+use raftlab_replica::queue::Queue;
+use raftlab_replica::quota::DiskId;
+use raftlab_replica::traffic::Kind;
+use raftlab_replica::wire::{
     Announcement, Codec, DATAGRAM_BYTES_MAX, Dropped, Pieces, Received, VERSION, split,
 };
 use raftlab_units::micros;
@@ -54,7 +54,7 @@ pub struct Port {
     pub known: KnownPeers,
     pub contacts: Contacts,
     /// Destination of the datagrams for each server: its known address, resolved. Locked after `known`.
-    routes: RwLock<BTreeMap<NodeId, SocketAddr>>,
+    routes: RwLock<BTreeMap<ServerId, SocketAddr>>,
     /// Datagrams that a link fault holds back.
     delayed: Mutex<Queue<Datagram>>,
     /// Wakes up the thread that delivers them.
@@ -67,7 +67,7 @@ enum Datagram {
     /// Datagram that this server has sent.
     Outgoing {
         /// Receiver of its message; `None` for a greeting.
-        receiver: Option<NodeId>,
+        receiver: Option<ServerId>,
         destination: SocketAddr,
         bytes: Vec<u8>,
     },
@@ -132,7 +132,7 @@ impl Port {
     }
 
     /// Adds or replaces the addresses of other servers. Returns the servers whose address is new.
-    fn learn(self: &Arc<Port>, peers: &Peers) -> Vec<NodeId> {
+    fn learn(self: &Arc<Port>, peers: &Peers) -> Vec<ServerId> {
         let mut known = self.known.write();
         let mut moved = Vec::new();
         for (server, address) in peers.iter() {
@@ -154,7 +154,7 @@ impl Port {
 
     /// Sends to the first address in `found` from now on, and greets `server` there. Changes nothing if one of them is
     /// in use already, or if the server no longer has this `name`.
-    pub fn set_resolved(&self, server: NodeId, name: &HostPort, found: &[SocketAddr]) {
+    pub fn set_resolved(&self, server: ServerId, name: &HostPort, found: &[SocketAddr]) {
         let known = self.known.read();
         let mut routes = self.routes.write();
         let is_current = known.get(server).is_some_and(|known| known.peer == *name);
@@ -178,7 +178,7 @@ impl Port {
 
     /// Sends a message now that a link fault holds back, or drops it. `place` selects it: 0 is the oldest to this
     /// receiver. Returns whether there was one.
-    pub fn release(&self, to: NodeId, place: usize, is_dropped: bool) -> bool {
+    pub fn release(&self, to: ServerId, place: usize, is_dropped: bool) -> bool {
         let is_wanted = |held: &Datagram| matches!(held, Datagram::Outgoing { receiver, .. } if *receiver == Some(to));
         let taken = self.delayed.lock().take(Time(0), place, is_wanted);
         let Some(Datagram::Outgoing {
@@ -191,7 +191,7 @@ impl Port {
     }
 
     /// Greets those of the `members` that should hear from this server now.
-    pub fn greet_if_due(&self, members: impl Iterator<Item = NodeId>) {
+    pub fn greet_if_due(&self, members: impl Iterator<Item = ServerId>) {
         let due = self
             .shared
             .amnesia()
@@ -202,12 +202,12 @@ impl Port {
     }
 
     /// Sends `server` a datagram without a message, to announce this server's incarnation (it grows with each start).
-    pub fn greet(&self, server: NodeId) {
+    pub fn greet(&self, server: ServerId) {
         self.send_greeting(server, None, self.route(server));
     }
 
     /// Greets `to` at `address`. The greeting is meant for this `incarnation` of it, or else for the latest known one.
-    fn send_greeting(&self, to: NodeId, incarnation: Option<u64>, address: Option<SocketAddr>) {
+    fn send_greeting(&self, to: ServerId, incarnation: Option<u64>, address: Option<SocketAddr>) {
         let now = self.shared.micros();
         let claims = self.shared.amnesia().send(to, Time(now));
         let mut header = self.shared.traffic.next(to, claims, now);
@@ -232,7 +232,7 @@ impl Port {
     }
 
     /// Sends a message. `datagram` is a buffer that can be reused.
-    pub fn send(&self, to: NodeId, message: &Message, datagram: &mut Vec<u8>) {
+    pub fn send(&self, to: ServerId, message: &Message, datagram: &mut Vec<u8>) {
         let address = self.route(to);
         let now = self.shared.micros();
         let claims = self.shared.amnesia().send(to, Time(now));
@@ -251,7 +251,7 @@ impl Port {
     /// Sends a datagram, subject to the faults of the link. `kind` is `None` for a greeting.
     fn send_through_link(
         &self,
-        to: NodeId,
+        to: ServerId,
         address: SocketAddr,
         kind: Option<Kind>,
         datagram: &[u8],
@@ -394,7 +394,7 @@ impl Port {
     }
 
     /// Uses the source of a datagram as the address of its sender, as far as nothing better is known.
-    fn learn_source(&self, sender: NodeId, source: SocketAddr) {
+    fn learn_source(&self, sender: ServerId, source: SocketAddr) {
         let mut known = self.known.write();
         if known.get(sender).is_none() {
             let address = Address {
@@ -582,7 +582,7 @@ impl Port {
         }
     }
 
-    fn log_later_start(&self, from: NodeId) {
+    fn log_later_start(&self, from: ServerId) {
         let own = self.codec.own();
         if self.shared.traffic.explain(from, self.shared.micros()) {
             warn!(
@@ -593,15 +593,15 @@ impl Port {
         }
     }
 
-    fn route(&self, server: NodeId) -> Option<SocketAddr> {
+    fn route(&self, server: ServerId) -> Option<SocketAddr> {
         self.routes.read().get(&server).copied()
     }
 
-    fn has_route(&self, server: NodeId) -> bool {
+    fn has_route(&self, server: ServerId) -> bool {
         self.routes.read().contains_key(&server)
     }
 
-    fn knows(&self, server: NodeId) -> bool {
+    fn knows(&self, server: ServerId) -> bool {
         self.known.read().get(server).is_some()
     }
 

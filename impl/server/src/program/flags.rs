@@ -7,11 +7,11 @@ use std::thread;
 
 use clap::error::ErrorKind;
 use clap::{Arg, ArgMatches, Args, Command, CommandFactory, FromArgMatches, Parser, ValueEnum};
-use raftlab_core::{Config, NodeId, Voters};
-use raftlab_node::peers::{Address, HostPort, Peers, server_name};
-use raftlab_node::protocol::{FLAGS, Protocol};
-use raftlab_node::quota::Quota;
-use raftlab_node::wire::{Key, cluster_id};
+use raftlab_core::{Config, ServerId, Voters};
+use raftlab_replica::peers::{Address, HostPort, Peers, server_name};
+use raftlab_replica::protocol::{FLAGS, Protocol};
+use raftlab_replica::quota::Quota;
+use raftlab_replica::wire::{Key, cluster_id};
 use raftlab_units::Failure;
 use tracing_subscriber::filter::Targets;
 
@@ -33,7 +33,7 @@ const HTTP_THREADS_MAX: usize = 4;
 pub struct Flags {
     /// Name of this server: n1, n2, … A server that has lost its disk must come back under a new name
     #[arg(long, value_name = "NAME", value_parser = server_name)]
-    pub name: NodeId,
+    pub name: ServerId,
     /// Directory in which this server keeps its data
     #[arg(long, value_name = "DIR")]
     pub data_dir: PathBuf,

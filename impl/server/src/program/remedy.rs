@@ -9,9 +9,9 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::{self, Path, PathBuf};
 
-use raftlab_core::NodeId;
-use raftlab_node::disk::replace_file;
-use raftlab_node::peers::{Address, AddressBook, Peers};
+use raftlab_core::ServerId;
+use raftlab_replica::disk::replace_file;
+use raftlab_replica::peers::{Address, AddressBook, Peers};
 use raftlab_units::Failure;
 use raftlab_units::shell::ShellCommand;
 use serde::{Deserialize, Serialize};
@@ -63,17 +63,17 @@ struct SavedAddresses {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LostMajority {
     /// All voters.
-    pub voters: Vec<NodeId>,
+    pub voters: Vec<ServerId>,
     /// Voters that this server does not hear.
-    pub silent: Vec<NodeId>,
+    pub silent: Vec<ServerId>,
     /// Server with the most up-to-date log, among this one and those that it hears.
-    pub best: NodeId,
+    pub best: ServerId,
 }
 
 /// Settings of this server from which the remedies are made. All paths are absolute.
 #[derive(Clone, Debug)]
 pub struct Remedies {
-    server: NodeId,
+    server: ServerId,
     token: String,
     address: Address,
     listen_peer: SocketAddr,
@@ -147,8 +147,8 @@ impl Remedies {
     }
 
     /// Returns the name of the server that replaces this one.
-    fn replacement(&self) -> NodeId {
-        NodeId(self.server.0.saturating_add(NAME_STEP))
+    fn replacement(&self) -> ServerId {
+        ServerId(self.server.0.saturating_add(NAME_STEP))
     }
 
     /// Notes for later starts that this server was removed from its cluster.
@@ -167,7 +167,7 @@ impl Remedies {
         let saved: SavedAddresses = serde_json::from_str(&json).unwrap_or_default();
 
         // A flag is newer than the saved address only if the operator has changed it since.
-        let is_changed = |(server, address): &(NodeId, Address)| {
+        let is_changed = |(server, address): &(ServerId, Address)| {
             saved.listed.get(*server).as_ref() != Some(address)
         };
         let changed_flags: Peers = self.listed.iter().filter(is_changed).collect();
@@ -320,7 +320,7 @@ impl Remedies {
     }
 
     /// Returns the command that starts an empty server named `new` in place of this one.
-    fn start_of_replacement(&self, new: NodeId, others: &Peers) -> ShellCommand {
+    fn start_of_replacement(&self, new: ServerId, others: &Peers) -> ShellCommand {
         let command = ShellCommand::new("raftlab-server").flag("--name", new);
         let command = self.with_new_directories(command, &new.to_string());
         let peer_addresses: Peers = others
@@ -338,7 +338,7 @@ impl Remedies {
 
     /// Returns a warning about a lost majority, with the steps that continue as a new cluster from this server's log.
     pub fn recovery(&self, lost: &LostMajority, book: &AddressBook) -> String {
-        let silent: Vec<String> = lost.silent.iter().map(NodeId::to_string).collect();
+        let silent: Vec<String> = lost.silent.iter().map(ServerId::to_string).collect();
         let problem = format!(
             "no majority: {} hears nothing from {}.\n\
              If they are only down or cut off, bring them back, and nothing is lost.\n\
@@ -405,7 +405,7 @@ impl Remedies {
     fn restore(
         &self,
         file: &Path,
-        member: NodeId,
+        member: ServerId,
         members: &Peers,
         addresses: &Peers,
     ) -> ShellCommand {

@@ -3,8 +3,8 @@
 use std::thread;
 use std::time::Duration;
 
-use raftlab_core::{LogId, NodeId, Span, Standing};
-use raftlab_node::peers::AddressBook;
+use raftlab_core::{LogId, ServerId, Span, Standing};
+use raftlab_replica::peers::AddressBook;
 use tracing::warn;
 
 use super::flags::LogFormat;
@@ -82,9 +82,9 @@ fn lost_majority(server: &Handle) -> Option<LostMajority> {
     let own_last = LogId::new(status.last_term, status.last);
     heard.insert(status.server, own_last);
 
-    let is_voter = |member: &NodeId| status.membership.standing(*member) == Standing::Voter;
-    let voters: Vec<NodeId> = status.membership.servers().filter(is_voter).collect();
-    let silent: Vec<NodeId> = voters
+    let is_voter = |member: &ServerId| status.membership.standing(*member) == Standing::Voter;
+    let voters: Vec<ServerId> = status.membership.servers().filter(is_voter).collect();
+    let silent: Vec<ServerId> = voters
         .iter()
         .copied()
         .filter(|voter| !heard.contains_key(voter))

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use raftlab_core::{AppendResult, Body, Chunk, Entry, Index, LogId, Message, NodeId, Raft, Role};
+use raftlab_core::{AppendResult, Body, Chunk, Entry, Index, LogId, Message, Raft, Role, ServerId};
 use raftlab_model::StepOutput;
 
 use super::{Reason, has_committed_as_leader, has_won, hears_from_leader, replicas};
@@ -12,8 +12,8 @@ use super::{Reason, has_committed_as_leader, has_won, hears_from_leader, replica
 /// The step in which server `id` receives a message.
 #[derive(Clone, Copy)]
 struct Delivery<'a> {
-    id: NodeId,
-    from: NodeId,
+    id: ServerId,
+    from: ServerId,
     message: &'a Message,
     was: &'a Raft,
     is: &'a Raft,
@@ -23,7 +23,7 @@ struct Delivery<'a> {
 /// Explains what a server does with a message, except for winning an election and committing as the leader.
 pub(super) fn explain(
     was: &Raft,
-    from: NodeId,
+    from: ServerId,
     message: &Message,
     is: &Raft,
     output: &StepOutput,
@@ -397,7 +397,7 @@ impl Delivery<'_> {
     }
 
     /// Returns how many of these votes are those of voters, and how many a candidate needs.
-    fn tally(self, granted: &BTreeSet<NodeId>) -> (usize, usize) {
+    fn tally(self, granted: &BTreeSet<ServerId>) -> (usize, usize) {
         let voters = self.is.membership().voters();
         let count = voters
             .iter()
@@ -429,7 +429,7 @@ impl Delivery<'_> {
         }
     }
 
-    fn name(self, server: NodeId) -> String {
+    fn name(self, server: ServerId) -> String {
         if server == self.id {
             "itself".to_string()
         } else {

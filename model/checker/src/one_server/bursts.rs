@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use raftlab_core::{
     AppendResult, Body, Change, Command, Config, Entry, Features, Index, Input, LogId, Membership,
-    NodeId, Payload, ReadId, ReadMode, Role, Round, Rule, Span, Term, Timer, Voters,
+    Payload, ReadId, ReadMode, Role, Round, Rule, ServerId, Span, Term, Timer, Voters,
 };
 use raftlab_explorer::walk::Rng;
 use raftlab_explorer::{catch_panic, panic_message};
@@ -113,7 +113,7 @@ impl Walk {
             reads: nth(&READ_MODES, number),
             ..SHIPPED_FEATURES
         };
-        let config = Config::new(ME, Voters::new((1..=voters).map(NodeId)));
+        let config = Config::new(ME, Voters::new((1..=voters).map(ServerId)));
         let config = config.and_then(|config| config.with_limits(shipped_limits()));
         let config = config.expect("the settings are valid").with(features);
 
@@ -283,7 +283,7 @@ impl Walk {
         };
 
         // A random peer that has not answered yet grants its pre-vote or its vote.
-        let silent: Vec<NodeId> = raft.peers().filter(|peer| !votes.contains(peer)).collect();
+        let silent: Vec<ServerId> = raft.peers().filter(|peer| !votes.contains(peer)).collect();
         if silent.is_empty() {
             return None;
         }
@@ -353,8 +353,8 @@ impl Walk {
         Event::Input(Input::Reconfigure(change))
     }
 
-    fn newcomer(&self) -> NodeId {
-        NodeId(FIRST_NEWCOMER + self.steps)
+    fn newcomer(&self) -> ServerId {
+        ServerId(FIRST_NEWCOMER + self.steps)
     }
 
     /// Returns a message with one more entry, from the server's leader or else from a new one.
@@ -375,7 +375,7 @@ impl Walk {
             commit,
             round: Round(0),
         };
-        receive(NodeId(2), term, request)
+        receive(ServerId(2), term, request)
     }
 
     /// Returns a message of a new leader, whose `count` entries follow a random entry at or after commitIndex.
@@ -398,7 +398,7 @@ impl Walk {
             commit: kept,
             round: Round(0),
         };
-        receive(NodeId(2), term, request)
+        receive(ServerId(2), term, request)
     }
 
     /// Returns the report of a snapshot that ends at any applied entry, however many have followed.

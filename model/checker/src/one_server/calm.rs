@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 
-use raftlab_core::{AppendResult, Body, Index, Input, NodeId, Output, Raft, Round, Span, Timer};
+use raftlab_core::{AppendResult, Body, Index, Input, Output, Raft, Round, ServerId, Span, Timer};
 
 use super::host::{Host, receive};
 use super::{Broken, Event};
@@ -57,7 +57,7 @@ fn exchange(host: &mut Host, mut events: VecDeque<Event>) {
 
 /// Returns the replies of followers that accept all entries, and need no snapshot because they have its entries.
 fn replies(leader: &Raft, output: &Output) -> Vec<Event> {
-    let accept = |from: NodeId, matched: Index, round: Round| {
+    let accept = |from: ServerId, matched: Index, round: Round| {
         let body = Body::AppendReply {
             answer: AppendResult::Accepted { matched },
             round,

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use raftlab_core::{
-    Apply, Chunk, Compaction, Driver, Effects, Flow, Index, Input, LogId, NodeId, Options, Output,
-    Progress, Raft, Term, Time,
+    Apply, Chunk, Compaction, Driver, Effects, Flow, Index, Input, LogId, Options, Output,
+    Progress, Raft, ServerId, Term, Time,
 };
 use raftlab_model::{CheckResult, Stopwatch};
 
@@ -29,7 +29,7 @@ pub(super) const LOADING_MAX: u64 = 8;
 pub(super) struct Duties {
     options: Options,
     stopwatch: Stopwatch,
-    followers: BTreeMap<NodeId, Follower>,
+    followers: BTreeMap<ServerId, Follower>,
     /// Last entry that the state machine was given.
     applied: Index,
     /// Number and size of the entries that it was given since it was last restored, or asked for a snapshot.
@@ -220,7 +220,7 @@ impl Duties {
     }
 
     /// Returns the followers that lack entries which the leader's snapshot covers.
-    fn lagging(&self, raft: &Raft) -> impl Iterator<Item = (&NodeId, &Follower)> {
+    fn lagging(&self, raft: &Raft) -> impl Iterator<Item = (&ServerId, &Follower)> {
         let base = raft.log().base().index;
         self.followers.iter().filter(move |(_, follower)| {
             let (match_index, _) = follower.position;

@@ -7,8 +7,8 @@
 //! have got each of them, none too early, and nothing else.
 
 use raftlab_core::{
-    AppendResult, Apply, Body, Chunk, ChunkToSend, Effects, Entry, Input, Limits, Message, NodeId,
-    Output, Raft, ReadAt, ReadId, Write, is_continuation,
+    AppendResult, Apply, Body, Chunk, ChunkToSend, Effects, Entry, Input, Limits, Message, Output,
+    Raft, ReadAt, ReadId, ServerId, Write, is_continuation,
 };
 use raftlab_model::CheckResult;
 
@@ -29,7 +29,7 @@ struct Account {
 }
 
 struct Sent {
-    to: NodeId,
+    to: ServerId,
     message: Message,
     /// Number of writes that must be on disk before the message leaves, or that were on disk when it left.
     after_writes: usize,
@@ -134,7 +134,7 @@ impl Account {
 
     fn add_messages(
         &mut self,
-        messages: impl IntoIterator<Item = (NodeId, Message)>,
+        messages: impl IntoIterator<Item = (ServerId, Message)>,
         after_writes: usize,
     ) {
         for (to, message) in messages {

@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 use raftlab_core::{
     Answer, Apply, Batch, Body, Chunk, Config, DiskIo, Driver, Durable, Effects, Entry, Index,
-    Input, Membership, Message, Names, NodeId, Options, Output, Payload, Raft, ReadAt, ReadId,
-    Role, Snapshot, Stored, Term, Time, Write,
+    Input, Membership, Message, Names, Options, Output, Payload, Raft, ReadAt, ReadId, Role,
+    ServerId, Snapshot, Stored, Term, Time, Write,
 };
 
 use raftlab_model::{CoreStep, DERIVED_STATE, NO_PANIC, Observed};
@@ -81,7 +81,7 @@ pub struct StepDetails {
     /// Records that the core wants written.
     pub writes: Vec<Write>,
     /// Messages that the core has produced, each with its receiver.
-    pub produced: Vec<(NodeId, Message)>,
+    pub produced: Vec<(ServerId, Message)>,
     /// Output that the driver has released to the host.
     pub output: Output,
     /// Writes that a crash loses, if the step is one, or if what is broken is about a crash after the step.
@@ -120,7 +120,7 @@ struct Records {
 /// An effect that other servers or clients can see.
 #[derive(PartialEq)]
 enum Visible<'a> {
-    Message(&'a (NodeId, Message)),
+    Message(&'a (ServerId, Message)),
     Restore(&'a Snapshot),
     Entry(&'a Entry),
     Read(&'a ReadAt),
@@ -142,7 +142,7 @@ pub(super) fn reference(index: Index) -> Arc<[u8]> {
 }
 
 /// Returns the event in which a message arrives.
-pub(super) fn receive(from: NodeId, term: Term, body: Body) -> Event {
+pub(super) fn receive(from: ServerId, term: Term, body: Body) -> Event {
     Event::Input(Input::Receive {
         from,
         message: Message { term, body },
@@ -275,7 +275,7 @@ impl Host {
     }
 
     /// Returns the vote on the disk, and then those that wait for it.
-    pub(super) fn votes(&self) -> impl Iterator<Item = Option<NodeId>> {
+    pub(super) fn votes(&self) -> impl Iterator<Item = Option<ServerId>> {
         let pending = self.pending().filter_map(|write| match write {
             Write::Vote { voted_for, .. } => Some(*voted_for),
             _ => None,
@@ -312,7 +312,7 @@ impl Host {
     }
 
     /// Returns the messages for `peer` that wait for the disk, each with the number of its batch.
-    pub(super) fn messages_for(&self, peer: NodeId) -> Vec<(usize, &Message)> {
+    pub(super) fn messages_for(&self, peer: ServerId) -> Vec<(usize, &Message)> {
         let mut messages = Vec::new();
         for (batch, effects) in self.driver.unsynced().enumerate() {
             for (to, message) in effects.messages() {
@@ -842,7 +842,7 @@ fn with_writes<'a>(disk: &Durable, writes: impl IntoIterator<Item = &'a Write>) 
     disk
 }
 
-fn has_entries((_, message): &(NodeId, Message)) -> bool {
+fn has_entries((_, message): &(ServerId, Message)) -> bool {
     matches!(message.body, Body::AppendEntries { .. })
 }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use raftlab_core::{
     AppendResult, Body, Change, Chunk, Command, Entry, Features, Index, Input, LogId, Membership,
-    Message, NodeId, Payload, ReadId, ReadMode, Round, Span, Term, Time, Timer, Voters,
+    Message, Payload, ReadId, ReadMode, Round, ServerId, Span, Term, Time, Timer, Voters,
 };
 
 use super::host::reference;
@@ -66,8 +66,8 @@ pub(super) fn all(row: &Row) -> Vec<Event> {
 }
 
 /// Returns the voters, and the server that can join.
-fn servers(row: &Row) -> impl Iterator<Item = NodeId> + use<> {
-    (1..=row.voters + u64::from(row.has(Changes))).map(NodeId)
+fn servers(row: &Row) -> impl Iterator<Item = ServerId> + use<> {
+    (1..=row.voters + u64::from(row.has(Changes))).map(ServerId)
 }
 
 /// Returns the timeouts, and the requests of clients, operators and the host.
@@ -104,7 +104,7 @@ fn local_inputs(row: &Row) -> Vec<Input> {
             ];
             inputs.extend(changes.map(Input::Reconfigure));
         }
-        let far_away = Membership::of(Voters::new([ME, NodeId(row.voters + 1)]));
+        let far_away = Membership::of(Voters::new([ME, ServerId(row.voters + 1)]));
         inputs.push(Input::Reconfigure(Change::To(far_away)));
     }
     if row.has(Snapshots) {

@@ -8,7 +8,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Config, Entry, Features, Input, Limits, NodeId, ReadId, ReadMode, Role, Rule, Voters,
+    Config, Entry, Features, Input, Limits, ReadId, ReadMode, Role, Rule, ServerId, Voters,
 };
 use raftlab_explorer::explore_model;
 use raftlab_units::{Failure, Verdict};
@@ -174,8 +174,8 @@ impl Row {
         config.expect("the settings are valid").with(features)
     }
 
-    pub(super) fn initial_voters(&self) -> impl Iterator<Item = NodeId> + use<> {
-        (1..=self.voters).map(NodeId)
+    pub(super) fn initial_voters(&self) -> impl Iterator<Item = ServerId> + use<> {
+        (1..=self.voters).map(ServerId)
     }
 
     pub(super) fn has(&self, extra: Extra) -> bool {

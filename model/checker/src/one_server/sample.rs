@@ -22,7 +22,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Compaction, Config, DiskIo, Entry, Features, Limits, NodeId, Options, ReadMode, Rule, Span,
+    Compaction, Config, DiskIo, Entry, Features, Limits, Options, ReadMode, Rule, ServerId, Span,
     Timing, Voters,
 };
 use raftlab_explorer::walk::Rng;
@@ -211,13 +211,13 @@ impl Campaign {
     }
 
     /// Returns the initial voters, and then two servers that can join. The first is the server under test.
-    fn servers(self) -> Vec<NodeId> {
+    fn servers(self) -> Vec<ServerId> {
         let distance = if self.variant == Variant::LargeNumbers {
             FAR
         } else {
             1
         };
-        let id = |position| NodeId(ME.0 + position * distance);
+        let id = |position| ServerId(ME.0 + position * distance);
         (0..self.voters + 2).map(id).collect()
     }
 

@@ -1,15 +1,15 @@
 //! Counts states as one if they differ only in the names of the peers.
 
-use raftlab_core::{Command, Message, Names, NodeId, Progress, Role, Span, Standing};
+use raftlab_core::{Command, Message, Names, Progress, Role, ServerId, Span, Standing};
 
 use super::host::Host;
 
 /// New names for the peers that vote at the start.
 struct Order<'a> {
     /// The peers, in the order in which they get the names.
-    peers: &'a [NodeId],
+    peers: &'a [ServerId],
     /// Their ids, in ascending order.
-    names: &'a [NodeId],
+    names: &'a [ServerId],
 }
 
 /// Everything that the server and its disk know of one peer, without its name.
@@ -30,7 +30,7 @@ struct Knowledge<'a> {
 }
 
 impl Names for Order<'_> {
-    fn node(&self, id: NodeId) -> NodeId {
+    fn id(&self, id: ServerId) -> ServerId {
         let position = self.peers.iter().position(|peer| *peer == id);
         position.map_or(id, |position| self.names[position])
     }
@@ -48,12 +48,12 @@ pub(super) fn representative(host: &Host) -> Host {
 }
 
 /// Returns the state in which each of the `peers` has the name at the same position in `names`.
-fn renamed(host: &Host, peers: &[NodeId], names: &[NodeId]) -> Host {
+fn renamed(host: &Host, peers: &[ServerId], names: &[ServerId]) -> Host {
     host.renamed(&Order { peers, names })
 }
 
 /// Returns the peers that can swap names with an earlier one, without any change to the server.
-pub(super) fn twins(host: &Host) -> Vec<NodeId> {
+pub(super) fn twins(host: &Host) -> Vec<ServerId> {
     let names = initial_peers(host);
     let peers = by_knowledge(host, &names);
     let sorted = renamed(host, &peers, &names);
@@ -69,7 +69,7 @@ pub(super) fn twins(host: &Host) -> Vec<NodeId> {
     twins
 }
 
-fn initial_peers(host: &Host) -> Vec<NodeId> {
+fn initial_peers(host: &Host) -> Vec<ServerId> {
     host.raft()
         .config()
         .initial_membership()
@@ -79,13 +79,13 @@ fn initial_peers(host: &Host) -> Vec<NodeId> {
 }
 
 /// Sorts peers by what the server knows of them.
-fn by_knowledge(host: &Host, peers: &[NodeId]) -> Vec<NodeId> {
+fn by_knowledge(host: &Host, peers: &[ServerId]) -> Vec<ServerId> {
     let mut peers = peers.to_vec();
     peers.sort_by_cached_key(|&peer| knowledge(host, peer));
     peers
 }
 
-fn knowledge(host: &Host, peer: NodeId) -> Knowledge<'_> {
+fn knowledge(host: &Host, peer: ServerId) -> Knowledge<'_> {
     let raft = host.raft();
     let has_replied = match raft.role() {
         Role::PreCandidate { votes } | Role::Candidate { votes } => votes.contains(&peer),

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use raftlab_core::{Message, NodeId};
+use raftlab_core::{Message, ServerId};
 use stateright::actor::{Actor, Id, Out, model_timeout};
 
 use super::ServerActor;
@@ -13,13 +13,13 @@ use crate::server::Server;
 const FAULT: &str = "fault";
 
 /// Returns the server that an actor represents. stateright counts actors from 0, Raft names servers from 1.
-pub fn node(id: Id) -> NodeId {
-    NodeId(usize::from(id) as u64 + 1)
+pub fn server_id(id: Id) -> ServerId {
+    ServerId(usize::from(id) as u64 + 1)
 }
 
 /// Returns the actor that represents a server.
-pub fn actor_id(node: NodeId) -> Id {
-    let number = usize::try_from(node.0).unwrap_or(usize::MAX);
+pub fn actor_id(server: ServerId) -> Id {
+    let number = usize::try_from(server.0).unwrap_or(usize::MAX);
     Id::from(number.wrapping_sub(1))
 }
 
@@ -95,7 +95,7 @@ impl Actor for ServerActor {
         message: Message,
         out: &mut Out<Self>,
     ) {
-        let from = node(src);
+        let from = server_id(src);
         self.handle(state, &Event::Deliver { from, message }, out);
     }
 

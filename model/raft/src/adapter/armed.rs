@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use raftlab_core::{Durable, Index, Membership, NodeId, Payload, Rule, Standing, Timer, Write};
+use raftlab_core::{Durable, Index, Membership, Payload, Rule, ServerId, Standing, Timer, Write};
 
 use super::{ServerActor, shortcuts};
 use crate::event::{Fault, Reconfiguration, Tick};
@@ -178,7 +178,7 @@ impl ServerActor {
     }
 
     /// Returns whether `id` is not a member in the view of `server`, but has been one.
-    fn was_removed(&self, server: &Server, id: NodeId) -> bool {
+    fn was_removed(&self, server: &Server, id: ServerId) -> bool {
         if is_member(server.raft().membership(), id) {
             return false;
         }
@@ -211,7 +211,7 @@ impl ServerActor {
     }
 }
 
-fn is_member(config: &Membership, id: NodeId) -> bool {
+fn is_member(config: &Membership, id: ServerId) -> bool {
     config.standing(id) != Standing::NonMember
 }
 

@@ -4,8 +4,8 @@
 use std::convert::Infallible;
 
 use raftlab_core::{
-    Apply, Batch, Body, Effects, Index, Input, Message, NodeId, Output, Payload, Raft, ReadId,
-    Round, Span, Time, Timer, Write,
+    Apply, Batch, Body, Effects, Index, Input, Message, Output, Payload, Raft, ReadId, Round,
+    ServerId, Span, Time, Timer, Write,
 };
 
 use super::outgoing::{self, Messages};
@@ -136,7 +136,7 @@ impl<'a> Reaction<'a> {
     }
 
     /// Passes a message to the core, after a host bug has had its chance to change or postpone it.
-    fn deliver(&mut self, from: NodeId, mut message: Message) {
+    fn deliver(&mut self, from: ServerId, mut message: Message) {
         if let Some(bug) = self.actor.bug() {
             bug.corrupt_message(self.server.raft(), &mut message);
             if bug.postpones(from, self.server.raft(), &message) {
@@ -151,7 +151,7 @@ impl<'a> Reaction<'a> {
         self.receive(from, message);
     }
 
-    fn receive(&mut self, from: NodeId, message: Message) {
+    fn receive(&mut self, from: ServerId, message: Message) {
         let Some(bug) = self.actor.bug() else {
             self.step(Input::Receive { from, message });
             return;
@@ -363,7 +363,7 @@ impl Reaction<'_> {
         }
     }
 
-    fn send(&mut self, messages: impl IntoIterator<Item = (NodeId, Message)>) {
+    fn send(&mut self, messages: impl IntoIterator<Item = (ServerId, Message)>) {
         for (to, mut message) in messages {
             if let Some(bug) = self.actor.bug() {
                 bug.forge_message(self.server.raft(), &mut message);
@@ -415,7 +415,7 @@ impl Reaction<'_> {
         &mut self,
         bug: HostBug,
         before: &Raft,
-        heard: Option<&(NodeId, Message)>,
+        heard: Option<&(ServerId, Message)>,
     ) {
         let message = heard.map(|(_, message)| message);
         let Some(forged) = bug.injected_reply(before, self.server.raft(), message) else {

@@ -4,10 +4,10 @@
 
 use std::convert::Infallible;
 
-use raftlab_core::{AppendResult, Body, Driver, Message, NodeId};
+use raftlab_core::{AppendResult, Body, Driver, Message, ServerId};
 
 /// Messages with their receivers.
-pub(super) type Messages = Vec<(NodeId, Message)>;
+pub(super) type Messages = Vec<(ServerId, Message)>;
 
 /// Returns the messages that a driver has not passed to its host yet.
 pub(super) fn held_by(driver: &Driver) -> Messages {

@@ -3,7 +3,7 @@
 //! A correct core ignores many inputs, and the model is much smaller without them. But the core may be wrong. So the
 //! model tries each such input on a copy of the server, and leaves it out only if nothing comes of it.
 
-use raftlab_core::{Body, Driver, Effects, Input, Message, NodeId, Output, Time};
+use raftlab_core::{Body, Driver, Effects, Input, Message, Output, ServerId, Time};
 use raftlab_explorer::catch_panic;
 
 use super::host::Reaction;
@@ -17,7 +17,7 @@ impl ServerActor {
     pub(crate) fn ignores_all<'m>(
         &self,
         server: &Server,
-        messages: impl Iterator<Item = (NodeId, &'m Message)>,
+        messages: impl Iterator<Item = (ServerId, &'m Message)>,
     ) -> bool {
         // A faulty host may react to a message that its driver ignores.
         if self.bug().is_some() {

@@ -2,7 +2,7 @@
 //!
 //! Such bugs do not violate safety, and do not show without faults. They cause needless elections, or prevent needed ones.
 
-use raftlab_core::{Body, Input, Message, NodeId, Raft, Role, Timer};
+use raftlab_core::{Body, Input, Message, Raft, Role, ServerId, Timer};
 
 use super::{CheckResult, CoreStep, transfer_target};
 
@@ -146,7 +146,7 @@ fn wins_pre_vote_alone(raft: &Raft) -> bool {
 }
 
 /// Returns whether `raft` is a pre-candidate that has a majority once `voter` grants its pre-vote.
-pub(super) fn wins_pre_vote(raft: &Raft, voter: NodeId) -> bool {
+pub(super) fn wins_pre_vote(raft: &Raft, voter: ServerId) -> bool {
     let Role::PreCandidate { votes } = raft.role() else {
         return false;
     };
@@ -246,7 +246,7 @@ fn transfer_ends_for_a_cause(before: &Raft, input: &Input, raft: &Raft) -> Check
     ))
 }
 
-fn received(input: &Input) -> Option<(NodeId, &Message)> {
+fn received(input: &Input) -> Option<(ServerId, &Message)> {
     if let Input::Receive { from, message } = input {
         Some((*from, message))
     } else {

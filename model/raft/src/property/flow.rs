@@ -1,6 +1,6 @@
 //! Properties of flow control. Safety does not need them, but a leader that violates them floods its followers, or stalls.
 
-use raftlab_core::{Body, Entry, Flow, Index, Input, NodeId, Progress, Raft};
+use raftlab_core::{Body, Entry, Flow, Index, Input, Progress, Raft, ServerId};
 
 use super::{CheckResult, CoreStep};
 
@@ -108,7 +108,7 @@ fn sends_within_window(step: &CoreStep) -> CheckResult {
 }
 
 /// Returns the prevLogIndex of the last message with entries that the step sends to `peer`.
-fn last_prev_index(step: &CoreStep, peer: NodeId) -> Option<Index> {
+fn last_prev_index(step: &CoreStep, peer: ServerId) -> Option<Index> {
     for (to, message) in step.sent.iter().rev() {
         if *to == peer
             && let Body::AppendEntries { prev, entries, .. } = &message.body

@@ -7,7 +7,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Body, Chunk, Entry, Index, Input, LogId, Membership, Message, NodeId, Payload, Raft, Round,
+    Body, Chunk, Entry, Index, Input, LogId, Membership, Message, Payload, Raft, Round, ServerId,
     Stored, Term, Time, Voters,
 };
 use raftlab_explorer::{catch_panic, panic_message};
@@ -57,7 +57,7 @@ fn ignores_impossible(raft: &Raft) -> CheckResult {
 
 fn inputs_to_ignore(raft: &Raft) -> impl Iterator<Item = Input> {
     let receive = |body| Input::Receive {
-        from: NodeId(0),
+        from: ServerId(0),
         message: Message {
             term: raft.term(),
             body,
@@ -124,7 +124,7 @@ fn impossible(raft: &Raft) -> Vec<Body> {
     let next = LogId::new(term, last.index.next());
     let of_later_term = LogId::new(Term(term.0 + 1), next.index);
 
-    let voters = Arc::new(Membership::of(Voters::new([NodeId(1)])));
+    let voters = Arc::new(Membership::of(Voters::new([ServerId(1)])));
     // `length` is the size of the whole snapshot, and `bytes` is the size of this chunk.
     let chunk = |last, offset, length, bytes| {
         Body::InstallSnapshot(Chunk {

@@ -5,7 +5,7 @@ use std::convert::Infallible;
 
 use raftlab_core::{
     Answer, AppendResult, Body, Change, Effects, Flow, Index, Input, LogId, Membership, Message,
-    NodeId, Payload, Progress, Raft, ReadAt, ReadId, Refusal, Role, Span, Standing, Stored, Time,
+    Payload, Progress, Raft, ReadAt, ReadId, Refusal, Role, ServerId, Span, Standing, Stored, Time,
     Timer,
 };
 use raftlab_spec::ConfigScan;
@@ -30,7 +30,7 @@ pub struct CoreStep<'a> {
     /// Effects of the step.
     pub effects: &'a Effects,
     /// All messages of the step, including those that wait for the disk.
-    pub sent: Vec<(NodeId, Message)>,
+    pub sent: Vec<(ServerId, Message)>,
     /// The result of earlier searches for configurations in the log. It saves time with long logs.
     pub scan: Option<&'a ConfigScan>,
 }
@@ -111,7 +111,7 @@ pub(crate) fn unanswered(raft: &Raft) -> Vec<ReadId> {
 }
 
 /// Returns the server to which a leader is transferring leadership.
-pub(crate) fn transfer_target(raft: &Raft) -> Option<NodeId> {
+pub(crate) fn transfer_target(raft: &Raft) -> Option<ServerId> {
     if let Role::Leader { transfer, .. } = raft.role() {
         *transfer
     } else {
@@ -188,7 +188,7 @@ pub fn acknowledgements_are_current(step: &CoreStep) -> CheckResult {
     }
 
     // The message says nothing new, so it must have no effect.
-    let has_entries_for_sender = |(to, sent): &(NodeId, Message)| match &sent.body {
+    let has_entries_for_sender = |(to, sent): &(ServerId, Message)| match &sent.body {
         Body::AppendEntries { entries, .. } => to == from && !entries.is_empty(),
         _ => false,
     };
@@ -329,7 +329,7 @@ fn replies_to_requests(step: &CoreStep) -> CheckResult {
     let may_change = !is_outdated && !is_pre_vote && !is_disregarded;
 
     let is_reply =
-        |(to, sent): &(NodeId, Message)| to == from && !matches!(sent.body, Body::Removed { .. });
+        |(to, sent): &(ServerId, Message)| to == from && !matches!(sent.body, Body::Removed { .. });
     if must_reply && !step.sent.iter().any(is_reply) {
         return Err(format!("{before} does not answer {message}"));
     }
@@ -612,7 +612,7 @@ fn answers_truly(step: &CoreStep) -> CheckResult {
     }
 }
 
-fn is_other_voter(raft: &Raft, id: NodeId) -> bool {
+fn is_other_voter(raft: &Raft, id: ServerId) -> bool {
     id != raft.id() && raft.membership().voters().contains(id)
 }
 
@@ -634,7 +634,7 @@ fn is_next(raft: &Raft, to: &Membership) -> bool {
 
 /// Returns the number of single changes that lead from one configuration to another.
 fn distance(from: &Membership, to: &Membership) -> usize {
-    let servers: BTreeSet<NodeId> = from.servers().chain(to.servers()).collect();
+    let servers: BTreeSet<ServerId> = from.servers().chain(to.servers()).collect();
     let changes_of = |id| match (from.standing(id), to.standing(id)) {
         (old, new) if old == new => 0,
         // A new server becomes a learner first.

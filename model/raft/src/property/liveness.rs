@@ -28,7 +28,7 @@ mod long_logs;
 mod run;
 mod stopwatch;
 
-use raftlab_core::{Command, Input, LeaseState, NodeId, Raft, ReadId, Standing, Time, Timer};
+use raftlab_core::{Command, Input, LeaseState, Raft, ReadId, ServerId, Standing, Time, Timer};
 use raftlab_explorer::{catch_panic, panic_message};
 
 pub use self::long_logs::LongLogs;
@@ -52,16 +52,16 @@ pub struct Schedule {
 #[derive(Clone, Copy, Debug)]
 pub struct Phase {
     /// Returns whether messages from the first server to the second are lost.
-    pub is_cut: fn(NodeId, NodeId) -> bool,
+    pub is_cut: fn(ServerId, ServerId) -> bool,
     /// Returns whether messages from the first server to the second take up to a heartbeat interval.
-    pub is_slow: fn(NodeId, NodeId) -> bool,
+    pub is_slow: fn(ServerId, ServerId) -> bool,
     /// Returns whether every third message from the first server to the second is lost.
-    pub is_lossy: fn(NodeId, NodeId) -> bool,
+    pub is_lossy: fn(ServerId, ServerId) -> bool,
     /// Returns whether a server's disk is stalled.
-    pub is_stalled: fn(NodeId) -> bool,
+    pub is_stalled: fn(ServerId) -> bool,
     /// Server whose election timeout is always the shortest, and less than half of the others'. `None` if all have the
     /// same settings. The first phase decides this for the whole schedule.
-    pub hasty: Option<NodeId>,
+    pub hasty: Option<ServerId>,
     /// Whether each timeout is compared with its limits. The first phase decides this for the whole schedule.
     pub checks_timers: bool,
     /// The timers that fire. All others start again when they are due.
@@ -191,7 +191,7 @@ const UNDER_ONE_LEADER: Phase = Phase {
 
 /// A phase in which n3 is cut off while clients propose.
 const LOAD_WITHOUT_N3: Phase = Phase {
-    is_cut: |from, to| is_one_of(from, to, NodeId(3)),
+    is_cut: |from, to| is_one_of(from, to, ServerId(3)),
     proposes: true,
     ..NO_FAULTS
 };
@@ -222,10 +222,10 @@ pub const LIVENESS: &[Property] = &[
         statement: "if n3 is cut off, the others elect a leader and commit its whole log",
         check: Check::Liveness(&Schedule {
             phases: &[Phase {
-                is_cut: |from, to| is_one_of(from, to, NodeId(3)),
+                is_cut: |from, to| is_one_of(from, to, ServerId(3)),
                 ..NO_FAULTS
             }],
-            goal: |ends| others_follow_one_leader(ends, &[NodeId(3)]),
+            goal: |ends| others_follow_one_leader(ends, &[ServerId(3)]),
         }),
     },
     Property {
@@ -234,10 +234,10 @@ pub const LIVENESS: &[Property] = &[
         statement: "if n1 is cut off and the others are a majority, they elect a leader and commit its whole log",
         check: Check::Liveness(&Schedule {
             phases: &[Phase {
-                is_cut: |from, to| is_one_of(from, to, NodeId(1)),
+                is_cut: |from, to| is_one_of(from, to, ServerId(1)),
                 ..NO_FAULTS
             }],
-            goal: |ends| others_follow_one_leader(ends, &[NodeId(1)]),
+            goal: |ends| others_follow_one_leader(ends, &[ServerId(1)]),
         }),
     },
     Property {
@@ -247,7 +247,7 @@ pub const LIVENESS: &[Property] = &[
         check: Check::Liveness(&Schedule {
             phases: &[
                 Phase {
-                    is_cut: |from, to| is_one_of(from, to, NodeId(1)),
+                    is_cut: |from, to| is_one_of(from, to, ServerId(1)),
                     ..NO_FAULTS
                 },
                 NO_FAULTS,
@@ -261,7 +261,7 @@ pub const LIVENESS: &[Property] = &[
         statement: "n1 always times out first, even if it cannot win: a leader is elected, and all servers commit its whole log",
         check: Check::Liveness(&Schedule {
             phases: &[Phase {
-                hasty: Some(NodeId(1)),
+                hasty: Some(ServerId(1)),
                 ..NO_FAULTS
             }],
             goal: |ends| others_follow_one_leader(ends, &[]),
@@ -284,12 +284,12 @@ pub const LIVENESS: &[Property] = &[
             phases: &[
                 NO_FAULTS,
                 Phase {
-                    is_cut: |from, to| is_one_of(from, to, NodeId(3)),
+                    is_cut: |from, to| is_one_of(from, to, ServerId(3)),
                     ..NO_FAULTS
                 },
                 NO_FAULTS,
             ],
-            goal: |ends| leader_is_stable(ends, Some(NodeId(3))),
+            goal: |ends| leader_is_stable(ends, Some(ServerId(3))),
         }),
     },
     Property {
@@ -300,11 +300,11 @@ pub const LIVENESS: &[Property] = &[
             phases: &[
                 NO_FAULTS,
                 Phase {
-                    is_cut: |_, to| to == NodeId(3),
+                    is_cut: |_, to| to == ServerId(3),
                     ..NO_FAULTS
                 },
             ],
-            goal: |ends| leader_is_stable(ends, Some(NodeId(3))),
+            goal: |ends| leader_is_stable(ends, Some(ServerId(3))),
         }),
     },
     Property {
@@ -316,7 +316,7 @@ pub const LIVENESS: &[Property] = &[
                 NO_FAULTS,
                 Phase {
                     is_cut: |from, to| {
-                        is_one_of(from, to, NodeId(1)) && is_one_of(from, to, NodeId(3))
+                        is_one_of(from, to, ServerId(1)) && is_one_of(from, to, ServerId(3))
                     },
                     ..NO_FAULTS
                 },
@@ -335,16 +335,16 @@ pub const LIVENESS: &[Property] = &[
                     ..NO_FAULTS
                 },
                 Phase {
-                    is_stalled: |id| id == NodeId(1),
+                    is_stalled: |id| id == ServerId(1),
                     proposes: true,
                     ..NO_FAULTS
                 },
                 Phase {
-                    is_stalled: |id| id == NodeId(1),
+                    is_stalled: |id| id == ServerId(1),
                     ..NO_FAULTS
                 },
             ],
-            goal: |ends| others_follow_one_leader(ends, &[NodeId(1)]),
+            goal: |ends| others_follow_one_leader(ends, &[ServerId(1)]),
         }),
     },
     Property {
@@ -359,7 +359,7 @@ pub const LIVENESS: &[Property] = &[
                     ..NO_FAULTS
                 },
             ],
-            goal: |ends| others_follow_one_leader(ends, &[NodeId(4), NodeId(5)]),
+            goal: |ends| others_follow_one_leader(ends, &[ServerId(4), ServerId(5)]),
         }),
     },
     Property {
@@ -372,7 +372,7 @@ pub const LIVENESS: &[Property] = &[
                 LOST_COMMAND,
                 Phase {
                     request: Some(propose),
-                    is_stalled: |id| id == NodeId(1),
+                    is_stalled: |id| id == ServerId(1),
                     length: Length::Exactly(ELECTION),
                     ..NO_FAULTS
                 },
@@ -423,13 +423,13 @@ pub const LIVENESS: &[Property] = &[
                     ..LOAD_WITHOUT_N3
                 },
                 Phase {
-                    is_slow: |_, to| to == NodeId(3),
+                    is_slow: |_, to| to == ServerId(3),
                     proposes: true,
                     length: Length::Exactly(LOAD),
                     ..NO_FAULTS
                 },
             ],
-            goal: |ends| has_caught_up(&ends[1..], NodeId(3)),
+            goal: |ends| has_caught_up(&ends[1..], ServerId(3)),
         }),
     },
     Property {
@@ -448,7 +448,7 @@ pub const LIVENESS: &[Property] = &[
         check: Check::Liveness(&Schedule {
             phases: &[
                 Phase {
-                    is_cut: |from, to| is_one_of(from, to, NodeId(3)),
+                    is_cut: |from, to| is_one_of(from, to, ServerId(3)),
                     ..NO_FAULTS
                 },
                 NO_FAULTS,
@@ -632,7 +632,7 @@ fn read(_: &Raft) -> Input {
 }
 
 /// Returns the voter to which the schedule transfers leadership, or the leader itself if it is the only voter.
-fn successor(leader: &Raft) -> NodeId {
+fn successor(leader: &Raft) -> ServerId {
     leader
         .membership()
         .voters()
@@ -703,7 +703,7 @@ fn leader_commits_without_n1(ends: &[Vec<Raft>]) -> CheckResult {
 
     // If every majority includes n1, its disk rightly holds up the commit.
     let voters = leader.membership().voters();
-    let can_commit = voters.majority_satisfies(|id| id != NodeId(1));
+    let can_commit = voters.majority_satisfies(|id| id != ServerId(1));
     if can_commit && leader.commit() < leader.log().last().index {
         return Err(format!("{leader} has not committed its whole log"));
     }
@@ -716,7 +716,7 @@ fn leader_is_stable_once_n3_is_removed(ends: &[Vec<Raft>]) -> CheckResult {
         return Ok(());
     };
 
-    let is_removed = leader.membership().standing(NodeId(3)) == Standing::NonMember;
+    let is_removed = leader.membership().standing(ServerId(3)) == Standing::NonMember;
     let is_committed = leader.commit() == leader.log().last().index;
     if is_removed && is_committed {
         leader_is_stable(ends, None)
@@ -726,7 +726,7 @@ fn leader_is_stable_once_n3_is_removed(ends: &[Vec<Raft>]) -> CheckResult {
 }
 
 /// Checks that, at the end, server `id` has committed all that any server had committed after the first phase.
-fn has_caught_up(ends: &[Vec<Raft>], id: NodeId) -> CheckResult {
+fn has_caught_up(ends: &[Vec<Raft>], id: ServerId) -> CheckResult {
     let commits = first_phase(ends).iter().map(Raft::commit);
     let missed = commits.max().unwrap_or_default();
 
@@ -806,20 +806,20 @@ fn no_read_is_open(ends: &[Vec<Raft>]) -> CheckResult {
 }
 
 /// Returns whether `id` is one end of the link.
-fn is_one_of(from: NodeId, to: NodeId, id: NodeId) -> bool {
+fn is_one_of(from: ServerId, to: ServerId, id: ServerId) -> bool {
     from == id || to == id
 }
 
 /// Returns whether a link is cut in Figure 2 of Howard and Abraham, "Raft does not guarantee liveness in the face of
 /// network faults" (2020). The leader reaches only one server, and that server reaches all others.
-fn one_link_left(from: NodeId, to: NodeId) -> bool {
-    let is_cut = |a: NodeId, b: NodeId| a == NodeId(4) && b != NodeId(3);
-    is_one_of(from, to, NodeId(5)) || is_cut(from, to) || is_cut(to, from)
+fn one_link_left(from: ServerId, to: ServerId) -> bool {
+    let is_cut = |a: ServerId, b: ServerId| a == ServerId(4) && b != ServerId(3);
+    is_one_of(from, to, ServerId(5)) || is_cut(from, to) || is_cut(to, from)
 }
 
 /// Checks that the leader at the end of the first phase still leads the same term at the end of the last one. Nothing
 /// is required if that leader is `cut_off`.
-fn leader_is_stable(ends: &[Vec<Raft>], cut_off: Option<NodeId>) -> CheckResult {
+fn leader_is_stable(ends: &[Vec<Raft>], cut_off: Option<ServerId>) -> CheckResult {
     let (Some(before), Some(after)) = (ends.first(), ends.last()) else {
         return Ok(());
     };
@@ -859,7 +859,7 @@ fn leader(servers: &[Raft]) -> Option<&Raft> {
 ///
 /// If configurations change, it is possible that the remaining servers cannot elect any of them. Then nothing is
 /// required.
-fn others_follow_one_leader(ends: &[Vec<Raft>], gone: &[NodeId]) -> CheckResult {
+fn others_follow_one_leader(ends: &[Vec<Raft>], gone: &[ServerId]) -> CheckResult {
     let servers: Vec<_> = last_phase(ends)
         .iter()
         .filter(|raft| !gone.contains(&raft.id()))

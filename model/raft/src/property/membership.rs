@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use raftlab_core::{Membership, NodeId, Raft, Standing, Voters};
+use raftlab_core::{Membership, Raft, ServerId, Standing, Voters};
 
 use super::CheckResult;
 use crate::server::Observed;
@@ -45,10 +45,10 @@ pub fn electing_quorums_overlap(servers: &[Observed]) -> CheckResult {
 
 /// A server that can be elected now.
 pub(crate) struct Electable<'a> {
-    id: NodeId,
+    id: ServerId,
     members: &'a Membership,
     /// Voters that would vote for this server, including itself.
-    supporters: BTreeSet<NodeId>,
+    supporters: BTreeSet<ServerId>,
 }
 
 impl<'a> Electable<'a> {

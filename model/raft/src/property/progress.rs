@@ -5,7 +5,7 @@
 //! features on. Each names a case in which every correct design acts, and leaves the other cases open.
 
 use raftlab_core::{
-    AppendResult, Body, Chunk, Entry, Index, Input, LogId, Message, NodeId, Raft, Role, Standing,
+    AppendResult, Body, Chunk, Entry, Index, Input, LogId, Message, Raft, Role, ServerId, Standing,
     Timer, is_continuation,
 };
 
@@ -69,7 +69,7 @@ fn after_timeout(before: &Raft, timer: Timer, step: &CoreStep) -> Neglected {
     }
 }
 
-fn after_message(before: &Raft, from: NodeId, message: &Message, step: &CoreStep) -> Neglected {
+fn after_message(before: &Raft, from: ServerId, message: &Message, step: &CoreStep) -> Neglected {
     if message.term < before.term() {
         return None;
     }
@@ -109,7 +109,7 @@ fn after_message(before: &Raft, from: NodeId, message: &Message, step: &CoreStep
 }
 
 /// Returns the duty after a message of the server's own term that needs no answer.
-fn after_reply_or_order(before: &Raft, from: NodeId, body: &Body, step: &CoreStep) -> Neglected {
+fn after_reply_or_order(before: &Raft, from: ServerId, body: &Body, step: &CoreStep) -> Neglected {
     let raft = step.raft;
     match (body, raft.role()) {
         (Body::PreVoteReply { asked, granted }, _) => require_if(
@@ -150,7 +150,7 @@ fn after_reply_or_order(before: &Raft, from: NodeId, body: &Body, step: &CoreSte
 /// Returns the duty of a follower that gets entries at the end of its log, or beyond it.
 fn follows_entries(
     before: &Raft,
-    leader: NodeId,
+    leader: ServerId,
     prev: LogId,
     entries: &[Entry],
     leader_commit: Index,
@@ -199,7 +199,7 @@ fn follows_entries(
 }
 
 /// Returns the duty of a follower that gets a chunk of a snapshot which ends beyond its log.
-fn follows_snapshot(before: &Raft, leader: NodeId, chunk: &Chunk, step: &CoreStep) -> Neglected {
+fn follows_snapshot(before: &Raft, leader: ServerId, chunk: &Chunk, step: &CoreStep) -> Neglected {
     let is_needed = chunk.last.index > before.log().last().index
         && chunk.last.term <= step.raft.term()
         && chunk.end() <= chunk.length;
@@ -227,7 +227,7 @@ fn follows_snapshot(before: &Raft, leader: NodeId, chunk: &Chunk, step: &CoreSte
 }
 
 /// Returns the duty towards a candidate that a committed change has removed (dissertation 4.2.3).
-fn tells_if_removed(candidate: NodeId, message: &Message, step: &CoreStep) -> Neglected {
+fn tells_if_removed(candidate: ServerId, message: &Message, step: &CoreStep) -> Neglected {
     let raft = step.raft;
     if !matches!(
         message.body,
@@ -298,13 +298,13 @@ fn asks_all_voters(step: &CoreStep) -> bool {
 
 impl CoreStep<'_> {
     /// Returns whether the step sends a message to this server for which `is_wanted` is true.
-    fn sends(&self, to: NodeId, is_wanted: impl Fn(&Body) -> bool) -> bool {
+    fn sends(&self, to: ServerId, is_wanted: impl Fn(&Body) -> bool) -> bool {
         let mut sent = self.sent.iter();
         sent.any(|(receiver, message)| *receiver == to && is_wanted(&message.body))
     }
 
     /// Returns whether the step sends AppendEntries or a chunk to this server.
-    fn replicates_to(&self, peer: NodeId) -> bool {
+    fn replicates_to(&self, peer: ServerId) -> bool {
         let mut chunks = self.effects.chunks_to_send.iter();
         chunks.any(|chunk| chunk.to == peer)
             || self.sends(peer, |body| matches!(body, Body::AppendEntries { .. }))

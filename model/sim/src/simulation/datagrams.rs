@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use raftlab_core::{Body, Message, NodeId, Span};
-use raftlab_node::amnesia::Claims;
-use raftlab_node::chaos::{Delivery, Fault, FaultCounters};
-use raftlab_node::peers::HostPort;
-use raftlab_node::traffic::Kind;
-use raftlab_node::wire::{self, Codec, Header, Key, Received};
+use raftlab_core::{Body, Message, ServerId, Span};
+use raftlab_replica::amnesia::Claims;
+use raftlab_replica::chaos::{Delivery, Fault, FaultCounters};
+use raftlab_replica::peers::HostPort;
+use raftlab_replica::traffic::Kind;
+use raftlab_replica::wire::{self, Codec, Header, Key, Received};
 use raftlab_units::micros;
 
 use super::{Scheduled, Simulation};
@@ -25,7 +25,7 @@ const INCOMING: bool = false;
 
 /// Returns what the faults of a server's link do to a datagram of this many bytes. IP splits a long one into packets, and it
 /// is lost if any of them is.
-fn delivery(server: &SimulatedServer, to: NodeId, bytes: usize) -> Delivery {
+fn delivery(server: &SimulatedServer, to: ServerId, bytes: usize) -> Delivery {
     let first = server.links.delivery(to, OUTGOING, &server.fired);
     if first == Delivery::Lost {
         return first;
@@ -52,7 +52,7 @@ fn payload(message: &Message) -> u64 {
 }
 
 /// Asserts that `to` would decode what was sent.
-fn assert_survives_encoding(sent: &Received, to: NodeId) {
+fn assert_survives_encoding(sent: &Received, to: ServerId) {
     let [sender, receiver] =
         [sent.from, to].map(|id| Codec::new(CLUSTER, id, sent.incarnation, Key::new([0; 32])));
     let mut bytes = Vec::new();
@@ -66,7 +66,7 @@ fn assert_survives_encoding(sent: &Received, to: NodeId) {
 
 impl Simulation {
     /// Sends a message, subject to the faults of the sender's link.
-    pub(super) fn send(&mut self, from: NodeId, to: NodeId, message: &Message) {
+    pub(super) fn send(&mut self, from: ServerId, to: ServerId, message: &Message) {
         self.payload += payload(message);
         let claims = self.claims(from, to);
         let Some(server) = self.servers.get(&from) else {
@@ -129,7 +129,7 @@ impl Simulation {
 
     /// Sends a greeting. It is subject to the faults of the link, but appears in no counter: a fault that only stops
     /// greetings has not tested Raft.
-    pub(super) fn greet(&mut self, from: NodeId, to: NodeId) {
+    pub(super) fn greet(&mut self, from: ServerId, to: ServerId) {
         let route = self
             .servers
             .get(&from)
@@ -138,7 +138,7 @@ impl Simulation {
     }
 
     /// Sends a greeting to `to` at this address. It is lost if there is no address, or `to` no longer listens there.
-    fn greet_at(&mut self, from: NodeId, to: NodeId, address: Option<HostPort>) {
+    fn greet_at(&mut self, from: ServerId, to: ServerId, address: Option<HostPort>) {
         let header = Header {
             receiver_incarnation: self.latest_incarnation(to),
             claims: self.claims(from, to),
@@ -172,7 +172,7 @@ impl Simulation {
     }
 
     /// Returns whether `to` still listens at `address`, and has the token of the sender.
-    fn reaches(&self, sender: &SimulatedServer, to: NodeId, address: &HostPort) -> bool {
+    fn reaches(&self, sender: &SimulatedServer, to: ServerId, address: &HostPort) -> bool {
         let accepts = |receiver: &SimulatedServer| {
             receiver.address.peer == *address && receiver.cluster.token == sender.cluster.token
         };
@@ -180,14 +180,14 @@ impl Simulation {
     }
 
     /// Returns the number of a server's latest start, which real servers learn from greetings; 0 before the first.
-    fn latest_incarnation(&self, id: NodeId) -> u64 {
+    fn latest_incarnation(&self, id: ServerId) -> u64 {
         self.servers
             .get(&id)
             .map_or(0, |server| server.incarnations)
     }
 
     /// Returns what the guard against lost data puts into the next datagram.
-    fn claims(&mut self, from: NodeId, to: NodeId) -> Claims {
+    fn claims(&mut self, from: ServerId, to: ServerId) -> Claims {
         let Some(server) = self.servers.get_mut(&from) else {
             return Claims::default();
         };
@@ -200,7 +200,7 @@ impl Simulation {
 
     /// Delivers one of the messages in flight from `from` to `to` now. `place` selects it: 0 is the oldest. Returns
     /// whether there was one.
-    pub fn deliver_early(&mut self, from: NodeId, to: NodeId, place: usize) -> bool {
+    pub fn deliver_early(&mut self, from: ServerId, to: ServerId, place: usize) -> bool {
         let Some(event) = self.take_message(from, to, place) else {
             return false;
         };
@@ -210,11 +210,11 @@ impl Simulation {
 
     /// Drops one of the messages in flight from `from` to `to`. `place` selects it: 0 is the oldest. Returns whether
     /// there was one.
-    pub fn lose(&mut self, from: NodeId, to: NodeId, place: usize) -> bool {
+    pub fn lose(&mut self, from: ServerId, to: ServerId, place: usize) -> bool {
         self.take_message(from, to, place).is_some()
     }
 
-    fn take_message(&mut self, from: NodeId, to: NodeId, place: usize) -> Option<Scheduled> {
+    fn take_message(&mut self, from: ServerId, to: ServerId, place: usize) -> Option<Scheduled> {
         self.queue.take(self.now, place, |event| match event {
             Scheduled::Datagram {
                 to: receiver,
@@ -229,7 +229,7 @@ impl Simulation {
     }
 
     /// Receives a datagram, subject to the faults of the receiver's link.
-    pub(super) fn arrive(&mut self, to: NodeId, received: &Received) {
+    pub(super) fn arrive(&mut self, to: ServerId, received: &Received) {
         let Some(server) = self.servers.get(&to).filter(|server| server.is_up()) else {
             return;
         };
@@ -258,10 +258,10 @@ impl Simulation {
 
     /// Passes a message to the core, even if it is a replay or meant for an earlier incarnation.
     ///
-    /// A real process rejects those ([`raftlab_node::wire`]), but Raft must be safe without that check.
+    /// A real process rejects those ([`raftlab_replica::wire`]), but Raft must be safe without that check.
     /// The guard against lost data does rely on it: an old datagram knows nothing of the lost writes, and would be let in.
     /// So a datagram is dropped if the receiver had another disk when it was sent.
-    pub(super) fn deliver(&mut self, to: NodeId, received: Received) {
+    pub(super) fn deliver(&mut self, to: ServerId, received: Received) {
         let sender = self.servers.get(&received.from);
         let source = sender.map_or_else(
             || address_of(received.from),

@@ -1,11 +1,11 @@
 //! Fault injection: crashes, pauses, and faulty links, disks and clocks.
 
-use raftlab_core::{NodeId, Span, Timer};
-use raftlab_node::chaos::{Direction, DiskFault, Fault, LinkFault};
-use raftlab_node::clock::TRUE_RATE_PPM;
-use raftlab_node::disk::{self, MemoryDisk};
-use raftlab_node::node::NodeInput;
-use raftlab_node::wal::Damage;
+use raftlab_core::{ServerId, Span, Timer};
+use raftlab_replica::chaos::{Direction, DiskFault, Fault, LinkFault};
+use raftlab_replica::clock::TRUE_RATE_PPM;
+use raftlab_replica::disk::{self, MemoryDisk};
+use raftlab_replica::replica::ReplicaInput;
+use raftlab_replica::wal::Damage;
 use rand_chacha::rand_core::RngCore;
 
 use super::{Scheduled, Simulation};
@@ -20,14 +20,14 @@ const OPERATIONS_MAX: u32 = 8;
 impl Simulation {
     /// Kills a server's process, as `kill -9` does. The machine keeps running, so the next start finds everything
     /// that was written, synced or not. Returns whether the server was running.
-    pub fn kill(&mut self, id: NodeId) -> bool {
+    pub fn kill(&mut self, id: ServerId) -> bool {
         let is_orderly = false;
         self.end(id, is_orderly)
     }
 
     /// Cuts the power of a server's machine, whether the server is running or not. Unsynced writes may be lost.
     /// Returns whether the server was running.
-    pub fn cut_power(&mut self, id: NodeId) -> bool {
+    pub fn cut_power(&mut self, id: ServerId) -> bool {
         let was_up = self.kill(id);
         if let Some(server) = self.servers.get_mut(&id) {
             // Each unsynced sector is kept or lost at random.
@@ -37,14 +37,14 @@ impl Simulation {
     }
 
     /// Stops a server in an orderly way. Returns whether the server was running.
-    pub fn stop(&mut self, id: NodeId) -> bool {
+    pub fn stop(&mut self, id: ServerId) -> bool {
         let is_orderly = true;
         self.end(id, is_orderly)
     }
 
     /// Ends a server's process, and tells its waiting clients that their connections broke. Returns whether the server
     /// was running.
-    fn end(&mut self, id: NodeId, is_orderly: bool) -> bool {
+    fn end(&mut self, id: ServerId, is_orderly: bool) -> bool {
         let Some(server) = self.servers.get_mut(&id) else {
             return false;
         };
@@ -70,7 +70,7 @@ impl Simulation {
 
     /// Pauses a server for a time. Its process is not told about the pause. Returns whether the server
     /// was running.
-    pub fn pause(&mut self, id: NodeId, duration: Span) -> bool {
+    pub fn pause(&mut self, id: ServerId, duration: Span) -> bool {
         let until = self.now.after(duration);
         let Some(server) = self.servers.get_mut(&id) else {
             return false;
@@ -95,24 +95,24 @@ impl Simulation {
     }
 
     /// Lets the election timer of a server fire now. Returns whether the timer was running.
-    pub fn fire_election_timer(&mut self, id: NodeId) -> bool {
-        let node = self.servers.get(&id).and_then(SimulatedServer::node);
-        if !node.is_some_and(|node| node.raft().runs(Timer::Election)) {
+    pub fn fire_election_timer(&mut self, id: ServerId) -> bool {
+        let replica = self.servers.get(&id).and_then(SimulatedServer::replica);
+        if !replica.is_some_and(|replica| replica.raft().runs(Timer::Election)) {
             return false;
         }
         let timeout = raftlab_core::Input::Timeout(Timer::Election);
-        self.enqueue(id, Input::Node(NodeInput::Core(timeout)))
+        self.enqueue(id, Input::Replica(ReplicaInput::Core(timeout)))
     }
 
     /// Replaces the faults of the link from one server to another, in this direction.
-    pub fn set_link(&mut self, from: NodeId, to: NodeId, fault: LinkFault) {
+    pub fn set_link(&mut self, from: ServerId, to: ServerId, fault: LinkFault) {
         if let Some(server) = self.servers.get(&from) {
             server.links.set(to, Direction::Out, fault);
         }
     }
 
     /// Replaces the faults of a server's disk.
-    pub fn set_disk(&mut self, id: NodeId, fault: DiskFault) {
+    pub fn set_disk(&mut self, id: ServerId, fault: DiskFault) {
         let Some(server) = self.servers.get_mut(&id) else {
             return;
         };
@@ -136,7 +136,7 @@ impl Simulation {
     }
 
     /// Makes the next write of a running server fail, or its sync. Without a host bug, the server then ends.
-    pub fn fail_write(&mut self, id: NodeId) {
+    pub fn fail_write(&mut self, id: ServerId) {
         if let Some(server) = self.servers.get(&id).filter(|server| server.is_up()) {
             let operation = 1 + u64::from(self.rng.next_u32() % 2);
             server.disk.inject_fault(operation, disk::Fault::Error);
@@ -144,7 +144,7 @@ impl Simulation {
     }
 
     /// Sets the rate of a server's clock, in parts per million. One million is normal speed.
-    pub fn set_clock(&mut self, id: NodeId, rate_ppm: u64) {
+    pub fn set_clock(&mut self, id: ServerId, rate_ppm: u64) {
         if let Some(server) = self.servers.get_mut(&id) {
             server.run_clock_at(rate_ppm, self.now);
             self.schedule_wakeup(id);
@@ -152,7 +152,7 @@ impl Simulation {
     }
 
     /// Makes a server's clock jump. The clock never goes back: for a negative jump it stops for that long.
-    pub fn jump_clock(&mut self, id: NodeId, micros: i64) {
+    pub fn jump_clock(&mut self, id: ServerId, micros: i64) {
         if let Some(server) = self.servers.get_mut(&id) {
             server.clock.jump(micros, self.now);
             server.fired.increment(Fault::ClockJump);
@@ -168,7 +168,7 @@ impl Simulation {
     }
 
     /// Removes all faults from the links, disk and clock of a server.
-    pub fn heal_server(&mut self, id: NodeId) {
+    pub fn heal_server(&mut self, id: ServerId) {
         self.set_disk(id, DiskFault::default());
         if let Some(server) = self.servers.get_mut(&id) {
             server.links.heal();
@@ -183,7 +183,7 @@ impl Simulation {
     /// log instead, returns the index of the first lost entry. Returns `None` if the server is running or has no log.
     ///
     /// [`Damage::Snapshot`] is also possible while the server runs, but needs a snapshot.
-    pub fn damage_log(&mut self, id: NodeId, damage: Damage) -> Option<(String, usize)> {
+    pub fn damage_log(&mut self, id: ServerId, damage: Damage) -> Option<(String, usize)> {
         if damage == Damage::Snapshot {
             let (file, offset) = self.servers.get_mut(&id)?.damage_snapshot(&mut self.rng)?;
             self.damaged_snapshots.insert(file.clone());
@@ -195,14 +195,14 @@ impl Simulation {
     }
 
     /// Makes a copy of a server's disk as it is now, for [`restore_disk`](Simulation::restore_disk).
-    pub fn copy_disk(&mut self, id: NodeId) {
+    pub fn copy_disk(&mut self, id: ServerId) {
         if let Some(server) = self.servers.get_mut(&id) {
             server.copy_disk();
         }
     }
 
     /// Replaces the disk of a stopped server with its last copy. Returns whether the server is stopped and has a copy.
-    pub fn restore_disk(&mut self, id: NodeId) -> bool {
+    pub fn restore_disk(&mut self, id: ServerId) -> bool {
         let copy = self
             .servers
             .get(&id)
@@ -214,12 +214,12 @@ impl Simulation {
     }
 
     /// Replaces the disk of a stopped server with an empty one. Returns whether the server is stopped.
-    pub fn wipe_disk(&mut self, id: NodeId) -> bool {
+    pub fn wipe_disk(&mut self, id: ServerId) -> bool {
         let log_is_damaged = false;
         self.replace_disk(id, MemoryDisk::default(), log_is_damaged)
     }
 
-    fn replace_disk(&mut self, id: NodeId, disk: MemoryDisk, log_is_damaged: bool) -> bool {
+    fn replace_disk(&mut self, id: ServerId, disk: MemoryDisk, log_is_damaged: bool) -> bool {
         match self.servers.get_mut(&id) {
             Some(server) if !server.is_up() => {
                 server.replace_disk(disk, log_is_damaged);

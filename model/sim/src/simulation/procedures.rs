@@ -3,11 +3,11 @@
 //! Clients use one cluster at a time. The servers of earlier ones keep their disks and flags, and can be started again.
 //! They then send datagrams to the addresses that they know, where servers of a later cluster may run.
 
-use raftlab_core::{LogId, NodeId, Time};
-use raftlab_node::backup::{self, SalvageError};
-use raftlab_node::kv::Store;
-use raftlab_node::node::Node;
-use raftlab_node::peers::Peers;
+use raftlab_core::{LogId, ServerId, Time};
+use raftlab_replica::backup::{self, SalvageError};
+use raftlab_replica::kv::Store;
+use raftlab_replica::peers::Peers;
+use raftlab_replica::replica::Replica;
 
 use super::{Scheduled, Simulation};
 use crate::client::AttemptResult;
@@ -56,11 +56,11 @@ impl Simulation {
     /// # Errors
     ///
     /// If the server has no entries, or its log is damaged.
-    pub fn save_backup(&mut self, id: NodeId) -> Result<&Backup, SalvageError> {
+    pub fn save_backup(&mut self, id: ServerId) -> Result<&Backup, SalvageError> {
         let server = self.servers.get(&id).ok_or(SalvageError::Empty)?;
-        let has_applied = |node: &&Node| node.store().applied() != LogId::ZERO;
-        let (store, complete_until) = match server.node().filter(has_applied) {
-            Some(node) => (node.store().clone(), server.store_complete_until),
+        let has_applied = |replica: &&Replica| replica.store().applied() != LogId::ZERO;
+        let (store, complete_until) = match server.replica().filter(has_applied) {
+            Some(replica) => (replica.store().clone(), server.store_complete_until),
             None => (
                 backup::from_log(&server.disk.process_exit())?.store,
                 server.log_complete_until,
@@ -79,7 +79,7 @@ impl Simulation {
     /// # Panics
     ///
     /// If the backup cannot be written to an empty disk.
-    pub fn restore(&mut self, servers: &[NodeId]) -> bool {
+    pub fn restore(&mut self, servers: &[ServerId]) -> bool {
         let Some(Backup { store, .. }) = self.operator.backup.clone() else {
             return false;
         };
@@ -113,7 +113,7 @@ impl Simulation {
 
     /// Stops the cluster, and gives these servers empty disks and the default token. Starts none of them. The `absent`
     /// servers are initial voters of the new cluster too, but their machines stay as they are.
-    pub fn new_cluster(&mut self, servers: &[NodeId], absent: &[NodeId]) {
+    pub fn new_cluster(&mut self, servers: &[ServerId], absent: &[ServerId]) {
         let mut members = self.end_cluster(servers);
         members.extend(&self.addresses(|server| absent.contains(&server.id)));
         self.operator.has_lost_majority = !absent.is_empty();
@@ -124,7 +124,7 @@ impl Simulation {
 
     /// Stops these servers, and gives them new addresses. All servers of the cluster get those in their flags, for their
     /// next start.
-    pub fn relocate(&mut self, servers: &[NodeId]) {
+    pub fn relocate(&mut self, servers: &[ServerId]) {
         self.operator.moves = self.operator.moves.wrapping_add(1);
         for id in servers {
             self.stop(*id);
@@ -143,7 +143,7 @@ impl Simulation {
     }
 
     /// Stops the servers of the present cluster, and prepares an empty cluster of `founders`. Returns their addresses.
-    fn end_cluster(&mut self, founders: &[NodeId]) -> Peers {
+    fn end_cluster(&mut self, founders: &[ServerId]) -> Peers {
         let ending =
             self.addresses(|server| self.is_in_cluster(server) || founders.contains(&server.id));
         for id in ending.names() {
@@ -179,7 +179,7 @@ impl Simulation {
     }
 
     /// Makes a stopped server an initial member of the present cluster, with an empty disk.
-    fn install(&mut self, id: NodeId, members: &Peers) -> &mut SimulatedServer {
+    fn install(&mut self, id: ServerId, members: &Peers) -> &mut SimulatedServer {
         let server = self.servers.get_mut(&id).expect("every founder was added");
         server.reinstall();
         server.cluster = self.operator.cluster.clone();
@@ -214,8 +214,8 @@ impl Simulation {
         };
         let wiped = servers().filter(|server| server.is_wiped).count();
         let voters = servers()
-            .filter_map(SimulatedServer::node)
-            .map(|node| node.raft().membership().voters().len())
+            .filter_map(SimulatedServer::replica)
+            .map(|replica| replica.raft().membership().voters().len())
             .max();
         self.operator.has_lost_majority |=
             voters.is_some_and(|voters| 2 * wiped > voters && wiped < voters);
@@ -231,7 +231,7 @@ impl Simulation {
 
     /// Updates the last entry that the cluster has committed from this server's commitIndex. If the server's store or
     /// log has that entry, notes that it is complete as of now, which the check of a backup needs.
-    pub(super) fn note_progress(&mut self, id: NodeId) {
+    pub(super) fn note_progress(&mut self, id: ServerId) {
         let Operator {
             is_enabled,
             cluster,
@@ -250,13 +250,13 @@ impl Simulation {
         };
 
         let host = &incarnation.host;
-        let raft = host.node.raft();
+        let raft = host.replica.raft();
         if raft.commit() > committed.index
             && let Some(term) = raft.log().term_at(raft.commit())
         {
             *committed = LogId::new(term, raft.commit());
         }
-        if host.node.store().applied().index >= committed.index {
+        if host.replica.store().applied().index >= committed.index {
             server.store_complete_until = self.now;
         }
         if host.has_synced(*committed) {

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use raftlab_core::{DiskIo, Features, Limits, NodeId, Span, Time, Timing};
-use raftlab_node::kv::SESSIONS_MAX;
-use raftlab_node::node::NodeLimits;
-use raftlab_node::role::Role;
+use raftlab_core::{DiskIo, Features, Limits, ServerId, Span, Time, Timing};
+use raftlab_replica::kv::SESSIONS_MAX;
+use raftlab_replica::replica::ReplicaLimits;
+use raftlab_replica::role::Role;
 use raftlab_sim::{Durations, HostBugs, JoinMode, NoObserver, Simulation, Spec};
 
 pub const MS: u64 = 1000;
@@ -23,13 +23,13 @@ pub fn spec() -> Spec {
         compaction: None,
         limits: Limits::default(),
         segment_bytes: 64 << 10,
-        node_limits: NodeLimits::default(),
+        replica_limits: ReplicaLimits::default(),
         sessions_max: SESSIONS_MAX,
     }
 }
 
-pub fn servers(count: u64) -> Vec<NodeId> {
-    (1..=count).map(NodeId).collect()
+pub fn servers(count: u64) -> Vec<ServerId> {
+    (1..=count).map(ServerId).collect()
 }
 
 /// Returns a cluster in which all servers are running, on hosts with these bugs.
@@ -46,13 +46,13 @@ pub fn start_cluster(seed: u64, count: u64, spec: Spec, bugs: Arc<dyn HostBugs>)
 }
 
 /// Returns the leader that a majority follows, if there is one.
-pub fn leader(simulation: &Simulation) -> Option<NodeId> {
+pub fn leader(simulation: &Simulation) -> Option<ServerId> {
     let statuses: Vec<_> = simulation
         .servers()
         .filter_map(|server| simulation.status(server.id))
         .collect();
     let leads = statuses.iter().filter(|status| status.role == Role::Leader);
-    let followed = |id: NodeId| {
+    let followed = |id: ServerId| {
         statuses
             .iter()
             .filter(|status| status.leader == Some(id))
@@ -65,7 +65,7 @@ pub fn leader(simulation: &Simulation) -> Option<NodeId> {
 }
 
 /// Runs until there is a leader, for at most ten seconds.
-pub fn elect_leader(simulation: &mut Simulation) -> NodeId {
+pub fn elect_leader(simulation: &mut Simulation) -> ServerId {
     let deadline = Time(simulation.now().0 + 10 * SECOND);
     while simulation.now() < deadline {
         if let Some(leader) = leader(simulation) {

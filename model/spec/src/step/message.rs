@@ -1,7 +1,7 @@
 //! Reads the fields of a message that the obligations care about.
 
 use raftlab_core::{
-    AppendResult, Body, Chunk, ChunkToSend, Entry, LogId, Membership, Message, NodeId, Snapshot,
+    AppendResult, Body, Chunk, ChunkToSend, Entry, LogId, Membership, Message, ServerId, Snapshot,
 };
 
 use super::obligation::Kind;
@@ -11,8 +11,8 @@ use super::obligation::Kind;
 #[derive(Clone, Copy, PartialEq)]
 pub struct Note<'a> {
     pub(super) kind: Kind,
-    pub(super) from: Option<NodeId>,
-    pub(super) to: Option<NodeId>,
+    pub(super) from: Option<ServerId>,
+    pub(super) to: Option<ServerId>,
     pub(super) term: u64,
     pub(super) prev: LogId,
     pub(super) end: u64,
@@ -64,7 +64,7 @@ impl Default for Note<'_> {
 }
 
 impl<'a> Note<'a> {
-    pub(super) fn of_message(from: NodeId, to: NodeId, message: &'a Message) -> Note<'a> {
+    pub(super) fn of_message(from: ServerId, to: ServerId, message: &'a Message) -> Note<'a> {
         let note = Note {
             from: Some(from),
             to: Some(to),
@@ -135,7 +135,7 @@ impl<'a> Note<'a> {
     /// The host reads the bytes that the request names, and has the core wrap them in a message. This function does the
     /// same with made-up bytes. If that message differs from the request in any way, the result has no `source`, so the
     /// obligations do not take it for a piece of any snapshot.
-    pub(super) fn of_chunk_to_send(from: NodeId, request: &'a ChunkToSend) -> Note<'a> {
+    pub(super) fn of_chunk_to_send(from: ServerId, request: &'a ChunkToSend) -> Note<'a> {
         let data: Vec<u8> = (0..=u8::MAX)
             .cycle()
             .take(usize::try_from(request.length).unwrap_or(0))

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use raftlab_core::{
-    Effects, Input, LeaseState, LogId, Membership, NodeId, OpenRound, Raft, ReadAt, ReadId,
-    ReadMode, Reads, Role, Snapshot, Stored, Timer,
+    Effects, Input, LeaseState, LogId, Membership, OpenRound, Raft, ReadAt, ReadId, ReadMode,
+    Reads, Role, ServerId, Snapshot, Stored, Timer,
 };
 
 use super::log::Slot;
@@ -13,7 +13,7 @@ use super::obligation::{self, Kind, Words};
 use super::{Cause, Transition};
 
 impl<'step, 'a> Words for &'step Transition<'a> {
-    type Server = Option<NodeId>;
+    type Server = Option<ServerId>;
     type Entry = Slot<'a>;
     type Config = Option<&'a Membership>;
     type Message = &'step Note<'a>;
@@ -24,19 +24,19 @@ impl<'step, 'a> Words for &'step Transition<'a> {
 
     // The state of Figure 2.
 
-    fn nobody(self) -> Option<NodeId> {
+    fn nobody(self) -> Option<ServerId> {
         None
     }
 
-    fn me(self) -> Option<NodeId> {
+    fn me(self) -> Option<ServerId> {
         Some(self.before.id())
     }
 
-    fn voted_for(self) -> Option<NodeId> {
+    fn voted_for(self) -> Option<ServerId> {
         self.before.voted_for()
     }
 
-    fn voted_for_after(self) -> Option<NodeId> {
+    fn voted_for_after(self) -> Option<ServerId> {
         self.after.voted_for()
     }
 
@@ -100,15 +100,15 @@ impl<'step, 'a> Words for &'step Transition<'a> {
 
     // Votes and acknowledgements.
 
-    fn votes(self) -> impl Iterator<Item = Option<NodeId>> {
+    fn votes(self) -> impl Iterator<Item = Option<ServerId>> {
         votes(self.before)
     }
 
-    fn votes_after(self) -> impl Iterator<Item = Option<NodeId>> {
+    fn votes_after(self) -> impl Iterator<Item = Option<ServerId>> {
         votes(self.after)
     }
 
-    fn matched_after(self) -> impl Iterator<Item = Option<NodeId>> {
+    fn matched_after(self) -> impl Iterator<Item = Option<ServerId>> {
         let peers = if let Role::Leader { peers, .. } = self.after.role() {
             Some(peers.keys())
         } else {
@@ -119,11 +119,11 @@ impl<'step, 'a> Words for &'step Transition<'a> {
         servers.filter(|server| match_index(self.after, *server) != 0)
     }
 
-    fn match_index(self, server: Option<NodeId>) -> u64 {
+    fn match_index(self, server: Option<ServerId>) -> u64 {
         match_index(self.before, server)
     }
 
-    fn match_index_after(self, server: Option<NodeId>) -> u64 {
+    fn match_index_after(self, server: Option<ServerId>) -> u64 {
         match_index(self.after, server)
     }
 
@@ -165,7 +165,7 @@ impl<'step, 'a> Words for &'step Transition<'a> {
         entry.config()
     }
 
-    fn voters(self, config: Self::Config) -> impl Iterator<Item = Option<NodeId>> {
+    fn voters(self, config: Self::Config) -> impl Iterator<Item = Option<ServerId>> {
         config
             .into_iter()
             .flat_map(|config| config.voters().iter())
@@ -196,11 +196,11 @@ impl<'step, 'a> Words for &'step Transition<'a> {
         message.kind
     }
 
-    fn sender(self, message: Self::Message) -> Option<NodeId> {
+    fn sender(self, message: Self::Message) -> Option<ServerId> {
         message.from
     }
 
-    fn receiver(self, message: Self::Message) -> Option<NodeId> {
+    fn receiver(self, message: Self::Message) -> Option<ServerId> {
         message.to
     }
 
@@ -388,11 +388,11 @@ impl<'step, 'a> Words for &'step Transition<'a> {
         reads(self.after).map_or(0, |reads| reads.round.0)
     }
 
-    fn confirmed(self) -> impl Iterator<Item = Option<NodeId>> {
+    fn confirmed(self) -> impl Iterator<Item = Option<ServerId>> {
         confirmed(self.before)
     }
 
-    fn confirmed_after(self) -> impl Iterator<Item = Option<NodeId>> {
+    fn confirmed_after(self) -> impl Iterator<Item = Option<ServerId>> {
         confirmed(self.after)
     }
 
@@ -486,11 +486,11 @@ impl<'step, 'a> Words for &'step Transition<'a> {
         round_start(self.after)
     }
 
-    fn promised(self, server: Option<NodeId>) -> u64 {
+    fn promised(self, server: Option<ServerId>) -> u64 {
         promised(self.before, server)
     }
 
-    fn promised_after(self, server: Option<NodeId>) -> u64 {
+    fn promised_after(self, server: Option<ServerId>) -> u64 {
         promised(self.after, server)
     }
 
@@ -553,7 +553,7 @@ fn role(raft: &Raft) -> obligation::Role {
     }
 }
 
-fn votes(raft: &Raft) -> impl Iterator<Item = Option<NodeId>> {
+fn votes(raft: &Raft) -> impl Iterator<Item = Option<ServerId>> {
     let votes = if let Role::Candidate { votes } = raft.role() {
         Some(votes)
     } else {
@@ -562,7 +562,7 @@ fn votes(raft: &Raft) -> impl Iterator<Item = Option<NodeId>> {
     votes.into_iter().flatten().copied().map(Some)
 }
 
-fn match_index(raft: &Raft, server: Option<NodeId>) -> u64 {
+fn match_index(raft: &Raft, server: Option<ServerId>) -> u64 {
     let Role::Leader {
         own_match, peers, ..
     } = raft.role()
@@ -611,7 +611,7 @@ fn open_round(raft: &Raft) -> Option<&OpenRound> {
     reads(raft)?.open.as_ref()
 }
 
-fn confirmed(raft: &Raft) -> impl Iterator<Item = Option<NodeId>> {
+fn confirmed(raft: &Raft) -> impl Iterator<Item = Option<ServerId>> {
     open_round(raft)
         .into_iter()
         .flat_map(|open| open.confirmed.keys())
@@ -663,7 +663,7 @@ fn round_start(raft: &Raft) -> u64 {
     }
 }
 
-fn promised(raft: &Raft, server: Option<NodeId>) -> u64 {
+fn promised(raft: &Raft, server: Option<ServerId>) -> u64 {
     let (Some(round), Some(server)) = (open_round(raft), server) else {
         return 0;
     };

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use raftlab_node::event::EventKind;
 use raftlab_observe::EventLine;
+use raftlab_replica::event::EventKind;
 use raftlab_runner::{Record, Report, Verdict};
 use raftlab_units::format::{duration, float, grouped};
 use raftlab_workload::operation::{Operation, Outcome};

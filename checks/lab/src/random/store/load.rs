@@ -4,17 +4,17 @@ use std::fmt;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
-use raftlab_core::{NodeId, Payload, Request, Sequence, SessionId};
-use raftlab_node::kv::{Bytes, Command, MemberChange, Operation};
-use raftlab_node::peers::Address;
-use raftlab_node::wire::COMMAND_BYTES_MAX;
+use raftlab_core::{Payload, Request, Sequence, ServerId, SessionId};
+use raftlab_replica::kv::{Bytes, Command, MemberChange, Operation};
+use raftlab_replica::peers::Address;
+use raftlab_replica::wire::COMMAND_BYTES_MAX;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 
 use super::model::Model;
 
 /// Servers that the log names.
-pub const SERVERS: [NodeId; 4] = [NodeId(1), NodeId(2), NodeId(65), NodeId(u64::MAX)];
+pub const SERVERS: [ServerId; 4] = [ServerId(1), ServerId(2), ServerId(65), ServerId(u64::MAX)];
 
 /// Contents of a log entry, before it is encoded.
 #[derive(Clone)]

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftlab_core::{LogId, NodeId, Request, Sequence, SessionId};
-use raftlab_node::kv::{Applied, Bytes, Command, MemberChange, Operation, Pair, Response};
-use raftlab_node::peers::Address;
+use raftlab_core::{LogId, Request, Sequence, ServerId, SessionId};
+use raftlab_replica::kv::{Applied, Bytes, Command, MemberChange, Operation, Pair, Response};
+use raftlab_replica::peers::Address;
 
 use super::load::EntryContents;
 
@@ -15,8 +15,8 @@ const REPEATED_BYTES_MAX: usize = 128;
 pub struct Model {
     pub applied: LogId,
     pub pairs: BTreeMap<Bytes, Pair>,
-    pub addresses: BTreeMap<NodeId, Address>,
-    pub removed: BTreeSet<NodeId>,
+    pub addresses: BTreeMap<ServerId, Address>,
+    pub removed: BTreeSet<ServerId>,
     /// Every session that was ever opened, with its lowest unacknowledged number.
     pub sessions: BTreeMap<SessionId, Sequence>,
     sessions_max: usize,
@@ -83,7 +83,7 @@ impl Model {
     }
 
     /// Stores a server's address. If it has no part for clients, the server keeps its old address for clients.
-    fn set_address(&mut self, server: NodeId, mut address: Address) {
+    fn set_address(&mut self, server: ServerId, mut address: Address) {
         if address.http.is_none()
             && let Some(old) = self.addresses.get(&server)
         {

@@ -6,7 +6,7 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use raftlab_client::client::{Client, HttpRequest, Options, Reason, RequestError};
 use raftlab_client::load::Target;
 use raftlab_judge::history::{Action, Outcome};
-use raftlab_node::api::{Code, ErrorDocument};
+use raftlab_replica::api::{Code, ErrorDocument};
 use raftlab_units::Failure;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;

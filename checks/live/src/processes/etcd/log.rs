@@ -1,8 +1,8 @@
 //! Events from etcd's log.
 
-use raftlab_core::{NodeId, Term};
-use raftlab_node::event::{Event, EventKind};
-use raftlab_node::role::{Role, RoleReason};
+use raftlab_core::{ServerId, Term};
+use raftlab_replica::event::{Event, EventKind};
+use raftlab_replica::role::{Role, RoleReason};
 use serde::Deserialize;
 
 use super::{Etcd, url};
@@ -11,7 +11,7 @@ use crate::processes::Processes;
 /// Reads the log of one server, and remembers its role.
 #[derive(Debug)]
 pub struct LogReader {
-    server: NodeId,
+    server: ServerId,
     term: u64,
     role: Role,
     /// Reason for the next change of role, as far as the log has given one.
@@ -35,7 +35,7 @@ struct Line {
 
 impl LogReader {
     /// Creates the reader of a server's log.
-    pub fn new(server: NodeId) -> LogReader {
+    pub fn new(server: ServerId) -> LogReader {
         LogReader {
             server,
             term: 0,
@@ -89,7 +89,11 @@ impl LogReader {
     }
 
     /// Returns the event that a log message describes, if any. `name` looks up the server that has a given member id.
-    fn event(&mut self, message: &str, name: &dyn Fn(&str) -> Option<NodeId>) -> Option<EventKind> {
+    fn event(
+        &mut self,
+        message: &str,
+        name: &dyn Fn(&str) -> Option<ServerId>,
+    ) -> Option<EventKind> {
         let words: Vec<&str> = message.split_whitespace().collect();
         let number = |text: &str| text.trim_end_matches([']', ',']).parse::<u64>().ok();
         let word_after = |word: &str| {
@@ -171,7 +175,7 @@ impl LogReader {
 
 /// Returns the server that a leader has refused to add because another change is in progress, if the log message says
 /// so. The log is the only place that shows this, because the request itself gets no answer.
-fn refused(message: &str, processes: &Processes<Etcd>) -> Option<NodeId> {
+fn refused(message: &str, processes: &Processes<Etcd>) -> Option<ServerId> {
     let (_, change) = message.split_once("ignoring conf change")?;
     // The description of the new member is printed as a list of bytes.
     let bytes: Vec<u8> = change

@@ -1,15 +1,15 @@
 //! Events from the log of hashicorp/raft, which are JSON.
 
-use raftlab_core::{Membership, NodeId, Term, Voters};
-use raftlab_node::event::{Event, EventKind};
-use raftlab_node::peers::server_name;
-use raftlab_node::role::{Role, RoleReason};
+use raftlab_core::{Membership, ServerId, Term, Voters};
+use raftlab_replica::event::{Event, EventKind};
+use raftlab_replica::peers::server_name;
+use raftlab_replica::role::{Role, RoleReason};
 use serde_json::Value;
 
 /// Reads the log of one server, and remembers its role.
 #[derive(Debug)]
 pub struct LogReader {
-    server: NodeId,
+    server: ServerId,
     term: u64,
     role: Role,
     /// Reason for the next change of role, as far as the log has given one.
@@ -22,7 +22,7 @@ pub struct LogReader {
 
 impl LogReader {
     /// Creates the reader of a server's log.
-    pub fn new(server: NodeId) -> LogReader {
+    pub fn new(server: ServerId) -> LogReader {
         LogReader {
             server,
             term: 0,

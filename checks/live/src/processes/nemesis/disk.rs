@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use fs_err as fs;
-use raftlab_core::NodeId;
-use raftlab_node::chaos::{DiskFault, Fault as Counter};
+use raftlab_core::ServerId;
+use raftlab_replica::chaos::{DiskFault, Fault as Counter};
 use raftlab_units::Failure;
 use raftlab_units::micros;
 use rand_chacha::ChaCha8Rng;
@@ -81,7 +81,7 @@ pub fn check() -> Result<(), String> {
 /// Makes the disk of a server's log slow, or blocks every sync.
 pub async fn slow_down<S: System>(
     processes: &Processes<S>,
-    server: NodeId,
+    server: ServerId,
     fault: DiskFault,
 ) -> Result<Tracer, Failure> {
     let traced = Traced::new(processes, server)?;
@@ -104,7 +104,10 @@ pub async fn slow_down<S: System>(
 /// `strace` cannot simply be told to fail one call, because it counts calls for each thread, and Go moves its work
 /// between threads. Instead, the first failed call is kept from returning until `strace` has been stopped, so that no
 /// later call can fail.
-pub async fn fail<S: System>(processes: &Processes<S>, server: NodeId) -> Result<Tracer, Failure> {
+pub async fn fail<S: System>(
+    processes: &Processes<S>,
+    server: ServerId,
+) -> Result<Tracer, Failure> {
     let mut traced = Traced::new(processes, server)?;
     // Trace only the log, which is the first of the server's files.
     traced.files.truncate(1);
@@ -197,7 +200,7 @@ impl SlowDisk {
 }
 
 impl Traced {
-    fn new<S: System>(processes: &Processes<S>, server: NodeId) -> Result<Traced, Failure> {
+    fn new<S: System>(processes: &Processes<S>, server: ServerId) -> Result<Traced, Failure> {
         let process = processes.process_of(server);
         let process = process.ok_or_else(|| Failure::data(format!("{server} is not running")))?;
         let files = S::files(&processes.server(server)?);

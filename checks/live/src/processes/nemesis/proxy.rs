@@ -9,7 +9,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use fs_err as fs;
-use raftlab_core::NodeId;
+use raftlab_core::ServerId;
 use raftlab_units::Failure;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, Interest};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
@@ -45,7 +45,7 @@ struct Segment {
 }
 
 /// Returns an address on loopback that belongs to one server. Connections from there are recognised at once.
-pub fn source(server: NodeId) -> Ipv4Addr {
+pub fn source(server: ServerId) -> Ipv4Addr {
     let [a, b, c] = SOURCES;
     Ipv4Addr::new(a, b, c, u8::try_from(server.0).unwrap_or(0))
 }
@@ -57,7 +57,7 @@ pub fn source(server: NodeId) -> Ipv4Addr {
 /// If the advertised address is in use.
 pub fn listen<S: System>(
     processes: &Processes<S>,
-    server: NodeId,
+    server: ServerId,
     to: SocketAddr,
 ) -> Result<(), Failure> {
     let advertised = processes.server(server)?.peer;
@@ -89,7 +89,7 @@ async fn forward<S: System>(
     processes: Processes<S>,
     stream: TcpStream,
     from: SocketAddr,
-    name: NodeId,
+    name: ServerId,
     to: SocketAddr,
 ) {
     // Peers dial a stopped server many times a second. Reset these connections at once, which is cheapest.
@@ -130,11 +130,11 @@ async fn identify<S: System>(
     processes: &Processes<S>,
     stream: &TcpStream,
     from: SocketAddr,
-) -> Option<NodeId> {
+) -> Option<ServerId> {
     if let IpAddr::V4(ip) = from.ip()
         && ip.octets().starts_with(&SOURCES)
     {
-        return Some(NodeId(ip.octets()[3].into()));
+        return Some(ServerId(ip.octets()[3].into()));
     }
     if let Some(name) = named(processes, stream).await {
         return Some(name);
@@ -148,7 +148,7 @@ fn owner<S: System>(
     processes: &Processes<S>,
     stream: &TcpStream,
     from: SocketAddr,
-) -> Option<NodeId> {
+) -> Option<ServerId> {
     let inode = inode(from, stream.local_addr().ok()?)?;
     let servers = processes.servers().clone();
     for (name, server) in servers {
@@ -162,7 +162,7 @@ fn owner<S: System>(
 }
 
 /// Returns the sender that etcd's first request on a connection names, if it does.
-async fn named<S: System>(processes: &Processes<S>, stream: &TcpStream) -> Option<NodeId> {
+async fn named<S: System>(processes: &Processes<S>, stream: &TcpStream) -> Option<ServerId> {
     let mut head = [0; 1024];
     let length = stream.peek(&mut head).await.ok()?;
     let head = String::from_utf8_lossy(&head[..length]);
@@ -184,8 +184,8 @@ async fn has_closed(stream: &TcpStream) -> bool {
 /// reads segments and decides when each arrives; the other half waits for that time and writes them.
 async fn pump(
     nemesis: &Nemesis,
-    from: NodeId,
-    to: NodeId,
+    from: ServerId,
+    to: ServerId,
     mut source: OwnedReadHalf,
     mut sink: OwnedWriteHalf,
 ) {

@@ -6,9 +6,9 @@ use std::ops::RangeInclusive;
 use raftlab_checker::explain::Reason;
 use raftlab_checker::stream::explained;
 use raftlab_judge::journals::{Events, Figures};
-use raftlab_node::event::EventKind;
-use raftlab_node::role::Role;
 use raftlab_observe::{EventLine, Sample};
+use raftlab_replica::event::EventKind;
+use raftlab_replica::role::Role;
 use raftlab_viewer::stream::{
     self, Disk, EntryKind, Event, Kind, LogEntry, Mark, Progress, ServerState,
 };

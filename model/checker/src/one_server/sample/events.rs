@@ -8,7 +8,7 @@
 
 use raftlab_core::{
     AppendResult, Body, Change, Chunk, Command, Entry, Features, Flow, Index, Input, LogId,
-    Membership, NodeId, Payload, Raft, ReadId, ReadMode, Role, Round, Span, Term, Time, Timer,
+    Membership, Payload, Raft, ReadId, ReadMode, Role, Round, ServerId, Span, Term, Time, Timer,
     Voters,
 };
 use raftlab_explorer::catch_panic;
@@ -73,7 +73,7 @@ const KINDS: [Kind; 21] = [
 /// A source of random events.
 pub(super) struct Generator {
     /// All servers, the one under test first.
-    servers: Vec<NodeId>,
+    servers: Vec<ServerId>,
     /// Distance by which terms and rounds sometimes jump.
     jump: u64,
     random: Rng,
@@ -82,7 +82,7 @@ pub(super) struct Generator {
 }
 
 impl Generator {
-    pub fn new(servers: Vec<NodeId>, jump: u64, random: Rng) -> Generator {
+    pub fn new(servers: Vec<ServerId>, jump: u64, random: Rng) -> Generator {
         Generator {
             servers,
             jump,
@@ -450,12 +450,12 @@ impl Generator {
     }
 
     /// Returns any server, which may be the one under test.
-    fn server(&mut self) -> NodeId {
+    fn server(&mut self) -> ServerId {
         self.random.one_of(&self.servers)
     }
 
     /// Returns another server, which is mostly a member.
-    fn peer(&mut self, raft: &Raft) -> NodeId {
+    fn peer(&mut self, raft: &Raft) -> ServerId {
         let members: Vec<_> = raft.peers().collect();
         match self.any(&members) {
             Some(member) if !self.one_in(8) => member,
@@ -464,7 +464,7 @@ impl Generator {
     }
 
     /// Returns another server, which is mostly the one that this server follows.
-    fn leader(&mut self, raft: &Raft) -> NodeId {
+    fn leader(&mut self, raft: &Raft) -> ServerId {
         match raft.leader() {
             Some(leader) if leader != raft.id() && !self.one_in(8) => leader,
             _ => self.peer(raft),

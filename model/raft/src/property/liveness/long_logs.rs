@@ -8,8 +8,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Command, Config, Driver, Durable, Entry, Features, Index, Input, Limits, LogId, NodeId,
-    Options, Payload, Raft, Rule, Snapshot, Term, Time, Timer, Voters, Write,
+    Command, Config, Driver, Durable, Entry, Features, Index, Input, Limits, LogId, Options,
+    Payload, Raft, Rule, ServerId, Snapshot, Term, Time, Timer, Voters, Write,
 };
 use raftlab_explorer::{catch_panic, panic_message};
 
@@ -22,9 +22,9 @@ use crate::property::CheckResult;
 use crate::server::Server;
 use crate::snapshot;
 
-const LEADER: NodeId = NodeId(1);
-const HELPER: NodeId = NodeId(2);
-const FOLLOWER: NodeId = NodeId(3);
+const LEADER: ServerId = ServerId(1);
+const HELPER: ServerId = ServerId(2);
+const FOLLOWER: ServerId = ServerId(3);
 
 /// Terms of the entries that both logs have, of those that only the leader has, and of those that only the follower has.
 /// The last two alternate, as after a series of leaders that could not commit (Figure 7).
@@ -150,7 +150,7 @@ impl LongLogs {
     }
 
     /// Returns a server that has just started from its disk. The leader has also timed out.
-    fn server(&self, id: NodeId, without: Option<Rule>) -> Server {
+    fn server(&self, id: ServerId, without: Option<Rule>) -> Server {
         let config = without.into_iter().fold(self.config(id), Config::without);
         let disk = self.disk(&config);
 
@@ -161,7 +161,7 @@ impl LongLogs {
         Server::new(driver, disk)
     }
 
-    fn config(&self, id: NodeId) -> Config {
+    fn config(&self, id: ServerId) -> Config {
         let features = Features {
             pre_vote: true,
             check_quorum: true,

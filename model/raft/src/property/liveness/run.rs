@@ -8,7 +8,7 @@ use std::hash::Hash;
 use std::rc::Rc;
 
 use raftlab_core::{
-    Apply, Batch, Body, Driver, Index, Input, Message, NodeId, Output, Raft, Role, Span, Term,
+    Apply, Batch, Body, Driver, Index, Input, Message, Output, Raft, Role, ServerId, Span, Term,
     Time, Timer, Timing,
 };
 use siphasher::sip128::{Hasher128, SipHasher13};
@@ -53,15 +53,15 @@ thread_local! {
 #[derive(Clone, Default, Hash)]
 pub(super) struct Run {
     hosts: Vec<Host>,
-    in_flight: VecDeque<(NodeId, NodeId, Message)>,
+    in_flight: VecDeque<(ServerId, ServerId, Message)>,
     /// Messages on a slow link. They arrive at the next multiple of [`HEARTBEAT`].
-    delayed: Vec<(NodeId, NodeId, Message)>,
+    delayed: Vec<(ServerId, ServerId, Message)>,
     /// Time in microseconds. All servers read the same clock.
     now: u64,
     /// Changes of roles and terms, with their times, if an explanation is wanted.
     timeline: Option<Vec<String>>,
     /// Receiver and index of each entry that has arrived. Recorded only with a timeline.
-    arrived: Vec<(NodeId, Index)>,
+    arrived: Vec<(ServerId, Index)>,
     /// Number of messages that were sent on lossy links.
     at_risk: u32,
 }
@@ -180,8 +180,8 @@ impl Run {
     }
 
     /// Returns how many entries up to the index `last` have arrived at a server, if the run has a timeline.
-    pub(super) fn entries_arrived(&self, server: NodeId, last: Index) -> u64 {
-        let counts = |(to, index): &&(NodeId, Index)| *to == server && *index <= last;
+    pub(super) fn entries_arrived(&self, server: ServerId, last: Index) -> u64 {
+        let counts = |(to, index): &&(ServerId, Index)| *to == server && *index <= last;
         self.arrived.iter().filter(counts).count() as u64
     }
 
@@ -330,7 +330,7 @@ impl Run {
     /// Returns whether some servers could be elected despite the faults of the phase, but none of them leads.
     fn needs_election(&self, phase: &Phase) -> bool {
         let can_talk =
-            |a: NodeId, b: NodeId| a == b || !((phase.is_cut)(a, b) || (phase.is_cut)(b, a));
+            |a: ServerId, b: ServerId| a == b || !((phase.is_cut)(a, b) || (phase.is_cut)(b, a));
         let working: Vec<&Raft> = self
             .rafts()
             .filter(|raft| !(phase.is_stalled)(raft.id()))
@@ -460,7 +460,7 @@ impl Run {
     }
 
     /// Returns whether the next message on a link is lost.
-    fn loses(&mut self, from: NodeId, to: NodeId, phase: &Phase) -> bool {
+    fn loses(&mut self, from: ServerId, to: ServerId, phase: &Phase) -> bool {
         if !(phase.is_lossy)(from, to) {
             return (phase.is_cut)(from, to);
         }
@@ -468,7 +468,7 @@ impl Run {
         self.at_risk.is_multiple_of(3)
     }
 
-    fn deliver(&mut self, id: NodeId, input: Input, phase: &Phase) {
+    fn deliver(&mut self, id: ServerId, input: Input, phase: &Phase) {
         if self.timeline.is_some()
             && let Input::Receive { message, .. } = &input
             && let Body::AppendEntries { entries, .. } = &message.body

@@ -8,7 +8,7 @@
 
 use std::ops::RangeInclusive;
 
-use raftlab_core::{Driver, NodeId, Raft, Span, Time, Timer, Timing};
+use raftlab_core::{Driver, Raft, ServerId, Span, Time, Timer, Timing};
 
 use super::MS;
 use crate::property::CheckResult;
@@ -99,7 +99,7 @@ impl Stopwatch {
     }
 
     /// Records that the election timer of server `id` fires, and checks that its timeouts vary.
-    pub(super) fn note_election_timeout(&mut self, now: Time, id: NodeId) -> CheckResult {
+    pub(super) fn note_election_timeout(&mut self, now: Time, id: ServerId) -> CheckResult {
         let mut running = self.running.iter();
         match running.find(|running| running.timer == Timer::Election) {
             Some(election) => self.check_spread(now.0 - election.started.0, id),
@@ -108,7 +108,7 @@ impl Stopwatch {
     }
 
     /// Adds an election timeout to the sample. Once that is full, checks that its timeouts differ enough (§5.2).
-    fn check_spread(&mut self, duration: u64, id: NodeId) -> CheckResult {
+    fn check_spread(&mut self, duration: u64, id: ServerId) -> CheckResult {
         self.election_timeouts.push(duration);
         if self.election_timeouts.len() < SAMPLE {
             return Ok(());
@@ -165,7 +165,7 @@ fn reports_timeout_at(first: Time, driver: &Driver) -> bool {
 }
 
 /// Returns the name of a timer of server `id`, for an explanation.
-fn name(timer: Timer, id: NodeId) -> String {
+fn name(timer: Timer, id: ServerId) -> String {
     let kind = match timer {
         Timer::Election => "election",
         Timer::LeaderContact => "leader-contact",

@@ -147,9 +147,9 @@ pub struct WeakenArgs {
     #[arg(long, value_name = "DIR", default_value = "counterexamples")]
     pub gallery: PathBuf,
     /// Search engine
-    #[arg(long, value_parser = one_of(ENGINES), default_value = "explorer", conflicts_with = "write")]
+    #[arg(long, value_parser = one_of(ENGINES), default_value = "raftlab", conflicts_with = "write")]
     pub engine: Engine,
-    /// Turn off all reductions. stateright's engines then use no result of the explorer
+    /// Turn off all reductions. stateright's engines then use no result of ours
     #[arg(long, conflicts_with = "write")]
     pub unreduced: bool,
     /// Search options. Each world is searched by one thread.

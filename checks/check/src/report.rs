@@ -12,7 +12,7 @@ use raftlab_checker::catalogue::{Check, Tier};
 use raftlab_checker::one_server::ServerResult;
 use raftlab_checker::search::{Engine, Plan, SearchResult, Violation, counted};
 use raftlab_cli::console::{self, Console, fit, text_width, wrap_list, wrap_words};
-use raftlab_explorer::{
+use raftlab_engine::{
     Coverage, Distribution, Growth, Level, Limit, Mode, Progress, Report, Spilled,
 };
 use raftlab_model::{self as model, Lifetime, RaftModel};
@@ -362,7 +362,7 @@ impl WorldReport {
         )
     }
 
-    /// Returns the result as JSON. Field names never change once published. The explorer's [`Report`] explains the counts.
+    /// Returns the result as JSON. Field names never change once published. The engine's [`Report`] explains the counts.
     fn json(&self, plan: &Plan) -> Value {
         let mut json = match &self.result {
             Ok(result) => counts(result, plan),
@@ -419,7 +419,7 @@ impl WorldReport {
         head + &picture + &fit(&lines.concat()) + &console::rerun(&self.rerun)
     }
 
-    /// Returns tables of levels and actions, for `--verbose`. Only the explorer has levels.
+    /// Returns tables of levels and actions, for `--verbose`. Only the engine has levels.
     pub fn tables(&self) -> String {
         let Ok(result) = &self.result else {
             return String::new();
@@ -504,7 +504,7 @@ fn search_lines(
 
 /// Returns whether states were compared exactly, and not by 64-bit fingerprints.
 fn is_exact(plan: &Plan) -> bool {
-    plan.engine == Engine::Explorer && plan.mode == Mode::Exact
+    plan.engine == Engine::Raftlab && plan.mode == Mode::Exact
 }
 
 /// Returns the JSON fields about a search that did not fail.
@@ -513,7 +513,7 @@ fn counts(result: &SearchResult, plan: &Plan) -> Value {
     let levels: Value = report.levels.iter().map(level_json).collect();
     let actions: Value = result.actions().map(action_json).collect();
 
-    // The explorer counts a violation as a limit that has stopped the search, but the JSON report does not.
+    // The engine counts a violation as a limit that has stopped the search, but the JSON report does not.
     let limit = report.limit.filter(|_| result.violation.is_none());
 
     json!({
@@ -584,11 +584,11 @@ fn engine(result: &SearchResult, plan: &Plan) -> String {
         &format!("{} threads", plan.threads)
     };
     let symmetry = match (plan.engine, result.report.symmetry) {
-        (Engine::Explorer, 1) if !result.setup.liveness.is_empty() => {
+        (Engine::Raftlab, 1) if !result.setup.liveness.is_empty() => {
             ", no symmetry reduction (not possible with liveness)"
         }
-        (Engine::Explorer, 1) => ", no symmetry reduction",
-        (Engine::Explorer, _) => ", symmetry reduction",
+        (Engine::Raftlab, 1) => ", no symmetry reduction",
+        (Engine::Raftlab, _) => ", symmetry reduction",
         _ => "",
     };
     format!("{}, {threads}{symmetry}", engine_name(plan.engine))

@@ -60,7 +60,7 @@ fn a_complete_search_is_verified() {
             &world["symmetry"],
             &world["told_apart_by"]
         ),
-        (&"explorer".into(), &6.into(), &"states".into())
+        (&"raftlab".into(), &6.into(), &"states".into())
     );
     assert_eq!(
         (&world["states_full"], &world["limit"]),

@@ -12,7 +12,7 @@ const DOCUMENTS: [&str; 16] = [
     "RESULTS.md",
     "model/spec/OBLIGATIONS.md",
     "model/spec/PROOF.md",
-    "model/explorer/README.md",
+    "model/engine/README.md",
     "README.md",
     "ARCHITECTURE.md",
     "CONTRIBUTING.md",

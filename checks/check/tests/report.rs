@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use raftlab_check::report::describe;
-use raftlab_explorer::Progress;
+use raftlab_engine::Progress;
 
 #[test]
 fn progress_tolerates_counters_that_change_while_they_are_read() {

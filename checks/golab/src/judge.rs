@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::mem::discriminant;
 
-use raftlab_explorer::raft::state_machine_safety;
+use raftlab_engine::raft::state_machine_safety;
 use raftlab_scenario::{Command, Scenario};
 use raftlab_units::{Failure, Verdict};
 

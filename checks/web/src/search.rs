@@ -11,7 +11,7 @@ use raftlab_checker::search::{Plan, search};
 use raftlab_checker::trace::Trace;
 use raftlab_checker::{browse, explain, stream};
 use raftlab_core::Features;
-use raftlab_explorer::Limit;
+use raftlab_engine::Limit;
 use raftlab_judge::journals::{self, decode_commands, describe_command};
 use raftlab_model::{Action, Bounds, Event, RaftModel, Server, Setup, at, label, server_id};
 use raftlab_runner::Journals;

@@ -20,7 +20,7 @@ pub mod execution;
 pub mod explain;
 pub mod gallery;
 pub mod main_properties;
-pub use raftlab_explorer::memory;
+pub use raftlab_engine::memory;
 pub mod one_server;
 pub mod search;
 pub mod shrink;

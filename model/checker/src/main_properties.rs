@@ -1,6 +1,6 @@
 //! The four properties that define the project. `check` shows that each one holds, and that it fails without its rule.
 
-use raftlab_explorer::Reductions;
+use raftlab_engine::Reductions;
 use raftlab_model::witness::{
     CHANGE_COMMITTED, COMMAND_COMMITTED, OLDER_TERM_NOT_COMMITTED, RIVAL_CANDIDATES, SECOND_LEADER,
 };
@@ -66,7 +66,7 @@ impl MainProperty {
 
     /// Returns the number of steps that an engine is given before it searches.
     pub fn given_steps(&self, engine: Engine) -> usize {
-        if engine == Engine::Explorer {
+        if engine == Engine::Raftlab {
             0
         } else {
             self.prefix
@@ -74,7 +74,7 @@ impl MainProperty {
     }
 
     /// Disables the rule, and searches for an execution in which the guarantee fails. With one of stateright's engines,
-    /// the search uses no reduction, and no result of the explorer.
+    /// the search uses no reduction, and no result of the engine.
     ///
     /// # Errors
     ///
@@ -83,7 +83,7 @@ impl MainProperty {
         let entry = gallery::find(self.rule)?;
         let mut setup = entry.setup();
 
-        if plan.engine != Engine::Explorer {
+        if plan.engine != Engine::Raftlab {
             setup.bounds.unreduced = true;
             let plan = Plan {
                 prefix: self.first_actions(entry)?,

@@ -30,7 +30,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use raftlab_core::{Config, Features, Lease, Limits, Raft, ReadMode, Rule, ServerId, Span};
-use raftlab_explorer::{Growth, catch_panic, panic_message};
+use raftlab_engine::{Growth, catch_panic, panic_message};
 use raftlab_model::LongLogs;
 use raftlab_units::format::grouped;
 use raftlab_units::{Failure, Verdict};
@@ -174,7 +174,7 @@ impl ServerCheck {
     ///
     /// # Errors
     ///
-    /// Fails if the explorer has a bug.
+    /// Fails if the engine has a bug.
     pub fn run(self, without: Option<Rule>, plan: &Plan) -> Result<ServerResult, Failure> {
         let start = Instant::now();
         let must_stop =

@@ -1,9 +1,9 @@
 //! One search of one world, and its result.
 //!
-//! There are several engines: our own explorer, and those of stateright. All of them fill the explorer's
+//! There are several engines: our own, and those of stateright. All of them fill the same
 //! [`Report`], so that a verdict means the same with each of them.
 
-mod explorer;
+mod engine;
 mod growth;
 mod stateright;
 
@@ -13,8 +13,8 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use raftlab_core::DiskIo;
-use raftlab_explorer::{
-    Cluster, Coverage, Explorable, Explorer, Limit, Mode, Progress, Reductions, Report,
+use raftlab_engine::{
+    Cluster, Coverage, Explorable, Exploration, Limit, Mode, Progress, Reductions, Report,
 };
 use raftlab_model::{Action, Disk, Kind, Property, RaftModel, Setup};
 use raftlab_units::format::grouped;
@@ -32,7 +32,7 @@ const ENDLESS_STATES_MAX: u64 = 100_000;
 pub enum Engine {
     /// Our own engine: breadth first, on all cores. Finds the shortest counterexample with any number of threads.
     #[default]
-    Explorer,
+    Raftlab,
     /// stateright's breadth-first search. Finds the shortest counterexample with one thread.
     StaterightBfs,
     /// stateright's depth-first search.
@@ -41,7 +41,7 @@ pub enum Engine {
     StaterightSimulation,
 }
 
-/// Settings of a search. The default is the explorer on one thread, with symmetry reduction, whole states and no limits.
+/// Settings of a search. The default is the engine on one thread, with symmetry reduction, whole states and no limits.
 #[derive(Clone, Debug, Default)]
 pub struct Plan {
     /// Engine.
@@ -50,13 +50,13 @@ pub struct Plan {
     pub threads: usize,
     /// True to search all states that differ only in the names of the servers, and not just one of them.
     pub without_symmetry: bool,
-    /// Reductions that the explorer uses where they are sound. With them, depths are not those of real executions.
+    /// Reductions that the engine uses where they are sound. With them, depths are not those of real executions.
     pub reductions: Reductions,
     /// True to report a violation as a reduced search has found it, and not to search for the shortest one.
     pub takes_any_violation: bool,
-    /// Actions that stateright's engines take before they search. The explorer does not support this.
+    /// Actions that stateright's engines take before they search. The engine does not support this.
     pub prefix: Vec<Action>,
-    /// Method by which the explorer compares states.
+    /// Method by which the engine compares states.
     pub mode: Mode,
     /// Maximum number of steps from the initial state. States at this depth are tested but not expanded.
     pub max_depth: Option<u32>,
@@ -64,9 +64,9 @@ pub struct Plan {
     pub max_states: Option<u64>,
     /// Maximum duration of the search.
     pub timeout: Option<Duration>,
-    /// Maximum memory in bytes: of the explorer's tables, or of this process with another engine.
+    /// Maximum memory in bytes: of the engine's tables, or of this process with another engine.
     pub max_memory: Option<u64>,
-    /// Flag that stops a search of the explorer, in place of [`INTERRUPTED`].
+    /// Flag that stops a search of the engine, in place of [`INTERRUPTED`].
     pub interrupt: Option<Arc<AtomicBool>>,
     /// Directory in which the search is saved, at intervals and when a limit stops it.
     pub checkpoint: Option<PathBuf>,
@@ -93,25 +93,28 @@ impl Plan {
         is_late || self.interrupt_flag().load(Ordering::Relaxed)
     }
 
-    /// Returns the explorer with the threads and the limits of this plan.
-    pub(crate) fn limit<'a, S: Explorable>(&'a self, explorer: Explorer<'a, S>) -> Explorer<'a, S> {
-        let mut explorer = explorer
+    /// Returns the engine with the threads and the limits of this plan.
+    pub(crate) fn limit<'a, S: Explorable>(
+        &'a self,
+        exploration: Exploration<'a, S>,
+    ) -> Exploration<'a, S> {
+        let mut exploration = exploration
             .threads(self.threads.max(1))
             .interrupt(self.interrupt_flag());
 
         if let Some(states) = self.max_states {
-            explorer = explorer.max_states(states);
+            exploration = exploration.max_states(states);
         }
         if let Some(depth) = self.max_depth {
-            explorer = explorer.max_depth(depth);
+            exploration = exploration.max_depth(depth);
         }
         if let Some(timeout) = self.timeout {
-            explorer = explorer.timeout(timeout);
+            exploration = exploration.timeout(timeout);
         }
         if let Some(bytes) = self.max_memory {
-            explorer = explorer.max_memory(usize::try_from(bytes).unwrap_or(usize::MAX));
+            exploration = exploration.max_memory(usize::try_from(bytes).unwrap_or(usize::MAX));
         }
-        explorer
+        exploration
     }
 }
 
@@ -202,13 +205,13 @@ pub fn search(
         plan.max_states = Some(limit.min(ENDLESS_STATES_MAX));
     }
 
-    let watches_depth = plan.engine == Engine::Explorer && plan.max_depth.is_none();
+    let watches_depth = plan.engine == Engine::Raftlab && plan.max_depth.is_none();
     if watches_depth {
         plan.max_depth = Some(growth::depth_max(&setup.bounds));
     }
 
     let mut result = match plan.engine {
-        Engine::Explorer => explorer::search(setup, &plan, &watch_and_log)?,
+        Engine::Raftlab => engine::search(setup, &plan, &watch_and_log)?,
         _ => stateright::search(setup, &plan, &watch_and_log)?,
     };
     match result.report.limit {

@@ -1,6 +1,6 @@
 //! Random walks through clusters that are too large to explore completely.
 //!
-//! The explorer takes the walks and shrinks them. This module adds what is particular to Raft: the weights of its
+//! The engine takes the walks and shrinks them. This module adds what is particular to Raft: the weights of its
 //! actions, and its properties. A walk depends only on its seed and its number, not on the machine or the number of
 //! threads.
 
@@ -8,7 +8,7 @@ use std::array;
 use std::cell::Cell;
 use std::panic::resume_unwind;
 
-use raftlab_explorer::walk::{self as walker, Outcome, Rng, Walkable};
+use raftlab_engine::walk::{self as walker, Outcome, Rng, Walkable};
 use raftlab_model::{Action, Kind, Property, RaftModel, Reconfiguration, State, Tick};
 use stateright::Model;
 

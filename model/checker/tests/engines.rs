@@ -1,10 +1,10 @@
-//! The explorer and stateright have the same results in all small worlds: verdict, states, steps, depth, witnesses and
+//! The engine and stateright have the same results in all small worlds: verdict, states, steps, depth, witnesses and
 //! actions.
 
 use raftlab_checker::catalogue::{CHECKS, Scope};
 use raftlab_checker::gallery;
 use raftlab_checker::search::{Engine, Plan, SearchResult, search};
-use raftlab_explorer::{Mode, PROPERTIES_MAX};
+use raftlab_engine::{Mode, PROPERTIES_MAX};
 use raftlab_model::{Setup, WITNESSES, Witness};
 use raftlab_testing::{Share, long_test};
 
@@ -17,7 +17,7 @@ fn searched(scope: &Scope, plan: &Plan) -> SearchResult {
         .unwrap_or_else(|error| panic!("{}: {error}", scope.bounds))
 }
 
-/// Returns the small worlds with stateright's results. The explorer, which is faster, finds out which worlds are small.
+/// Returns the small worlds with stateright's results. The engine, which is faster, finds out which worlds are small.
 fn worlds(share: Share) -> Vec<(&'static Scope, SearchResult)> {
     let states_max = if share == Share::All { 100_000 } else { 15_000 };
     let quick = Plan {
@@ -54,7 +54,7 @@ fn found(outcome: &SearchResult) -> impl PartialEq + std::fmt::Debug {
     )
 }
 
-fn explorer_and_stateright_agree(share: Share) {
+fn both_engines_agree(share: Share) {
     for (scope, expected) in &worlds(share) {
         let bounds = scope.bounds;
         for threads in [1, 2] {
@@ -103,11 +103,11 @@ fn explorer_and_stateright_agree(share: Share) {
         }
     }
 }
-long_test!(explorer_and_stateright_agree);
+long_test!(both_engines_agree);
 
-/// The explorer takes only 32 properties, so the model merges some. A violation must still have its own name.
+/// The engine takes only 32 properties, so the model merges some. A violation must still have its own name.
 #[test]
-fn a_world_can_have_more_properties_than_the_explorer_takes() {
+fn a_world_can_have_more_properties_than_the_engine_takes() {
     let entry = gallery::all()
         .find(|entry| entry.property == "matchIndex monotone")
         .expect("the gallery has one");

@@ -9,7 +9,7 @@ use raftlab_checker::gallery;
 use raftlab_checker::search::{Engine, Plan, SearchResult, search};
 use raftlab_checker::trace::Trace;
 use raftlab_core::{Body, Message, Rule, ServerId, Term};
-use raftlab_explorer::{Error, Reductions, System, explore};
+use raftlab_engine::{Error, Reductions, System, explore};
 use raftlab_model::{
     Bounds, Event, Kept, Lifetime, Property, RaftModel, Seen, Server, ServerActor, Setup,
     Weakening, Witness, actor_id,
@@ -373,7 +373,7 @@ fn a_dead_message_that_does_harm_leads_to_the_shortest_counterexample() {
         };
         let shortest = Trace::parse(entry.trace).expect("a trace").steps.len();
 
-        let explorer = Plan::default();
+        let engine = Plan::default();
         let reduced = Plan {
             reductions: Reductions::ALL,
             ..Plan::default()
@@ -382,7 +382,7 @@ fn a_dead_message_that_does_harm_leads_to_the_shortest_counterexample() {
             engine: Engine::StaterightBfs,
             ..Plan::default()
         };
-        for plan in [explorer, reduced, stateright] {
+        for plan in [engine, reduced, stateright] {
             let result = search("", setup.clone(), &plan, &|_| ()).expect("a search");
             let violation = result
                 .violation

@@ -1,9 +1,9 @@
 //! TiKV's Raft library, `raft` 0.7.0, as servers that can be explored.
 //!
-//! This file needs nothing but the library. `explorer.rs` implements the traits of `raftlab-explorer`.
+//! This file needs nothing but the library. `engine.rs` implements the traits of `raftlab-engine`.
 
-#[cfg(feature = "explorer")]
-mod explorer;
+#[cfg(feature = "engine")]
+mod engine;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
@@ -112,7 +112,7 @@ impl Server {
     pub fn start(id: u64, voters: &'static [u64], config: &Config, is_slow: bool) -> Server {
         let first: Write =
             Rc::new(|core| core.set_conf_state((voters.to_vec(), Vec::new()).into()));
-        // The explorer decides when timers fire. A range of one value keeps election timeouts from being random.
+        // The engine decides when timers fire. A range of one value keeps election timeouts from being random.
         let config = Config {
             id,
             max_election_tick: config.election_tick + 1,

@@ -4,7 +4,7 @@ use std::env;
 
 use explore_raft_rs::{Input, Server};
 use raft::Config;
-use raftlab_explorer::{Nodes, Verdict, explore};
+use raftlab_engine::{Nodes, Verdict, explore};
 
 /// Settings of three servers, and how often each event can happen.
 #[derive(Clone, Default)]
@@ -122,7 +122,7 @@ fn run(check: Check) -> Verdict {
         .limit(syncs, |input| matches!(input, Input::Sync))
         .raft()
         .regression_tests(&imports, "start");
-    explore(&nodes).check(format!("target/explorer/{}", check.name))
+    explore(&nodes).check(format!("target/explorations/{}", check.name))
 }
 
 fn main() -> Verdict {

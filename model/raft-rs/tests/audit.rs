@@ -1,11 +1,11 @@
 //! The view of a server is complete, and has no field too many: without any of them, the audit finds a difference.
 
-#![cfg(feature = "explorer")]
+#![cfg(feature = "engine")]
 
 use explore_raft_rs::{Input, Server, View};
 use raft::StateRole;
 use raft::prelude::{Config, Message};
-use raftlab_explorer::{Error, Node, Nodes};
+use raftlab_engine::{Error, Node, Nodes};
 
 /// A server that hides a field of its view.
 struct Hiding(Server, Hide);

@@ -1,6 +1,6 @@
 //! Results of exploring `raft` 0.7.0: two of its bugs, and a check without a violation.
 
-#![cfg(feature = "explorer")]
+#![cfg(feature = "engine")]
 
 use std::process::Command;
 

@@ -22,7 +22,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use raftlab_core::{Config, Driver, Durable, Index, Message, Role, ServerId, Time, Voters, Write};
-use raftlab_explorer::{catch_panic, panic_message};
+use raftlab_engine::{catch_panic, panic_message};
 
 pub use self::actor::{actor_id, server_id};
 use self::host::Reaction;

@@ -2,7 +2,7 @@
 //!
 //! Removing them from the network loses no state of the servers, and makes the state space smaller by orders of
 //! magnitude. [`is_dead`] says which messages a correct core ignores, but the core under test may be wrong, or just
-//! different. So the explorer delivers each dropped message to the real core, in all later states of its receiver. If
+//! different. So the engine delivers each dropped message to the real core, in all later states of its receiver. If
 //! one has an effect, the checker searches again, and keeps that kind of message for longer ([`Kept`]).
 
 use std::collections::BTreeMap;

@@ -34,7 +34,7 @@
 //! | `witness.rs` | situations that a search must reach, or its result means nothing |
 //! | `weakening.rs`, `host_bug.rs` | ways to break Raft on purpose, which show that the properties can fail |
 //! | `dead.rs`, `symmetry.rs`, `term_order.rs` | three reductions of the state space; `adapter/shortcuts.rs` has two more |
-//! | `explorer.rs`, `meters.rs` | the connection to `raftlab-explorer`; counters of a search |
+//! | `engine.rs`, `meters.rs` | the connection to `raftlab-engine`; counters of a search |
 //!
 //! # Ghost variables
 //!
@@ -55,8 +55,8 @@ mod adapter;
 mod bounds;
 mod budgets;
 mod dead;
+mod engine;
 mod event;
-mod explorer;
 mod host_bug;
 mod listed;
 mod meters;
@@ -82,7 +82,7 @@ pub use property::{
     LIVENESS, Length, LongLogs, MEMBERSHIP, NO_PANIC, PROOF_OBLIGATIONS, PROPERTIES, Phase,
     Property, SESSIONS, Schedule, Stopwatch, Timeouts, restart_meets_obligations,
 };
-pub use raftlab_explorer::{catch_panic, panic_message};
+pub use raftlab_engine::{catch_panic, panic_message};
 pub use raftlab_spec::ConfigScan;
 pub use server::{
     AppliedHistory, Clock, CommitQuorum, Ghosts, Group, Observed, Server, StaleRead, StepViolation,

@@ -48,7 +48,7 @@ pub struct Setup {
     pub witnesses: Vec<&'static Witness>,
     /// Whether to remove the messages that a correct core would ignore from now on, unless the bounds are unreduced.
     ///
-    /// Only the explorer tests that the real core ignores them. Turn this off wherever else the core may be wrong.
+    /// Only the engine tests that the real core ignores them. Turn this off wherever else the core may be wrong.
     pub remove_dead: bool,
     /// Messages that are not removed, because the core has turned out to react to them.
     pub kept: Kept,
@@ -222,7 +222,7 @@ impl RaftModel {
         })
     }
 
-    /// Returns the messages that a search must keep. After a search by the explorer, these are more than
+    /// Returns the messages that a search must keep. After a search by the engine, these are more than
     /// [`Setup::kept`] if it has dropped a message that has an effect.
     pub fn must_keep(&self) -> Kept {
         self.must_keep

@@ -1,6 +1,6 @@
 //! Term order: the search explores one term after another, and forgets the earlier ones.
 //!
-//! [`Terms`] has the general argument, and the premises that the explorer checks. This file has the rest of the argument
+//! [`Terms`] has the general argument, and the premises that the engine checks. This file has the rest of the argument
 //! for Raft. `model/checker/tests/reductions.rs` compares the search with the full one.
 //!
 //! # What is forgotten
@@ -13,7 +13,7 @@
 //!
 //! Take a state that violates a property, and sort the execution that leads there. The search takes the same steps, but
 //! in its last state, the servers that lag have entered the highest term. It leaves out the deliveries of outdated
-//! messages. That these change no server is a premise, which the explorer tests for each of them. Large searches check
+//! messages. That these change no server is a premise, which the engine tests for each of them. Large searches check
 //! the premises about replies to them, and about messages of later terms, on a sample unless they are asked for all cases.
 //!
 //! | property | why the search sees the violation |
@@ -33,7 +33,7 @@
 use std::borrow::Cow;
 
 use raftlab_core::{Body, Message, ServerId, Term};
-use raftlab_explorer::Terms;
+use raftlab_engine::Terms;
 use stateright::actor::{Id, Out};
 
 use crate::adapter::ServerActor;

@@ -1,4 +1,4 @@
-//! Removing dead messages must not remove any state of the servers. Each search by the explorer also tests the messages
+//! Removing dead messages must not remove any state of the servers. Each search by the engine also tests the messages
 //! that it drops: see `model/checker/tests/reductions.rs`.
 
 use std::collections::HashSet;

@@ -12,7 +12,7 @@ use raftlab_core::{
     Answer, Body, Command, Config, Driver, Durable, Effects, Index, Input, LogId, Message, Names,
     Raft, Round, Rule, ServerId, Term, Time, Timer,
 };
-use raftlab_explorer::Permutation;
+use raftlab_engine::Permutation;
 use raftlab_model::{
     Bounds, Event, HostBug, NO_PANIC, PROPERTIES, Property, RaftModel, Renaming, SESSIONS, Seen,
     Server, ServerActor, Setup, State, StepOutput, WITNESSES, Weakening, Witness, actor_id,

@@ -7,23 +7,23 @@
 #![allow(missing_docs)]
 
 #[allow(dead_code)]
-#[path = "../../../../model/explorer/tests/protocols/mod.rs"]
+#[path = "../../../../model/engine/tests/protocols/mod.rs"]
 mod protocols;
 
 use std::time::Duration;
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use protocols::{paxos::paxos, raft::raft};
-use raftlab_explorer::{Mode, System, explore};
+use raftlab_engine::{Mode, System, explore};
 use stateright::actor::Network;
 
 fn explored<S: System>(system: &S, mode: Mode, steps: Option<u32>) -> u64 {
-    let explorer = explore(system).keep_going().mode(mode);
-    let explorer = match steps {
-        None => explorer,
-        Some(steps) => explorer.max_depth(steps),
+    let exploration = explore(system).keep_going().mode(mode);
+    let exploration = match steps {
+        None => exploration,
+        Some(steps) => exploration.max_depth(steps),
     };
-    explorer.run().expect("an exploration").progress.states
+    exploration.run().expect("an exploration").progress.states
 }
 
 fn explorations(criterion: &mut Criterion) {

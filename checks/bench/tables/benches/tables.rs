@@ -6,19 +6,19 @@
 #![allow(missing_docs)]
 
 #[allow(dead_code, unused_imports)]
-#[path = "../../../../model/explorer/src/store/chunks.rs"]
+#[path = "../../../../model/engine/src/store/chunks.rs"]
 mod chunks;
 #[allow(dead_code)]
-#[path = "../../../../model/explorer/src/store/hash.rs"]
+#[path = "../../../../model/engine/src/store/hash.rs"]
 mod hash;
 #[allow(dead_code)]
-#[path = "../../../../model/explorer/src/store/interner.rs"]
+#[path = "../../../../model/engine/src/store/interner.rs"]
 mod interner;
 #[allow(dead_code, unused_imports)]
-#[path = "../../../../model/explorer/src/store/sync.rs"]
+#[path = "../../../../model/engine/src/store/sync.rs"]
 mod sync;
 #[allow(dead_code)]
-#[path = "../../../../model/explorer/src/store/visited.rs"]
+#[path = "../../../../model/engine/src/store/visited.rs"]
 mod visited;
 
 use std::hint::black_box;

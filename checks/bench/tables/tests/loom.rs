@@ -4,16 +4,16 @@
 //! The tables are compiled into this program again, with loom's atomics and locks instead of the standard library's.
 
 #[allow(dead_code)]
-#[path = "../../../../model/explorer/src/store/chunks.rs"]
+#[path = "../../../../model/engine/src/store/chunks.rs"]
 mod chunks;
 #[allow(dead_code)]
-#[path = "../../../../model/explorer/src/store/hash.rs"]
+#[path = "../../../../model/engine/src/store/hash.rs"]
 mod hash;
 #[allow(dead_code)]
-#[path = "../../../../model/explorer/src/store/interner.rs"]
+#[path = "../../../../model/engine/src/store/interner.rs"]
 mod interner;
 #[allow(dead_code)]
-#[path = "../../../../model/explorer/src/store/visited.rs"]
+#[path = "../../../../model/engine/src/store/visited.rs"]
 mod visited;
 
 /// Replaces the `sync` module of the crate.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
-use raftlab_explorer::Network;
+use raftlab_engine::Network;
 use raftlab_units::duration_or_seconds;
 
 use super::{Choices, SWITCH, one_of};

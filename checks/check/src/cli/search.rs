@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use raftlab_checker::memory;
 use raftlab_checker::search::{Engine, Plan};
-use raftlab_explorer::{Cluster, Mode, Reductions};
+use raftlab_engine::{Cluster, Mode, Reductions};
 use raftlab_units::Failure;
 
 use super::{Choices, SWITCH, one_of};
@@ -14,8 +14,8 @@ use crate::commands::{invalid, read};
 
 pub(super) const ENGINES: Choices<Engine> = &[
     (
-        "explorer",
-        Engine::Explorer,
+        "raftlab",
+        Engine::Raftlab,
         "Breadth first, on all cores. Always finds the shortest counterexample",
     ),
     (
@@ -62,7 +62,7 @@ const REDUCTIONS: Choices<Reductions> = &[
 #[command(next_help_heading = "Search")]
 pub struct SearchArgs {
     /// Search engine
-    #[arg(long, value_parser = one_of(ENGINES), default_value = "explorer")]
+    #[arg(long, value_parser = one_of(ENGINES), default_value = "raftlab")]
     pub engine: Engine,
     /// Number of threads [default: all cores, or 1 for stateright's engines, which may miss the shortest counterexample
     /// with more]
@@ -168,7 +168,7 @@ impl SearchArgs {
 
         let threads = match self.threads {
             Some(threads) => usize::from(threads),
-            None if self.engine == Engine::Explorer => {
+            None if self.engine == Engine::Raftlab => {
                 std::thread::available_parallelism().map_or(1, usize::from)
             }
             None => 1,
@@ -196,7 +196,7 @@ impl SearchArgs {
         })
     }
 
-    /// Fails if a flag cannot take effect: it needs the explorer as the engine, a run of only one world, or an existing
+    /// Fails if a flag cannot take effect: it needs our own engine, a run of only one world, or an existing
     /// directory. Ignoring the flag would make the result misleading.
     pub(super) fn check_flags(&self, worlds: usize) -> Result<(), Failure> {
         let first_given = |flags: &[(&'static str, bool)]| {
@@ -210,7 +210,7 @@ impl SearchArgs {
             ("--resume", self.resume.is_some()),
             ("--hosts", self.hosts.is_some()),
         ]);
-        let needs_explorer = first_given(&[
+        let needs_own_engine = first_given(&[
             ("--symmetry", self.common.symmetry.is_some()),
             ("--reduce", self.reduce.is_some()),
             ("--exact", self.common.exact),
@@ -220,8 +220,8 @@ impl SearchArgs {
             ("--spill", self.spill.is_some()),
         ]);
 
-        if self.engine != Engine::Explorer
-            && let Some(flag) = needs_explorer.or(needs_one_world)
+        if self.engine != Engine::Raftlab
+            && let Some(flag) = needs_own_engine.or(needs_one_world)
         {
             let engine = engine_name(self.engine);
             return Err(Failure::usage(format!(
@@ -249,7 +249,7 @@ impl SearchArgs {
 }
 
 impl EngineArgs {
-    /// Returns a plan for the explorer on one thread.
+    /// Returns a plan for our own engine on one thread.
     pub fn plan(&self) -> Plan {
         let mode = if self.fingerprints || self.fingerprint_seed.is_some() {
             let seed = self.fingerprint_seed.unwrap_or(0);

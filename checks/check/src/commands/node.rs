@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `protocol`, `process`, `program` | talk to the process, and remember its answers |
 //! | `properties`, `rules`, `recovery` | what must hold, and what should be reached |
-//! | `remote`, `search` | exhaustive searches by the explorer |
+//! | `remote`, `search` | exhaustive searches by the engine |
 //! | `execution`, `archive`, `swarm`, `walks` | guided random walks |
 //! | `findings`, `counterexample`, `summary` | the results of both |
 

@@ -13,7 +13,7 @@ use raftlab_checker::trace::{NO_RULE, Trace};
 use raftlab_cli::WriteOut;
 use raftlab_cli::console::fit;
 use raftlab_cli::rundir::RunDir;
-use raftlab_explorer::{Mode, Progress};
+use raftlab_engine::{Mode, Progress};
 use raftlab_model::Setup;
 use raftlab_units::{Failure, Verdict, exit};
 use raftlab_viewer::{BYTES_MAX, page_within};
@@ -93,7 +93,7 @@ pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
     let is_whole = args.check == "all"
         && args.world.is_none()
         && has_own_bounds
-        && plan.engine == Engine::Explorer;
+        && plan.engine == Engine::Raftlab;
     let mut jobs = Vec::new();
     if is_whole {
         jobs.extend(ServerCheck::all(args.tier).into_iter().map(Job::Server));
@@ -107,8 +107,8 @@ pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
     let is_small = args.tier == Tier::Quick && has_own_bounds;
     let has_resources = args.search.threads.is_some() || args.search.common.max_memory.is_some();
     let overlaps =
-        jobs.len() > 1 && (plan.engine != Engine::Explorer || (is_small && !has_resources));
-    if overlaps && plan.engine == Engine::Explorer {
+        jobs.len() > 1 && (plan.engine != Engine::Raftlab || (is_small && !has_resources));
+    if overlaps && plan.engine == Engine::Raftlab {
         plan.threads = 1;
     }
 
@@ -291,7 +291,7 @@ impl Run<'_> {
 
                 // The deep tier has time for a second opinion.
                 let engine = match self.tier {
-                    Tier::Quick => Engine::Explorer,
+                    Tier::Quick => Engine::Raftlab,
                     Tier::Deep => Engine::StaterightBfs,
                 };
                 let result = property.refute(&Plan {

@@ -114,7 +114,7 @@ fn run_experiments(
     // Each thread searches the world of one rule, so each search gets an equal share of the memory limit.
     let mut plan = args.plan()?;
     // stateright's engines measure the memory of the whole process instead.
-    if plan.engine == Engine::Explorer
+    if plan.engine == Engine::Raftlab
         && let Some(bytes) = &mut plan.max_memory
     {
         *bytes /= rayon::current_num_threads() as u64;

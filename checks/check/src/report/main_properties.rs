@@ -173,7 +173,7 @@ impl Suite {
     /// Returns a line about the counterexamples, if stateright has found them.
     fn second_opinion(&self) -> Option<String> {
         let engine = self.refutations.first()?.engine;
-        if engine == Engine::Explorer {
+        if engine == Engine::Raftlab {
             return None;
         }
 

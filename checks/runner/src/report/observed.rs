@@ -10,7 +10,7 @@ mod writes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hasher};
 
-use raftlab_explorer::raft::{self, Placed};
+use raftlab_engine::raft::{self, Placed};
 use raftlab_judge::journals::{Commit, Figures, ServerFigures};
 use raftlab_observe::Sample;
 use raftlab_units::Verdict;

@@ -16,8 +16,8 @@ use raftlab_core::{
     AppendResult, Body, Change, Command, Config, Entry, Features, Index, Input, LogId, Membership,
     Payload, ReadId, ReadMode, Role, Round, Rule, ServerId, Span, Term, Timer, Voters,
 };
-use raftlab_explorer::walk::Rng;
-use raftlab_explorer::{catch_panic, panic_message};
+use raftlab_engine::walk::Rng;
+use raftlab_engine::{catch_panic, panic_message};
 
 use super::host::{Host, receive, reference};
 use super::{Broken, Ending, Event, LEASES, ME, MustStop, SHIPPED_FEATURES, shipped_limits};

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use raftlab_core::{
     Config, Entry, Features, Input, Limits, ReadId, ReadMode, Role, Rule, ServerId, Voters,
 };
-use raftlab_explorer::explore_model;
+use raftlab_engine::explore_model;
 use raftlab_units::{Failure, Verdict};
 use stateright::{Model, Property};
 
@@ -110,9 +110,9 @@ impl Row {
             events: inputs::all(&self),
         };
 
-        let explorer = explore_model(&model).representative(symmetry::representative);
+        let exploration = explore_model(&model).representative(symmetry::representative);
         let report = plan
-            .limit(explorer.max_states(self.states_max()))
+            .limit(exploration.max_states(self.states_max()))
             .run()
             .map_err(|error| Failure::internal(error.to_string()))?;
 

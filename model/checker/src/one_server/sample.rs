@@ -25,7 +25,7 @@ use raftlab_core::{
     Compaction, Config, DiskIo, Entry, Features, Limits, Options, ReadMode, Rule, ServerId, Span,
     Timing, Voters,
 };
-use raftlab_explorer::walk::Rng;
+use raftlab_engine::walk::Rng;
 
 use self::events::Generator;
 use self::traits::Seen;

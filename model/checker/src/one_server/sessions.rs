@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 
 use raftlab_core::{Index, Request, Sequence, SessionId, SessionOutcome, Sessions};
-use raftlab_explorer::walk::Rng;
-use raftlab_explorer::{catch_panic, panic_message};
+use raftlab_engine::walk::Rng;
+use raftlab_engine::{catch_panic, panic_message};
 
 use super::{Broken, Ending, FAR, MustStop, survives_saving};
 

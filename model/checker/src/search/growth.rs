@@ -8,8 +8,8 @@
 
 use std::collections::HashSet;
 
-use raftlab_explorer::walk::Rng;
-use raftlab_explorer::{Growth, System, growing_fields};
+use raftlab_engine::walk::Rng;
+use raftlab_engine::{Growth, System, growing_fields};
 use raftlab_model::{Action, Bounds, RaftModel, Setup, State};
 use stateright::Model;
 

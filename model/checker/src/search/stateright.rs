@@ -7,13 +7,13 @@ use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use raftlab_explorer::{Coverage, Limit, Progress, Reductions, Report};
+use raftlab_engine::{Coverage, Limit, Progress, Reductions, Report};
 use raftlab_model::{Kind, Property, RaftModel, Setup, panic_message};
 use raftlab_units::Failure;
 use raftlab_units::format::float;
 use stateright::{Checker, HasDiscoveries, Model, UniformChooser};
 
-use super::{Engine, INTERRUPTED, Plan, SearchResult, Violation, Watch, explorer, failed};
+use super::{Engine, INTERRUPTED, Plan, SearchResult, Violation, Watch, engine, failed};
 use crate::memory;
 
 /// Maximum time between two checks of the progress and the limits.
@@ -37,18 +37,18 @@ pub(super) fn search(setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchRe
 }
 
 /// Returns a setup that drops only messages which the core really ignores, and the number of cases that were tested.
-/// stateright cannot test that, so the explorer searches the world first, in a small part of the time.
+/// stateright cannot test that, so the engine searches the world first, in a small part of the time.
 fn with_tested_drops(setup: Setup, plan: &Plan) -> Result<(Setup, u64), Failure> {
     if !setup.removes_dead() {
         return Ok((setup, 0));
     }
 
     let plan = Plan {
-        engine: Engine::Explorer,
+        engine: Engine::Raftlab,
         reductions: Reductions::NONE,
         ..plan.clone()
     };
-    let tested = explorer::search(setup.clone(), &plan, &|_| ())?;
+    let tested = engine::search(setup.clone(), &plan, &|_| ())?;
     if tested.is_complete() {
         Ok((tested.setup, tested.report.dropped_pairs))
     } else if tested.violation.is_some() {
@@ -77,7 +77,7 @@ fn spawn(model: RaftModel, plan: &Plan, watch: Watch) -> Result<SearchResult, Fa
             plan,
             watch,
         ),
-        Engine::Explorer | Engine::StaterightBfs => drive(builder.spawn_bfs(), plan, watch),
+        Engine::Raftlab | Engine::StaterightBfs => drive(builder.spawn_bfs(), plan, watch),
     }
 }
 

@@ -1,4 +1,4 @@
-//! nextIndex above matchIndex: violated after 18 steps. Found by `raftlab-explorer`.
+//! nextIndex above matchIndex: violated after 18 steps. Found by `raftlab-engine`.
 
 use explore_raft_rs::{Input::*, Server};
 use raft::Config;

@@ -1,4 +1,4 @@
-//! the model's code does not panic: violated after 23 steps. Found by `raftlab-explorer`.
+//! the model's code does not panic: violated after 23 steps. Found by `raftlab-engine`.
 
 use explore_raft_rs::{Input::*, Server};
 use raft::Config;

@@ -4,7 +4,7 @@
 //! model tries each such input on a copy of the server, and leaves it out only if nothing comes of it.
 
 use raftlab_core::{Body, Driver, Effects, Input, Message, Output, ServerId, Time};
-use raftlab_explorer::catch_panic;
+use raftlab_engine::catch_panic;
 
 use super::host::Reaction;
 use super::{ServerActor, StepOutput};

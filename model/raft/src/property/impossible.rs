@@ -10,7 +10,7 @@ use raftlab_core::{
     Body, Chunk, Entry, Index, Input, LogId, Membership, Message, Payload, Raft, Round, ServerId,
     Stored, Term, Time, Voters,
 };
-use raftlab_explorer::{catch_panic, panic_message};
+use raftlab_engine::{catch_panic, panic_message};
 
 use super::CheckResult;
 

@@ -29,7 +29,7 @@ mod run;
 mod stopwatch;
 
 use raftlab_core::{Command, Input, LeaseState, Raft, ReadId, ServerId, Standing, Time, Timer};
-use raftlab_explorer::{catch_panic, panic_message};
+use raftlab_engine::{catch_panic, panic_message};
 
 pub use self::long_logs::LongLogs;
 use self::run::Run;

@@ -10,7 +10,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use raftlab_checker::browse;
 use raftlab_checker::execution::Execution;
-use raftlab_explorer::{Discovery, Limit, Progress, explore};
+use raftlab_engine::{Discovery, Limit, Progress, explore};
 use raftlab_model::{Property, RaftModel, label};
 use raftlab_units::Failure;
 use raftlab_units::untrusted::foreign;

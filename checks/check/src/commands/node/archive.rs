@@ -8,8 +8,8 @@ use std::collections::HashMap;
 use std::hash::{BuildHasher, Hash};
 
 use foldhash::quality::FixedState;
-use raftlab_explorer::raft::Role;
-use raftlab_explorer::walk::Rng;
+use raftlab_engine::raft::Role;
+use raftlab_engine::walk::Rng;
 
 use super::execution::{Execution, Server};
 

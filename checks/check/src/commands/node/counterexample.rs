@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use raftlab_explorer::walk::{self, Outcome, Walk, Walkable};
-use raftlab_explorer::{Discovery, PANIC};
+use raftlab_engine::walk::{self, Outcome, Walk, Walkable};
+use raftlab_engine::{Discovery, PANIC};
 use stateright::actor::{ActorModelAction, Envelope};
 
 use super::execution::{Execution, Path, Step};
@@ -41,7 +41,7 @@ pub fn shrink(finding: Finding, program: &Program) -> Result<Finding, Fault> {
     Ok(Finding { path, ..finding })
 }
 
-/// The violation of one property, as a model whose walks the explorer can shrink.
+/// The violation of one property, as a model whose walks the engine can shrink.
 struct Goal<'a> {
     start: Execution<'a>,
     finding: &'a Finding,
@@ -80,7 +80,7 @@ fn stall(execution: &Execution, connected: &[u64]) -> Result<Option<Path>, Fault
     Ok((outcome == Stalled).then(|| later.path.split_off(execution.path.len())))
 }
 
-/// Repeats a finding, and returns it in the form that the explorer can show. Returns `None` if the program does not
+/// Repeats a finding, and returns it in the form that the engine can show. Returns `None` if the program does not
 /// repeat it.
 pub fn confirm(finding: &Finding, program: &Program) -> Result<Option<Confirmed>, Fault> {
     let mut execution = Execution::start(program)?;

@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use raftlab_explorer::raft::{self, RaftState, Record, Seen};
-use raftlab_explorer::{Action, Event, Network, WithText};
+use raftlab_engine::raft::{self, RaftState, Record, Seen};
+use raftlab_engine::{Action, Event, Network, WithText};
 use stateright::actor::{ActorModelAction, Id};
 
 use super::process::Fault;
@@ -231,7 +231,7 @@ impl Step {
         Arc::new(Step { server, request })
     }
 
-    /// Returns the step for an action of the explorer, or `None` for the loss of a message.
+    /// Returns the step for an action of the engine, or `None` for the loss of a message.
     pub fn of(action: &Action<Cluster>) -> Option<Arc<Step>> {
         let (actor, request) = match action {
             ActorModelAction::Deliver { src, dst, msg } => {
@@ -249,7 +249,7 @@ impl Step {
         Some(Step::new(server_of(*actor), request))
     }
 
-    /// Returns the explorer's action for this step.
+    /// Returns the engine's action for this step.
     pub fn action(&self) -> Action<Cluster> {
         let actor = Id::from(place(self.server));
         match &self.request {

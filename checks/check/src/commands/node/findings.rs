@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use raftlab_checker::search::INTERRUPTED;
 use raftlab_cli::console::Console;
-use raftlab_explorer::PANIC;
+use raftlab_engine::PANIC;
 
 use super::execution::Path;
 use super::properties::GRAVEST_FIRST;

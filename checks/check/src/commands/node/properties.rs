@@ -1,7 +1,7 @@
 //! All properties in the order of their gravity, and the witnesses.
 
-use raftlab_explorer::PANIC;
-use raftlab_explorer::raft::{
+use raftlab_engine::PANIC;
+use raftlab_engine::raft::{
     ELECTION_SAFETY, LEADER_COMPLETENESS, LOG_MATCHING, NEXT_ABOVE_MATCH, RaftState, Role,
     STATE_MACHINE_SAFETY,
 };

@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use raftlab_explorer::raft::{RaftState, Role};
+use raftlab_engine::raft::{RaftState, Role};
 
 use super::execution::{Execution, Step};
 use super::process::Fault;

@@ -1,10 +1,10 @@
-//! The user's program as a cluster of [`Node`]s, which the explorer can search.
+//! The user's program as a cluster of [`Node`]s, which the engine can search.
 
 use std::fmt::{self, Debug, Formatter};
 use std::sync::Arc;
 
-use raftlab_explorer::raft::{Raft, RaftState};
-use raftlab_explorer::{Node, NodeState, Nodes, Property, Reads};
+use raftlab_engine::raft::{Raft, RaftState};
+use raftlab_engine::{Node, NodeState, Nodes, Property, Reads};
 use stateright::Expectation;
 use stateright::actor::Id;
 
@@ -21,7 +21,7 @@ pub struct Setup {
     pub program: Arc<Program>,
     /// Properties that are not checked, because they are known to be violated.
     pub skipped: Vec<&'static str>,
-    /// Returns true if the search has to end. The explorer cannot be interrupted while it tests its reductions, so from
+    /// Returns true if the search has to end. The engine cannot be interrupted while it tests its reductions, so from
     /// then on, every step panics.
     pub is_abandoned: Box<dyn Fn() -> bool + Send + Sync>,
 }
@@ -34,11 +34,11 @@ pub struct Remote {
     violated: Vec<&'static str>,
 }
 
-/// The state of a node for the explorer.
+/// The state of a node for the engine.
 #[derive(Clone, PartialEq)]
 pub struct Observation {
     view: Arc<View>,
-    /// The [rules](rules::LOCAL) that the node has broken. A property of the explorer cannot see the request of a
+    /// The [rules](rules::LOCAL) that the node has broken. A property of the engine cannot see the request of a
     /// step, so the node tests them itself.
     violated: Vec<&'static str>,
 }
@@ -76,7 +76,7 @@ impl Setup {
     }
 }
 
-/// Returns the contents of [`rules`] and [`properties`] in the form that the explorer takes.
+/// Returns the contents of [`rules`] and [`properties`] in the form that the engine takes.
 fn added_properties() -> Vec<Property<Cluster>> {
     type State = NodeState<Remote>;
     fn raft(state: &State) -> &RaftState {
@@ -120,12 +120,12 @@ fn added_properties() -> Vec<Property<Cluster>> {
     added
 }
 
-/// Returns the id of a server. The explorer counts them from 0.
+/// Returns the id of a server. The engine counts them from 0.
 pub fn server_of(actor: Id) -> u64 {
     usize::from(actor) as u64 + 1
 }
 
-/// Turns a fault into a silent panic, which the explorer catches.
+/// Turns a fault into a silent panic, which the engine catches.
 pub fn or_panic<T>(result: Result<T, Fault>) -> T {
     result.unwrap_or_else(|(Fault::Exit(why) | Fault::Fatal(why))| {
         std::panic::resume_unwind(Box::new(why))

@@ -3,7 +3,7 @@
 //! A server that breaks a rule may need thirty more steps, and much bad luck, to lose a committed entry. The broken rule
 //! itself shows within bounds that are small enough to exhaust. Only [`DURABLE`] applies to a restart.
 
-use raftlab_explorer::raft::{RaftState, Role};
+use raftlab_engine::raft::{RaftState, Role};
 
 use super::execution::Execution;
 use super::program::Transition;
@@ -63,7 +63,7 @@ impl Change<'_> {
     }
 
     /// Returns the names of the rules about the past that this step breaks. They read the `execution` up to and including
-    /// the step, and the server's `previous` step. The explorer can offer neither, so only walks check them.
+    /// the step, and the server's `previous` step. The engine can offer neither, so only walks check them.
     pub fn broken_rules_in(
         &self,
         execution: &Execution,

@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use raftlab_cli::console::Console;
-use raftlab_explorer::{Error, PANIC, Reductions, Report, System, Vacuity, explore};
+use raftlab_engine::{Error, PANIC, Reductions, Report, System, Vacuity, explore};
 use raftlab_units::format::grouped;
 
 use super::execution::Step;
@@ -115,11 +115,11 @@ pub fn audit(program: &Program) -> Result<(), String> {
     };
 
     // A server that cannot start makes the audit panic. That fault is fatal, so the program has recorded it.
-    let result = raftlab_explorer::catch_panic(|| System::audit(&cluster));
+    let result = raftlab_engine::catch_panic(|| System::audit(&cluster));
     if let Some(why) = distrusted.failure.get() {
         return Err(why.clone());
     }
-    let result = result.map_err(|panic| raftlab_explorer::panic_message(&*panic))?;
+    let result = result.map_err(|panic| raftlab_engine::panic_message(&*panic))?;
     result.map_err(explain)
 }
 
@@ -250,7 +250,7 @@ impl<'a> Searcher<'a> {
         }
     }
 
-    /// Runs the explorer once. Returns `None` if its result does not count, because steps were made to panic.
+    /// Runs the engine once. Returns `None` if its result does not count, because steps were made to panic.
     fn explore(
         &self,
         bounds: &Bounds,

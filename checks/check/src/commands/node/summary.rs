@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::Relaxed;
 
 use raftlab_checker::search::INTERRUPTED;
-use raftlab_explorer::Limit;
-use raftlab_explorer::raft::NEXT_ABOVE_MATCH;
+use raftlab_engine::Limit;
+use raftlab_engine::raft::NEXT_ABOVE_MATCH;
 use raftlab_units::Verdict;
 use raftlab_units::format::grouped;
 use serde_json::{Value, json};

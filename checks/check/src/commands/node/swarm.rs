@@ -4,7 +4,7 @@
 use std::hash::Hash;
 use std::sync::Arc;
 
-use raftlab_explorer::walk::Rng;
+use raftlab_engine::walk::Rng;
 
 use super::archive::hash;
 use super::execution::{Execution, Flight, Step};

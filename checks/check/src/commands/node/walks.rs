@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::sync::mpsc::Sender;
 
 use raftlab_cli::console::Console;
-use raftlab_explorer::PANIC;
-use raftlab_explorer::walk::Rng;
+use raftlab_engine::PANIC;
+use raftlab_engine::walk::Rng;
 use raftlab_units::format::grouped;
 use serde::Serialize;
 

@@ -11,8 +11,8 @@ use raftlab_core::{
     Membership, Payload, Raft, ReadId, ReadMode, Role, Round, ServerId, Span, Term, Time, Timer,
     Voters,
 };
-use raftlab_explorer::catch_panic;
-use raftlab_explorer::walk::Rng;
+use raftlab_engine::catch_panic;
+use raftlab_engine::walk::Rng;
 
 use crate::one_server::duties::{LOADING_MAX, STUCK_AFTER};
 use crate::one_server::host::{Host, receive, reference};

@@ -11,7 +11,7 @@ use raftlab_core::{
     Command, Config, Driver, Durable, Entry, Features, Index, Input, Limits, LogId, Options,
     Payload, Raft, Rule, ServerId, Snapshot, Term, Time, Timer, Voters, Write,
 };
-use raftlab_explorer::{catch_panic, panic_message};
+use raftlab_engine::{catch_panic, panic_message};
 
 use super::run::Run;
 use super::{

@@ -1,0 +1,333 @@
+//! Explores a [`System`] of actors: compiles it, lets the search expand its tables, and turns the paths into actions.
+//!
+//! | modules | purpose |
+//! |---|---|
+//! | `expand`, `cache`, `evaluator` | the hot path: expanding states, and evaluating properties on the new ones |
+//! | `network` | what a verdict assumes about the network |
+//! | `path`, `trace` | from stored paths to actions, and from those to the viewer |
+//! | `checkpoint` | the model's part of a checkpoint |
+//! | `witness`, `steps` | what the processes of a distributed search tell each other at its end |
+
+mod cache;
+mod checkpoint;
+mod evaluator;
+mod expand;
+mod network;
+mod path;
+#[cfg(feature = "distributed")]
+mod steps;
+mod trace;
+#[cfg(feature = "distributed")]
+mod witness;
+
+use raftlab_viewer::stream::Stream;
+use stateright::Expectation;
+
+use crate::api::error::{ACTORS_MAX, Error};
+use crate::api::exploration::{Explorable, Exploration};
+use crate::api::notes::{Assumption, applicable};
+use crate::api::reductions::Reductions;
+use crate::api::report::{Claim, Discovery, Ending, Limit, Report};
+#[cfg(feature = "distributed")]
+use crate::api::settings::Cluster;
+use crate::api::settings::Settings;
+use crate::api::symmetric::Rewrites;
+use crate::api::symmetry::Permutation;
+use crate::api::system::{Action, Condition, Erased, Property, Reads, System};
+use crate::compile::inbox::Ignored;
+use crate::compile::machine::Machine;
+use crate::compile::property::Properties;
+use crate::compile::typed::{DroppedTest, TypedModel};
+use crate::platform::Instant;
+use crate::search::result::Numbered;
+use crate::search::{Search, growth};
+use crate::walk;
+
+/// Maximum number of states that are visited to find a violation again without reductions.
+const FIND_AGAIN_STATES_MAX: u64 = 10_000_000;
+
+/// Configures an exploration of an `ActorModel`, of [`Nodes`](crate::Nodes) or of another [`System`], on all cores.
+/// [`Exploration::run`] starts it. Other models need [`explore_model`](crate::explore_model).
+pub fn explore<S: System>(system: &S) -> Exploration<'_, S> {
+    Exploration::new(system)
+}
+
+impl<S: System> Explorable for S {
+    type Model = S;
+    type Action = Action<S>;
+    type Condition = Condition<S>;
+    type Symmetry = Rewrites<S::Actor, S::History>;
+
+    fn claims(system: &S) -> Vec<(&'static str, Claim)> {
+        system.properties().iter().map(Property::claim).collect()
+    }
+
+    fn search(exploration: &Exploration<S>) -> Result<Report<S>, Error> {
+        let model = exploration.compile()?;
+        let mut report = match exploration.settings.walks {
+            Some(_) => walk::run(&model, &model.tables.properties, &exploration.settings),
+            None => exploration.exhaust(&model)?,
+        };
+
+        // If the system has guessed wrongly which messages are dead, states were missed. `corrects_dead` then corrects
+        // the guess, and the search starts again with empty tables.
+        if matches!(report.limit, None | Some(Limit::Violation)) && model.corrects_dead() {
+            if exploration.settings.resume.is_some() || exploration.settings.cluster.is_some() {
+                return Err(Error::NotDead(
+                    "search again in one process, and without `resume`".into(),
+                ));
+            }
+            drop(model);
+            return Self::search(exploration);
+        }
+
+        exploration.add_network_notes(&model, &mut report);
+        // The second search builds its own tables, so those of the first search are freed before it starts.
+        let needs_second_search = report.is_complete() && exploration.may_depend_on_ignored(&model);
+        drop(model);
+        if needs_second_search {
+            exploration.test_ignored_deliveries(&mut report)?;
+        }
+
+        let (tested, all) = report.premise_pairs;
+        report.assumptions.extend(applicable([
+            (Assumption::Symmetry, report.symmetry > 1),
+            (Assumption::TermOrder { tested, all }, tested < all),
+        ]));
+        report.assumptions.extend(exploration.system.assumptions());
+
+        report.find_unchecked(exploration.system);
+        let has_fairness = exploration.fairness.is_some();
+        let fairness = if has_fairness {
+            Assumption::DeclaredFairness
+        } else {
+            Assumption::FairActors
+        };
+        report.add_common_notes(fairness);
+        Ok(report)
+    }
+
+    fn action_text(system: &S, action: &Action<S>) -> String {
+        system.describe(action).1
+    }
+
+    fn events(system: &S, discovery: &Discovery<S>) -> Stream {
+        trace::of_actors::<Erased<S>>(system, &discovery.path)
+    }
+
+    fn test_source(system: &S, violation: &Discovery<S>) -> Option<String> {
+        if violation.ending != Ending::Open {
+            return None;
+        }
+        system.regression_test(violation)
+    }
+}
+
+impl<S: System> Exploration<'_, S> {
+    /// Uses those of the `reductions` that are possible for the system.
+    #[must_use]
+    pub fn reductions(mut self, reductions: Reductions) -> Self {
+        self.settings.reductions = reductions;
+        self
+    }
+
+    /// Explores together with other processes. Each of them must run the same model with the same limits.
+    ///
+    /// This implies [`Mode::Fingerprints`](crate::Mode::Fingerprints), because the numbers that stand for states differ
+    /// between processes. Every process reports the combined results, but only its own memory. Each writes its own
+    /// checkpoints, which need a [`model_id`](Exploration::model_id) to be resumed.
+    #[must_use]
+    #[cfg(feature = "distributed")]
+    pub fn distributed(mut self, cluster: Cluster) -> Self {
+        self.settings.cluster = Some(cluster);
+        self.by_fingerprints()
+    }
+
+    /// Returns the model with empty tables.
+    fn compile(&self) -> Result<TypedModel<'_, Erased<'_, S>>, Error> {
+        let system = self.system;
+        let settings = &self.settings;
+        let properties = self.properties()?;
+        system.audit()?;
+        let actors = system.model().actors.len();
+        if actors > ACTORS_MAX {
+            return Err(Error::TooManyActors(actors));
+        }
+
+        // Liveness properties allow neither symmetry nor reductions: renaming actors would mix up the fairness classes,
+        // and reductions leave out steps of the state graph.
+        let needs_graph = properties.facts.needs_graph();
+        let group = if !settings.symmetry || needs_graph {
+            vec![Permutation::identity(actors)]
+        } else if let Some(rewrites) = &self.symmetry {
+            rewrites.group.clone()
+        } else {
+            system.symmetries()
+        };
+        Permutation::check_group(&group, actors).map_err(Error::NotSymmetric)?;
+
+        let reads_states = properties.facts.reads_states() || needs_graph;
+        let reductions = settings.reductions.possible_for(system, reads_states);
+
+        let rewrites = self.symmetry.as_ref();
+        let mut model = TypedModel::<Erased<S>>::new(
+            system,
+            rewrites,
+            properties,
+            group,
+            reductions,
+            settings.seed(),
+        );
+        model.fairness = self.fairness.as_deref();
+        if settings.takes_ignored == Some(true) {
+            model.tables.ignored = Ignored::Recorded;
+        }
+        Ok(model)
+    }
+
+    /// Returns the properties to check: the system's own, those that were added to the engine, and the preconditions.
+    fn properties<'s>(&self) -> Result<Properties<Erased<'s, S>>, Error> {
+        let mut properties = self.system.properties();
+        for &(name, _, holds) in &self.goals {
+            properties.push(Property {
+                expectation: Expectation::Eventually,
+                name,
+                reads: Reads::State(holds),
+            });
+        }
+        properties.extend(self.system.preconditions());
+        if self.settings.is_safety_only {
+            properties.retain(|property| property.expectation != Expectation::Eventually);
+        }
+
+        let erased = properties.into_iter().map(Property::erased).collect();
+        Properties::new(erased, self.claims())
+    }
+
+    /// Searches the model, and confirms each discovery with stateright's own model.
+    fn exhaust(&self, model: &TypedModel<Erased<S>>) -> Result<Report<S>, Error> {
+        let machine = model.machine();
+        let reductions = model.tables.reductions;
+        let threads = self.settings.threads;
+        let mut numbered = search(&self.settings, machine)?;
+
+        // Test what the reductions have assumed. The processes of a distributed search have told each other their
+        // actors' steps by now, so all of them make the same tests, with the same result.
+        let tests_began = Instant::now();
+        let dropped = if numbered.must_end() {
+            DroppedTest::new()
+        } else {
+            model.test_dropped(threads)
+        };
+        let premise_pairs = match numbered.limit {
+            None => model.audit_other_terms(numbered.progress.states, threads, dropped.replies),
+            Some(_) => (0, 0),
+        };
+        numbered.progress.elapsed += tests_began.elapsed();
+
+        // A wrong reduction is an error, unless the search has found a violation. That violation is still real, but
+        // there may be a shorter path to it.
+        let wrong_reduction = model.tables.error().or(dropped.error);
+        let is_exhaustive = wrong_reduction.is_none();
+        if let Some(error) = wrong_reduction
+            && numbered.limit != Some(Limit::Violation)
+        {
+            return Err(error);
+        }
+
+        // A path of a reduced search lacks steps, so stateright cannot replay it. A violation on such a path is
+        // confirmed by finding it again without the reductions.
+        let mut discoveries = Vec::new();
+        for found in &numbered.discoveries {
+            let path = machine.follow(&found.hops)?;
+            let mut discovery = found.with_path::<S>(&machine.properties, model.actions(&path));
+            discovery.is_shortest &= !reductions.any() && is_exhaustive;
+            if !reductions.any() {
+                model.confirm(found, &discovery.path)?;
+            } else if discovery.is_violation {
+                discovery.path = self.find_again(discovery.property, model.guide_along(&path))?;
+            }
+            discoveries.push(discovery);
+        }
+
+        numbered.growing = growth::find(&numbered.deepest, |hops, visit| {
+            for (position, state) in machine.follow(hops)?.states.iter().enumerate() {
+                model.visit_parts(state, &mut |name, part| visit(position, name, part));
+            }
+            Ok(())
+        })?;
+
+        Ok(Report {
+            reductions,
+            premise_pairs,
+            dropped_pairs: dropped.pairs,
+            ..numbered.report(&machine.properties, discoveries)
+        })
+    }
+
+    /// Finds a violation of a reduced search again without reductions, and returns the actions of the new path.
+    /// `property` is the name of the violated property, or [`PANIC`](crate::PANIC). `guide` has the actions of the
+    /// reduced search's path, and keeps the new search near that path.
+    fn find_again(&self, property: &str, guide: Vec<Action<S>>) -> Result<Vec<Action<S>>, Error> {
+        // Of the user's settings, only the threads and the memory limit apply. In particular, this search ignores the
+        // timeout and the interrupt flag, because stopping it would lose a violation that has already been found.
+        let settings = Settings {
+            threads: self.settings.threads,
+            max_states: Some(FIND_AGAIN_STATES_MAX),
+            max_memory: self.settings.max_memory,
+            ..Settings::default()
+        };
+
+        let system = self.system;
+        let wanted = system
+            .properties()
+            .into_iter()
+            .filter(|other| other.name == property);
+        let properties = Properties::new(wanted.map(Property::erased).collect(), Vec::new())?;
+        let no_symmetry = vec![Permutation::identity(system.model().actors.len())];
+        let no_rewrites = None;
+        let mut model = TypedModel::<Erased<S>>::new(
+            system,
+            no_rewrites,
+            properties,
+            no_symmetry,
+            Reductions::NONE,
+            settings.seed(),
+        );
+        model.guide = Some(guide);
+
+        // The wanted discovery always has the index 0. The list of properties starts with the violated one. When we
+        // look for a panic, the list is empty, and a panic has the index after the last property.
+        let discoveries = search(&settings, model.machine())?.discoveries;
+        let Some(found) = discoveries.into_iter().find(|found| found.property == 0) else {
+            return Err(Error::Unconfirmed(format!(
+                "`{property}` was not violated again without the reductions"
+            )));
+        };
+
+        let actions = model.actions(&model.machine().follow(&found.hops)?);
+        model.confirm(&found, &actions)?;
+        Ok(actions)
+    }
+}
+
+fn search(settings: &Settings, machine: Machine) -> Result<Numbered, Error> {
+    // The width of a state is a compile-time constant, so that copying and comparing one takes a few instructions.
+    match machine.actors {
+        0..=3 => run::<4>(settings, machine),
+        4 | 5 => run::<6>(settings, machine),
+        6 | 7 => run::<8>(settings, machine),
+        _ => run::<16>(settings, machine),
+    }
+}
+
+fn run<const W: usize>(settings: &Settings, machine: Machine) -> Result<Numbered, Error> {
+    #[cfg(feature = "distributed")]
+    if let Some(cluster) = &settings.cluster {
+        return crate::search::distributed::run::<W, _>(settings, &machine, cluster);
+    }
+    Search::<W, _>::new(settings, &machine).run()
+}
+
+// The widest state has a word for each actor, and one for the global part.
+const _: () = assert!(ACTORS_MAX == 15);

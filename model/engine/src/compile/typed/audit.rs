@@ -1,0 +1,332 @@
+//! Checks of what the engine assumes about a model.
+//!
+//! The tables are only correct if actors are deterministic, if hashes agree with equality, and if the declared
+//! symmetries are real. This module tests these assumptions whenever something new is computed. That happens rarely
+//! compared to its use, so the tests cost no measurable time. They are samples of what was explored, not proofs. If
+//! one fails, the exploration ends with an error.
+//!
+//! # Caveats
+//!
+//! - An actor whose result depends on the iteration order of a hash map may repeat itself by chance.
+//! - A new actor state is compared with only a few others, to find equal states with different hashes.
+//! - Only properties of one actor or of one message are tested against the symmetries.
+
+use std::fmt::Debug;
+use std::sync::atomic::Ordering;
+
+use stateright::actor::{Envelope, Id};
+
+use super::TypedModel;
+use crate::api::error::Error;
+use crate::api::symmetry::Permutation;
+use crate::api::system::{Msg, System};
+use crate::compile::fingerprint::OrbitFingerprints;
+use crate::compile::global::Effect;
+use crate::compile::inbox::{NetworkKind, borrowed};
+use crate::compile::local::{Event, Local, Transition};
+use crate::panics::catch;
+use crate::sort::sort_short;
+use crate::store::hash::{Domain, content_hash, mix};
+
+/// Number of reactions that are all tested against the symmetries. Of later ones, only one in [`SAMPLE_EVERY`] is
+/// tested. Histories are tested until there are more global states than this.
+const FULL_AUDIT_MAX: u32 = 10_000;
+const SAMPLE_EVERY: u64 = 64;
+/// Number of latest actor states that a new one is compared with, to find equal states with different hashes.
+const HASH_SAMPLE: u32 = 16;
+
+/// Result of running an actor's code for an event, or the message of its panic.
+pub(crate) type Answer<S> = Result<Option<Transition<S>>, String>;
+
+impl<S: System + ?Sized> TypedModel<'_, S> {
+    /// Tests that the actor's code is deterministic: a second run must give `answer` again. With symmetry, also tests
+    /// for a sample of events that a renamed actor reacts in the same way.
+    pub fn audit(&self, number: u32, event: Event, answer: &Answer<S>) {
+        let local = self.local(number);
+        let repeated = self.answer(local, event, self.envelope_of(event));
+        if !self.is_same(&repeated, answer) {
+            self.tables.record_error(Error::NotDeterministic {
+                action: self.system.describe(&self.action(number, event)).1,
+                state: format!("{:?}", local.state),
+                results: [answer, &repeated].map(answer_text),
+            });
+        }
+
+        if self.tables.group.len() > 1 {
+            let sample = self.sample(number, event);
+            let is_early = self.tables.reaction_count.load(Ordering::Relaxed) < FULL_AUDIT_MAX;
+            if is_early || sample.is_multiple_of(SAMPLE_EVERY) {
+                self.audit_symmetry(number, event, answer, self.permutation(sample));
+            }
+        }
+    }
+
+    /// Calls [`System::corrects_dead`] with all actor states and messages.
+    pub fn corrects_dead(&self) -> bool {
+        let locals = (0..self.tables.locals.len()).map(|number| self.local(number));
+        let states: Vec<_> = locals
+            .map(|local| (Id::from(local.actor), &*local.state))
+            .collect();
+        let messages: Vec<_> = (0..self.tables.envelopes.len())
+            .map(|number| self.envelope(number))
+            .collect();
+        self.system.corrects_dead(&states, &messages)
+    }
+
+    /// Runs an actor's code for an event, and catches its panic.
+    pub fn answer(
+        &self,
+        local: &Local<S>,
+        event: Event,
+        envelope: Option<&Envelope<Msg<S>>>,
+    ) -> Answer<S> {
+        catch(|| local.react(self.system, event, envelope))
+    }
+
+    /// Returns a pseudo-random number that depends only on the contents of the actor state and the event, so that every
+    /// exploration tests the same sample.
+    #[expect(
+        clippy::cast_possible_truncation,
+        reason = "any 64 bits of a hash are a hash"
+    )]
+    fn sample(&self, local: u32, event: Event) -> u64 {
+        let of_event = match event {
+            Event::Deliver(message) | Event::Drop(message) => {
+                self.tables.envelopes.key(message) as u64
+            }
+            Event::Timeout(index) => u64::from(index),
+            Event::Choose(key, index) => u64::from(key) << 32 | u64::from(index),
+            Event::Crash | Event::Recover | Event::Enter(_) => 0,
+        };
+        mix(self.tables.locals.key(local) as u64 ^ mix(of_event))
+    }
+
+    /// Returns a permutation of the symmetry group other than the identity, selected by `sample`.
+    fn permutation(&self, sample: u64) -> &Permutation {
+        let others = &self.tables.group[1..];
+        &others[(mix(sample) >> 8) as usize % others.len()]
+    }
+
+    /// Tests that the actor state `number` and its `answer` to an event do not depend on the names of the actors.
+    fn audit_symmetry(&self, number: u32, event: Event, answer: &Answer<S>, by: &Permutation) {
+        let local = self.local(number);
+        let permuted = self.permuted(local, by);
+        if self.permuted(&permuted, &by.inverse()) != *local {
+            self.record_asymmetry("renaming a state and back changes it", by, local);
+        }
+
+        // The properties must have the same results for the renamed actor state, and for the renamed message.
+        let findings = self
+            .properties
+            .of_local(Id::from(permuted.actor), &permuted.state);
+        if findings != self.tables.locals.get(number).findings {
+            self.record_asymmetry("a property distinguishes between the actors", by, local);
+        }
+        if let Some(message) = event.envelope() {
+            let sent = self.envelope(message);
+            let findings = self
+                .properties
+                .of_message(&self.permuted_envelope(sent, by));
+            if findings != self.tables.envelopes.get(message).findings {
+                let what = "a property has another result for a message after renaming";
+                self.record_asymmetry(what, by, sent);
+            }
+        }
+
+        // Renaming the actor and then running its code must give the same result as running the code and then renaming.
+        let Some(permuted_event) = self.event_of_permuted(local, &permuted, event, by) else {
+            return self.record_asymmetry("a renamed actor lacks the renamed timer", by, local);
+        };
+        let envelope = self
+            .envelope_of(event)
+            .map(|envelope| self.permuted_envelope(envelope, by));
+        let actual = self.answer(&permuted, permuted_event, envelope.as_ref());
+        let expected = self.permuted_answer(answer, by);
+        if !self.is_same(&expected, &actual) {
+            let details = (
+                self.action(number, event),
+                &local.state,
+                answer_text(&expected),
+                answer_text(&actual),
+            );
+            self.record_asymmetry(
+                "an event has another result after renaming (event, state, expected, actual)",
+                by,
+                &details,
+            );
+        }
+    }
+
+    fn permuted_answer(&self, answer: &Answer<S>, by: &Permutation) -> Answer<S> {
+        match answer {
+            Ok(Some((after, sent))) => {
+                let sent = sent.iter().map(|sent| self.permuted_envelope(sent, by));
+                Ok(Some((self.permuted(after, by), sent.collect())))
+            }
+            Ok(None) => Ok(None),
+            Err(panic) => Err(panic.clone()),
+        }
+    }
+
+    /// Converts an event of the actor `local` to the same event of the renamed actor `permuted`. Only the index of a
+    /// timer can change, because timers are sorted. Returns `None` if the renamed actor lacks the timer.
+    fn event_of_permuted(
+        &self,
+        local: &Local<S>,
+        permuted: &Local<S>,
+        event: Event,
+        by: &Permutation,
+    ) -> Option<Event> {
+        let Event::Timeout(index) = event else {
+            return Some(event);
+        };
+        let timer = self.permuted_timer(&local.timers[index as usize], by);
+        let place = permuted.timers.binary_search(&timer).ok()?;
+        u32::try_from(place).ok().map(Event::Timeout)
+    }
+
+    /// Returns whether two results are equal. The order of messages to the same actor matters only in an ordered
+    /// network.
+    fn is_same(&self, a: &Answer<S>, b: &Answer<S>) -> bool {
+        match (a, b) {
+            (Ok(Some((after_a, sent_a))), Ok(Some((after_b, sent_b)))) => {
+                after_a == after_b && self.in_order(sent_a) == self.in_order(sent_b)
+            }
+            (Ok(None), Ok(None)) | (Err(_), Err(_)) => true,
+            _ => false,
+        }
+    }
+
+    /// Sorts messages as far as the network cannot tell their order, so that two lists can be compared.
+    pub(super) fn in_order<'e>(&self, sent: &'e [Envelope<Msg<S>>]) -> Vec<&'e Envelope<Msg<S>>> {
+        let mut sorted: Vec<_> = sent.iter().collect();
+        if self.tables.network == NetworkKind::Queues {
+            sort_short(&mut sorted, |a, b| a.dst.cmp(&b.dst));
+        } else {
+            sort_short(&mut sorted, |a, b| (a.dst, &a.msg).cmp(&(b.dst, &b.msg)));
+        }
+        sorted
+    }
+
+    /// Tests that renaming the actors does not change the initial state.
+    pub fn audit_start(&self, state: &[u32]) {
+        let machine = self.machine();
+        if let Some(by) = OrbitFingerprints::new(machine).first_change(machine, state) {
+            self.record_asymmetry(
+                "renaming the actors changes the initial state",
+                &self.tables.group[by],
+                &"",
+            );
+        }
+    }
+
+    /// Tests that the history is the same whether actors are renamed before or after a message is recorded. Each
+    /// message is tested by itself, because a renamed actor may send its messages in another order.
+    pub fn audit_history(&self, history: &S::History, effect: &Effect) {
+        if self.tables.group.len() == 1 || self.tables.globals.len() > FULL_AUDIT_MAX {
+            return;
+        }
+
+        let model = self.system.model();
+        let received = effect
+            .received
+            .iter()
+            .map(|&message| (model.record_msg_in, message));
+        let sent = effect
+            .sent
+            .iter()
+            .map(|&message| (model.record_msg_out, message));
+        for (record, message) in received.chain(sent) {
+            let by = self.permutation(u64::from(message));
+            let permute = |history: &S::History| self.permuted_history(history, by);
+            let recorded = |history: &S::History, envelope: &Envelope<Msg<S>>| {
+                record(&model.cfg, history, borrowed(envelope)).unwrap_or(history.clone())
+            };
+
+            let expected = permute(&recorded(history, self.envelope(message)));
+            let actual = recorded(
+                &permute(history),
+                &self.permuted_envelope(self.envelope(message), by),
+            );
+            if content_hash(Domain::History, &expected) != content_hash(Domain::History, &actual) {
+                let details = (history, self.envelope(message), expected, actual);
+                self.record_asymmetry(
+                    "a message is recorded differently after renaming (history, message, expected, actual)",
+                    by,
+                    &details,
+                );
+            }
+        }
+    }
+
+    fn record_asymmetry(&self, what: &str, by: &Permutation, details: &dyn Debug) {
+        let error = format!(
+            "{what}, for the permutation {:?}\n  {details:?}",
+            by.places()
+        );
+        self.tables.record_error(Error::NotSymmetric(error));
+    }
+
+    /// Tests that `Hash` and `PartialEq` of actor states agree.
+    ///
+    /// If the actor state `number` was known already, `same` is another state with the same hash, and both must be
+    /// equal. If it is new, `same` is `None`, and the state must differ from a sample of the others.
+    pub fn check_hash(&self, number: u32, same: Option<&Local<S>>) {
+        let stored = self.local(number);
+        if let Some(same) = same {
+            if *stored.state != *same.state {
+                let error =
+                    Error::HashLoses(format!("{:?}", stored.state), format!("{:?}", same.state));
+                self.tables.record_error(error);
+            } else if *stored != *same {
+                let error = Error::PartHashLoses(
+                    "timer, choice or storage",
+                    format!("{stored:?}"),
+                    format!("{same:?}"),
+                );
+                self.tables.record_error(error);
+            }
+            return;
+        }
+
+        // The sample has the latest actor states, and two older ones.
+        let before = number.saturating_sub(1);
+        let sample = (number.saturating_sub(HASH_SAMPLE)..number).chain([before / 2, before / 3]);
+        for other in sample.filter(|&other| other < number) {
+            // Another thread may still be creating the other state. It is then left out of the sample.
+            if self.try_local(other).is_some_and(|known| known == stored) {
+                self.tables
+                    .record_error(Error::HashAdds(format!("{:?}", stored.state)));
+            }
+        }
+    }
+
+    /// Tests that the message `same` equals the message `number`, which has the same hash. `same` is `None` if the
+    /// message is new.
+    pub fn check_message_hash(&self, number: u32, same: Option<&Envelope<Msg<S>>>) {
+        let known = self.envelope(number);
+        if let Some(same) = same.filter(|&same| same != known) {
+            let error = Error::PartHashLoses("message", format!("{known:?}"), format!("{same:?}"));
+            self.tables.record_error(error);
+        }
+    }
+}
+
+impl<S: System + ?Sized> Debug for Local<S> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let kept = (&self.timers, &self.choices, &self.storage, self.crashed);
+        write!(
+            f,
+            "actor {}: {:?}, with timers, choices, storage, crashed {kept:?}",
+            self.actor, self.state
+        )
+    }
+}
+
+fn answer_text<S: System + ?Sized>(answer: &Answer<S>) -> String {
+    match answer {
+        Ok(Some((after, sent))) => format!("{after:?}, sending {sent:?}"),
+        Ok(None) => "nothing".into(),
+        Err(_) => "a panic".into(),
+    }
+}

@@ -1,0 +1,534 @@
+//! Nodes as stateright actors: each step starts a node, and repeats all events so far.
+
+use std::borrow::Cow;
+use std::cmp::Ordering;
+use std::fmt::{self, Debug, Formatter};
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+
+use stateright::actor::{Actor, Id, Out, model_timeout};
+
+use super::raft::{RaftState, Record};
+use super::terms::Lifetimes;
+use super::{Node, OfInput};
+use crate::api::symmetry::Permutation;
+use crate::panics::{Print, catch};
+use crate::sort::sort_short;
+use crate::store::hash::{Domain, content_hash};
+use crate::watchdog::{Call, during};
+
+/// A message or an input, with its text in traces.
+///
+/// Values are sorted and hashed by their texts, so that their types need neither `Ord` nor `Hash`.
+#[derive(Clone)]
+pub struct WithText<T> {
+    /// The value.
+    pub value: T,
+    text: Arc<str>,
+}
+
+impl<T: Debug> WithText<T> {
+    /// Returns a value with its `Debug` text.
+    pub fn new(value: T) -> WithText<T> {
+        WithText {
+            text: format!("{value:?}").into(),
+            value,
+        }
+    }
+}
+
+impl<T> WithText<T> {
+    /// Returns the first word of the text, which is the type of a message.
+    pub(super) fn first_word(&self) -> &str {
+        self.text.split([' ', '(', '{']).next().unwrap_or_default()
+    }
+}
+
+impl<T: PartialEq> PartialEq for WithText<T> {
+    fn eq(&self, other: &Self) -> bool {
+        self.text == other.text && self.value == other.value
+    }
+}
+
+impl<T: PartialEq> Eq for WithText<T> {}
+
+impl<T: PartialEq> PartialOrd for WithText<T> {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl<T: PartialEq> Ord for WithText<T> {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.text.cmp(&other.text)
+    }
+}
+
+impl<T> Hash for WithText<T> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.text.hash(state);
+    }
+}
+
+impl<T> Debug for WithText<T> {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)
+    }
+}
+
+/// Something that happens to a node.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
+pub enum Event<M, I> {
+    /// A message arrives.
+    Deliver {
+        /// Id of the sender.
+        from: u64,
+        /// The message.
+        message: M,
+    },
+    /// An input arrives.
+    Input(I),
+    /// The node crashes and restarts.
+    Restart,
+}
+
+/// Message of a node of type `N`.
+pub(super) type MessageOf<N> = WithText<<N as Node>::Message>;
+/// Input of a node of type `N`.
+pub(super) type InputOf<N> = WithText<<N as Node>::Input>;
+/// Event at a node of type `N`.
+pub(super) type EventOf<N> = Event<MessageOf<N>, InputOf<N>>;
+/// Messages of a node of type `N`, each with its receiver.
+pub(super) type Sent<N> = Vec<(u64, MessageOf<N>)>;
+
+pub(super) fn message<N: Node>(value: N::Message) -> MessageOf<N> {
+    WithText {
+        text: N::show(&value).into(),
+        value,
+    }
+}
+
+/// Returns the hash that stands for a view.
+pub(super) fn view_key(view: &impl Debug) -> u128 {
+    content_hash(Domain::View, &format!("{view:?}"))
+}
+
+/// Returns the new id of a node. Numbers that are not ids remain.
+fn new_id(id: u64, by: &Permutation) -> u64 {
+    match place_of(id).and_then(|place| by.places().get(place)) {
+        Some(new_place) => *new_place as u64 + 1,
+        None => id,
+    }
+}
+
+/// Returns the position of a node, counted from 0. `None` for the id 0, which no node has.
+fn place_of(id: u64) -> Option<usize> {
+    usize::try_from(id.checked_sub(1)?).ok()
+}
+
+/// Returns an input with all nodes renamed.
+fn renamed_input<N: Node>(original: &InputOf<N>, by: &Permutation) -> InputOf<N> {
+    WithText::new(N::rename_input(&original.value, &|id| new_id(id, by)))
+}
+
+/// Returns a message with all nodes renamed.
+pub(super) fn renamed_message<N: Node>(original: &MessageOf<N>, by: &Permutation) -> MessageOf<N> {
+    message::<N>(N::rename_message(&original.value, &|id| new_id(id, by)))
+}
+
+/// Returns an event with all nodes renamed.
+pub(super) fn renamed_event<N: Node>(event: &EventOf<N>, by: &Permutation) -> EventOf<N> {
+    match event {
+        Event::Deliver { from, message } => Event::Deliver {
+            from: new_id(*from, by),
+            message: renamed_message::<N>(message, by),
+        },
+        Event::Input(input) => Event::Input(renamed_input::<N>(input, by)),
+        Event::Restart => Event::Restart,
+    }
+}
+
+/// One element of a node's history ([`Past`]): an event, or a renaming of all nodes.
+enum PastEntry<N: Node> {
+    Event(EventOf<N>),
+    /// All nodes were renamed here, for symmetry reduction. Earlier events are stored with the old names.
+    Renaming(Permutation),
+}
+
+/// The events that led to the state of a node, the last one first.
+pub(super) struct Past<N: Node>(Option<Arc<(Past<N>, PastEntry<N>)>>);
+
+impl<N: Node> Clone for Past<N> {
+    fn clone(&self) -> Self {
+        Past(self.0.clone())
+    }
+}
+
+impl<N: Node> Past<N> {
+    fn then(&self, entry: PastEntry<N>) -> Past<N> {
+        Past(Some(Arc::new((self.clone(), entry))))
+    }
+
+    /// Returns the events, oldest first.
+    fn events(&self) -> Vec<EventOf<N>> {
+        let mut events = Vec::new();
+
+        // Walk backwards. `renaming` combines all renamings that came after the current entry.
+        let mut renaming: Option<Permutation> = None;
+        let mut rest = self;
+        while let Some((earlier, entry)) = rest.0.as_deref() {
+            match (entry, &renaming) {
+                (PastEntry::Event(event), None) => events.push(event.clone()),
+                (PastEntry::Event(event), Some(by)) => events.push(renamed_event::<N>(event, by)),
+                (PastEntry::Renaming(by), None) => renaming = Some(by.clone()),
+                (PastEntry::Renaming(by), Some(later)) => renaming = Some(by.then(later)),
+            }
+            rest = earlier;
+        }
+
+        events.reverse();
+        events
+    }
+}
+
+/// State of a node, as the engine stores it.
+pub struct NodeState<N: Node> {
+    /// The part of the node's state that affects its future behaviour, from `Node::view`.
+    pub view: N::View,
+    /// Hash of the view's text.
+    pub(super) key: u128,
+    /// Inputs that are possible, sorted.
+    inputs: Vec<InputOf<N>>,
+    /// The view as the properties of Raft read it, if they are checked.
+    pub(super) raft: Option<RaftState>,
+    /// History of the node, to check the safety properties of Raft.
+    pub(super) record: Record,
+    /// Events that led to this state. `==` ignores them, so that nodes with equal views are equal.
+    past: Past<N>,
+}
+
+impl<N: Node> Clone for NodeState<N> {
+    fn clone(&self) -> Self {
+        NodeState {
+            view: self.view.clone(),
+            key: self.key,
+            inputs: self.inputs.clone(),
+            raft: self.raft.clone(),
+            record: self.record.clone(),
+            past: self.past.clone(),
+        }
+    }
+}
+
+impl<N: Node> PartialEq for NodeState<N> {
+    fn eq(&self, other: &Self) -> bool {
+        let is_same_view = self.key == other.key && self.view == other.view;
+        is_same_view && self.inputs == other.inputs && self.record == other.record
+    }
+}
+
+impl<N: Node> Eq for NodeState<N> {}
+
+impl<N: Node> Hash for NodeState<N> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (self.key, &self.inputs, &self.record).hash(state);
+    }
+}
+
+impl<N: Node> Debug for NodeState<N> {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        self.view.fmt(f)
+    }
+}
+
+/// An actor that runs a [`Node`].
+pub struct Replay<N: Node> {
+    pub(super) start: Arc<dyn Fn(u64) -> N + Send + Sync>,
+    pub(super) raft: Option<fn(&N::View) -> RaftState>,
+    /// True if nodes can crash and restart.
+    pub(super) restarts: bool,
+    /// Limits of [`Nodes::limit`](super::Nodes::limit).
+    pub(super) limits: Vec<(u32, OfInput<N>)>,
+    /// Lifetimes of messages, which all nodes share.
+    pub(super) lifetimes: Arc<Lifetimes>,
+}
+
+impl<N: Node> Clone for Replay<N> {
+    fn clone(&self) -> Self {
+        Replay {
+            start: Arc::clone(&self.start),
+            lifetimes: Arc::clone(&self.lifetimes),
+            limits: self.limits.clone(),
+            ..*self
+        }
+    }
+}
+
+/// Returns the id of a node. stateright counts actors from 0.
+pub(super) fn number(id: Id) -> u64 {
+    usize::from(id) as u64 + 1
+}
+
+/// Returns stateright's id of a node.
+fn actor_id(number: u64) -> Id {
+    let Some(place) = place_of(number) else {
+        panic!("a message was sent to node {number}; the first node is 1");
+    };
+    Id::from(place)
+}
+
+/// Returns the messages that a node has sent since the last call.
+fn take_messages<N: Node>(node: &mut N) -> Sent<N> {
+    node.take_messages()
+        .into_iter()
+        .map(|(to, value)| (to, message::<N>(value)))
+        .collect()
+}
+
+/// Executes an event at a node. Returns the node, and the messages that it sends.
+pub(super) fn happen<N: Node>(node: N, event: &EventOf<N>) -> (N, Sent<N>) {
+    let mut node = apply(node, event);
+    let sent = take_messages(&mut node);
+    (node, sent)
+}
+
+fn apply<N: Node>(mut node: N, event: &EventOf<N>) -> N {
+    match event {
+        Event::Deliver { from, message } => {
+            during(Call::Message, || node.deliver(*from, message.value.clone()));
+        }
+        Event::Input(input) => during(Call::Timer, || node.input(&input.value)),
+        Event::Restart => node = during(Call::Start, || node.restart()),
+    }
+    node
+}
+
+impl<N: Node> Replay<N> {
+    /// Starts a node. Returns it, and the messages that it sends.
+    pub(super) fn start(&self, id: u64) -> (N, Sent<N>) {
+        let mut node = during(Call::Start, || (self.start)(id));
+        let sent = take_messages(&mut node);
+        (node, sent)
+    }
+
+    /// Rebuilds the state of node `id`: starts a new node, and replays `events` on it.
+    pub(super) fn recreate(&self, id: u64, events: &[EventOf<N>]) -> N {
+        let (mut node, _) = self.start(id);
+        for event in events {
+            node = apply(node, event);
+            // Discard the messages: they were already sent when the event first happened.
+            node.take_messages();
+        }
+        node
+    }
+
+    /// Returns a running node in this state.
+    pub(super) fn restore(&self, id: Id, state: &NodeState<N>) -> N {
+        self.recreate(number(id), &state.past.events())
+    }
+
+    /// Returns the index in `limits` of the first limit that applies to `input`, if any.
+    pub(super) fn limit_of(&self, input: &InputOf<N>) -> Option<usize> {
+        self.limits
+            .iter()
+            .position(|(_, applies)| applies(&input.value))
+    }
+
+    /// Returns the inputs that are possible, sorted and without duplicates.
+    pub(super) fn inputs(&self, node: &N) -> Vec<InputOf<N>> {
+        let is_allowed = |input: &InputOf<N>| {
+            let Some(index) = self.limit_of(input) else {
+                return true;
+            };
+            let (limit, _) = self.limits[index];
+            limit > 0
+        };
+
+        let mut inputs: Vec<_> = node.inputs().into_iter().map(WithText::new).collect();
+        inputs.retain(is_allowed);
+        sort_short(&mut inputs, Ord::cmp);
+        inputs.dedup();
+        inputs
+    }
+
+    /// Returns the state of a node whose previous state was `before`.
+    fn state(&self, node: &N, before: Option<&NodeState<N>>, past: Past<N>) -> NodeState<N> {
+        let view = node.view();
+        let raft = self.raft.map(|raft| raft(&view));
+
+        let mut record = Record::default();
+        if let Some(now) = &raft {
+            record = if let Some(before) = before
+                && let Some(raft_before) = &before.raft
+            {
+                before.record.after(raft_before, now)
+            } else {
+                Record::first(now)
+            };
+        }
+        NodeState {
+            inputs: self.inputs(node),
+            key: view_key(&view),
+            view,
+            raft,
+            record,
+            past,
+        }
+    }
+
+    /// Returns the record of node `id` after `past`.
+    fn record(&self, id: u64, past: &Past<N>) -> Record {
+        let Some(raft) = self.raft else {
+            return Record::default();
+        };
+
+        let (mut node, _) = self.start(id);
+        let mut now = raft(&node.view());
+        let mut record = Record::first(&now);
+        for event in past.events() {
+            (node, _) = happen(node, &event);
+            let before = std::mem::replace(&mut now, raft(&node.view()));
+            record = record.after(&before, &now);
+        }
+        record
+    }
+
+    /// Returns whether a restart in this state changes the node's view, sends a message, or panics.
+    pub(super) fn restart_matters(&self, id: Id, state: &NodeState<N>) -> bool {
+        let _printing = Print::Once.set();
+        let matters = || {
+            let (node, sent) = happen(self.restore(id, state), &Event::Restart);
+            !sent.is_empty() || node.view() != state.view
+        };
+        catch(matters).unwrap_or(true)
+    }
+
+    /// Returns the state of node `id` with all nodes renamed.
+    pub(super) fn renamed_state(
+        &self,
+        id: Id,
+        state: &NodeState<N>,
+        by: &Permutation,
+    ) -> NodeState<N> {
+        let view = N::rename_view(&state.view, &|id| new_id(id, by));
+        let raft = self.raft.map(|raft| raft(&view));
+
+        let rename = |input| renamed_input::<N>(input, by);
+        let mut inputs: Vec<_> = state.inputs.iter().map(rename).collect();
+        sort_short(&mut inputs, Ord::cmp);
+
+        // Log entries can contain ids of nodes, and the record has entries that are no longer in the view. The only way
+        // to rename those is to replay the renamed past.
+        let past = state.past.then(PastEntry::Renaming(by.clone()));
+        let record = Record {
+            led: state.record.led.clone(),
+            ..self.record(new_id(number(id), by), &past)
+        };
+
+        NodeState {
+            inputs,
+            key: view_key(&view),
+            view,
+            raft,
+            record,
+            past,
+        }
+    }
+
+    /// Executes an event at the node in `state`, and passes its messages and its possible inputs to stateright.
+    pub(super) fn step(
+        &self,
+        id: Id,
+        state: &mut Cow<NodeState<N>>,
+        event: EventOf<N>,
+        out: &mut Out<Self>,
+    ) {
+        let _printing = Print::Once.set();
+        let before = self.restore(id, state);
+        let (node, sent) = happen(before, &event);
+
+        let past = state.past.then(PastEntry::Event(event.clone()));
+        let next = self.state(&node, Some(state), past);
+        if let (Some(before), Some(after)) = (&state.raft, &next.raft) {
+            self.lifetimes.record_step(before, after);
+        }
+        send(sent, out);
+
+        // Each possible input is modelled as a stateright timer. Cancel the timers of the inputs that are no longer
+        // possible, and set those of the new ones. stateright has already removed the timer that just fired, so it
+        // needs no cancelling, but must be set again if it is still possible. A restart always is.
+        for input in &state.inputs {
+            if next.inputs.contains(input) {
+                continue;
+            }
+            let timer = Event::Input(input.clone());
+            if timer != event {
+                out.cancel_timer(timer);
+            }
+        }
+        for input in &next.inputs {
+            let timer = Event::Input(input.clone());
+            if timer == event || !state.inputs.contains(input) {
+                out.set_timer(timer, model_timeout());
+            }
+        }
+        if event == Event::Restart {
+            out.set_timer(event, model_timeout());
+        }
+
+        if next != **state {
+            *state = Cow::Owned(next);
+        }
+    }
+}
+
+fn send<N: Node>(messages: Sent<N>, out: &mut Out<Replay<N>>) {
+    for (to, message) in messages {
+        out.send(actor_id(to), message);
+    }
+}
+
+impl<N: Node> Actor for Replay<N> {
+    type Msg = MessageOf<N>;
+    type State = NodeState<N>;
+    type Timer = EventOf<N>;
+    type Random = ();
+    type Storage = ();
+
+    fn on_start(&self, id: Id, _: &Option<()>, out: &mut Out<Self>) -> NodeState<N> {
+        let (node, sent) = self.start(number(id));
+        send(sent, out);
+        let state = self.state(&node, None, Past(None));
+
+        for input in &state.inputs {
+            out.set_timer(Event::Input(input.clone()), model_timeout());
+        }
+        if self.restarts {
+            out.set_timer(Event::Restart, model_timeout());
+        }
+        state
+    }
+
+    fn on_msg(
+        &self,
+        id: Id,
+        state: &mut Cow<NodeState<N>>,
+        src: Id,
+        message: MessageOf<N>,
+        out: &mut Out<Self>,
+    ) {
+        let from = number(src);
+        self.step(id, state, Event::Deliver { from, message }, out);
+    }
+
+    fn on_timeout(
+        &self,
+        id: Id,
+        state: &mut Cow<NodeState<N>>,
+        event: &EventOf<N>,
+        out: &mut Out<Self>,
+    ) {
+        self.step(id, state, event.clone(), out);
+    }
+}

@@ -1,0 +1,245 @@
+//! The safety properties for other implementations of Raft, as conditions on [`RaftState`].
+//!
+//! Those about logs need only entries, so they also judge what real servers wrote to their disks.
+
+use std::collections::BTreeMap;
+
+use stateright::Expectation;
+use stateright::actor::Id;
+
+use super::raft::{Placed, RaftState, Record, Role};
+use super::{Node, NodeState, Nodes};
+use crate::api::system::{Property, Reads};
+
+/// A node's Raft state, and the record of its past.
+#[derive(Clone, Copy, Debug)]
+pub struct Seen<'a> {
+    /// Present state.
+    pub raft: &'a RaftState,
+    /// Record of all states up to the present one.
+    pub record: &'a Record,
+}
+
+/// Name of the property that a term has at most one election with a winner.
+pub const ELECTION_SAFETY: &str = "Election Safety";
+/// Name of the property that index and term determine an entry, and all entries before it.
+pub const LOG_MATCHING: &str = "Log Matching";
+/// Name of the property that a leader has all committed entries.
+pub const LEADER_COMPLETENESS: &str = "Leader Completeness";
+/// Name of the property that different entries are never committed at the same index.
+pub const STATE_MACHINE_SAFETY: &str = "State Machine Safety";
+/// Name of the property that a leader does not send again what it knows a follower to have.
+pub const NEXT_ABOVE_MATCH: &str = "nextIndex above matchIndex";
+
+/// A property that compares each node with every other node, and with its own past.
+#[derive(Clone, Copy)]
+struct Comparison {
+    name: &'static str,
+    with_other: fn(Seen, Seen) -> bool,
+    with_itself: fn(Seen) -> bool,
+}
+
+const COMPARISONS: [Comparison; 4] = [
+    Comparison {
+        name: ELECTION_SAFETY,
+        with_other: election_safety,
+        with_itself: wins_each_term_once,
+    },
+    Comparison {
+        name: LOG_MATCHING,
+        with_other: logs_match,
+        with_itself: |node| logs_match(node, node),
+    },
+    Comparison {
+        name: LEADER_COMPLETENESS,
+        with_other: leader_completeness,
+        with_itself: |node| has_committed(node.raft, node.record),
+    },
+    Comparison {
+        name: STATE_MACHINE_SAFETY,
+        with_other: commits_match,
+        with_itself: |node| commits_match(node, node),
+    },
+];
+
+fn is_leader(node: Seen) -> bool {
+    node.raft.role == Role::Leader
+}
+
+fn knows_committed_entry(node: Seen) -> bool {
+    node.record.committed().next().is_some()
+}
+
+fn election_safety(node: Seen, other: Seen) -> bool {
+    let mut terms = node.record.led.iter();
+    !terms.any(|term| other.record.led.contains(term))
+}
+
+fn wins_each_term_once(node: Seen) -> bool {
+    let terms = &node.record.led;
+    (0..terms.len()).all(|position| !terms[..position].contains(&terms[position]))
+}
+
+/// Checks Log Matching on the entries that servers ever had, each with its server. This is the induction step of §5.3:
+/// index and term determine an entry, and the term of the previous one.
+///
+/// # Errors
+///
+/// Returns two servers that disagree about an entry, and the entry of the second. Both can be the same server.
+pub fn log_matching<S: Copy, V: Copy + PartialEq>(
+    held: impl IntoIterator<Item = (S, Placed<V>)>,
+) -> Result<(), ([S; 2], Placed<V>)> {
+    let mut known = BTreeMap::new();
+    for (server, entry) in held {
+        let (first, other) = known
+            .entry((entry.index, entry.term))
+            .or_insert((server, entry));
+        if !other.is_same(&entry) {
+            return Err(([*first, server], entry));
+        }
+        // The first copy of the entry may not know the previous term. Keep it, to compare it with later copies.
+        other.previous_term = other.previous_term.or(entry.previous_term);
+    }
+    Ok(())
+}
+
+/// Checks State Machine Safety (§5.4.3) on the entries that servers ever considered committed, each with its server and
+/// its index.
+///
+/// # Errors
+///
+/// Returns two servers that committed different entries, and the index of these. Both can be the same server.
+pub fn state_machine_safety<S: Copy, E: Copy + PartialEq>(
+    committed: impl IntoIterator<Item = (S, u64, E)>,
+) -> Result<(), ([S; 2], u64)> {
+    let mut known = BTreeMap::new();
+    for (server, index, entry) in committed {
+        let (first_server, first_entry) = *known.entry(index).or_insert((server, entry));
+        if first_entry != entry {
+            return Err(([first_server, server], index));
+        }
+    }
+    Ok(())
+}
+
+fn logs_match(node: Seen, other: Seen) -> bool {
+    let held = node.record.ever_held(node.raft);
+    let held_by_other = other.record.ever_held(other.raft);
+    log_matching(held.chain(held_by_other).map(|entry| ((), entry))).is_ok()
+}
+
+fn leader_completeness(leader: Seen, other: Seen) -> bool {
+    leader.raft.term <= other.record.committed_in || has_committed(leader.raft, other.record)
+}
+
+/// Returns whether `leader` has all entries that `record` lists as committed, or does not lead. Terms are not compared:
+/// a node's own record only has entries that were committed earlier, whatever its term is now.
+fn has_committed(leader: &RaftState, record: &Record) -> bool {
+    let has = |(index, entry)| index <= leader.snapshot || leader.entry(index) == Some(entry);
+    leader.role != Role::Leader || record.committed().all(has)
+}
+
+fn commits_match(node: Seen, other: Seen) -> bool {
+    // A record keeps only the first entry at each index, so the present log is compared, too.
+    let raft = other.raft;
+    let present = (1..=raft.commit).filter_map(|index| Some((index, raft.entry(index)?)));
+    let recorded = node.record.committed().chain(other.record.committed());
+
+    let committed = recorded.chain(present);
+    state_machine_safety(committed.map(|(index, entry)| ((), index, entry))).is_ok()
+}
+
+fn next_above_match(node: Seen) -> bool {
+    let mut followers = node.raft.progress.values();
+    !is_leader(node) || followers.all(|progress| progress.next > progress.matched)
+}
+
+/// Returns the names of the properties of [`Raft`](super::raft::Raft) that `node` violates, by itself or together with
+/// one of the `others`. This is for a caller that runs the nodes without the engine.
+pub fn violations(node: Seen, others: &[Seen]) -> Vec<&'static str> {
+    let mut violated = Vec::new();
+    for comparison in COMPARISONS {
+        let agree = comparison.with_other;
+        let agrees_with = |other: &Seen| agree(node, *other) && agree(*other, node);
+        if !(comparison.with_itself)(node) || !others.iter().all(agrees_with) {
+            violated.push(comparison.name);
+        }
+    }
+
+    if !next_above_match(node) {
+        violated.push(NEXT_ABOVE_MATCH);
+    }
+    violated
+}
+
+/// Returns the properties that [`Raft`](super::raft::Raft) lists, for a cluster of `count` nodes.
+pub(super) fn all<N: Node>(count: usize) -> Vec<Property<Nodes<N>>> {
+    let compared = |comparison: Comparison| {
+        let Comparison {
+            name,
+            with_other,
+            with_itself,
+        } = comparison;
+
+        // A cluster of one node has no pairs, so the node is only compared with its own past.
+        if count == 1 {
+            return of_one(Expectation::Always, name, with_itself);
+        }
+
+        let holds = move |(_, node): (Id, &NodeState<N>), (_, other): (Id, &NodeState<N>)| {
+            with_itself(seen(node)) && with_other(seen(node), seen(other))
+        };
+        Property {
+            expectation: Expectation::Always,
+            name,
+            reads: Reads::Pair(Box::new(holds)),
+        }
+    };
+
+    let mut properties = Vec::from(COMPARISONS.map(compared));
+    properties.extend([
+        of_one(Expectation::Always, NEXT_ABOVE_MATCH, next_above_match),
+        of_one(Expectation::Sometimes, "a leader is elected", is_leader),
+        of_one(Expectation::Sometimes, "an entry is committed", |node| {
+            node.raft.commit > 0
+        }),
+    ]);
+    properties
+}
+
+/// Returns the [preconditions](crate::System::preconditions) of these properties.
+pub(super) fn preconditions<N: Node>() -> Vec<Property<Nodes<N>>> {
+    let needs = |name, data| of_one(Expectation::Sometimes, name, data);
+    vec![
+        needs(ELECTION_SAFETY, is_leader),
+        needs(LOG_MATCHING, |node| !node.raft.log.is_empty()),
+        needs(LEADER_COMPLETENESS, |node| {
+            is_leader(node) && knows_committed_entry(node)
+        }),
+        needs(STATE_MACHINE_SAFETY, knows_committed_entry),
+        needs(NEXT_ABOVE_MATCH, |node| {
+            is_leader(node) && !node.raft.progress.is_empty()
+        }),
+    ]
+}
+
+/// Returns a property that reads one node at a time.
+fn of_one<N: Node>(
+    expectation: Expectation,
+    name: &'static str,
+    holds: fn(Seen) -> bool,
+) -> Property<Nodes<N>> {
+    Property {
+        expectation,
+        name,
+        reads: Reads::One(Box::new(move |_, state| holds(seen(state)))),
+    }
+}
+
+fn seen<N: Node>(state: &NodeState<N>) -> Seen<'_> {
+    let raft = state.raft.as_ref();
+    Seen {
+        raft: raft.expect("`Nodes::raft` sets how to read a view"),
+        record: &state.record,
+    }
+}

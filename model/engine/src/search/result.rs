@@ -1,0 +1,293 @@
+//! Builds the report at the end of a search.
+
+use super::Search;
+use crate::api::error::Error;
+use crate::api::exploration::Explorable;
+use crate::api::growth::Growth;
+use crate::api::notes::Assumption;
+use crate::api::reductions::Reductions;
+use crate::api::report::{
+    Claim, Coverage, Discovery, Distribution, Ending, Level, Limit, PANIC, Progress, Report,
+    Spilled,
+};
+use crate::search::facts::PropertyList;
+use crate::search::liveness::{Decision, Graph};
+use crate::search::path::Hop;
+use crate::search::tally::Tally;
+use crate::sort::sort_short;
+
+/// Depth from which a search that ends at its depth limit is examined for fields that grow.
+const SUSPICIOUS_DEPTH: u32 = 100;
+/// Number of paths to the deepest states that are examined for fields that grow.
+const SAMPLED_PATHS: usize = 16;
+/// Number of steps of such a path that are examined.
+const SAMPLED_STEPS: u32 = 3000;
+
+/// Result of a search, before it becomes a [`Report`]: states and steps on its paths are still numbers.
+#[derive(Default)]
+pub(crate) struct Numbered {
+    pub progress: Progress,
+    pub full_states: u64,
+    pub symmetry: usize,
+    pub depth: u32,
+    pub limit: Option<Limit>,
+    pub discoveries: Vec<NumberedDiscovery>,
+    pub cut_off: Vec<(&'static str, usize)>,
+    pub assumptions: Vec<Assumption>,
+    pub is_repeated: bool,
+    /// Paths to some of the deepest states, if the search may be endless.
+    pub deepest: Vec<Vec<Hop>>,
+    pub growing: Vec<Growth>,
+    pub levels: Vec<Level>,
+    pub coverage: Vec<Coverage>,
+    pub missed_states_expected: f64,
+    pub peak_bytes: usize,
+    pub spilled: Option<Spilled>,
+    pub distribution: Option<Distribution>,
+}
+
+/// A discovery: the finding of a property, or a panic of the model's code, with the path that leads there.
+#[derive(Default)]
+pub(crate) struct NumberedDiscovery {
+    /// Index of the property. That of a panic is after the last property.
+    pub property: usize,
+    pub hops: Vec<Hop>,
+    pub ending: Ending,
+    /// Message of the panic. `None` for a property.
+    pub message: Option<String>,
+}
+
+impl NumberedDiscovery {
+    /// Returns the discovery with the actions of its path.
+    pub fn with_path<S: Explorable>(
+        &self,
+        properties: &PropertyList,
+        path: Vec<S::Action>,
+    ) -> Discovery<S> {
+        let (property, claim) = *properties
+            .claims
+            .get(self.property)
+            .unwrap_or(&(PANIC, Claim::Always));
+        Discovery {
+            property,
+            is_violation: claim != Claim::Sometimes,
+            initial: 0,
+            path,
+            is_shortest: !matches!(claim, Claim::Eventually | Claim::AlwaysReachable),
+            ending: self.ending,
+            message: self.message.clone(),
+        }
+    }
+
+    /// Returns whether the last state of the path confirms the discovery. `findings` gets a bit set of properties, and
+    /// returns those that the state violates or reaches. A panic is accepted without a test.
+    pub fn is_confirmed(
+        &self,
+        properties: &PropertyList,
+        findings: impl FnOnce(u64) -> u64,
+    ) -> bool {
+        let bit = 1 << self.property;
+        // The counterexample of a liveness property ends in a state that misses the goal.
+        let expected = if properties.goals.contains(self.property) {
+            0
+        } else {
+            bit
+        };
+        self.message.is_some() || findings(bit) == expected
+    }
+}
+
+impl<S: Explorable> Default for Report<S> {
+    fn default() -> Self {
+        Numbered::default().report(&PropertyList::default(), Vec::new())
+    }
+}
+
+impl Numbered {
+    /// Returns whether the search has run out of time or memory, or was interrupted. It must then end at once, without
+    /// testing what its reductions have assumed.
+    pub fn must_end(&self) -> bool {
+        matches!(
+            self.limit,
+            Some(Limit::Time | Limit::Memory | Limit::Interrupt)
+        )
+    }
+
+    /// Returns the final report.
+    pub fn report<S: Explorable>(
+        self,
+        properties: &PropertyList,
+        mut discoveries: Vec<Discovery<S>>,
+    ) -> Report<S> {
+        // Put the violations first.
+        sort_short(&mut discoveries, |a, b| b.is_violation.cmp(&a.is_violation));
+
+        Report {
+            properties: properties.claims.clone(),
+            progress: self.progress,
+            full_states: self.full_states,
+            symmetry: self.symmetry,
+            reductions: Reductions::NONE,
+            premise_pairs: (0, 0),
+            dropped_pairs: 0,
+            depth: self.depth,
+            limit: self.limit,
+            discoveries,
+            unchecked: Vec::new(),
+            cut_off: self.cut_off,
+            assumptions: self.assumptions,
+            differences: Vec::new(),
+            is_repeated: self.is_repeated,
+            growing: self.growing,
+            levels: self.levels,
+            coverage: self.coverage,
+            missed_states_expected: self.missed_states_expected,
+            peak_bytes: self.peak_bytes,
+            spilled: self.spilled,
+            distribution: self.distribution,
+        }
+    }
+}
+
+impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
+    /// Returns the discoveries of this process in single states and steps, each with its path.
+    pub(super) fn discoveries(&self) -> Result<Vec<NumberedDiscovery>, Error> {
+        let mut discoveries = Vec::new();
+        for (property, last) in self.findings.last_steps() {
+            let mut hops = self.states.path(last.parent, self.levels.depth())?;
+            hops.push(Hop::Via(last.via));
+            discoveries.push(NumberedDiscovery {
+                property,
+                hops,
+                ending: Ending::Open,
+                message: last.panic.clone(),
+            });
+        }
+        Ok(discoveries)
+    }
+
+    /// Decides the liveness properties on the part of the state graph that is known so far. Only the fields
+    /// `discoveries` and `cut_off` of the result are set.
+    pub(super) fn decide_liveness(&self) -> Result<Numbered, Error> {
+        let properties = self.facts.properties;
+        let mut decided = Numbered::default();
+        if !properties.needs_graph() {
+            return Ok(decided);
+        }
+        let Some(first_level) = self.levels.finished().first() else {
+            return Ok(decided);
+        };
+
+        let states = self.all_states();
+        let initial_states = usize::try_from(first_level.states).unwrap_or(usize::MAX);
+        let graph = Graph::new(self.pool.edge_logs(), &states, initial_states);
+        let words = self.facts.system_words;
+        let differ = |a, b| self.states.read(a)[..words] != self.states.read(b)[..words];
+
+        for (property, &(name, claim)) in properties.claims.iter().enumerate() {
+            if !claim.needs_graph() {
+                continue;
+            }
+
+            let misses = |state| !self.states.goals_met(state).contains(property);
+            match graph.decide(claim, &misses, &differ) {
+                Decision::Holds { cut_off: 0 } => {}
+                Decision::Holds { cut_off } => decided.cut_off.push((name, cut_off)),
+                Decision::Violated {
+                    from,
+                    steps,
+                    ending,
+                } => {
+                    let mut hops = self.states.path(from, self.levels.depth())?;
+                    for edge in steps {
+                        let state = self.states.read(edge.to).to_vec();
+                        hops.push(Hop::To(state, Some(edge.class)));
+                    }
+                    decided.discoveries.push(NumberedDiscovery {
+                        property,
+                        hops,
+                        ending,
+                        message: None,
+                    });
+                }
+            }
+        }
+        Ok(decided)
+    }
+
+    /// Returns paths to some states of the last complete level, if the search may be endless.
+    pub(super) fn deepest_paths(&self) -> Result<Vec<Vec<Hop>>, Error> {
+        let may_be_endless = match self.limits.reached() {
+            None | Some(Limit::Violation) => false,
+            Some(Limit::Depth) => self.levels.depth() >= SUSPICIOUS_DEPTH,
+            Some(_) => true,
+        };
+        if !may_be_endless {
+            return Ok(Vec::new());
+        }
+
+        let units = self.frontier.current();
+        let distance = units.len().div_ceil(SAMPLED_PATHS).max(1);
+        let depth = self.levels.depth();
+        let skipped = depth.saturating_sub(SAMPLED_STEPS);
+        units
+            .iter()
+            .step_by(distance)
+            .map(|unit| self.states.path_prefix(unit.start, skipped, depth))
+            .collect()
+    }
+
+    /// Completes the discoveries in `found` with the statistics of the search. `tally` has the counts of all threads
+    /// and processes.
+    pub(super) fn report(&self, found: Numbered, tally: &Tally) -> Numbered {
+        let progress = self.progress();
+        let symmetry = self.facts.symmetry;
+        let compares_states = self.states.is_exact() && !self.facts.needs_steps;
+        let is_distributed = self.settings.cluster.is_some();
+
+        let mut assumptions = Vec::new();
+        if self.trusts_checkpoint() {
+            assumptions.push(Assumption::SameModel);
+        }
+
+        Numbered {
+            assumptions,
+            missed_states_expected: missed(progress.states, symmetry, compares_states),
+            depth: self.levels.deepest(),
+            full_states: if symmetry > 1 {
+                tally.full
+            } else {
+                progress.states
+            },
+            symmetry,
+            limit: self.limits.reached(),
+            coverage: self.levels.coverage(self.facts.kinds, tally),
+            levels: self.levels.finished().to_vec(),
+            peak_bytes: self.limits.peak_bytes().max(progress.bytes),
+            spilled: self.states.spilled(),
+            progress,
+            distribution: is_distributed.then(|| self.peers.distribution().clone()),
+            ..found
+        }
+    }
+}
+
+/// Estimates how many states were missed because of a fingerprint collision: the number of pairs of states, divided
+/// by 2^bits.
+///
+/// Without symmetry, exact mode compares states and misses none. With symmetry it compares at least 108 bits: the
+/// check fingerprint (64), half of the fingerprint (32), and the bucket, of which there are at least 2^12.
+///
+/// Under symmetry a fingerprint is the minimum over all permutations. Minima are not uniformly distributed and
+/// collide more often, hence the last factor.
+#[expect(clippy::cast_precision_loss, reason = "an estimate")]
+fn missed(states: u64, group: usize, exact: bool) -> f64 {
+    let states = states as f64;
+    let group = group as f64;
+    let bits = match (exact, group > 1.0) {
+        (true, false) => return 0.0,
+        (true, true) => 108,
+        (false, _) => 64,
+    };
+    states * states / 2.0 / 2f64.powi(bits) * group * group / (2.0 * group - 1.0)
+}

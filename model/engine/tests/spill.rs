@@ -1,0 +1,214 @@
+//! Explorations that do not fit into memory give the same result as in memory.
+
+use std::fs;
+use std::path::PathBuf;
+
+use crate::protocols::paxos;
+use crate::protocols::raft::{Annotated, raft};
+use crate::protocols::single_copy::single_copy;
+use raftlab_engine::{Error, Exploration, Limit, Mode, Report, Spill, Spilled, System, explore};
+use stateright::actor::Network;
+
+/// Returns an empty directory for one test.
+fn directory(name: &str) -> PathBuf {
+    let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("spill-{name}"));
+    let _ = fs::remove_dir_all(&directory);
+    fs::create_dir_all(&directory).expect("a scratch directory");
+    directory
+}
+
+fn run<S: System>(exploration: &Exploration<S>) -> Report<S> {
+    exploration.run().expect("an exploration")
+}
+
+/// Returns everything that must be equal: counts, levels, coverage, and verdicts with the lengths of their paths.
+fn results<S: System>(report: &Report<S>) -> impl PartialEq + std::fmt::Debug {
+    let discoveries = report.discoveries.iter();
+    let mut discoveries: Vec<_> = discoveries
+        .map(|discovery| {
+            (
+                discovery.property,
+                discovery.is_violation,
+                discovery.path.len(),
+            )
+        })
+        .collect();
+    discoveries.sort_unstable();
+    (
+        (
+            report.progress.states,
+            report.progress.generated,
+            report.full_states,
+            report.depth,
+            report.limit,
+        ),
+        report.levels.clone(),
+        report.coverage.clone(),
+        discoveries,
+    )
+}
+
+/// Explores in memory and with spilling, with one thread and with three.
+fn compare<'a, S: System + 'a>(
+    name: &str,
+    slots: [usize; 2],
+    configure: impl Fn() -> Exploration<'a, S>,
+) -> Spilled {
+    let directory = directory(name);
+    let mut spilled = Spilled::default();
+    for threads in [1, 3] {
+        let configure = || {
+            configure()
+                .keep_going()
+                .threads(threads)
+                .mode(Mode::Fingerprints { seed: 3 })
+        };
+        let expected = run(&configure());
+        assert_eq!(expected.spilled, None);
+
+        for slots in slots {
+            let report = run(&configure().spill(Spill::new(&directory).slots_max(slots)));
+            assert_eq!(
+                results(&report),
+                results(&expected),
+                "{name}, {threads} threads, {slots} slots"
+            );
+            spilled = report.spilled.expect("spill statistics");
+            assert!(
+                spilled.runs > 0 && spilled.read > 0,
+                "{name}, {slots} slots: {spilled:?}"
+            );
+        }
+    }
+
+    let left = fs::read_dir(&directory).expect("the directory").count();
+    assert_eq!(left, 0, "files were left behind");
+    spilled
+}
+
+#[test]
+fn paxos_has_the_same_result_with_spilling() {
+    let model = paxos::paxos(2, 3, Network::new_unordered_nonduplicating([]));
+    compare("paxos", [0, 8 * 1024], || explore(&model));
+}
+
+#[test]
+#[ignore = "takes long without optimization"]
+fn raft_has_the_same_result_with_spilling_and_symmetry_in_all_cases() {
+    let model = Annotated(raft(3, Network::new_unordered_nonduplicating([])));
+    for symmetry in [false, true] {
+        let spilled = compare("raft", [8 * 1024, 16 * 1024], || {
+            explore(&model).symmetry(symmetry).max_depth(8)
+        });
+        assert!(spilled.runs > 2, "{spilled:?}");
+    }
+}
+
+/// Reconstructs a path whose states are on disk, except for the last levels.
+#[test]
+fn counterexamples_can_use_links_on_disk() {
+    let model = single_copy(3, 2, Network::new_unordered_nonduplicating([]));
+    let directory = directory("links");
+    let report = run(&explore(&model)
+        .keep_going()
+        .spill(Spill::new(&directory).slots_max(0)));
+    let found = report.discovery("linearizable").expect("a stale read");
+    let expected = run(&explore(&model).keep_going());
+    assert_eq!(
+        found.path.len(),
+        expected
+            .discovery("linearizable")
+            .expect("a stale read")
+            .path
+            .len()
+    );
+    assert!(found.is_violation && report.spilled.is_some_and(|spilled| spilled.runs > 3));
+}
+
+/// A memory limit that ends the exploration is sufficient with spilling.
+#[test]
+fn spilling_stays_within_the_memory_limit() {
+    // The levels of this model are small compared to all states. A level must fit into memory.
+    let model = paxos::Annotated(paxos::paxos(
+        3,
+        3,
+        Network::new_unordered_nonduplicating([]),
+    ));
+    let fingerprints = Mode::Fingerprints { seed: 0 };
+    let configure = || {
+        explore(&model)
+            .keep_going()
+            .threads(2)
+            .mode(fingerprints)
+            .max_depth(18)
+    };
+    let full = run(&configure());
+
+    let budget = full.peak_bytes / 16 * 15;
+    let configure = || configure().max_memory(budget);
+    assert_eq!(run(&configure()).limit, Some(Limit::Memory));
+
+    let report = run(&configure().spill(Spill::new(directory("budget"))));
+    assert_eq!(results(&report), results(&full));
+    let spilled = report.spilled.expect("spill statistics");
+    assert!(spilled.runs > 0, "{spilled:?}");
+    // The limit is only checked twenty times a second.
+    assert!(
+        report.peak_bytes < budget / 4 * 5,
+        "{} bytes of {budget}",
+        report.peak_bytes
+    );
+}
+
+/// Limits work as in memory, and leave correct counts for finished levels.
+#[test]
+fn limits_apply_while_spilling() {
+    let model = Annotated(raft(3, Network::new_unordered_nonduplicating([])));
+    let directory = directory("limits");
+    let configure = || explore(&model).symmetry(false).keep_going().threads(2);
+    let full = run(&configure().max_depth(8));
+    let configure = || configure().spill(Spill::new(&directory).slots_max(8 * 1024));
+
+    let limited = run(&configure().max_states(100_000));
+    assert_eq!(limited.limit, Some(Limit::States));
+    assert!(
+        limited.progress.states >= 100_000,
+        "the search stopped early"
+    );
+
+    let interrupted = std::sync::atomic::AtomicBool::new(true);
+    assert_eq!(
+        run(&configure().interrupt(&interrupted)).limit,
+        Some(Limit::Interrupt)
+    );
+
+    let timed = run(&configure().timeout(std::time::Duration::from_millis(300)));
+    assert_eq!(timed.limit, Some(Limit::Time));
+
+    for report in [limited, timed] {
+        let finished = report.levels.len().min(full.levels.len());
+        assert_eq!(report.levels[..finished], full.levels[..finished]);
+    }
+}
+
+#[test]
+fn unsupported_combinations_are_rejected() {
+    let model = single_copy(2, 2, Network::new_unordered_nonduplicating([]));
+    let spill = || Spill::new(directory("refused"));
+    let refused = |exploration: Exploration<_>| matches!(exploration.run(), Err(Error::Spill(..)));
+    assert!(refused(explore(&model).spill(spill()).mode(Mode::Exact)));
+    assert!(refused(explore(&model).spill(spill()).resume("nowhere")));
+    assert!(refused(
+        explore(&model)
+            .spill(spill())
+            .checkpoint("nowhere", std::time::Duration::MAX)
+    ));
+    #[cfg(feature = "distributed")]
+    {
+        let cluster = raftlab_engine::Cluster::new(0, vec!["127.0.0.1:1".into()]);
+        assert!(refused(explore(&model).spill(spill()).distributed(cluster)));
+    }
+    let file = directory("refused").join("file");
+    fs::write(&file, "no directory").expect("a file");
+    assert!(refused(explore(&model).spill(Spill::new(file))));
+}

@@ -1,0 +1,449 @@
+//! Symmetry reduction: if states differ only in the names of actors, one of them is explored, and all are counted.
+//!
+//! The results are compared with a naive search that renames whole states with stateright's own functions. Systems
+//! that are not symmetric are rejected.
+
+use std::collections::HashSet;
+use std::fmt::Debug;
+use std::hash::Hash;
+use std::time::Duration;
+
+use crate::protocols::register::History;
+use crate::protocols::{paxos, raft};
+use crate::support::lottery::lottery;
+use crate::support::{bag, queues, set};
+use raftlab_engine::{
+    Error, Exploration, Limit, Mode, Msg, Permutation, Property, Reads, Report, State, System,
+    explore,
+};
+use stateright::actor::register::{RegisterActor, RegisterActorState, RegisterMsg};
+use stateright::actor::{
+    Actor, ActorModel, ActorModelState, Envelope, Id, LossyNetwork, Network, RandomChoices, Timers,
+};
+use stateright::{Expectation, Model, Rewrite, RewritePlan};
+
+/// Number of orbits and number of states, for each level.
+type Orbits = Vec<(u64, u64)>;
+
+/// Moves each item to its new index, and applies `change`.
+fn moved<T>(items: &[T], by: &Permutation, change: impl Fn(&T) -> T) -> Vec<T> {
+    let mut moved: Vec<_> = by
+        .places()
+        .iter()
+        .copied()
+        .zip(items.iter().map(change))
+        .collect();
+    moved.sort_by_key(|(place, _)| *place);
+    moved.into_iter().map(|(_, item)| item).collect()
+}
+
+fn permuted<A, H>(state: &ActorModelState<A, H>, by: &Permutation) -> ActorModelState<A, H>
+where
+    A: Actor<Msg: Ord, Timer: Ord>,
+    A::State: Rewrite<Id>,
+    A::Msg: Rewrite<Id>,
+    A::Timer: Rewrite<Id>,
+    A::Random: Rewrite<Id>,
+    A::Storage: Rewrite<Id>,
+    H: Rewrite<Id>,
+{
+    let plan = RewritePlan::new(by.clone(), |id: &Id, by: &Permutation| by.of(*id));
+    // When stateright 0.31 rewrites a set of timers, it does not rewrite the timers.
+    let timers = |timers: &Timers<A::Timer>| {
+        let mut renamed = Timers::new();
+        for timer in timers.iter() {
+            renamed.set(timer.rewrite(&plan));
+        }
+        renamed
+    };
+    ActorModelState {
+        actor_states: moved(&state.actor_states, by, |item| item.rewrite(&plan)),
+        network: state.network.rewrite(&plan),
+        timers_set: moved(&state.timers_set, by, timers),
+        random_choices: moved(&state.random_choices, by, |choices: &RandomChoices<_>| {
+            choices.rewrite(&plan)
+        }),
+        crashed: moved(&state.crashed, by, |is_crashed| *is_crashed),
+        history: state.history.rewrite(&plan),
+        actor_storages: moved(&state.actor_storages, by, |item| item.rewrite(&plan)),
+    }
+}
+
+/// Counts orbits naively: stores every renaming of every state.
+fn orbits<A, C, H>(model: &ActorModel<A, C, H>, steps: usize) -> Orbits
+where
+    A: Actor<Msg: Ord, Timer: Ord, State: Eq, Random: Eq, Storage: Eq>,
+    A::State: Rewrite<Id>,
+    A::Msg: Rewrite<Id>,
+    A::Timer: Rewrite<Id>,
+    A::Random: Rewrite<Id>,
+    A::Storage: Rewrite<Id>,
+    H: Clone + Debug + Hash + Eq + Rewrite<Id>,
+{
+    let group = Permutation::all_of(0..model.actors.len(), model.actors.len());
+    let mut seen = HashSet::new();
+    let mut next = model.init_states();
+    let mut levels = Vec::new();
+
+    for _ in 0..=steps {
+        let mut level = Vec::new();
+        let mut all = 0;
+        for state in std::mem::take(&mut next) {
+            if seen.contains(&state) {
+                continue;
+            }
+            for by in &group {
+                if seen.insert(permuted(&state, by)) {
+                    all += 1;
+                }
+            }
+            level.push(state);
+        }
+
+        levels.push((level.len() as u64, all));
+        next = level
+            .iter()
+            .flat_map(|state| model.next_states(state))
+            .collect();
+    }
+    levels
+}
+
+/// Explores in every configuration, and compares with the naive search and with an exploration without symmetry.
+fn compare<A, C, H>(model: &ActorModel<A, C, H>, steps: u32)
+where
+    ActorModel<A, C, H>: System<Actor = A, Config = C, History = H>,
+    A: Actor<Msg: Ord + Send + Sync, Timer: Ord + Send + Sync, State: Eq + Send + Sync> + Sync,
+    A: Actor<Random: Eq + Send + Sync, Storage: Eq + Send + Sync>,
+    A::State: Rewrite<Id>,
+    A::Msg: Rewrite<Id>,
+    A::Timer: Rewrite<Id>,
+    A::Random: Rewrite<Id>,
+    A::Storage: Rewrite<Id>,
+    C: Sync,
+    H: Clone + Debug + Hash + Eq + Rewrite<Id> + Send + Sync,
+{
+    let symmetric = || explore(model).interchangeable(0..model.actors.len());
+    let naive = orbits(model, steps as usize);
+    let states: u64 = naive.iter().map(|level| level.0).sum();
+    let full: u64 = naive.iter().map(|level| level.1).sum();
+    assert!(
+        states > 100 && 2 * full > 3 * states,
+        "{states} orbits of {full} states are too few"
+    );
+
+    let unreduced = symmetric()
+        .symmetry(false)
+        .keep_going()
+        .max_depth(steps)
+        .run()
+        .expect("all");
+    assert_eq!(unreduced.progress.states, full);
+
+    let check = |report: &Report<_>, setting: &str| {
+        assert_eq!(report.full_states, full, "{setting}");
+        assert_eq!(report.progress.states, states, "{setting}");
+        let levels: Vec<_> = report.levels.iter().map(|level| level.states).collect();
+        assert!(
+            levels.iter().eq(naive.iter().map(|level| &level.0)),
+            "{setting}: {levels:?}"
+        );
+        let path_lengths = |report: &Report<_>| -> Vec<_> {
+            let mut found: Vec<_> = report
+                .discoveries
+                .iter()
+                .map(|discovery| (discovery.property, discovery.path.len()))
+                .collect();
+            found.sort_unstable();
+            found
+        };
+        assert_eq!(path_lengths(report), path_lengths(&unreduced), "{setting}");
+    };
+
+    for mode in [Mode::Exact, Mode::Fingerprints { seed: 1 }] {
+        let configure = || symmetric().keep_going().mode(mode).max_depth(steps);
+        for threads in 1..=3 {
+            let setting = format!("{mode:?}, {threads} threads");
+            check(
+                &configure().threads(threads).run().expect("an exploration"),
+                &setting,
+            );
+        }
+
+        let name = format!("raftlab-engine-symmetry-{}-{full}", std::process::id());
+        let directory = std::env::temp_dir().join(name);
+        let first = configure()
+            .max_states(states / 2)
+            .checkpoint(&directory, Duration::from_secs(60))
+            .threads(2);
+        assert_eq!(first.run().expect("a part").limit, Some(Limit::States));
+        check(
+            &configure().resume(&directory).run().expect("the rest"),
+            "in parts",
+        );
+        let _ = std::fs::remove_dir_all(directory);
+    }
+}
+
+#[test]
+fn raft_on_every_network() {
+    compare(&raft::raft(3, bag()), 6);
+    compare(&raft::raft(3, queues()), 5);
+    compare(&raft::raft(3, set()), 5);
+}
+
+#[test]
+fn raft_with_four_servers_or_message_loss() {
+    compare(&raft::raft(4, bag()), 4);
+    compare(
+        &raft::raft(3, bag())
+            .lossy_network(LossyNetwork::Yes)
+            .max_crashes(2),
+        5,
+    );
+}
+
+#[test]
+fn ids_in_every_part_of_a_state() {
+    compare(&lottery(3, false, bag()), 5);
+    compare(&lottery(3, false, queues()), 5);
+    compare(&lottery(2, false, set()), 7);
+}
+
+fn symmetry_error<S: System>(exploration: Exploration<S>) -> String {
+    match exploration
+        .keep_going()
+        .max_depth(8)
+        .max_states(200_000)
+        .run()
+    {
+        Err(Error::NotSymmetric(error)) => error,
+        Err(other) => panic!("another error: {other}"),
+        Ok(report) => panic!("explored, with {} states", report.progress.states),
+    }
+}
+
+#[test]
+fn comparing_the_order_of_ids_is_detected() {
+    let model = lottery(3, true, bag());
+    assert!(symmetry_error(explore(&model).interchangeable(0..3)).contains("an event"));
+}
+
+#[test]
+fn symmetry_can_be_limited_to_some_actors() {
+    let model = lottery(3, false, bag());
+    let report = explore(&model)
+        .interchangeable(1..3)
+        .max_depth(5)
+        .run()
+        .expect("an exploration");
+    let all = explore(&model).max_depth(5).run().expect("an exploration");
+    assert_eq!(
+        (report.symmetry, report.full_states),
+        (2, all.progress.states)
+    );
+}
+
+/// Raft with a mistake in its symmetry.
+struct WithMistake {
+    system: raft::Annotated,
+    mistake: Mistake,
+}
+
+/// A mistake in a [`System`].
+enum Mistake {
+    /// Declares these permutations.
+    Symmetries(Vec<Permutation>),
+    /// Changes states in another way than by renaming.
+    State(fn(original: &raft::State, renamed: raft::State) -> raft::State),
+    /// Does not rename messages.
+    Messages,
+    /// Adds a property of each server.
+    One(fn(Id, &raft::State) -> bool),
+    /// Adds a property of each message.
+    Message(fn(Envelope<&raft::Message>) -> bool),
+}
+
+impl System for WithMistake {
+    type Actor = raft::RaftActor;
+    type Config = ();
+    type History = ();
+
+    fn model(&self) -> &ActorModel<raft::RaftActor> {
+        self.system.model()
+    }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        let reads = match self.mistake {
+            Mistake::One(holds) => Reads::One(Box::new(holds)),
+            Mistake::Message(holds) => Reads::Message(Box::new(holds)),
+            _ => return Vec::new(),
+        };
+        vec![Property {
+            expectation: Expectation::Always,
+            name: "wrong",
+            reads,
+        }]
+    }
+
+    fn symmetries(&self) -> Vec<Permutation> {
+        match &self.mistake {
+            Mistake::Symmetries(group) => group.clone(),
+            _ => self.system.symmetries(),
+        }
+    }
+
+    fn permute_state(&self, id: Id, state: &raft::State, by: &Permutation) -> raft::State {
+        let permuted = self.system.permute_state(id, state, by);
+        match self.mistake {
+            Mistake::State(change) => change(state, permuted),
+            _ => permuted,
+        }
+    }
+
+    fn permute_message(&self, message: &raft::Message, by: &Permutation) -> raft::Message {
+        match self.mistake {
+            Mistake::Messages => message.clone(),
+            _ => self.system.permute_message(message, by),
+        }
+    }
+}
+
+fn with_mistake(mistake: Mistake) -> WithMistake {
+    WithMistake {
+        system: raft::Annotated(raft::raft(3, bag())),
+        mistake,
+    }
+}
+
+fn error_of(mistake: Mistake) -> String {
+    symmetry_error(explore(&with_mistake(mistake)))
+}
+
+#[test]
+fn incomplete_renaming_is_detected() {
+    let mistakes: [fn(&raft::State, raft::State) -> raft::State; 4] = [
+        |original, renamed| raft::State {
+            voted_for: original.voted_for,
+            ..renamed
+        },
+        |original, renamed| raft::State {
+            votes: original.votes.clone(),
+            ..renamed
+        },
+        |original, renamed| raft::State {
+            sent_length: original.sent_length.clone(),
+            ..renamed
+        },
+        |original, renamed| raft::State {
+            leader: original.leader,
+            ..renamed
+        },
+    ];
+    for mistake in mistakes {
+        assert!(!error_of(Mistake::State(mistake)).is_empty());
+    }
+    assert!(!error_of(Mistake::Messages).is_empty());
+}
+
+#[test]
+fn asymmetric_property_is_detected() {
+    let error = error_of(Mistake::One(|id, state| {
+        id != Id::from(0) || state.term < raft::Term(1)
+    }));
+    assert!(
+        error.contains("distinguishes between the actors"),
+        "{error}"
+    );
+    let error = error_of(Mistake::Message(|envelope| envelope.src <= envelope.dst));
+    assert!(error.contains("a message after renaming"), "{error}");
+}
+
+#[test]
+fn invalid_symmetry_groups_are_rejected() {
+    let new = |places: &[usize]| Permutation::new(places.to_vec()).expect("a permutation");
+    let identity = new(&[0, 1, 2]);
+    let swap = new(&[1, 0, 2]);
+    let other = new(&[0, 2, 1]);
+    let rotation = new(&[1, 2, 0]);
+
+    for (group, reason) in [
+        (vec![], "identity"),
+        (vec![swap.clone(), identity.clone()], "identity"),
+        (vec![new(&[0, 1])], "identity"),
+        (vec![identity.clone(), new(&[1, 0])], "does not permute 3"),
+        (vec![identity.clone(), swap.clone(), swap.clone()], "twice"),
+        (vec![identity.clone(), swap.clone(), other], "is missing"),
+        (vec![identity.clone(), rotation.clone()], "is missing"),
+    ] {
+        let error = error_of(Mistake::Symmetries(group));
+        assert!(error.contains(reason), "{error}");
+    }
+
+    // Rotations form a group, and the servers are interchangeable under it too.
+    let rotations = Mistake::Symmetries(vec![identity, rotation, new(&[2, 0, 1])]);
+    let report = explore(&with_mistake(rotations))
+        .max_depth(5)
+        .run()
+        .expect("a group");
+    assert_eq!((report.symmetry, report.full_states), (3, 5_332));
+    assert!(Permutation::new(vec![0, 3, 1]).is_none());
+}
+
+/// Paxos, with its servers incorrectly declared interchangeable.
+struct SymmetricPaxos(ActorModel<RegisterActor<paxos::PaxosActor>, (), History>);
+
+impl System for SymmetricPaxos {
+    type Actor = RegisterActor<paxos::PaxosActor>;
+    type Config = ();
+    type History = History;
+
+    fn model(&self) -> &ActorModel<Self::Actor, (), Self::History> {
+        &self.0
+    }
+
+    fn symmetries(&self) -> Vec<Permutation> {
+        Permutation::all_of(0..3, self.0.actors.len())
+    }
+
+    fn permute_state(&self, _: Id, state: &State<Self>, by: &Permutation) -> State<Self> {
+        let plan = RewritePlan::new(by.clone(), |id: &Id, by: &Permutation| by.of(*id));
+        match state {
+            RegisterActorState::Server(server) => RegisterActorState::Server(server.rewrite(&plan)),
+            client @ RegisterActorState::Client { .. } => client.clone(),
+        }
+    }
+
+    fn permute_message(&self, message: &Msg<Self>, by: &Permutation) -> Msg<Self> {
+        let plan = RewritePlan::new(by.clone(), |id: &Id, by: &Permutation| by.of(*id));
+        match message {
+            RegisterMsg::Internal(step) => RegisterMsg::Internal(step.rewrite(&plan)),
+            other => other.clone(),
+        }
+    }
+}
+
+#[test]
+fn paxos_symmetry_is_rejected() {
+    // Clients choose their servers by number.
+    let error = symmetry_error(explore(&SymmetricPaxos(paxos::paxos(2, 3, bag()))));
+    assert!(error.contains("initial state"), "{error}");
+
+    // Even if the only client sends a write to every server, ballots are ordered by server.
+    let client = Id::from(3);
+    let requests = (0..3).map(|server| Envelope {
+        src: client,
+        dst: Id::from(server),
+        msg: RegisterMsg::Put(7, 'A'),
+    });
+    let model = paxos::paxos(0, 3, Network::new_unordered_nonduplicating(requests));
+    let model = model.actor(RegisterActor::Client {
+        put_count: 0,
+        server_count: 3,
+    });
+    let error = symmetry_error(explore(&SymmetricPaxos(model)));
+    assert!(
+        error.contains("initial state") || error.contains("an event"),
+        "{error}"
+    );
+}

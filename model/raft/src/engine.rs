@@ -1,0 +1,232 @@
+//! Connection to `raftlab-engine`: tells it what each property reads, and about budgets, dead messages, terms and symmetry.
+
+use raftlab_core::Message;
+use raftlab_engine::{
+    Action, PROPERTIES_MAX, Permutation, Property as EngineProperty, Reads, System, Terms,
+};
+use stateright::Expectation;
+use stateright::actor::{ActorModel, Envelope, Id};
+
+use crate::adapter::{ServerActor, server_id};
+use crate::budgets;
+use crate::event::Tick;
+use crate::meters::Kind;
+use crate::property::{Check, Property};
+use crate::server::{Observed, Server};
+use crate::state::RaftModel;
+use crate::symmetry::Renaming;
+use crate::witness::{Seen, Witness};
+
+impl System for RaftModel {
+    type Actor = ServerActor;
+    type Config = ();
+    type History = ();
+
+    fn model(&self) -> &ActorModel<ServerActor> {
+        &self.inner
+    }
+
+    fn properties(&self) -> Vec<EngineProperty<RaftModel>> {
+        // Bounds with several features can need more properties than the engine supports. In that case, the step
+        // properties are merged into one.
+        let is_crowded = self.setup.judged().count() + self.setup.witnesses.len() > PROPERTIES_MAX;
+
+        let mut properties = Vec::new();
+        let mut merged = Vec::new();
+        for property in self.setup.judged() {
+            let is_step_property = matches!(
+                property.check,
+                Check::Step(_) | Check::Recovery(_) | Check::Core(_)
+            );
+            if is_crowded && is_step_property {
+                merged.push(property);
+            } else {
+                properties.push(explored(property, self.inner.actors.len()));
+            }
+        }
+        if is_crowded {
+            properties.push(all_of_steps(merged));
+        }
+
+        properties.extend(self.setup.witnesses.iter().copied().map(witnessed));
+        properties
+    }
+
+    fn has_boundary(&self) -> bool {
+        false
+    }
+
+    fn remembers_last_message(&self) -> bool {
+        false
+    }
+
+    fn budgets(&self) -> Vec<u32> {
+        self.limits.to_vec()
+    }
+
+    fn cause(&self, action: &Action<RaftModel>) -> Option<usize> {
+        budgets::cause(&self.setup.bounds, action)
+    }
+
+    fn spend(&self, budgets: &[u32], cause: usize, spent: &mut [u32]) -> bool {
+        budgets::spend(budgets, self.setup.bounds.max_skew, cause, spent)
+    }
+
+    fn observation(&self, before: &Server, after: &Server) -> Option<u32> {
+        self.acknowledges(before, after)
+    }
+
+    fn record_observation(&self, news: u32, spent: &mut [u32]) {
+        budgets::record(news, spent);
+    }
+
+    fn permute_spent(&self, spent: &[u32], by: &Permutation) -> Vec<u32> {
+        budgets::permuted(spent, |position| by.place(position))
+    }
+
+    fn kinds(&self) -> &'static [&'static str] {
+        Kind::NAMES
+    }
+
+    fn kind(&self, action: &Action<RaftModel>) -> usize {
+        Kind::of(action) as usize
+    }
+
+    fn is_dead(&self, _: Id, state: &Server, sender: Id, message: &Message) -> bool {
+        self.setup.drops(state, server_id(sender), message)
+    }
+
+    fn removes_dead(&self) -> bool {
+        self.setup.removes_dead()
+    }
+
+    fn ignores_all(&self, receiver: Id, state: &Server, messages: &[&Envelope<Message>]) -> bool {
+        let messages = messages
+            .iter()
+            .map(|envelope| (server_id(envelope.src), &envelope.msg));
+        self.inner.actors[usize::from(receiver)].ignores_all(state, messages)
+    }
+
+    fn note_not_dead(&self, state: &Server, envelope: &Envelope<Message>) {
+        self.keep(state, &envelope.msg);
+    }
+
+    fn terms(&self) -> Option<&dyn Terms<ServerActor>> {
+        self.has_term_order.then_some(self)
+    }
+
+    fn symmetries(&self) -> Vec<Permutation> {
+        let servers = self.inner.actors.len();
+        let initial_voters = self.setup.bounds.initial_voters.unwrap_or(servers);
+
+        // The schedules of liveness properties refer to servers by name, so no two servers are interchangeable.
+        if self.setup.checks_liveness() {
+            return vec![Permutation::identity(servers)];
+        }
+
+        // A server of the initial cluster knows the initial configuration, one that joins does not. The two kinds
+        // are not interchangeable.
+        let keeps_initial_cluster = |permutation: &Permutation| {
+            let mut new_places = permutation.places().iter().take(initial_voters);
+            new_places.all(|place| *place < initial_voters)
+        };
+        // A stable leader differs from the others, too.
+        let first_follower = usize::from(self.setup.bounds.has_stable_leader);
+        Permutation::all_of(first_follower..servers, servers)
+            .into_iter()
+            .filter(keeps_initial_cluster)
+            .collect()
+    }
+
+    fn permute_state(&self, _: Id, server: &Server, by: &Permutation) -> Server {
+        self.renaming(by).server(server)
+    }
+
+    fn permute_timer(&self, tick: &Tick, by: &Permutation) -> Tick {
+        self.renaming(by).tick(*tick)
+    }
+
+    fn permute_message(&self, message: &Message, by: &Permutation) -> Message {
+        self.renaming(by).message(message)
+    }
+}
+
+impl RaftModel {
+    fn renaming(&self, by: &Permutation) -> Renaming {
+        Renaming::of(&self.inner.actors, by.places())
+    }
+}
+
+/// Returns a property in the engine's form. Step properties were checked when the step was taken, and the result is
+/// stored in the server.
+fn explored(property: &'static Property, servers: usize) -> EngineProperty<RaftModel> {
+    let reads = match property.check {
+        Check::One(check) => Reads::One(Box::new(move |_, server: &Server| {
+            check(server.observed()).is_ok()
+        })),
+        // A single server forms a pair with itself.
+        Check::Pair(check) if servers == 1 => Reads::One(Box::new(move |_, server: &Server| {
+            check(server.observed(), server.observed()).is_ok()
+        })),
+        Check::Pair(check) => Reads::Pair(Box::new(
+            move |(_, first): (Id, &Server), (_, second): (Id, &Server)| {
+                check(first.observed(), second.observed()).is_ok()
+            },
+        )),
+        Check::All(check) => Reads::All(Box::new(move |servers: &[&Server]| {
+            let observed: Vec<Observed> = servers.iter().map(|server| server.observed()).collect();
+            check(&observed).is_ok()
+        })),
+        Check::Liveness(schedule) => Reads::All(Box::new(|servers: &[&Server]| {
+            schedule.holds(servers).is_ok()
+        })),
+        Check::Step(_) | Check::Recovery(_) | Check::Core(_) | Check::NoPanic => {
+            Reads::One(Box::new(|_, server: &Server| {
+                server
+                    .violation
+                    .as_ref()
+                    .is_none_or(|violation| violation.property != property.name)
+            }))
+        }
+    };
+
+    EngineProperty {
+        expectation: Expectation::Always,
+        name: property.name,
+        reads,
+    }
+}
+
+/// Returns several step properties as one. A replay tells which of them is violated.
+fn all_of_steps(properties: Vec<&'static Property>) -> EngineProperty<RaftModel> {
+    let is_one_of = move |name: &str| properties.iter().any(|property| property.name == name);
+    let holds = move |_, server: &Server| {
+        server
+            .violation
+            .as_ref()
+            .is_none_or(|violation| !is_one_of(violation.property))
+    };
+    EngineProperty {
+        expectation: Expectation::Always,
+        name: "all step properties",
+        reads: Reads::One(Box::new(holds)),
+    }
+}
+
+/// Returns a witness in the engine's form: a property that must hold in some state.
+fn witnessed(witness: &'static Witness) -> EngineProperty<RaftModel> {
+    let reads = match witness.seen {
+        Seen::One(seen) => Reads::One(Box::new(move |_, server: &Server| seen(server))),
+        Seen::Step(seen) => Reads::Step(Box::new(move |_, before: &Server, after: &Server| {
+            seen(before, after)
+        })),
+        Seen::All(_) | Seen::AtOnce(_) | Seen::WithTwoLeaders(_) => {
+            Reads::All(Box::new(|servers: &[&Server]| witness.is_seen_at(servers)))
+        }
+    };
+    EngineProperty {
+        expectation: Expectation::Sometimes,
+        name: witness.name,
+        reads,
+    }
+}

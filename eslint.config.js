@@ -34,7 +34,7 @@ export default [
     },
   },
   {
-    files: ["model/viewer/src/viewer/*.js", "checks/web/src/page/*.js"],
+    files: ["model/viewer/src/viewer/*.js", "checks/course/src/page/*.js"],
     languageOptions: { globals: globals.browser },
     rules: {
       "no-restricted-imports": [
@@ -51,7 +51,7 @@ export default [
     },
   },
   {
-    files: ["checks/web/film.js", "checks/web/tests/page/*.js"],
+    files: ["checks/course/film.js", "checks/course/tests/page/*.js"],
     languageOptions: { globals: globals.node },
   },
 ];

@@ -13,7 +13,7 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
-      - run: mkdir _site && checks/web/build.sh _site/index.html
+      - run: mkdir _site && checks/course/build.sh _site/index.html
       - uses: actions/upload-pages-artifact@v3
   publish:
     needs: build

@@ -20,9 +20,9 @@ jobs:
       - uses: actions/checkout@v4
       - name: The committed web lab has the version of this release
         if: github.ref_type == 'tag'
-        run: grep -qF "content=\"raftlab ${GITHUB_REF_NAME#v}\"" checks/web/raftlab.html
+        run: grep -qF "content=\"raftlab ${GITHUB_REF_NAME#v}\"" checks/course/raftlab.html
       # One at a time: built together, the server would get the feature that disables rules.
-      - run: for path in checks/check checks/lab impl/server; do cargo install --locked --path "$path" --root dist --target-dir target; done
+      - run: for path in checks/check checks/lab/raftlab impl/server; do cargo install --locked --path "$path" --root dist --target-dir target; done
       - name: Try the programs outside the checkout
         run: |
           PATH="$PWD/dist/bin:$PATH" && cd "$RUNNER_TEMP"
@@ -34,7 +34,7 @@ jobs:
           TARGET: ${{ matrix.target }}
         run: |
           name="raftlab-${GITHUB_REF_NAME//\//-}-$TARGET"
-          mkdir "$name" && cp dist/bin/* checks/web/raftlab.html README.md CHANGELOG.md LICENSE "$name"
+          mkdir "$name" && cp dist/bin/* checks/course/raftlab.html README.md CHANGELOG.md LICENSE "$name"
           tar czf "$name.tar.gz" "$name"
           shasum -a 256 "$name.tar.gz" >"$name.tar.gz.sha256"
       - uses: actions/upload-artifact@v4

@@ -9,11 +9,11 @@ use std::path::PathBuf;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, CommandFactory, Parser, Subcommand, ValueEnum};
-use raftlab_checker::catalogue::Tier;
-use raftlab_checker::search::{Engine, Plan};
-use raftlab_cli::Common;
+use raftlab_common::Failure;
 use raftlab_core::Body;
-use raftlab_units::Failure;
+use raftlab_terminal::Common;
+use raftlab_worlds::catalogue::Tier;
+use raftlab_worlds::search::{Engine, Plan};
 
 pub use self::bounds::BoundsArgs;
 pub use self::node::NodeArgs;
@@ -75,7 +75,7 @@ pub enum Command {
     Random(RandomArgs),
     /// Prove with an SMT solver that a cluster of any size is safe
     ///
-    /// Model checking only covers small clusters. For larger ones, model/spec/OBLIGATIONS.md lists the conditions that a server must
+    /// Model checking only covers small clusters. For larger ones, model/proof/OBLIGATIONS.md lists the conditions that a server must
     /// follow in each step. This command proves that any cluster that follows them is safe, and `check steps` tests our
     /// implementation against the same conditions. It needs z3 or cvc5.
     Prove(ProveArgs),
@@ -177,7 +177,7 @@ impl WeakenArgs {
 /// Arguments of `check prove`.
 #[derive(Clone, Debug, Args)]
 pub struct ProveArgs {
-    /// Leave out this proof obligation (see model/spec/OBLIGATIONS.md), and show where the proof fails without it
+    /// Leave out this proof obligation (see model/proof/OBLIGATIONS.md), and show where the proof fails without it
     #[arg(long, value_name = "OBLIGATION")]
     pub without: Option<String>,
     /// Path of the z3 or cvc5 program [default: the first of them that is installed]

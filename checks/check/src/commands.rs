@@ -14,11 +14,11 @@ use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
 
 use clap::CommandFactory;
-use raftlab_cli::console::Console;
-use raftlab_cli::rundir::RunDir;
-use raftlab_cli::{Common, WriteOut};
+use raftlab_common::{Failure, Verdict, exit};
 use raftlab_model::Bounds;
-use raftlab_units::{Failure, Verdict, exit};
+use raftlab_terminal::console::Console;
+use raftlab_terminal::rundir::RunDir;
+use raftlab_terminal::{Common, WriteOut};
 use serde_json::Value;
 
 use crate::cli::{Cli, Command};

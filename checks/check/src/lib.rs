@@ -1,4 +1,4 @@
-//! The program `check`: arguments and printing for [`raftlab_checker`], which explores every reachable state of small
+//! The program `check`: arguments and printing for [`raftlab_worlds`], which explores every reachable state of small
 //! Raft clusters.
 //!
 //! `cli` is the command line, [`commands`] has one file for each command, and [`report`] formats their results.
@@ -12,9 +12,9 @@ use std::process::ExitCode;
 use std::sync::atomic::Ordering;
 
 use clap::{CommandFactory, FromArgMatches};
-use raftlab_checker::search::INTERRUPTED;
-use raftlab_cli::console;
-use raftlab_units::exit;
+use raftlab_common::exit;
+use raftlab_terminal::console;
+use raftlab_worlds::search::INTERRUPTED;
 
 use crate::cli::Cli;
 

@@ -8,18 +8,18 @@ mod premises;
 use std::path::PathBuf;
 
 use comfy_table::{CellAlignment, presets};
-use raftlab_checker::catalogue::{Check, Tier};
-use raftlab_checker::one_server::ServerResult;
-use raftlab_checker::search::{Engine, Plan, SearchResult, Violation, counted};
-use raftlab_cli::console::{self, Console, fit, text_width, wrap_list, wrap_words};
+use raftlab_common::format::{grouped, size};
+use raftlab_common::{Failure, Verdict};
 use raftlab_engine::{
     Coverage, Distribution, Growth, Level, Limit, Mode, Progress, Report, Spilled,
 };
 use raftlab_model::{self as model, Lifetime, RaftModel};
-use raftlab_units::format::{grouped, size};
-use raftlab_units::{Failure, Verdict};
+use raftlab_terminal::console::{self, Console, fit, text_width, wrap_list, wrap_words};
 use raftlab_viewer::draw;
 use raftlab_viewer::overview::{self, Part};
+use raftlab_worlds::catalogue::{Check, Tier};
+use raftlab_worlds::one_server::ServerResult;
+use raftlab_worlds::search::{Engine, Plan, SearchResult, Violation, counted};
 use serde::Serialize;
 use serde_json::{Value, json};
 

@@ -5,11 +5,11 @@ use std::net::TcpListener;
 use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 
-use raftlab_checker::catalogue::CHECKS;
-use raftlab_checker::gallery;
-use raftlab_checker::main_properties::MAIN_PROPERTIES;
-use raftlab_checker::trace::Trace;
 use raftlab_testing::wording;
+use raftlab_worlds::catalogue::CHECKS;
+use raftlab_worlds::gallery;
+use raftlab_worlds::main_properties::MAIN_PROPERTIES;
+use raftlab_worlds::trace::Trace;
 
 /// Creates a directory for a test.
 fn scratch(name: &str) -> PathBuf {
@@ -664,7 +664,7 @@ fn writing_the_gallery_needs_its_directory() {
     assert_eq!(exit(&check("gallery", &args)), 0);
     let steps = |path: &std::path::Path| {
         let text = fs::read_to_string(path).expect("a trace");
-        raftlab_checker::trace::Trace::parse(&text)
+        raftlab_worlds::trace::Trace::parse(&text)
             .expect("it is valid")
             .steps
     };

@@ -3,7 +3,7 @@
 use std::os::unix::fs::PermissionsExt;
 
 use raftlab_model::Weakening;
-use raftlab_spec::OBLIGATIONS;
+use raftlab_proof::OBLIGATIONS;
 use serde_json::Value;
 
 /// Returns the exit code and the report.
@@ -75,7 +75,7 @@ fn a_broken_obligation_is_named() {
     );
 }
 
-/// The tests of `raftlab-spec` show that the search notices each of these guards.
+/// The tests of `raftlab-proof` show that the search notices each of these guards.
 #[test]
 fn the_obligations_name_each_guard_whose_trace_breaks_safety() {
     let safety = [
@@ -87,7 +87,7 @@ fn the_obligations_name_each_guard_whose_trace_breaks_safety() {
         "electing quorums overlap",
         "snapshots match the state machine",
     ];
-    let guards = raftlab_checker::gallery::all().filter_map(|trace| match trace.weakening {
+    let guards = raftlab_worlds::gallery::all().filter_map(|trace| match trace.weakening {
         Weakening::Rule(guard) if safety.contains(&trace.property) => Some(guard.name()),
         _ => None,
     });

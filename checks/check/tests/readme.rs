@@ -7,22 +7,22 @@ use crate::repository;
 
 /// Documents whose console blocks and links are checked.
 const DOCUMENTS: [&str; 16] = [
-    "checks/golab/README.md",
+    "checks/others/mit-lab/README.md",
     "GLOSSARY.md",
     "RESULTS.md",
-    "model/spec/OBLIGATIONS.md",
-    "model/spec/PROOF.md",
+    "model/proof/OBLIGATIONS.md",
+    "model/proof/PROOF.md",
     "model/engine/README.md",
     "README.md",
     "ARCHITECTURE.md",
     "CONTRIBUTING.md",
     "impl/README.md",
     "model/README.md",
-    "checks/README.md",
+    "checks/lab/README.md",
     "checks/PROPERTIES.md",
     "checks/bench/README.md",
     "checks/check/NODE.md",
-    "model/etcd-raft/README.md",
+    "checks/others/etcd-raft/README.md",
 ];
 
 fn read(document: &str) -> String {

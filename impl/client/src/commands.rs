@@ -21,9 +21,9 @@ use std::time::Duration;
 
 use clap::Parser;
 use comfy_table::{Table, presets};
+use raftlab_common::untrusted::printable;
+use raftlab_common::{Failure, exit};
 use raftlab_replica::api::Code;
-use raftlab_units::untrusted::printable;
-use raftlab_units::{Failure, exit};
 use serde::Serialize;
 
 pub use self::args::Cli;

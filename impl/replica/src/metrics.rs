@@ -91,7 +91,7 @@ impl Metrics {
                 matched: progress.match_index.0,
                 lag: self.status.last.0.saturating_sub(progress.match_index.0),
                 heard_ms_ago: heard.map(|heard_us| self.now_us.saturating_sub(heard_us) / 1000),
-                round_trip_us: mean.map(raftlab_units::micros),
+                round_trip_us: mean.map(raftlab_common::micros),
             }
         };
         self.status.progress.iter().map(peer).collect()

@@ -2,8 +2,8 @@
 
 use std::str::FromStr;
 
+use raftlab_common::{duration, micros, size};
 use raftlab_core::{Compaction, DiskIo, Features, Lease, ReadMode, Span, Timing, TimingError};
-use raftlab_units::{duration, micros, size};
 
 use crate::replica::Settings;
 use crate::wire::MTU_MIN;
@@ -160,7 +160,7 @@ impl Protocol {
             clippy::cast_sign_loss,
             reason = "a share of a timeout"
         )]
-        let drift = Span((raftlab_units::format::float(promise.0) * self.drift).ceil() as u64);
+        let drift = Span((raftlab_common::format::float(promise.0) * self.drift).ceil() as u64);
 
         let reads = match self.reads {
             Reads::Index => ReadMode::Index,

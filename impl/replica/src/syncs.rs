@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use raftlab_units::micros;
+use raftlab_common::micros;
 
 /// Number of recent syncs in the percentiles.
 const RECENT_SYNCS: usize = 1024;

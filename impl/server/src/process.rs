@@ -761,5 +761,5 @@ fn rate_ppm(percent: f64) -> Result<u64, ChaosError> {
 
     // Parts per million are the microseconds that the clock advances in one second.
     let per_second = Duration::from_secs_f64(percent / 100.0);
-    Ok(raftlab_units::micros(per_second))
+    Ok(raftlab_common::micros(per_second))
 }

@@ -21,11 +21,11 @@ use std::thread;
 use std::time::Duration;
 
 use clap::Parser;
+use raftlab_common::{Failure, exit};
 use raftlab_core::{ServerId, Term};
 use raftlab_replica::event::EventKind;
 use raftlab_replica::peers::AddressBook;
 use raftlab_replica::wire::cluster_id;
-use raftlab_units::{Failure, exit};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 use tracing::info;
@@ -60,7 +60,7 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
 
     eprintln!(
         "error: {}",
-        raftlab_units::untrusted::printable(&failure.message)
+        raftlab_common::untrusted::printable(&failure.message)
     );
     if flags.until_stdin_closes {
         // The program that supervises this one reads events.

@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use raftlab_units::format::float;
-use raftlab_units::micros;
+use raftlab_common::format::float;
+use raftlab_common::micros;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 

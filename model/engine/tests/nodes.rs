@@ -384,7 +384,7 @@ fn the_tutorial_shows_the_code_and_the_result_of_the_example() {
     let tutorial = include_str!("../TUTORIAL.md");
     let example = concat!(
         include_str!("../examples/lock.rs"),
-        include_str!("../examples/noraft/src/main.rs")
+        include_str!("../../../checks/others/noraft/src/main.rs")
     );
     let blocks = tutorial
         .split("```rust,ignore\n")

@@ -83,7 +83,7 @@ pub use property::{
     Property, SESSIONS, Schedule, Stopwatch, Timeouts, restart_meets_obligations,
 };
 pub use raftlab_engine::{catch_panic, panic_message};
-pub use raftlab_spec::ConfigScan;
+pub use raftlab_proof::ConfigScan;
 pub use server::{
     AppliedHistory, Clock, CommitQuorum, Ghosts, Group, Observed, Server, StaleRead, StepViolation,
 };

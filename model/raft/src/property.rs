@@ -15,7 +15,7 @@ mod safety;
 mod sessions;
 
 use raftlab_core::ServerId;
-use raftlab_spec::obligation;
+use raftlab_proof::obligation;
 
 pub use self::interface::CoreStep;
 pub(crate) use self::interface::{broken_interface, transfer_target, unanswered};

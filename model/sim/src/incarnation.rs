@@ -6,6 +6,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
+use raftlab_common::micros;
 use raftlab_core::{
     Body, ChunkToSend, Compaction, Index, Input as CoreInput, LogId, Message, Raft, ServerId,
     Snapshot, Span, Time, Write,
@@ -23,7 +24,6 @@ use raftlab_replica::status::Status;
 use raftlab_replica::syncs::SyncDurations;
 use raftlab_replica::wal::snapshot_name;
 use raftlab_replica::wire::Received;
-use raftlab_units::micros;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::RngCore;
 

@@ -1,6 +1,6 @@
 //! Pages that summarize several runs and link to them, for `check`, `raftlab run all` and `raftlab compare`.
 
-use raftlab_units::Verdict;
+use raftlab_common::Verdict;
 
 use crate::{escape, fill};
 

@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use raftlab_units::Verdict;
+use raftlab_common::Verdict;
 use serde::{Deserialize, Serialize};
 
 /// Name and version of the format.

@@ -135,7 +135,7 @@ fn caught<'a>(trials: impl Iterator<Item = &'a Trial>) -> BTreeSet<&'a str> {
 
 /// Runs `raftlab random` on these mutants. Returns the outcome for each of them, by name.
 fn random(mutants: &[&Mutant], dir: &Path, threads: usize) -> Result<BTreeMap<String, Detection>> {
-    let program = copy::build(dir, "raftlab-lab", "raftlab")?;
+    let program = copy::build(dir, "raftlab", "raftlab")?;
     let build = fingerprint(&program)?;
 
     // A first run of each seed, with the correct core, shows which mutants can make a difference in it.

@@ -2,9 +2,9 @@
 
 use clap::Args;
 use clap::builder::RangedU64ValueParser;
+use raftlab_common::Failure;
 use raftlab_core::{Lease, ReadMode, Span};
 use raftlab_model::{Bounds, Disk, NetworkKind};
-use raftlab_units::Failure;
 
 use super::{Choices, SWITCH, one_of};
 

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use clap::Args;
+use raftlab_common::duration_or_seconds;
 use raftlab_engine::Network;
-use raftlab_units::duration_or_seconds;
 
 use super::{Choices, SWITCH, one_of};
 

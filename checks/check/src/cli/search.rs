@@ -4,10 +4,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use raftlab_checker::memory;
-use raftlab_checker::search::{Engine, Plan};
+use raftlab_common::Failure;
 use raftlab_engine::{Cluster, Mode, Reductions};
-use raftlab_units::Failure;
+use raftlab_worlds::memory;
+use raftlab_worlds::search::{Engine, Plan};
 
 use super::{Choices, SWITCH, one_of};
 use crate::commands::{invalid, read};
@@ -82,7 +82,7 @@ pub struct SearchArgs {
     #[arg(long, value_name = "DIR")]
     pub checkpoint: Option<PathBuf>,
     /// Time between two checkpoints, such as 90s or 1h [default: 5m]
-    #[arg(long, value_name = "TIME", requires = "checkpoint", value_parser = raftlab_units::duration_or_seconds)]
+    #[arg(long, value_name = "TIME", requires = "checkpoint", value_parser = raftlab_common::duration_or_seconds)]
     pub checkpoint_every: Option<Duration>,
     /// Continue the search that was saved in this directory
     #[arg(long, value_name = "DIR")]
@@ -130,11 +130,11 @@ pub struct EngineArgs {
     #[arg(long, value_name = "N", conflicts_with = "exact")]
     pub fingerprint_seed: Option<u64>,
     /// Stop after this time, such as 90s or 10m
-    #[arg(long, value_name = "TIME", value_parser = raftlab_units::duration_or_seconds)]
+    #[arg(long, value_name = "TIME", value_parser = raftlab_common::duration_or_seconds)]
     pub timeout: Option<Duration>,
     /// Memory limit, such as 8GiB. When it is reached, the search stops, or continues on disk with --spill [default: three
     /// quarters of the free memory]
-    #[arg(long, value_name = "SIZE", value_parser = raftlab_units::size)]
+    #[arg(long, value_name = "SIZE", value_parser = raftlab_common::size)]
     pub max_memory: Option<u64>,
 }
 

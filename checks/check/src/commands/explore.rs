@@ -8,12 +8,12 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use raftlab_checker::browse::{model, path};
-use raftlab_checker::search::INTERRUPTED;
-use raftlab_checker::trace::Trace;
-use raftlab_checker::{catalogue, gallery, memory};
+use raftlab_common::Failure;
 use raftlab_model::{RaftModel, Setup};
-use raftlab_units::Failure;
+use raftlab_worlds::browse::{model, path};
+use raftlab_worlds::search::INTERRUPTED;
+use raftlab_worlds::trace::Trace;
+use raftlab_worlds::{catalogue, gallery, memory};
 
 pub use self::server::{Commands, Explorer, Limits};
 use super::{Context, invalid};

@@ -1,11 +1,11 @@
 //! `check list`: lists the checks, rules, properties and witnesses.
 
 use comfy_table::{ColumnConstraint, Table, Width, presets};
-use raftlab_checker::catalogue::{CHECKS, Check};
-use raftlab_checker::gallery;
-use raftlab_cli::WriteOut;
-use raftlab_cli::console::{self, text_width};
 use raftlab_model::{Property, WITNESSES};
+use raftlab_terminal::WriteOut;
+use raftlab_terminal::console::{self, text_width};
+use raftlab_worlds::catalogue::{CHECKS, Check};
+use raftlab_worlds::gallery;
 use serde_json::{Value, json};
 
 use super::Context;

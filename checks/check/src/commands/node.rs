@@ -28,10 +28,10 @@ use std::io::IsTerminal;
 use std::path::Path;
 use std::sync::{Arc, mpsc};
 
-use raftlab_cli::WriteOut;
-use raftlab_cli::console::{fit, open_in_browser};
-use raftlab_cli::rundir::RunDir;
-use raftlab_units::{Failure, Verdict};
+use raftlab_common::{Failure, Verdict};
+use raftlab_terminal::WriteOut;
+use raftlab_terminal::console::{fit, open_in_browser};
+use raftlab_terminal::rundir::RunDir;
 use raftlab_viewer::stream::Stream;
 use serde_json::{Value, json};
 

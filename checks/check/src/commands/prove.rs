@@ -6,15 +6,15 @@ mod solver;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
-use raftlab_checker::gallery;
-use raftlab_checker::search::INTERRUPTED;
-use raftlab_cli::WriteOut;
-use raftlab_cli::console::fit;
-use raftlab_cli::rundir::RunDir;
-use raftlab_spec::language::{self, Keyword, Statement};
-use raftlab_spec::proof::Proof;
-use raftlab_spec::{OBLIGATIONS, ProofObligation};
-use raftlab_units::{Failure, Verdict, suggest};
+use raftlab_common::{Failure, Verdict, suggest};
+use raftlab_proof::language::{self, Keyword, Statement};
+use raftlab_proof::proof::Proof;
+use raftlab_proof::{OBLIGATIONS, ProofObligation};
+use raftlab_terminal::WriteOut;
+use raftlab_terminal::console::fit;
+use raftlab_terminal::rundir::RunDir;
+use raftlab_worlds::gallery;
+use raftlab_worlds::search::INTERRUPTED;
 use rayon::prelude::*;
 use serde_json::json;
 
@@ -26,7 +26,7 @@ use crate::report::paint;
 
 const MEANING: &str = "the obligations are proved to suffice for any number of servers, terms and entries
 code    meets the obligations within the local bounds of `check steps`, and is not itself proved
-trusts  the solver, the assumptions in model/spec/PROOF.md, the translation of the obligations and of the core's state, and that \
+trusts  the solver, the assumptions in model/proof/PROOF.md, the translation of the obligations and of the core's state, and that \
 a state machine can read back the bytes that it has saved
 clocks  reads from a lease are safe only if clocks run through pauses, and drift apart by no more than is configured
 absent  liveness is not covered";
@@ -49,7 +49,7 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
     let obligations = proof.all(Keyword::Obligation).count();
     let parts = proof.all(Keyword::Invariant).count();
     say(format!(
-        "proof   {obligations} obligations in model/spec/OBLIGATIONS.md · an invariant of {parts} parts"
+        "proof   {obligations} obligations in model/proof/OBLIGATIONS.md · an invariant of {parts} parts"
     ));
     if let Some(obligation) = without {
         say(format!(

@@ -4,18 +4,18 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
-use raftlab_checker::catalogue;
-use raftlab_checker::gallery::{self, Counterexample};
-use raftlab_checker::search::{INTERRUPTED, Violation};
-use raftlab_checker::trace::{NO_RULE, Trace};
-use raftlab_checker::walk::{self, Walk};
-use raftlab_cli::WriteOut;
-use raftlab_cli::console::{self, fit, text_width, wrap_list};
-use raftlab_cli::rundir::RunDir;
+use raftlab_common::format::grouped;
+use raftlab_common::{Failure, Verdict};
 use raftlab_model::{RaftModel, Setup};
-use raftlab_units::format::grouped;
-use raftlab_units::{Failure, Verdict};
+use raftlab_terminal::WriteOut;
+use raftlab_terminal::console::{self, fit, text_width, wrap_list};
+use raftlab_terminal::rundir::RunDir;
 use raftlab_viewer::draw;
+use raftlab_worlds::catalogue;
+use raftlab_worlds::gallery::{self, Counterexample};
+use raftlab_worlds::search::{INTERRUPTED, Violation};
+use raftlab_worlds::trace::{NO_RULE, Trace};
+use raftlab_worlds::walk::{self, Walk};
 use rayon::prelude::*;
 use serde_json::{Value, json};
 

@@ -3,16 +3,16 @@
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
-use raftlab_checker::execution::Execution;
-use raftlab_checker::trace::{Trace, TraceError};
-use raftlab_checker::walk;
-use raftlab_cli::WriteOut;
-use raftlab_cli::console::text_width;
+use raftlab_common::{Failure, exit};
 use raftlab_model::RaftModel;
-use raftlab_units::{Failure, exit};
+use raftlab_terminal::WriteOut;
+use raftlab_terminal::console::text_width;
 use raftlab_viewer::draw::{self, Selection};
 use raftlab_viewer::stream::Stream;
 use raftlab_viewer::{BYTES_MAX, page_within};
+use raftlab_worlds::execution::Execution;
+use raftlab_worlds::trace::{Trace, TraceError};
+use raftlab_worlds::walk;
 use serde_json::json;
 
 use super::{Context, invalid};

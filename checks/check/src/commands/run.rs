@@ -5,18 +5,18 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
-use raftlab_checker::catalogue::{self, CHECKS, Check, Tier};
-use raftlab_checker::main_properties::{MAIN_PROPERTIES, MainProperty};
-use raftlab_checker::one_server::{Ending, ServerCheck, ServerResult};
-use raftlab_checker::search::{Engine, INTERRUPTED, Plan, Violation, search};
-use raftlab_checker::trace::{NO_RULE, Trace};
-use raftlab_cli::WriteOut;
-use raftlab_cli::console::fit;
-use raftlab_cli::rundir::RunDir;
+use raftlab_common::{Failure, Verdict, exit};
 use raftlab_engine::{Mode, Progress};
 use raftlab_model::Setup;
-use raftlab_units::{Failure, Verdict, exit};
+use raftlab_terminal::WriteOut;
+use raftlab_terminal::console::fit;
+use raftlab_terminal::rundir::RunDir;
 use raftlab_viewer::{BYTES_MAX, page_within};
+use raftlab_worlds::catalogue::{self, CHECKS, Check, Tier};
+use raftlab_worlds::main_properties::{MAIN_PROPERTIES, MainProperty};
+use raftlab_worlds::one_server::{Ending, ServerCheck, ServerResult};
+use raftlab_worlds::search::{Engine, INTERRUPTED, Plan, Violation, search};
+use raftlab_worlds::trace::{NO_RULE, Trace};
 use rayon::prelude::*;
 
 use super::Context;

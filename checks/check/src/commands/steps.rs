@@ -1,12 +1,12 @@
 //! `check steps`: tests one real server under any input, without a cluster around it.
 
-use raftlab_checker::one_server::ServerCheck;
-use raftlab_checker::search::Plan;
-use raftlab_cli::WriteOut;
-use raftlab_cli::console::fit;
-use raftlab_cli::rundir::RunDir;
+use raftlab_common::{Failure, Verdict};
 use raftlab_core::Rule;
-use raftlab_units::{Failure, Verdict};
+use raftlab_terminal::WriteOut;
+use raftlab_terminal::console::fit;
+use raftlab_terminal::rundir::RunDir;
+use raftlab_worlds::one_server::ServerCheck;
+use raftlab_worlds::search::Plan;
 use serde_json::json;
 
 use super::Context;

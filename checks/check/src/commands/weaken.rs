@@ -4,16 +4,16 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use raftlab_checker::gallery::{self, Counterexample, Experiment};
-use raftlab_checker::search::{Engine, Plan, SearchResult, search};
-use raftlab_checker::trace::{NO_RULE, Trace};
-use raftlab_cli::WriteOut;
-use raftlab_cli::console::{Console, rerun, text_width};
-use raftlab_cli::rundir::RunDir;
+use raftlab_common::format::grouped;
+use raftlab_common::{Failure, Verdict};
 use raftlab_model::Setup;
-use raftlab_units::format::grouped;
-use raftlab_units::{Failure, Verdict};
+use raftlab_terminal::WriteOut;
+use raftlab_terminal::console::{Console, rerun, text_width};
+use raftlab_terminal::rundir::RunDir;
 use raftlab_viewer::draw;
+use raftlab_worlds::gallery::{self, Counterexample, Experiment};
+use raftlab_worlds::search::{Engine, Plan, SearchResult, search};
+use raftlab_worlds::trace::{NO_RULE, Trace};
 use rayon::prelude::*;
 use serde_json::{Value, json};
 

@@ -1,9 +1,9 @@
 //! The part of the page that says which pairs of features were searched with a leader that gets replaced, and which were not.
 
-use raftlab_checker::catalogue::replaced::{self, FEATURES, Feature};
-use raftlab_units::Verdict;
-use raftlab_units::format::grouped;
+use raftlab_common::Verdict;
+use raftlab_common::format::grouped;
 use raftlab_viewer::overview::Part;
+use raftlab_worlds::catalogue::replaced::{self, FEATURES, Feature};
 
 use super::WorldReport;
 

@@ -3,15 +3,15 @@
 use std::borrow::Borrow;
 use std::collections::BTreeSet;
 
-use raftlab_checker::catalogue::Tier;
-use raftlab_checker::main_properties::MainProperty;
-use raftlab_checker::one_server::ServerCheck;
-use raftlab_checker::search::{Assumption, Engine, SearchResult};
-use raftlab_cli::console::{wrap_list, wrap_words};
+use raftlab_common::Verdict;
+use raftlab_common::format::grouped;
 use raftlab_model::Bounds;
-use raftlab_spec::OBLIGATIONS;
-use raftlab_units::Verdict;
-use raftlab_units::format::grouped;
+use raftlab_proof::OBLIGATIONS;
+use raftlab_terminal::console::{wrap_list, wrap_words};
+use raftlab_worlds::catalogue::Tier;
+use raftlab_worlds::main_properties::MainProperty;
+use raftlab_worlds::one_server::ServerCheck;
+use raftlab_worlds::search::{Assumption, Engine, SearchResult};
 use serde_json::{Value, json};
 
 use super::{Suite, TEXT_COLUMN, premises};

@@ -1,12 +1,12 @@
 //! Results of the checks of one server, as text and as JSON.
 
-use raftlab_checker::one_server::bursts::BurstViolation;
-use raftlab_checker::one_server::{
+use raftlab_common::format::grouped;
+use raftlab_core::Apply;
+use raftlab_terminal::console::{Console, fit};
+use raftlab_worlds::one_server::bursts::BurstViolation;
+use raftlab_worlds::one_server::{
     Broken, Ending, ServerCheck, ServerResult, StepDetails, StepsViolation, describe_features,
 };
-use raftlab_cli::console::{Console, fit};
-use raftlab_core::Apply;
-use raftlab_units::format::grouped;
 use serde_json::{Value, json};
 
 use super::{growth, mark};

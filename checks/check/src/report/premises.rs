@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_checker::search::{Assumption, SearchResult};
-use raftlab_cli::console::wrap_words;
-use raftlab_units::Verdict;
-use raftlab_units::format::grouped;
+use raftlab_common::Verdict;
+use raftlab_common::format::grouped;
+use raftlab_terminal::console::wrap_words;
+use raftlab_worlds::search::{Assumption, SearchResult};
 
 use super::TEXT_COLUMN;
 

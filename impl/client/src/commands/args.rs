@@ -4,10 +4,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args, Parser, Subcommand, ValueEnum};
+use raftlab_common::duration;
 use raftlab_core::ServerId;
 use raftlab_replica::api::Consistency;
 use raftlab_replica::peers::{HostPort, Peers, PeersError, server_name};
-use raftlab_units::duration;
 
 /// Read, write and administer a raftlab cluster
 #[derive(Debug, Parser)]

@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
+use raftlab_common::format::{float, latency};
+use raftlab_common::{Failure, exit};
 use raftlab_replica::api::{Member, Members, StatusDocument};
-use raftlab_units::format::{float, latency};
-use raftlab_units::{Failure, exit};
 use serde_json::{Value, json};
 
 use super::Context;

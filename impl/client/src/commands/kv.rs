@@ -1,8 +1,8 @@
 //! `put`, `get`, `cas` and `del`: the contents of the store.
 
+use raftlab_common::Failure;
+use raftlab_common::untrusted::printable;
 use raftlab_replica::api::Consistency;
-use raftlab_units::Failure;
-use raftlab_units::untrusted::printable;
 
 use super::Context;
 

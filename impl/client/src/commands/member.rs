@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
+use raftlab_common::Failure;
+use raftlab_common::shell::ShellCommand;
 use raftlab_replica::api::{Member, MemberRequest, Members, Standing};
 use raftlab_replica::peers::HostPort;
 use raftlab_replica::wire::cluster_id;
-use raftlab_units::Failure;
-use raftlab_units::shell::ShellCommand;
 use serde_json::json;
 
 use super::args::{AddArgs, MemberCommand};

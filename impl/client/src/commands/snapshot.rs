@@ -5,6 +5,8 @@ use std::io::{self, BufReader, ErrorKind, Write};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{self, Path, PathBuf};
 
+use raftlab_common::Failure;
+use raftlab_common::shell::ShellCommand;
 use raftlab_core::LogId;
 use raftlab_replica::backup::{self, Salvaged};
 use raftlab_replica::disk::{
@@ -14,8 +16,6 @@ use raftlab_replica::kv::{RestoreError, Store};
 use raftlab_replica::peers::Address;
 use raftlab_replica::wal::{Identity, segment_number};
 use raftlab_replica::wire::cluster_id;
-use raftlab_units::Failure;
-use raftlab_units::shell::ShellCommand;
 use serde_json::json;
 
 use super::args::RestoreArgs;

@@ -3,11 +3,11 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
+use raftlab_common::Failure;
 use raftlab_core::{Entry, Payload, Write};
 use raftlab_replica::disk::Directory;
 use raftlab_replica::kv;
 use raftlab_replica::wal::{Identity, Inspected, OpenError, Record, inspect};
-use raftlab_units::Failure;
 use serde_json::json;
 
 use super::{Context, try_again};

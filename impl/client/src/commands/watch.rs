@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use raftlab_common::Failure;
 use raftlab_replica::event::Event;
-use raftlab_units::Failure;
 use tokio::sync::mpsc;
 
 use super::Context;

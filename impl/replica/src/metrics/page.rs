@@ -9,7 +9,7 @@ use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::metrics::{MetricType, TypedMetric};
 use prometheus_client::registry::Registry;
-use raftlab_units::format::float;
+use raftlab_common::format::float;
 use strum::VariantArray;
 
 use super::Metrics;

@@ -3,8 +3,8 @@
 use std::fmt;
 use std::io;
 
+use raftlab_common::Failure;
 use raftlab_core::{LogId, ServerId};
-use raftlab_units::Failure;
 use serde::Serialize;
 
 /// Cluster and server that a log belongs to.

@@ -11,7 +11,7 @@ use std::{
     os::unix::fs::{DirBuilderExt, PermissionsExt},
 };
 
-use raftlab_units::shell::quoted;
+use raftlab_common::shell::quoted;
 
 use super::TAG_BYTES;
 

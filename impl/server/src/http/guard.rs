@@ -12,8 +12,8 @@ use axum::extract::{Request, State};
 use axum::http::HeaderMap;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use raftlab_common::untrusted::{Foreign, foreign};
 use raftlab_replica::api::Code;
-use raftlab_units::untrusted::{Foreign, foreign};
 
 use super::error_response;
 

@@ -4,6 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use raftlab_common::{DURATION_MAX, Failure};
 use raftlab_core::ServerId;
 use raftlab_replica::amnesia::{Amnesia, GuardError};
 use raftlab_replica::kv::RestoreError;
@@ -11,7 +12,6 @@ use raftlab_replica::peers::PeersError;
 use raftlab_replica::snapshots::JobError;
 use raftlab_replica::wal::{OpenError, WriteError};
 use raftlab_replica::wire::KeyError;
-use raftlab_units::{DURATION_MAX, Failure};
 
 /// Reason why a server did not start.
 #[derive(Debug, thiserror::Error)]
@@ -296,7 +296,7 @@ pub enum ChaosError {
         "invalid link fault: drop and duplicate must be 0 to 1, and delay_ms and jitter_ms must not be negative"
     )]
     Link,
-    /// A duration is longer than [`DURATION_MAX`](raftlab_units::DURATION_MAX).
+    /// A duration is longer than [`DURATION_MAX`](raftlab_common::DURATION_MAX).
     #[error(
         "the fault has a duration of more than {0} ms ({hours} h): use a shorter one",
         DURATION_MAX.as_millis(), hours = DURATION_MAX.as_secs() / 3600

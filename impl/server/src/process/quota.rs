@@ -10,9 +10,9 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use raftlab_common::format::size;
 use raftlab_replica::disk::{Directory, Disk};
 use raftlab_replica::quota::{DiskId, Quota};
-use raftlab_units::format::size;
 use tracing::{info, warn};
 
 use super::Options;

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering}
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use parking_lot::{Mutex, MutexGuard};
+use raftlab_common::micros;
 use raftlab_core::{ServerId, Term};
 use raftlab_replica::amnesia::AmnesiaGuard;
 use raftlab_replica::chaos::{FaultCounters, Links};
@@ -15,7 +16,6 @@ use raftlab_replica::event::{Event, EventKind};
 use raftlab_replica::status::Status;
 use raftlab_replica::syncs::SyncDurations;
 use raftlab_replica::traffic::Traffic;
-use raftlab_units::micros;
 use tokio::sync::broadcast;
 
 /// Number of events that a reader may lag behind before it misses some.

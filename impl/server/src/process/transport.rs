@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex, RwLock};
+use raftlab_common::micros;
 use raftlab_core::{LogId, Message, ServerId, Span, Time};
 use raftlab_replica::chaos::Delivery;
 use raftlab_replica::peers::{Address, AddressBook, HostPort, Peers};
@@ -23,7 +24,6 @@ use raftlab_replica::traffic::Kind;
 use raftlab_replica::wire::{
     Announcement, Codec, DATAGRAM_BYTES_MAX, Dropped, Pieces, Received, VERSION, split,
 };
-use raftlab_units::micros;
 use tracing::{info, warn};
 
 use super::contacts::Contacts;

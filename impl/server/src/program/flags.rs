@@ -7,12 +7,12 @@ use std::thread;
 
 use clap::error::ErrorKind;
 use clap::{Arg, ArgMatches, Args, Command, CommandFactory, FromArgMatches, Parser, ValueEnum};
+use raftlab_common::Failure;
 use raftlab_core::{Config, ServerId, Voters};
 use raftlab_replica::peers::{Address, HostPort, Peers, server_name};
 use raftlab_replica::protocol::{FLAGS, Protocol};
 use raftlab_replica::quota::Quota;
 use raftlab_replica::wire::{Key, cluster_id};
-use raftlab_units::Failure;
 use tracing_subscriber::filter::Targets;
 
 use crate::http::CONNECTIONS_MAX;
@@ -366,7 +366,7 @@ fn advertised(text: &str) -> Result<HostPort, String> {
 }
 
 fn quota(text: &str) -> Result<Quota, String> {
-    Quota::new(raftlab_units::size(text)?)
+    Quota::new(raftlab_common::size(text)?)
         .ok_or_else(|| format!("it must be at least {}", Quota::MIN))
 }
 

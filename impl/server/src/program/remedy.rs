@@ -9,11 +9,11 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::{self, Path, PathBuf};
 
+use raftlab_common::Failure;
+use raftlab_common::shell::ShellCommand;
 use raftlab_core::ServerId;
 use raftlab_replica::disk::replace_file;
 use raftlab_replica::peers::{Address, AddressBook, Peers};
-use raftlab_units::Failure;
-use raftlab_units::shell::ShellCommand;
 use serde::{Deserialize, Serialize};
 
 use crate::process::Options;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hdrhistogram::Histogram;
-use raftlab_units::format::float;
+use raftlab_common::format::float;
 
 use crate::operation::{Action, Operation};
 

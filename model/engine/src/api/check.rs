@@ -5,7 +5,7 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
-use raftlab_units::Verdict;
+use raftlab_common::Verdict;
 
 use crate::api::exploration::{Explorable, Exploration};
 use crate::api::report::{Claim, Discovery, Limit, PANIC, RESTART, Report};

@@ -25,7 +25,7 @@ impl<S: Explorable> Discovery<S> {
         }
 
         stream.verdict = Some(Badge {
-            name: raftlab_units::Verdict::Violated,
+            name: raftlab_common::Verdict::Violated,
             text: self.property.to_string(),
         });
         if let Some(last) = stream.events.last_mut() {

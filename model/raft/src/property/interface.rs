@@ -8,7 +8,7 @@ use raftlab_core::{
     Payload, Progress, Raft, ReadAt, ReadId, Refusal, Role, ServerId, Span, Standing, Stored, Time,
     Timer,
 };
-use raftlab_spec::ConfigScan;
+use raftlab_proof::ConfigScan;
 
 use super::causes::is_from_leader;
 use super::impossible::ignores_impossible_cached;

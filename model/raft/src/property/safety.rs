@@ -1,7 +1,7 @@
 //! The functions behind [`PROPERTIES`](crate::PROPERTIES). On a violation, each returns what it found.
 
 use raftlab_core::{Entry, Index, Membership, Raft, Role, Voters};
-use raftlab_spec::{ProofObligation, Transition};
+use raftlab_proof::{ProofObligation, Transition};
 
 use super::{CheckResult, CoreStep};
 use crate::server::{Observed, StaleRead};

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use raftlab_common::micros;
 use raftlab_core::{Body, Message, ServerId, Span};
 use raftlab_replica::amnesia::Claims;
 use raftlab_replica::chaos::{Delivery, Fault, FaultCounters};
 use raftlab_replica::peers::HostPort;
 use raftlab_replica::traffic::Kind;
 use raftlab_replica::wire::{self, Codec, Header, Key, Received};
-use raftlab_units::micros;
 
 use super::{Scheduled, Simulation};
 use crate::buggify::{ENCODED_MESSAGE, LATE_DUPLICATE};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raftlab_units::format::float;
+use raftlab_common::format::float;
 
 use crate::system::System;
 use crate::table::median;

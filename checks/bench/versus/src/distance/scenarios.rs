@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
-use raftlab_units::format::float;
+use raftlab_common::format::float;
 use raftlab_workload::load::Plan;
 use tokio::time::{sleep, timeout};
 

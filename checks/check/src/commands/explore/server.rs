@@ -8,14 +8,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use raftlab_checker::browse;
-use raftlab_checker::execution::Execution;
+use raftlab_common::Failure;
+use raftlab_common::untrusted::foreign;
 use raftlab_engine::{Discovery, Limit, Progress, explore};
 use raftlab_model::{Property, RaftModel, label};
-use raftlab_units::Failure;
-use raftlab_units::untrusted::foreign;
 use raftlab_viewer::draw;
 use raftlab_viewer::stream::Stream;
+use raftlab_worlds::browse;
+use raftlab_worlds::execution::Execution;
 use serde::Serialize;
 use serde_json::{Value, json};
 use stateright::{Expectation, Model};

@@ -5,9 +5,9 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use raftlab_checker::search::INTERRUPTED;
-use raftlab_cli::console::Console;
 use raftlab_engine::PANIC;
+use raftlab_terminal::console::Console;
+use raftlab_worlds::search::INTERRUPTED;
 
 use super::execution::Path;
 use super::properties::GRAVEST_FIRST;

@@ -6,9 +6,9 @@ use std::sync::mpsc::Receiver;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use raftlab_cli::console::Console;
+use raftlab_common::format::grouped;
 use raftlab_engine::{Error, PANIC, Reductions, Report, System, Vacuity, explore};
-use raftlab_units::format::grouped;
+use raftlab_terminal::console::Console;
 
 use super::execution::Step;
 use super::findings::{Finding, Findings};

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::Relaxed;
 
-use raftlab_checker::search::INTERRUPTED;
+use raftlab_common::Verdict;
+use raftlab_common::format::grouped;
 use raftlab_engine::Limit;
 use raftlab_engine::raft::NEXT_ABOVE_MATCH;
-use raftlab_units::Verdict;
-use raftlab_units::format::grouped;
+use raftlab_worlds::search::INTERRUPTED;
 use serde_json::{Value, json};
 
 use super::properties::{self, NEED_PROGRESS, NEED_VOTE, ONLY_IN_WALKS, PROGRESS};

@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
 
-use raftlab_cli::console::Console;
+use raftlab_common::format::grouped;
 use raftlab_engine::PANIC;
 use raftlab_engine::walk::Rng;
-use raftlab_units::format::grouped;
+use raftlab_terminal::console::Console;
 use serde::Serialize;
 
 use super::archive::Archive;

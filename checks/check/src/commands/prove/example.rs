@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_spec::language::Specification;
+use raftlab_proof::language::Specification;
 
 const SERVERS: [&str; 3] = ["n1", "n2", "n3"];
 const MESSAGES: [&str; 2] = ["INPUT", "OUTPUT"];

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::atomic::Ordering;
 
-use raftlab_checker::search::INTERRUPTED;
-use raftlab_units::{Failure, exit};
+use raftlab_common::{Failure, exit};
+use raftlab_worlds::search::INTERRUPTED;
 
 /// Time for each attempt at a query, in seconds. Another seed helps more often than more time.
 const ATTEMPTS: [u64; 5] = [2, 2, 2, 5, 15];

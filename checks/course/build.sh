@@ -1,0 +1,37 @@
+#!/usr/bin/env bash
+# Builds the web lab as one HTML file, with the simulator and the model checker inside as WebAssembly.
+# Usage: checks/course/build.sh [FILE]   (default: target/raftlab.html)
+set -euo pipefail
+root=$(cd "$(dirname "$0")/../.." && pwd)
+target=${CARGO_TARGET_DIR:-$root/target}
+page=${1:-$target/raftlab.html}
+wasm=wasm32-unknown-unknown
+
+# Uses the machine's compiler if it has the target or can get it, and otherwise one from conda-forge.
+compiler=rustc
+if [ ! -d "$(rustc --print target-libdir --target $wasm)" ]; then
+    conda=$target/wasm-toolchain
+    [ -x "$conda/bin/rustc" ] || rustup target add $wasm 2>/dev/null ||
+        micromamba create -q -y -p "$conda" -c conda-forge rust=1.96.0 rust-std-$wasm=1.96.0 ||
+        { echo "error: Rust's target $wasm is missing: install it with rustup, or install micromamba" >&2; exit 1; }
+    [ ! -x "$conda/bin/rustc" ] || compiler=$conda/bin/rustc
+fi
+
+# A search that outgrows 1 GiB ends with a sentence, before the browser closes the tab.
+flags=('--cfg=getrandom_backend="custom"' -Clink-arg=--max-memory=$((1 << 30)))
+# Messages of panics name source files. They must not name this machine's directories.
+cargo fetch --locked --manifest-path "$root/Cargo.toml"
+for sources in "${CARGO_HOME:-$HOME/.cargo}"/registry/src/*; do flags+=("--remap-path-prefix=$sources=crates"); done
+RUSTC=$compiler CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f' && echo "${flags[*]}") \
+    cargo rustc --manifest-path "$root/checks/course/Cargo.toml" --target $wasm --profile web --crate-type cdylib
+
+{
+    cargo run --quiet --manifest-path "$root/Cargo.toml" --bin raftlab -- page
+    printf '<script type="application/gzip" id="engine">'
+    gzip -9n <"$target/$wasm/web/raftlab_course.wasm" | base64 | tr -d '\n'
+    printf '</script>\n'
+} >"$target/raftlab.partial"
+bytes=$(wc -c <"$target/raftlab.partial")
+((bytes <= 4000000)) || { echo "error: the page has $bytes bytes, more than 4 MB" >&2; exit 1; }
+mv "$target/raftlab.partial" "$page"
+echo "page    $page ($((bytes / 1000)) KB)"

@@ -1,0 +1,407 @@
+//! Lessons: scenarios with captions, a question and a task. [`raftlab_scenario::lesson`] lists their lines.
+
+mod introductions;
+mod scene;
+
+use std::ops::Range;
+
+use raftlab_common::suggest::unknown;
+use raftlab_runner::simulated::spec;
+use raftlab_scenario::lesson::Line;
+use raftlab_scenario::{Command, Scenario};
+use serde::Serialize;
+
+pub use self::introductions::{ACTIONS, SYMBOLS};
+pub use self::scene::Scene;
+use crate::goal::{self, Advice, Advised, Conditions, Goal, Reached};
+use crate::guarantee::Guarantee;
+use crate::observed::Observed;
+use crate::session::{self, Session};
+use crate::{Refused, TEXT_BYTES_MAX};
+
+macro_rules! course {
+    ($($name:literal),*) => { &[$(($name, include_str!(concat!("../lessons/", $name, ".scenario")))),*] };
+}
+
+/// Names and texts of the lessons of the course, in order.
+#[rustfmt::skip]
+pub const COURSE: &[(&str, &str)] = course!(
+    "why", "write", "election", "truncated", "survives", "minority", "commit-index", "figure-8", "membership",
+    "slow-disk", "flapping", "snapshot", "pre-vote", "reads", "lease", "bypassed"
+);
+
+/// Number of basic lessons, with which the [`COURSE`] begins. The others are advanced.
+pub const BASIC_LESSONS: usize = 9;
+
+/// Maximum number of slides. Each has a copy of the commands before it.
+const SLIDES_MAX: usize = 100;
+
+/// A parsed lesson.
+#[derive(Debug, Default, Serialize)]
+pub struct Lesson {
+    /// First line of the comment at the top.
+    pub title: String,
+    /// The rest of that comment.
+    pub summary: String,
+    /// Slides, in order. If there is a task, it is the last.
+    pub slides: Vec<Slide>,
+    /// The behaviour that a solution of the task shows. By default, this is the title.
+    pub behaviour: String,
+    /// Guarantees that explain the behaviour. If there are none, the task is not part of a hand-in.
+    pub guarantees: Vec<Guarantee>,
+    /// Help for a learner who has chosen another guarantee.
+    pub guarantee_hint: String,
+    /// Goals of the task, in the order in which they must be reached.
+    pub goals: Vec<Goal>,
+    /// Hints that fit only in certain situations.
+    #[serde(skip)]
+    pub advice: Vec<Advice>,
+    /// Numbers of servers with which the task can be started over.
+    pub sizes: Vec<u8>,
+    text: String,
+}
+
+/// A caption, and what the cluster does while it is shown.
+#[derive(Debug, Serialize)]
+pub struct Slide {
+    /// Kind of the caption.
+    pub kind: SlideKind,
+    /// Caption.
+    pub text: String,
+    /// Possible answers to a question.
+    pub answers: Vec<Answer>,
+    /// All commands up to the end of this slide.
+    pub scenario: String,
+    /// The [`SYMBOLS`] and [`ACTIONS`] that are new on this slide.
+    pub introduces: Vec<&'static str>,
+    /// Those that the learner has met, up to and including this slide. Outside of the course this is `None`, which
+    /// stands for all of them.
+    pub introduced: Option<Vec<&'static str>>,
+    /// Positions of the slide's own commands among those of `scenario`.
+    #[serde(skip)]
+    commands: Range<usize>,
+    /// True if the slide goes on from the one before it, and false at the start or after a `rewind`.
+    #[serde(skip)]
+    continues: bool,
+    /// What is true on the event on which the slide rests.
+    #[serde(skip)]
+    until: Option<Conditions>,
+    /// Number of the caption's line, from 1.
+    line: usize,
+}
+
+/// Kind of a [`Slide`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum SlideKind {
+    /// An explanation.
+    Say,
+    /// A question.
+    Ask,
+    /// The conclusion.
+    Conclude,
+    /// The learner's task.
+    Task,
+}
+
+/// A possible answer to a question.
+#[derive(Debug, Serialize)]
+pub struct Answer {
+    /// The answer.
+    pub text: String,
+    /// True if it is right.
+    pub is_right: bool,
+    /// Explanation, which is shown when the answer is chosen.
+    pub reason: String,
+}
+
+impl Lesson {
+    /// Parses a lesson. `source` is its text, or a name in the [`COURSE`].
+    ///
+    /// # Errors
+    ///
+    /// The first mistake, with its line.
+    pub fn open(source: &str) -> Result<Lesson, Refused> {
+        let text = text_of(source)?;
+        let about = session::parse(text)?.about;
+        let (title, summary) = about.split_once('\n').unwrap_or((&about, ""));
+        let mut lesson = Lesson {
+            title: title.into(),
+            summary: summary.trim().replace('\n', " "),
+            behaviour: title.into(),
+            sizes: vec![3, 5],
+            text: text.into(),
+            ..Lesson::default()
+        };
+
+        let mut commands = Vec::new();
+        let mut commands_at_mark = 0;
+        // A `rewind` takes back the commands since the last `mark`, but only for later slides. So it closes the current
+        // slide, whose scenario then no longer follows `commands`.
+        let mut is_slide_closed = true;
+        for (number, line) in (1..).zip(text.lines()) {
+            match Line::parse(line) {
+                Some((Line::Mark, _)) => commands_at_mark = commands.len(),
+                Some((Line::Rewind, _)) => {
+                    commands.truncate(commands_at_mark);
+                    is_slide_closed = true;
+                }
+                Some((kind, rest)) => {
+                    if kind == Line::Task {
+                        commands = new_cluster(&commands);
+                    }
+                    let slides_before = lesson.slides.len();
+                    lesson
+                        .add(kind, rest, number, commands.len())
+                        .map_err(|why| Refused::at(number, &why))?;
+                    if let Some(new_slide) = lesson.slides.get_mut(slides_before) {
+                        new_slide.continues = !is_slide_closed;
+                        is_slide_closed = false;
+                    }
+                }
+                None => match Command::parse_line(line) {
+                    // The cluster must keep running for the learner, so `down` is left out like a comment.
+                    Ok(None | Some(Command::Down)) => continue,
+                    _ => commands.push(line.trim()),
+                },
+            }
+
+            if !is_slide_closed && let Some(slide) = lesson.slides.last_mut() {
+                slide.scenario = commands.join("\n");
+                slide.commands.end = commands.len();
+            }
+        }
+
+        lesson.validate()?;
+        introductions::accumulate(source, &mut lesson.slides);
+        Ok(lesson)
+    }
+
+    /// Adds a line that is not a command, such as a caption or a goal. `kind` is its first word and `text` the rest.
+    /// `line` is its line number, and `earlier` the number of commands that precede it.
+    fn add(&mut self, kind: Line, text: &str, line: usize, earlier: usize) -> Result<(), String> {
+        if text.is_empty() {
+            return Err("the text after this word is missing".into());
+        }
+        if self.slides.len() >= SLIDES_MAX {
+            return Err(format!(
+                "a lesson has fewer than {SLIDES_MAX} captions: split it"
+            ));
+        }
+
+        let is_in_task = self
+            .slides
+            .last()
+            .is_some_and(|slide| slide.kind == SlideKind::Task);
+        let slide = |kind| Slide {
+            kind,
+            text: text.into(),
+            answers: Vec::new(),
+            scenario: String::new(),
+            introduces: Vec::new(),
+            introduced: None,
+            commands: earlier..earlier,
+            continues: false,
+            until: None,
+            line,
+        };
+
+        match kind {
+            Line::Sizes | Line::Shows | Line::Guarantee | Line::Goal | Line::Also | Line::Hint
+                if !is_in_task =>
+            {
+                return Err("this line belongs below a `task`".into());
+            }
+            Line::Sizes => self.sizes = parse_sizes(text)?,
+            Line::Shows => self.behaviour = text.into(),
+            Line::Guarantee => {
+                let (names, hint) = text.split_once('|').unwrap_or((text, ""));
+                for name in names.split(',') {
+                    self.guarantees.push(Guarantee::named(name.trim())?);
+                }
+                self.guarantee_hint = hint.trim().into();
+            }
+            Line::Goal | Line::Also => {
+                let rank = match self.goals.last() {
+                    None => 1,
+                    Some(previous) if kind == Line::Also => previous.rank,
+                    Some(previous) => previous.rank + 1,
+                };
+                self.goals.push(Goal::parse(text, rank)?);
+            }
+            Line::Hint => self.add_hint(text)?,
+            Line::Introduce => self
+                .last_slide()?
+                .introduces
+                .extend(introductions::parse(text)?),
+
+            // All remaining kinds add or end a slide, or add an answer, and none of that may follow the task.
+            _ if is_in_task => return Err("the task ends a lesson: move this line above it".into()),
+            Line::Say => self.slides.push(slide(SlideKind::Say)),
+            Line::Ask => self.slides.push(slide(SlideKind::Ask)),
+            Line::Conclude => self.slides.push(slide(SlideKind::Conclude)),
+            Line::Task => self.slides.push(slide(SlideKind::Task)),
+            Line::Until => self.last_slide()?.until = Some(Conditions::parse(text)?),
+            // Only `right` and `wrong` are left.
+            _ => self.add_answer(text, kind == Line::Right)?,
+        }
+        Ok(())
+    }
+
+    fn last_slide(&mut self) -> Result<&mut Slide, &'static str> {
+        self.slides
+            .last_mut()
+            .ok_or("this line belongs below a caption")
+    }
+
+    /// Adds a hint of the form `TEXT` or `TEXT | CONDITION, CONDITION` to the last goal.
+    fn add_hint(&mut self, line: &str) -> Result<(), String> {
+        let goal = self.goals.len().checked_sub(1);
+        match (line.split_once('|'), goal) {
+            (Some((text, conditions)), _) => self.advice.push(Advice::new(text, conditions, goal)?),
+            (None, Some(goal)) => self.goals[goal].hint = line.into(),
+            (None, None) => return Err("a hint without facts belongs below a `goal`".into()),
+        }
+        Ok(())
+    }
+
+    /// Adds an answer of the form `TEXT | REASON` to the question on the last slide.
+    fn add_answer(&mut self, line: &str, is_right: bool) -> Result<(), String> {
+        let question = match self.slides.last_mut() {
+            Some(slide) if slide.kind == SlideKind::Ask => slide,
+            _ => return Err("an answer belongs below an `ask`".into()),
+        };
+
+        let (text, reason) = line.split_once('|').unwrap_or((line, ""));
+        question.answers.push(Answer {
+            text: text.trim().into(),
+            is_right,
+            reason: reason.trim().into(),
+        });
+        Ok(())
+    }
+
+    /// Returns an error if a part is missing, as in a link that was cut off.
+    fn validate(&self) -> Result<(), Refused> {
+        if self.slides.is_empty() {
+            return Err(Refused::new(
+                "a lesson needs a caption: add a line that starts with `say`",
+            ));
+        }
+
+        for slide in &self.slides {
+            let has_right_answer = slide.answers.iter().any(|answer| answer.is_right);
+            let why = match slide.kind {
+                _ if slide.scenario.is_empty() => {
+                    "this caption has no cluster: put `up 3` below it"
+                }
+                SlideKind::Ask if !has_right_answer => {
+                    "this question needs a `right` answer below it"
+                }
+                SlideKind::Task if self.goals.is_empty() => "this task needs a `goal` below it",
+                _ => continue,
+            };
+            return Err(Refused::at(slide.line, why));
+        }
+        Ok(())
+    }
+
+    /// Gives the cluster of the task the seed of a learner, so that its elections and delays are theirs alone.
+    #[must_use]
+    pub fn seeded(mut self, seed: u64) -> Lesson {
+        if let Some(task) = self.slides.last_mut()
+            && task.kind == SlideKind::Task
+        {
+            let (up, rest) = task.scenario.split_once('\n').unwrap_or_default();
+            task.scenario = format!("{up}\nseed {seed}\n{rest}");
+        }
+        self
+    }
+
+    /// Returns for each goal when the learner's part of a session reaches it.
+    pub fn reached(&self, session: &Session) -> Vec<Option<Reached>> {
+        let from_us = self.first_action_us(session).unwrap_or(u64::MAX);
+        self.reached_from(&session.observed, from_us)
+    }
+
+    /// Returns for each goal when a run reaches it, from the time `from_us` on. A run reaches nothing unless its servers
+    /// follow the same rules as those of the task.
+    pub fn reached_from(&self, observed: &Observed, from_us: u64) -> Vec<Option<Reached>> {
+        let (_, task_flags) = self.task().map(|task| task.founding()).unwrap_or_default();
+        let mut weakenings = observed
+            .settings
+            .iter()
+            .map(|settings| spec::weakening(&settings.flags));
+        let of_task = spec::weakening(&task_flags);
+        let has_same_rules = weakenings.next() == Some(of_task)
+            && weakenings.all(|later| later.is_none() || later == of_task);
+        if has_same_rules {
+            goal::reached(&self.goals, observed, from_us)
+        } else {
+            vec![None; self.goals.len()]
+        }
+    }
+
+    /// Returns the advice that fits a session as it goes on. `reached` has the goals that it reaches.
+    pub fn advised(&self, session: &Session, reached: &[Option<Reached>]) -> Vec<Advised> {
+        goal::advised(&self.advice, &session.observed, reached)
+    }
+
+    /// Returns the scenario with which the task starts.
+    fn task(&self) -> Option<Scenario> {
+        Scenario::parse("task", &self.slides.last()?.scenario).ok()
+    }
+
+    /// Returns the time of the learner's first action in a session, or `None` if the learner has not acted. The actions
+    /// with which the lesson prepares its task do not count.
+    fn first_action_us(&self, session: &Session) -> Option<u64> {
+        let task = self.task()?;
+        let commands = task.statements.iter().map(|statement| &statement.command);
+        let mut scripted = commands.filter(|command| is_action(command));
+
+        let first_by_learner = session
+            .lines
+            .iter()
+            .filter(|line| is_action(&line.statement.command))
+            .find(|line| scripted.next() != Some(&line.statement.command))?;
+        Some(first_by_learner.span.from_us)
+    }
+}
+
+/// Returns the commands that start a cluster like the one of `commands`, and let it settle.
+fn new_cluster<'a>(commands: &[&'a str]) -> Vec<&'a str> {
+    match commands.first() {
+        Some(up) => vec![up, "wait 500ms"],
+        None => Vec::new(),
+    }
+}
+
+/// Parses numbers of servers that are separated by commas.
+fn parse_sizes(text: &str) -> Result<Vec<u8>, &'static str> {
+    let sizes: Result<_, _> = text.split(',').map(|size| size.trim().parse()).collect();
+    sizes.map_err(|_| "expected numbers of servers, such as `sizes 3, 5`")
+}
+
+/// Returns the text of a lesson, given either that text or a name in the [`COURSE`].
+fn text_of(source: &str) -> Result<&str, Refused> {
+    if let Some((_, text)) = COURSE.iter().find(|(name, _)| *name == source) {
+        return Ok(text);
+    }
+    if source.len() > TEXT_BYTES_MAX {
+        return Err(Refused::too_large());
+    }
+    if source.contains('\n') {
+        return Ok(source);
+    }
+
+    let names = COURSE.iter().map(|(name, _)| *name);
+    Err(Refused::new(unknown("lesson", source, names)))
+}
+
+/// Returns whether a command does something to a running cluster.
+fn is_action(command: &Command) -> bool {
+    !matches!(
+        command,
+        Command::Up { .. } | Command::Seed(_) | Command::Wait(_) | Command::Expect(_)
+    )
+}

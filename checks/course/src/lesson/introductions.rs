@@ -1,0 +1,49 @@
+//! The course introduces symbols and actions one at a time. The page hides those that the learner has not met yet.
+
+use raftlab_common::suggest::unknown;
+use raftlab_scenario::lesson::Line;
+
+use super::{COURSE, Slide};
+
+/// Names of the symbols on the stage. Servers, the commands in their logs, the client and messages are always shown.
+#[rustfmt::skip]
+pub const SYMBOLS: [&str; 12] = [
+    "role", "term", "timer", "vote", "heartbeat", "commit", "apply", "disk", "progress", "quorum", "no-op", "reasons",
+];
+
+/// Names of the learner's actions.
+#[rustfmt::skip]
+pub const ACTIONS: [&str; 16] = [
+    "write", "read", "crash", "isolate", "partition", "through", "timeout", "pause", "members", "slow-disk", "clock",
+    "settings", "links", "messages", "load", "tools",
+];
+
+/// Parses names of symbols and actions that are separated by commas.
+pub fn parse(text: &str) -> Result<Vec<&'static str>, String> {
+    let known = || SYMBOLS.into_iter().chain(ACTIONS);
+    let find = |name| {
+        known()
+            .find(|known| *known == name)
+            .ok_or_else(|| unknown("symbol or action", name, known()))
+    };
+    text.split(',').map(str::trim).map(find).collect()
+}
+
+/// Tells each slide what the course has introduced by then. Does nothing unless `source` is a name in the [`COURSE`].
+pub fn accumulate(source: &str, slides: &mut [Slide]) {
+    let Some(position) = COURSE.iter().position(|(name, _)| *name == source) else {
+        return;
+    };
+
+    let mut introduced = Vec::new();
+    for line in COURSE[..position].iter().flat_map(|(_, text)| text.lines()) {
+        if let Some((Line::Introduce, names)) = Line::parse(line) {
+            introduced.extend(parse(names).unwrap_or_default());
+        }
+    }
+
+    for slide in slides {
+        introduced.extend(&slide.introduces);
+        slide.introduced = Some(introduced.clone());
+    }
+}

@@ -1,0 +1,258 @@
+//! The web lab, in which a person breaks a simulated cluster by hand: its page, and the functions that answer it.
+//!
+//! A session is the text of a scenario, and nothing else: each click adds a line. The simulator plays the whole text
+//! again, and is deterministic, so the events before the new line stay the same. To act in the past, the page cuts the
+//! text there. `raftlab run` repeats a saved session.
+//!
+//! This crate keeps no state, and opens no file or socket. A host passes each [`Call`] of the [`page`] to [`answer`]:
+//! either `raftlab serve`, or the page's own worker, for which `build.sh` compiles this crate to WebAssembly.
+//! A scenario may be hostile, so every call has limits.
+//!
+//! | module | subject |
+//! |---|---|
+//! | [`catalogue`] | the lessons, scenarios and rules with which a session can start |
+//! | [`session`] | plays a session in the simulator |
+//! | `notice` | tells a learner why a click cannot be carried out |
+//! | [`search`] | continues a session in the model checker |
+//! | [`lesson`], [`goal`] | the course, and the check of its tasks |
+//! | [`observed`] | what goals and evidence know of a run, on any backend |
+//! | [`hand_in`], [`guarantee`] | the file with a learner's solutions, and its check |
+//! | [`example`] | a model solution of each task |
+//! | `page/` | HTML, CSS and JavaScript, around `raftlab-viewer`; start with `session.js` and `lab.js` |
+
+pub mod catalogue;
+mod code;
+pub mod example;
+pub mod goal;
+pub mod guarantee;
+pub mod hand_in;
+pub mod lesson;
+mod notice;
+pub mod observed;
+pub mod search;
+pub mod session;
+mod snapshots;
+#[cfg(target_family = "wasm")]
+mod wasm;
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use raftlab_common::Failure;
+use raftlab_viewer as viewer;
+use serde::{Deserialize, Serialize};
+
+use crate::hand_in::HandIn;
+use crate::hand_in::checklist::Checklist;
+use crate::hand_in::review::Review;
+
+/// Maximum length of a scenario or a lesson, in bytes.
+pub const TEXT_BYTES_MAX: usize = 64 << 10;
+
+/// Maximum length of a [`Question`] in bytes, as JSON. The host enforces it.
+pub const QUESTION_BYTES_MAX: usize = hand_in::BYTES_MAX;
+
+/// The page's JavaScript modules, besides those of the viewer.
+const MODULES: &[viewer::Module] = &[
+    ("#page/address.js", include_str!("page/address.js")),
+    ("#page/checker.js", include_str!("page/checker.js")),
+    ("#page/choices.js", include_str!("page/choices.js")),
+    ("#page/controls.js", include_str!("page/controls.js")),
+    ("#page/editor.js", include_str!("page/editor.js")),
+    ("#page/engine.js", include_str!("page/engine.js")),
+    ("#page/forms.js", include_str!("page/forms.js")),
+    ("#page/hand-in.js", include_str!("page/hand-in.js")),
+    ("#page/home.js", include_str!("page/home.js")),
+    ("#page/lab.js", include_str!("page/lab.js")),
+    ("#page/latencies.js", include_str!("page/latencies.js")),
+    ("#page/learner.js", include_str!("page/learner.js")),
+    ("#page/lesson.js", include_str!("page/lesson.js")),
+    ("#page/main.js", include_str!("page/main.js")),
+    ("#page/menus.js", include_str!("page/menus.js")),
+    ("#page/partition.js", include_str!("page/partition.js")),
+    ("#page/reading.js", include_str!("page/reading.js")),
+    ("#page/recorded.js", include_str!("page/recorded.js")),
+    ("#page/rules.js", include_str!("page/rules.js")),
+    ("#page/scenario.js", include_str!("page/scenario.js")),
+    ("#page/screen.js", include_str!("page/screen.js")),
+    ("#page/session.js", include_str!("page/session.js")),
+    ("#page/task.js", include_str!("page/task.js")),
+    ("#page/turns.js", include_str!("page/turns.js")),
+    ("#page/widgets.js", include_str!("page/widgets.js")),
+];
+
+/// A function that receives the number of states that a search has found so far.
+pub type Progress<'a> = &'a (dyn Fn(u64) + Sync);
+
+/// A flag that the host sets to end a call early, for example because the page was closed.
+pub type Cancel = Arc<AtomicBool>;
+
+/// A function that the page can call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Call {
+    /// [`catalogue::catalogue`]
+    Catalogue,
+    /// [`lesson::Lesson::open`]
+    Lesson,
+    /// [`Checklist::of`]
+    Checklist,
+    /// [`hand_in::page::write`]
+    WriteHandIn,
+    /// [`hand_in::page::read`]
+    ReadHandIn,
+    /// [`session::play`], with the goals of the lesson that it has [reached](lesson::Lesson::reached), and the
+    /// [scenes](lesson::Lesson::scenes) of its slides.
+    Play,
+    /// [`session::report`], as the text of an HTML file.
+    Page,
+    /// [`search::counterexample`]
+    Counterexample,
+    /// [`search::violation`]
+    Break,
+    /// [`search::follow`]
+    Follow,
+}
+
+/// Arguments of a [`Call`]. Those that it does not need are empty.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
+#[serde(default)]
+pub struct Question {
+    /// Text of the session.
+    pub scenario: String,
+    /// Name of the disabled rule.
+    pub rule: String,
+    /// Steps of the model, as a [path](raftlab_worlds::browse::path).
+    pub path: String,
+    /// Name or text of a lesson.
+    pub lesson: String,
+    /// Name of the learner.
+    pub name: String,
+    /// The learner's work.
+    pub hand_in: HandIn,
+    /// Text of a saved hand-in.
+    pub file: String,
+}
+
+/// Reason why a call has no result.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Refused {
+    /// Message for the person who wrote the scenario. It may name lines, commands and flags.
+    pub error: String,
+    /// Message for a learner who has only clicked. `None` if `error` suits a learner too.
+    pub notice: Option<String>,
+    /// Number of the scenario's line that is wrong, from 1.
+    pub line: Option<usize>,
+    /// True if the call needs more time or memory than it may use, or was cancelled.
+    pub is_too_large: bool,
+}
+
+/// Returns the page. It calls its server, unless the WebAssembly module is appended to it, as `build.sh` does.
+pub fn page() -> String {
+    let style = [viewer::STYLE, include_str!("page/lab.css")].concat();
+    let parts = [
+        ("{{version}}", env!("CARGO_PKG_VERSION").into()),
+        ("{{style}}", style),
+        ("{{worker}}", include_str!("page/worker.js").into()),
+        ("{{modules}}", viewer::import_map(MODULES)),
+    ];
+    viewer::fill(include_str!("page/index.html"), &parts)
+}
+
+/// Carries out a call, and returns its result as JSON.
+///
+/// # Errors
+///
+/// Returns the error of the function that is called.
+pub fn answer(
+    call: Call,
+    question: &Question,
+    cancel: &Cancel,
+    progress: Progress,
+) -> Result<String, Refused> {
+    let Question {
+        scenario,
+        rule,
+        path,
+        lesson,
+        name,
+        hand_in,
+        file,
+    } = question;
+
+    // Serialize with `to_string`, because that reuses code of the viewer's crate, which is optimized even in debug
+    // builds.
+    let json = match call {
+        Call::Catalogue => serde_json::to_string(&catalogue::catalogue()),
+        Call::Lesson => {
+            serde_json::to_string(&lesson::Lesson::open(lesson)?.seeded(hand_in::seed(name)))
+        }
+        Call::Checklist => {
+            let review = Review::of(hand_in, cancel)?;
+            serde_json::to_string(&Checklist::of(&review, &hand_in.required))
+        }
+        Call::WriteHandIn => {
+            serde_json::to_string(&hand_in::page::write(&Review::of(hand_in, cancel)?))
+        }
+        Call::ReadHandIn => serde_json::to_string(&hand_in::page::read(file)?),
+        Call::Play => {
+            let mut session = session::play(scenario, cancel)?;
+            if !lesson.is_empty() {
+                let lesson = lesson::Lesson::open(lesson)?;
+                session.reached = lesson.reached(&session);
+                session.advised = lesson.advised(&session, &session.reached);
+                session.scenes = lesson.scenes(scenario, &session)?;
+            }
+            serde_json::to_string(&session)
+        }
+        Call::Page => serde_json::to_string(&viewer::page(&session::report(scenario, cancel)?)),
+        Call::Counterexample => serde_json::to_string(&search::counterexample(rule)?),
+        Call::Break => serde_json::to_string(&search::violation(scenario, rule, cancel, progress)?),
+        Call::Follow => serde_json::to_string(&search::follow(scenario, rule, path, cancel)?),
+    };
+    json.map_err(Refused::bug)
+}
+
+impl Refused {
+    /// Creates a refusal with this message.
+    #[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]
+    pub fn new(error: impl ToString) -> Refused {
+        Refused {
+            error: error.to_string(),
+            ..Refused::default()
+        }
+    }
+
+    /// Creates the refusal of a call that has failed because of a bug in this program.
+    pub fn bug(error: impl ToString) -> Refused {
+        Refused {
+            notice: Some(notice::BUG.into()),
+            ..Refused::new(error)
+        }
+    }
+
+    /// Creates the refusal of a line.
+    fn at(line: usize, why: &str) -> Refused {
+        Refused {
+            line: Some(line),
+            ..Refused::new(format!("Line {line}: {why}"))
+        }
+    }
+
+    /// Creates the refusal of a call that has reached a limit.
+    pub fn too_large() -> Refused {
+        let error = "This session has become too large for the page. Go back in time and continue there, or start a new \
+                     cluster. On the command line, a saved session can be of any size.";
+        Refused {
+            is_too_large: true,
+            ..Refused::new(error)
+        }
+    }
+}
+
+/// A failure outside of the lines of a scenario is about an unknown rule or a wrong flag, which no click leads to.
+impl From<Failure> for Refused {
+    fn from(failure: Failure) -> Refused {
+        Refused::bug(failure.message)
+    }
+}

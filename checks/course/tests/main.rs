@@ -1,0 +1,35 @@
+//! Integration tests of the web lab's functions. The tests of `raftlab` try its server, and its page in a browser.
+//! The tests in `page/` are JavaScript, and `.ci/page` runs them.
+
+mod hand_in;
+mod lessons;
+mod limits;
+mod notices;
+mod reasons;
+mod searches;
+mod sessions;
+mod tasks;
+
+use raftlab_course::Cancel;
+use raftlab_course::session::{self, Session};
+use raftlab_runner::Verdict;
+use raftlab_viewer::stream::Event;
+
+/// Plays a session that has no mistake.
+fn play(text: &str) -> Session {
+    session::play(text, &Cancel::default()).unwrap_or_else(|refused| panic!("{text}\n{refused:?}"))
+}
+
+/// Plays a session, and returns its events.
+fn events(text: &str) -> Vec<Event> {
+    play(text).observed.stream.events
+}
+
+fn verdict(session: &Session) -> Option<Verdict> {
+    session
+        .observed
+        .stream
+        .verdict
+        .as_ref()
+        .map(|badge| badge.name)
+}

@@ -1,0 +1,691 @@
+//! Replays all servers of a run together, in the order of real time.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use raftlab_common::Verdict;
+use raftlab_core::{
+    Config, Driver, Durable, Entry, Index, Input, LogId, Membership, Message, Payload, Raft,
+    ServerId, Span, Voters,
+};
+use raftlab_model::{self as model, Ghosts};
+use raftlab_replica::journal::{CoreStart, Record, RecordedInput};
+
+use super::applied_log::AppliedLog;
+use super::events::{Cause, Events};
+use super::figures::Figures;
+use super::properties::{PropertyChecks, Violated, When};
+use super::read::{self, Position, ServerJournals, missing};
+use super::report::{FindingKind, ReplayFinding, Report, Totals, refused};
+use super::sent_messages::SentMessages;
+use super::server::{Divergence, RecordedOutcome, ReplayedServer, StepResult};
+use super::state_machine::TakenSnapshots;
+use super::writes::Writes;
+use super::{Journals, Options};
+
+/// Number of steps between two checks of the whole cluster.
+const FULL_CHECK_INTERVAL: u64 = 10_000;
+
+/// Maximum number of steps up to which every event is kept. Of a longer run, only key events are kept: a page has no room
+/// for more.
+const STEPS_WITH_ALL_EVENTS: u64 = 2_000;
+
+/// A run that is being replayed.
+#[derive(Debug, Default)]
+pub struct Run {
+    options: Options,
+    /// Servers that have journals.
+    recorded: Vec<ServerId>,
+    /// Servers after the last step.
+    pub servers: BTreeMap<ServerId, ReplayedServer>,
+    pub(super) applied_log: AppliedLog,
+    pub(super) sent: SentMessages,
+    pub(super) writes: Writes,
+    /// Real time of the record that is being replayed, in microseconds.
+    pub(super) now_us: u64,
+    /// Results of the checks.
+    pub checks: PropertyChecks,
+    pub(super) totals: Totals,
+    /// Numbers for reports, and events for the viewer. `None` if only the verdict is needed.
+    shown: Option<Shown>,
+    /// Highest commitIndex that any server has had.
+    pub(super) highest_commit: Index,
+    pub(super) snapshots_taken: TakenSnapshots,
+    findings: Vec<ReplayFinding>,
+    /// Initial voters of the first server that is one of them.
+    initial_voters: Option<Voters>,
+    /// Largest initial configuration of any server. Servers that joined later do not know it.
+    pub(super) initial: Membership,
+    /// Records of incarnations that started from a replaced disk. They are replayed only if the server takes part.
+    held_back: BTreeMap<ServerId, Vec<Pending>>,
+    /// Buffer for computing the digest of a step.
+    scratch: Vec<u8>,
+}
+
+/// The parts of a report that the verdict does not depend on.
+#[derive(Debug, Default)]
+struct Shown {
+    figures: Figures,
+    events: Events,
+}
+
+/// A record that was read, but not yet replayed.
+#[derive(Debug)]
+struct Pending {
+    position: Position,
+    record: Record,
+    /// True if the host took an output right after the record. That output is shown as the result of its step.
+    has_output: bool,
+}
+
+impl Shown {
+    /// Prepares for a run whose journals have `steps` steps in all.
+    fn new(options: &Options, steps: u64) -> Shown {
+        let is_brief = steps > STEPS_WITH_ALL_EVENTS || options.all_events_from.is_some();
+        let mut events = Events::new(is_brief, options.faults.clone());
+        events.all_from = options.all_events_from;
+        events.outages = options.outages.clone();
+        events.keeps_changes = options.keeps_changes;
+
+        let figures = Figures::new(options.faults.clone());
+        Shown { figures, events }
+    }
+}
+
+/// The result of replaying some records. An error ends the replay: the journals are missing, damaged or contradictory,
+/// or a server's output differs from that of the replayed core, so that its later steps cannot be checked.
+type Replayed = Result<(), ReplayFinding>;
+
+/// The order in which records with the same time are replayed, so that causes come before their effects.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    FinishedWrite,
+    Local,
+    /// The arrival of a message whose sending was already replayed.
+    SentMessage,
+    UnsentMessage,
+}
+
+impl Position {
+    fn finding(self, kind: FindingKind, message: String) -> ReplayFinding {
+        ReplayFinding::new(kind, Some(self), message)
+    }
+}
+
+impl Run {
+    /// Creates a run before its first step.
+    pub fn new(options: &Options) -> Run {
+        Run {
+            options: options.clone(),
+            writes: Writes::new(options.keys.clone(), options.empty_store()),
+            ..Run::default()
+        }
+    }
+
+    /// Replays all journals.
+    ///
+    /// # Errors
+    ///
+    /// Returns why the replay stopped early.
+    pub fn replay(&mut self, journals: &Journals) -> Replayed {
+        let (mut journals, steps) = read::open(journals, &self.options)?;
+        for journal in &mut journals {
+            self.totals.servers += 1;
+            self.totals.incarnations += journal.sources.len() as u64;
+            self.recorded.push(journal.position.id);
+            journal.advance()?;
+        }
+        if !self.options.is_verdict_only {
+            self.shown = Some(Shown::new(&self.options, steps));
+        }
+
+        let mut next_full_check = FULL_CHECK_INTERVAL;
+        while let Some(journal) = self.earliest(&mut journals) {
+            self.take(journal)?;
+            // These records have no time of their own: they belong to the step before them.
+            while let Some(Record::Output | Record::End { .. }) = journal.next {
+                self.take(journal)?;
+            }
+
+            if self.totals.steps >= next_full_check {
+                next_full_check = self.totals.steps + FULL_CHECK_INTERVAL;
+                self.run_full_check(journal.position);
+            }
+        }
+
+        // The last check reports at the final position of the first server that has started.
+        let mut ends = journals.iter().map(|journal| journal.position);
+        if let Some(end) = ends.find(|end| self.servers.contains_key(&end.id)) {
+            self.run_full_check(end);
+        }
+        self.check_initial_voters_are_recorded()
+    }
+
+    fn check_initial_voters_are_recorded(&self) -> Replayed {
+        for id in self.initial_voters.iter().flat_map(Voters::iter) {
+            if !self.recorded.contains(&id) && !self.options.never_started.contains(&id) {
+                let why = "this server is an initial voter, and may have been part of a majority";
+                return Err(missing((id, 1), why));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the current state of each server in the form of the model. Unsynced writes count as written. A server
+    /// that is not in `running` is returned as it is after a restart.
+    pub fn model_servers(&self, running: &[ServerId]) -> Vec<model::Server> {
+        let terms = self.servers.values().map(|server| server.raft().term());
+        let highest_term = terms.max().unwrap_or_default();
+
+        let mut model_servers = Vec::new();
+        for (id, server) in &self.servers {
+            // The model keeps the applied entries in each server, but a replay keeps one list for all servers. Copy the
+            // part of the list that this server has applied.
+            let last_applied = self.applied_log.end().min(server.highest_applied);
+            let entries: Vec<_> = (1..=last_applied.0)
+                .filter_map(|index| self.applied_log.entry(Index(index)))
+                .collect();
+            let ghosts = Ghosts {
+                committed_in: vec![highest_term; entries.len()],
+                applied: entries,
+                ..server.ghosts.clone()
+            };
+
+            let mut disk = server.disk.clone();
+            for write in server.unsynced().writes() {
+                disk.apply(write);
+            }
+
+            let mut raft = server.raft().clone();
+            let mut applied = server.applied;
+            if !running.contains(id) {
+                (raft, _) = Raft::recover(raft.config().clone(), disk.clone());
+                applied = raft.log().base().index;
+            }
+
+            model_servers.push(model::Server {
+                applied,
+                ghosts,
+                ..model::Server::new(Driver::resume(raft), disk)
+            });
+        }
+        model_servers
+    }
+
+    /// Returns the report. `stopped` is the reason if the replay stopped early.
+    pub fn report(mut self, stopped: Option<ReplayFinding>) -> Report {
+        let writes = stopped.is_none().then_some(self.writes.list);
+        self.findings.extend(stopped);
+
+        let leaders = self
+            .servers
+            .values()
+            .map(|server| server.ghosts.led_terms.len() as u64)
+            .sum();
+        let totals = Totals {
+            applied: self.applied_log.end().0,
+            leaders,
+            ..self.totals
+        };
+
+        if let Some(Shown { figures, events }) = &mut self.shown {
+            figures.keep_last_advance();
+            for (id, server) in &self.servers {
+                figures.set_applied(*id, server.applied, server.state_machine.digest);
+            }
+            events.finish(&self.servers);
+        }
+
+        let verdict = match self.findings.iter().map(|finding| finding.kind).max() {
+            Some(worst) => worst.verdict(),
+            None if leaders == 0 || totals.applied == 0 => Verdict::Vacuous,
+            None => Verdict::Verified,
+        };
+        let Shown { figures, events } = self.shown.unwrap_or_default();
+        Report {
+            verdict,
+            totals,
+            findings: self.findings,
+            properties: self.checks.all,
+            figures,
+            events,
+            writes,
+        }
+    }
+
+    /// Returns the journals of the server whose next record is the earliest. Among records with the same time, the
+    /// [`Rank`] decides.
+    fn earliest<'a, 'b>(
+        &self,
+        journals: &'a mut [ServerJournals<'b>],
+    ) -> Option<&'a mut ServerJournals<'b>> {
+        let rank = |journal: &ServerJournals| {
+            let Some(Record::Step(step, _)) = &journal.next else {
+                return Rank::Local;
+            };
+            match &step.input {
+                Input::Persisted(_) => Rank::FinishedWrite,
+                Input::Receive { from, message } => {
+                    if self.sent.has(*from, journal.position.id, message) {
+                        Rank::SentMessage
+                    } else {
+                        Rank::UnsentMessage
+                    }
+                }
+                _ => Rank::Local,
+            }
+        };
+
+        let unfinished = journals.iter_mut().filter(|journal| journal.next.is_some());
+        unfinished.min_by(|a, b| a.real.cmp(&b.real).then_with(|| rank(a).cmp(&rank(b))))
+    }
+
+    /// Checks the whole cluster, and reports violations at this position.
+    fn run_full_check(&mut self, at: Position) {
+        self.check_all();
+        self.report_violations(at, || "at or before this step".into());
+    }
+
+    /// Adds a finding for each new violation. `event` describes what happened.
+    fn report_violations(&mut self, at: Position, event: impl Fn() -> String) {
+        for violated in self.checks.new_violations() {
+            if let Some(shown) = &mut self.shown {
+                shown.events.violate(at.id, &violated, &self.servers);
+            }
+            let Violated { property, why, .. } = violated;
+            let finding = at.finding(FindingKind::Violated, why);
+            self.findings.push(ReplayFinding {
+                property: Some(property),
+                ..finding.during(&event())
+            });
+        }
+    }
+
+    /// Takes the next record of a server, and replays it unless it is held back.
+    fn take(&mut self, journal: &mut ServerJournals) -> Replayed {
+        let position = journal.position;
+        let id = position.id;
+        self.now_us = journal.real;
+        let Some(record) = journal.advance()? else {
+            return Ok(());
+        };
+
+        // A server with a replaced disk is held back from its start until it takes part in the cluster: until it
+        // receives a message, or another server receives one from it.
+        if let Record::CoreStart(start) = &record {
+            if self.has_lost_data_on_purpose(id, start) {
+                self.held_back.insert(id, Vec::new());
+            } else {
+                self.held_back.remove(&id);
+            }
+        } else if let Record::Step(step, _) = &record
+            && let Input::Receive { from, message } = &step.input
+            && !self.held_back.is_empty()
+        {
+            // If the message is not known as sent, it may be among the sender's records that are held back.
+            if !self.sent.has(*from, id, message) {
+                self.replay_held_back(*from)?;
+            }
+            self.replay_held_back(id)?;
+        }
+
+        // An output record that directly follows a step or a start is replayed together with it.
+        let has_output = matches!(record, Record::Step(..) | Record::CoreStart(_))
+            && journal.next == Some(Record::Output);
+        if has_output {
+            journal.advance()?;
+        }
+
+        let pending = Pending {
+            position,
+            record,
+            has_output,
+        };
+        let Some(held_back) = self.held_back.get_mut(&id) else {
+            return self.replay_record(pending);
+        };
+        held_back.push(pending);
+        Ok(())
+    }
+
+    /// Returns whether a server starts from a disk that was replaced, and needs others to commit anything.
+    fn has_lost_data_on_purpose(&self, id: ServerId, start: &CoreStart) -> bool {
+        if !self.options.replaced_disks.contains(&id) {
+            return false;
+        }
+        let Some(server) = self.servers.get(&id) else {
+            return false;
+        };
+
+        let (raft, _) = Raft::recover(server.raft().config().clone(), start.durable.clone());
+        let voters = raft.membership().voters();
+        let commits_alone = voters.majority_satisfies(|voter| voter == id);
+        !server.can_contain_after_crash(&start.durable) && !commits_alone
+    }
+
+    fn replay_held_back(&mut self, id: ServerId) -> Replayed {
+        for pending in self.held_back.remove(&id).unwrap_or_default() {
+            self.replay_record(pending)?;
+        }
+        Ok(())
+    }
+
+    fn replay_record(&mut self, pending: Pending) -> Replayed {
+        let Pending {
+            position: at,
+            record,
+            has_output,
+        } = pending;
+
+        match record {
+            Record::CoreStart(start) => self.start(at, &start, has_output),
+            Record::Step(taken, Some(outcome)) => {
+                self.step(at, taken, RecordedOutcome::Digest(&outcome), has_output)
+            }
+            Record::Step(taken, None) => {
+                self.step(at, taken, RecordedOutcome::Unrecorded, has_output)
+            }
+            Record::Unfinished(taken) => self.step(at, taken, RecordedOutcome::Panic, false),
+            Record::Output => {
+                let mut result = StepResult::default();
+                self.take_output(at.id, &mut result);
+                if let Some(shown) = &mut self.shown {
+                    shown.events.release(at.id, &result);
+                }
+                Ok(())
+            }
+            Record::End { .. } => Ok(()),
+        }
+    }
+
+    /// Replays the start of a process.
+    fn start(&mut self, at: Position, start: &CoreStart, has_output: bool) -> Replayed {
+        let id = at.id;
+        let config = self.config(at, start)?;
+        let is_first = !self.servers.contains_key(&id);
+        if is_first && start.durable != Durable::default() && !self.accept_backup(&start.durable) {
+            return Err(refused(format!(
+                "{} is the first journal of its server, but the disk was not empty: record from the first start on",
+                at.file()
+            )));
+        }
+
+        // Compare the disk with what the previous incarnation left, before the recovery replaces that.
+        let lost_writes = if self.options.has_host_bugs {
+            None
+        } else {
+            self.check_disk(at, start)
+        };
+        let previous = self.servers.get(&id);
+        let last_found = start.durable.log.last().index;
+        let is_truncated = previous.is_some_and(|server| last_found < server.disk.log.last().index);
+
+        // Keep the core as it was at the crash, to check the restart against the proof obligations. They do not apply
+        // if a bug was planted, or if the server restarts with another initial configuration.
+        let crashed = previous
+            .filter(|_| self.has_no_planted_bug())
+            .filter(|server| {
+                server.raft().config().initial_membership() == config.initial_membership()
+            })
+            .map(|server| server.at_crash(&start.durable));
+
+        let diverged =
+            |Divergence { why, .. }| at.finding(FindingKind::Diverged, format!("on start: {why}"));
+        let mut result = self.recover(id, config, start).map_err(diverged)?;
+        if has_output {
+            self.take_output(id, &mut result);
+        }
+
+        self.record_event(id, start.real_time, Cause::Start, &result);
+        if let Some(why) = lost_writes
+            && let Some(shown) = &mut self.shown
+        {
+            let violated = Violated {
+                property: "confirmed writes survive a restart",
+                why,
+                pair: None,
+            };
+            shown.events.violate(id, &violated, &self.servers);
+        }
+
+        // Check the properties that a start can violate.
+        if !is_first {
+            let unchanged_to = None;
+            let restarted = true;
+            self.checks.check_step(
+                &self.servers[&id],
+                unchanged_to,
+                restarted,
+                &self.applied_log,
+            );
+        }
+        if let Some(crashed) = crashed {
+            self.checks
+                .check_restart(&crashed, self.servers[&id].raft());
+        }
+        if is_truncated {
+            self.check_committed(last_found);
+        }
+        self.check_cluster(Some(id));
+        self.report_violations(at, || "on start".into());
+
+        if let Some(server) = self.servers.get_mut(&id) {
+            server.before = server.raft().clone();
+        }
+        Ok(())
+    }
+
+    /// Returns whether a disk holds only the backup from which the cluster was restored. The snapshot of the first
+    /// server that starts is taken to be that backup.
+    fn accept_backup(&mut self, durable: &Durable) -> bool {
+        let Some(snapshot) = durable.snapshot.as_deref() else {
+            return false;
+        };
+        if !self.options.is_restored || !durable.log.entries().is_empty() {
+            return false;
+        }
+
+        if self.servers.is_empty() {
+            // The entries that the backup covers were applied by another cluster, and are unknown. No-ops stand in for
+            // them, attributed to a server with the id 0.
+            let LogId { term, index: last } = snapshot.last;
+            for index in 1..=last.0 {
+                let entry = Entry {
+                    id: LogId::new(term, Index(index)),
+                    payload: Payload::Noop,
+                };
+                self.applied_log.push(&entry, term, ServerId(0));
+            }
+            self.snapshots_taken.add_backup(snapshot);
+        }
+        self.snapshots_taken.contains(snapshot)
+    }
+
+    fn has_no_planted_bug(&self) -> bool {
+        self.options.without.is_none() && !self.options.has_host_bugs
+    }
+
+    /// Returns the settings with which a process started. All initial voters must agree on who they are.
+    fn config(&mut self, at: Position, start: &CoreStart) -> Result<Arc<Config>, ReplayFinding> {
+        let file = at.file();
+        let invalid = |error| {
+            refused(format!(
+                "{file} records that its server started with invalid settings: {error}"
+            ))
+        };
+        let mut config = start.config.config(at.id).map_err(invalid)?;
+
+        let voters = &start.config.initial_voters;
+        if voters.contains(at.id) {
+            let agreed = self.initial_voters.get_or_insert_with(|| voters.clone());
+            if agreed != voters && !self.options.edited.contains(&at.id) {
+                return Err(refused(format!(
+                    "{file} has other initial voters than the journals of other servers"
+                )));
+            }
+        }
+        if voters.len() >= self.initial.voters().len() {
+            self.initial = config.initial_membership().clone();
+        }
+
+        if let Some(rule) = self.options.without {
+            config = config.without(rule);
+        }
+        Ok(Arc::new(config))
+    }
+
+    /// Starts or restarts server `id` from the disk that its journal records.
+    fn recover(
+        &mut self,
+        id: ServerId,
+        config: Arc<Config>,
+        start: &CoreStart,
+    ) -> Result<StepResult, Divergence> {
+        if let Some(server) = self.servers.get_mut(&id) {
+            return server.restart(config, start, self.options.empty_store());
+        }
+        let (server, result) = ReplayedServer::start(&config, start, self.options.empty_store())?;
+        self.servers.insert(id, server);
+        Ok(result)
+    }
+
+    /// Checks that a restarted server found a disk that its previous process can have left behind. If not, adds a
+    /// finding, and returns a sentence about it for the viewer.
+    fn check_disk(&mut self, at: Position, start: &CoreStart) -> Option<String> {
+        let found = &start.durable;
+        let server = self.servers.get(&at.id)?;
+        if server.can_contain_after_crash(found) {
+            return None;
+        }
+
+        let disk = if *found == Durable::default() {
+            "an empty disk"
+        } else {
+            "a changed disk"
+        };
+        let contents = describe_disk(found);
+        let confirmed = describe_disk(&server.disk);
+
+        let message = format!(
+            "on start: the disk holds {contents}, but in the previous incarnation it had confirmed {confirmed}"
+        );
+        self.findings
+            .push(at.finding(FindingKind::Diverged, message));
+        Some(format!(
+            "{} restarted with {disk}: it had confirmed {confirmed}",
+            at.id
+        ))
+    }
+
+    /// Replays a step of one server, compares it with the journal, and checks the properties.
+    fn step(
+        &mut self,
+        at: Position,
+        taken: RecordedInput,
+        recorded: RecordedOutcome<'_>,
+        has_output: bool,
+    ) -> Replayed {
+        let id = at.id;
+        self.totals.steps += 1;
+        if let Input::Receive { from, message } = &taken.input
+            && !self.options.has_host_bugs
+        {
+            self.check_was_sent(at, *from, message)?;
+        }
+
+        // A planted bug breaks the contract of the core on purpose, so that contract is not checked then.
+        let checks = self.has_no_planted_bug().then_some(&mut self.checks);
+        let Some(server) = self.servers.get_mut(&id) else {
+            return Ok(());
+        };
+        let mut result = match server.step(&taken, recorded, &mut self.scratch, checks) {
+            Ok(result) => result,
+            Err(divergence) => return Err(self.diverged(at, &taken, recorded, &divergence)),
+        };
+        if has_output {
+            self.take_output(id, &mut result);
+        }
+
+        self.record_event(id, taken.real_time, Cause::Input(&taken.input), &result);
+        self.check_step(id, &taken.input, &result);
+        self.report_violations(at, || format!("on {:?}", taken.input));
+
+        if let Some(server) = self.servers.get_mut(&id) {
+            server.catch_up(taken);
+        }
+        Ok(())
+    }
+
+    /// Checks that a message that arrives at this position is in the journal of its sender.
+    fn check_was_sent(&self, at: Position, from: ServerId, message: &Message) -> Replayed {
+        if self.sent.has(from, at.id, message) {
+            return Ok(());
+        }
+        if !self.recorded.contains(&from) {
+            let why = "another server received messages from it";
+            return Err(missing((from, 1), why));
+        }
+
+        let Position {
+            id,
+            incarnation,
+            step,
+        } = at;
+        Err(refused(format!(
+            "{id}, incarnation {incarnation}, step {step}: received {message:?} from {from}, but the journals of \
+             {from} do not contain it"
+        )))
+    }
+
+    fn record_event(&mut self, id: ServerId, real: u64, cause: Cause<'_>, result: &StepResult) {
+        if let Some(Shown { figures, events }) = &mut self.shown {
+            events.record(real, id, cause, &self.servers, result);
+            figures.update(real, &self.servers[&id]);
+        }
+    }
+
+    /// Returns the finding for a step that does not match the journal. If both the replayed core and the process
+    /// panicked, the core is at fault, so the finding is a violation and not a divergence.
+    fn diverged(
+        &mut self,
+        at: Position,
+        taken: &RecordedInput,
+        recorded: RecordedOutcome<'_>,
+        divergence: &Divergence,
+    ) -> ReplayFinding {
+        let Divergence { why, core_panicked } = divergence;
+        let event = format!("on {:?}", taken.input);
+        let finding = |kind| at.finding(kind, why.clone()).during(&event);
+        let both_panicked = matches!(recorded, RecordedOutcome::Panic) && *core_panicked;
+        if !both_panicked {
+            return finding(FindingKind::Diverged);
+        }
+
+        self.checks.record(When::Replay, &Err(why.clone()));
+        let violations = self.checks.new_violations();
+        ReplayFinding {
+            property: violations.first().map(|violated| violated.property),
+            ..finding(FindingKind::Violated)
+        }
+    }
+}
+
+/// Describes the contents of a disk, such as `term 2, vote n1, a log up to 5@2`.
+fn describe_disk(durable: &Durable) -> String {
+    let vote = match durable.voted_for {
+        Some(vote) => format!("vote {vote}"),
+        None => "no vote".to_string(),
+    };
+    let snapshot = match &durable.snapshot {
+        Some(snapshot) => format!(", a snapshot {snapshot}"),
+        None => String::new(),
+    };
+    let promise = match durable.promise {
+        Span(0) => String::new(),
+        promise => format!(", promise {promise} µs"),
+    };
+
+    let term = durable.term;
+    let last = durable.log.last();
+    format!("term {term}, {vote}, a log up to {last}{snapshot}{promise}")
+}

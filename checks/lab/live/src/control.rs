@@ -1,0 +1,249 @@
+//! The control socket, through which other commands reach a running cluster: a Unix socket in the run's directory.
+//!
+//! A client sends one line of a [scenario](raftlab_scenario), or [`STATUS`], and reads [`Reply`]s as lines of JSON. A load
+//! has a reply for each second; the last reply ends the conversation.
+
+mod server;
+
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, ErrorKind, Write};
+use std::net::SocketAddr;
+use std::os::fd::AsRawFd;
+use std::os::unix::net::UnixStream;
+use std::path::{Path, PathBuf};
+
+use raftlab_common::{Failure, exit};
+use raftlab_core::ServerId;
+use raftlab_monitoring::Second;
+use raftlab_replica::chaos::FaultCount;
+use serde::{Deserialize, Serialize};
+use tokio::net::UnixListener;
+
+pub use self::server::{ControlContext, serve};
+use crate::directory::{PAGE, entries};
+use raftlab_runner::{Report, Verdict};
+use raftlab_scenario::Command;
+
+/// Name of the socket in the run's directory.
+pub const SOCKET: &str = "control.sock";
+
+/// The request for the status: the only one that is not a line of a scenario.
+pub const STATUS: &str = "status";
+
+/// Maximum length of a socket's path in bytes.
+const PATH_BYTES_MAX: usize = 107;
+
+/// A reply of the run to a request.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Reply {
+    /// The command was carried out.
+    Done {
+        /// Command, with servers in place of `leader` and `follower`.
+        command: Command,
+        /// Server that `leader` stood for, if the command had that word.
+        leader: Option<ServerId>,
+    },
+    /// Response to `put` or `get`.
+    Response(String),
+    /// Results of a load's clients in one second.
+    Second(Second),
+    /// Results of all seconds of a load, which has ended.
+    Total(Second),
+    /// Status of the cluster.
+    Status(Box<RunStatus>),
+    /// The command failed, at least in part.
+    Refused {
+        /// Exit code.
+        exit: u8,
+        /// Reason, and what to do instead.
+        message: String,
+    },
+    /// Result of the run, which has ended.
+    Ended(Ended),
+}
+
+/// The result of a run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ended {
+    /// Exit code.
+    pub exit: u8,
+    /// Verdict.
+    pub verdict: Verdict,
+    /// Explanation of the verdict, in one sentence.
+    pub message: String,
+    /// Path of the report.
+    pub report: PathBuf,
+}
+
+impl Ended {
+    /// Returns the result of the run in a directory: its report, or why it failed before it was judged.
+    pub fn new(result: Result<&Report, &Failure>, dir: &Path) -> Ended {
+        match result {
+            Ok(Report { verdict, .. }) => Ended {
+                exit: verdict.verdict.exit(),
+                verdict: verdict.verdict,
+                message: verdict.summary(),
+                report: dir.join(PAGE),
+            },
+            Err(Failure { exit, message }) => Ended {
+                exit: *exit,
+                verdict: Verdict::Error,
+                message: message.clone(),
+                report: dir.into(),
+            },
+        }
+    }
+
+    /// Returns the verdict, its explanation and the exit code in one line.
+    pub fn line(&self) -> String {
+        self.verdict.line(&self.message, self.exit)
+    }
+}
+
+/// Status of a cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RunStatus {
+    /// Directory of the run.
+    pub dir: PathBuf,
+    /// Status of each server.
+    pub servers: Vec<ServerStatus>,
+    /// Number of the clients' successful operations so far.
+    pub done: u64,
+    /// Injected faults, and how often each took effect.
+    pub declared: Vec<FaultCount>,
+}
+
+/// Status of a server.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServerStatus {
+    /// Name of the server.
+    pub server: String,
+    /// Address for clients.
+    pub http: SocketAddr,
+    /// Process id, if the server is running.
+    pub pid: Option<i32>,
+    /// Role and term, or why they are unknown.
+    pub role: String,
+    /// commitIndex of the server. `None` if it does not answer.
+    pub commit: Option<u64>,
+    /// Descriptions of the faults in force.
+    pub faults: Vec<String>,
+}
+
+/// A connection to a running cluster, for one request.
+#[derive(Debug)]
+pub struct Connection {
+    /// Directory of the run.
+    pub dir: PathBuf,
+    socket: BufReader<UnixStream>,
+}
+
+impl Connection {
+    /// Connects to the cluster that runs in `dir`, or by default to the newest running one in `runs`.
+    ///
+    /// # Errors
+    ///
+    /// If no cluster is running there (exit code 69).
+    pub fn open(dir: Option<&Path>) -> Result<Connection, Failure> {
+        let Some(dir) = dir else {
+            return Connection::to_newest_run();
+        };
+        Connection::to_run(dir).map_err(|error| {
+            let why = match error.kind() {
+                ErrorKind::NotFound => "it is not the directory of a run".to_string(),
+                ErrorKind::ConnectionRefused => "its run has ended".to_string(),
+                _ => error.to_string(),
+            };
+            unreachable(format!("no cluster is running in {}: {why}", dir.display()))
+        })
+    }
+
+    fn to_run(dir: &Path) -> io::Result<Connection> {
+        let socket = at_socket(dir, UnixStream::connect)?;
+        Ok(Connection {
+            dir: dir.into(),
+            socket: BufReader::new(socket),
+        })
+    }
+
+    fn to_newest_run() -> Result<Connection, Failure> {
+        let mut runs: Vec<_> = entries(Path::new("runs"))
+            .map(|entry| entry.path())
+            .collect();
+        // Names start with a timestamp, so this sorts by age. `latest` sorts last, but may not be running.
+        runs.sort();
+        for dir in runs.iter().rev() {
+            if let Ok(connection) = Connection::to_run(dir) {
+                return Ok(connection);
+            }
+        }
+        Err(unreachable(
+            "no cluster is running in ./runs: start one with `raftlab up`, or give its directory with --dir",
+        ))
+    }
+
+    /// Sends a request, and returns its first reply.
+    ///
+    /// # Errors
+    ///
+    /// If the run has ended.
+    pub fn send(&mut self, line: &str) -> Result<Reply, Failure> {
+        // A write error can be ignored here: `receive` then fails too, and reports the problem.
+        let _ = writeln!(self.socket.get_mut(), "{}", line.replace('\n', " "));
+        self.receive()
+    }
+
+    /// Returns the next reply.
+    ///
+    /// # Errors
+    ///
+    /// If the run has ended.
+    pub fn receive(&mut self) -> Result<Reply, Failure> {
+        let mut line = String::new();
+        if self.socket.read_line(&mut line).is_ok()
+            && let Ok(reply) = serde_json::from_str(&line)
+        {
+            return Ok(reply);
+        }
+        Err(unreachable(
+            "the run ended before it replied: the command may have been carried out",
+        ))
+    }
+}
+
+/// Creates the socket of a run. A socket without a listener is replaced.
+///
+/// # Errors
+///
+/// If another run listens there, or the socket cannot be created.
+pub fn listen(dir: &Path) -> Result<UnixListener, Failure> {
+    if Connection::open(Some(dir)).is_ok() {
+        return Err(Failure::data(format!(
+            "{}: a cluster is already running here",
+            dir.display()
+        )));
+    }
+
+    // Remove the socket of an earlier run. If that fails, `bind` reports the error.
+    let _ = fs_err::remove_file(dir.join(SOCKET));
+    at_socket(dir, UnixListener::bind).map_err(|error| Failure::at(&dir.join(SOCKET), &error))
+}
+
+/// Calls `open` with a path to the socket in `dir`. If the direct path is too long for a socket, `open` gets a short
+/// path through `/proc/self/fd` instead, which works on Linux.
+fn at_socket<T>(dir: &Path, open: impl FnOnce(PathBuf) -> io::Result<T>) -> io::Result<T> {
+    let path = dir.join(SOCKET);
+    if path.as_os_str().len() <= PATH_BYTES_MAX {
+        return open(path);
+    }
+    let dir = File::open(dir)?;
+    open(format!("/proc/self/fd/{}/{SOCKET}", dir.as_raw_fd()).into())
+}
+
+fn unreachable(message: impl Into<String>) -> Failure {
+    Failure {
+        exit: exit::UNREACHABLE,
+        message: message.into(),
+    }
+}

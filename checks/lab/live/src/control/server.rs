@@ -1,0 +1,251 @@
+//! Server side of the control socket: carries out lines of scenarios, with one task for each connection.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use raftlab_common::{Failure, exit};
+use raftlab_core::ServerId;
+use raftlab_monitoring::Second;
+use raftlab_workload::operation::Outcome;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::{UnixListener, UnixStream};
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
+
+use super::{Ended, unreachable};
+use super::{Reply, RunStatus, STATUS, ServerStatus};
+use raftlab_runner::backend::{Answer, Process};
+use raftlab_runner::cluster::Cluster;
+use raftlab_runner::cluster::faults::{LEADS_WITHIN, resolve};
+use raftlab_runner::play::{act, expect};
+use raftlab_scenario::{Command, Load, Member, Target};
+
+/// Maximum length of a request in bytes.
+const REQUEST_BYTES_MAX: u64 = 1 << 20;
+
+/// Everything that the tasks for the connections share.
+#[derive(Clone, Debug)]
+pub struct ControlContext {
+    /// Directory of the run.
+    pub dir: PathBuf,
+    /// Cluster of the run.
+    pub cluster: Arc<Cluster>,
+    /// Channel on which a message ends the run.
+    pub down: mpsc::Sender<()>,
+    /// Result of the run. `None` until the run has ended.
+    pub ended: watch::Receiver<Option<Ended>>,
+}
+
+/// Answers requests until the run has ended and every request has a reply.
+pub async fn serve(listener: UnixListener, context: ControlContext) {
+    let mut answers = JoinSet::new();
+    let mut ended = context.ended.clone();
+    loop {
+        tokio::select! {
+            accepted = listener.accept() => match accepted {
+                Ok((socket, _)) => _ = answers.spawn(answer(socket, context.clone())),
+                // A temporary problem, such as too many open files.
+                Err(_) => tokio::time::sleep(std::time::Duration::from_millis(50)).await,
+            },
+            // The value of `ended` changes only once, when the run ends.
+            _ = ended.changed() => break,
+        }
+    }
+    answers.join_all().await;
+}
+
+async fn answer(mut socket: UnixStream, context: ControlContext) {
+    let mut line = String::new();
+    let mut request = BufReader::new(&mut socket).take(REQUEST_BYTES_MAX);
+    if request.read_line(&mut line).await.is_err() {
+        return;
+    }
+
+    let reply = match reply_to(line.trim(), context, &mut socket).await {
+        Ok(reply) => reply,
+        Err(Failure { exit, message }) => Reply::Refused { exit, message },
+    };
+    send(&mut socket, &reply).await;
+}
+
+/// Carries out a request, and returns its last reply.
+async fn reply_to(
+    line: &str,
+    context: ControlContext,
+    socket: &mut UnixStream,
+) -> Result<Reply, Failure> {
+    let cluster = &context.cluster;
+    if line == STATUS {
+        let status = status(cluster, context.dir).await;
+        return Ok(Reply::Status(Box::new(status)));
+    }
+
+    let parsed = Command::parse_line(line).map_err(|mistake| Failure::usage(mistake.message))?;
+    let mut command = parsed.ok_or_else(|| Failure::usage("the line is empty"))?;
+    let leader = resolve_targets(cluster, &mut command).await?;
+
+    // The first three commands have replies of their own. Any other command that succeeds is answered with `Done`.
+    match &command {
+        Command::Operate(operate) => {
+            let answer = act::request(cluster, operate).await?;
+            return response(answer, &operate.key);
+        }
+        Command::Load(load) => return report_load(cluster, load, socket).await,
+        Command::Down => return end_run(context).await,
+        Command::Expect(expected) => {
+            let outcome = expect::check(cluster, expected).await;
+            if !outcome.holds {
+                let message = format!(
+                    "not within {} ms\n{}",
+                    outcome.after_ms,
+                    outcome.details.join("\n")
+                );
+                return Err(Failure {
+                    exit: exit::UNEXPECTED,
+                    message,
+                });
+            }
+        }
+        command => act::carry_out(cluster, command).await?,
+    }
+    Ok(Reply::Done { command, leader })
+}
+
+/// Replaces `leader` and `follower` in a command by the servers that they stand for now. Returns the leader, if the
+/// command names it.
+async fn resolve_targets(
+    cluster: &Arc<Cluster>,
+    command: &mut Command,
+) -> Result<Option<ServerId>, Failure> {
+    let mut leader = None;
+    for target in targets(command) {
+        let server = resolve(cluster, *target, LEADS_WITHIN).await?;
+        if *target == Target::Leader {
+            leader = Some(server);
+        }
+        *target = Target::Server(server);
+    }
+    Ok(leader)
+}
+
+/// Ends the run, and waits for its result.
+async fn end_run(mut context: ControlContext) -> Result<Reply, Failure> {
+    // If the channel is full, the run is already ending.
+    let _ = context.down.try_send(());
+
+    let ended = context.ended.wait_for(Option::is_some).await;
+    match ended.as_deref() {
+        Ok(Some(ended)) => Ok(Reply::Ended(ended.clone())),
+        _ => Err(Failure::internal("the run ended without a result")),
+    }
+}
+
+/// Returns the reply for the answer to a `put` or a `get` of this key.
+fn response(answer: Answer, key: &str) -> Result<Reply, Failure> {
+    let (outcome, reason) = answer;
+    let text = match outcome {
+        Outcome::Read(Some(value)) => value,
+        Outcome::Read(None) => format!("key `{key}` does not exist"),
+        Outcome::Unequal(Some(value)) => format!("not swapped: the value is {value}"),
+        Outcome::Unequal(None) => format!("not swapped: key `{key}` does not exist"),
+        Outcome::Done | Outcome::Swapped => "OK".into(),
+        Outcome::Failed => {
+            let reason = reason.unwrap_or_default();
+            return Err(unreachable(format!("the request had no effect: {reason}")));
+        }
+        Outcome::Unknown => return Err(unreachable("no answer in time: the outcome is unknown")),
+    };
+    Ok(Reply::Response(text))
+}
+
+/// Returns the places where a command can name a server by its role.
+fn targets(command: &mut Command) -> Vec<&mut Target> {
+    match command {
+        Command::Fault(fault) => fault.targets_mut(),
+        Command::Member(
+            Member::Demote(target) | Member::Remove(target) | Member::MoveLeader(target),
+        ) => {
+            vec![target]
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Starts the clients of a load, and sends their results to `socket` once a second. Returns the totals when the load
+/// has ended. If the other side closes the socket, the load is stopped early.
+async fn report_load(
+    cluster: &Arc<Cluster>,
+    load: &Load,
+    socket: &mut UnixStream,
+) -> Result<Reply, Failure> {
+    let (listener, mut seconds) = mpsc::unbounded_channel::<Second>();
+    act::start_load(
+        cluster,
+        load,
+        Box::new(move |second| _ = listener.send(second.clone())),
+    )?;
+
+    let mut total = Second::default();
+    loop {
+        tokio::select! {
+            second = seconds.recv() => {
+                let Some(second) = second else { return Ok(Reply::Total(total)) };
+                total.done += second.done;
+                total.failed += second.failed;
+                total.unknown += second.unknown;
+                send(socket, &Reply::Second(second)).await;
+            }
+            // The other side sends nothing after its request, so this read ends only when the connection closes.
+            _ = socket.read_u8() => {
+                cluster.backend.stop_load().await;
+                return Ok(Reply::Total(total));
+            }
+        }
+    }
+}
+
+/// Asks all servers for their status.
+async fn status(cluster: &Cluster, dir: PathBuf) -> RunStatus {
+    let view = cluster.look().await;
+    let run = &cluster.run;
+    let addresses = run.record().servers.clone();
+
+    let mut servers = Vec::new();
+    for name in run.servers() {
+        let Some(http) = addresses[&name] else {
+            continue;
+        };
+        cluster.backend.read_metrics(name).await;
+        let (role, commit) = match view.0.get(&name) {
+            None => ("down".to_string(), None),
+            Some(None) => ("does not answer".to_string(), None),
+            Some(Some(status)) => (
+                format!("{} in term {}", status.role, status.term),
+                Some(status.commit),
+            ),
+        };
+        let Process { pid, faults } = cluster.backend.process(name).await;
+        servers.push(ServerStatus {
+            server: name.to_string(),
+            http,
+            pid,
+            role,
+            commit,
+            faults,
+        });
+    }
+
+    let declared = run.fault_counts().declared();
+    RunStatus {
+        dir,
+        servers,
+        done: run.done(),
+        declared,
+    }
+}
+
+async fn send(socket: &mut UnixStream, reply: &Reply) {
+    let line = serde_json::to_string(reply).unwrap_or_default() + "\n";
+    // The client may have gone away.
+    let _ = socket.write_all(line.as_bytes()).await;
+}

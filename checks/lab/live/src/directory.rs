@@ -1,0 +1,401 @@
+//! The directory of a run.
+//!
+//! | file | contents |
+//! |---|---|
+//! | `record.jsonl` | the [`Record`]: an [`Entry`] in each line, written as it happens |
+//! | `journals/` | the servers' journals; if the run has several clusters, in `cluster-1/` and so on |
+//! | `n1.log`, … | the servers' logs |
+//! | `metrics.prom` | the last metrics of all servers |
+//! | `report.json`, `index.html` | the [`Report`], for programs and for people |
+
+use std::collections::BTreeMap;
+use std::io::{self, BufRead, BufReader, BufWriter, Write};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use fs_err::{self as fs, DirEntry, File};
+use parking_lot::Mutex;
+use raftlab_common::Failure;
+use raftlab_common::untrusted::printable;
+use raftlab_judge::journals;
+use raftlab_monitoring::metrics;
+use raftlab_replica::event::Event;
+use raftlab_replica::journal;
+use raftlab_replica::peers::server_name;
+use raftlab_runner::record::disk_log::Logs;
+use raftlab_runner::record::{Entry, Fact};
+use raftlab_runner::report::replay;
+use raftlab_runner::{Journals, Record, Report, Run, simulated};
+use rayon::prelude::*;
+
+/// File with the record of a run.
+pub const RECORD: &str = "record.jsonl";
+
+/// Subdirectory for the servers' journals.
+pub const JOURNALS: &str = "journals";
+
+/// Subdirectory for the metrics and logs of [`Samples::Scrapes`](raftlab_runner::record::Samples::Scrapes).
+pub const SCRAPES: &str = "scrapes";
+
+/// File with the report for programs.
+pub const REPORT: &str = "report.json";
+
+/// File with the report for people.
+pub const PAGE: &str = "index.html";
+
+/// Total size of a run's journals in bytes above which they are compressed.
+const JOURNAL_BYTES_MAX: u64 = 4_000_000;
+
+/// The file of a record. All clones append to it.
+#[derive(Clone, Debug)]
+pub struct RecordFile(Arc<Mutex<RecordWriter>>);
+
+#[derive(Debug)]
+struct RecordWriter {
+    file: BufWriter<File>,
+    /// The first error. Nothing is written after it.
+    error: Option<io::Error>,
+}
+
+impl RecordWriter {
+    fn write(&mut self, entry: &Entry) -> io::Result<()> {
+        let line = entry.to_json() + "\n";
+        self.file.write_all(line.as_bytes())?;
+        if !matches!(entry.fact, Fact::Operation(_)) {
+            self.file.flush()?;
+        }
+        Ok(())
+    }
+}
+
+impl RecordFile {
+    /// Creates the file in an existing directory.
+    ///
+    /// # Errors
+    ///
+    /// If it cannot be created.
+    pub fn create(dir: &Path) -> Result<RecordFile, Failure> {
+        let file = BufWriter::new(File::create(dir.join(RECORD))?);
+        let writer = RecordWriter { file, error: None };
+        Ok(RecordFile(Arc::new(Mutex::new(writer))))
+    }
+
+    /// Appends an entry. All but operations are written at once, so that a crash loses none. After the first error
+    /// nothing more is written.
+    pub fn append(&self, entry: &Entry) {
+        let mut writer = self.0.lock();
+        if writer.error.is_none() {
+            writer.error = writer.write(entry).err();
+        }
+    }
+
+    /// Checks that every entry so far could be written.
+    ///
+    /// # Errors
+    ///
+    /// The first error, with the name of the file.
+    pub fn check(&self) -> Result<(), Failure> {
+        match &self.0.lock().error {
+            Some(error) => Err(Failure::io(error.to_string())),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Returns the entries of a directory that can be read. A missing directory has none.
+pub fn entries(dir: &Path) -> impl Iterator<Item = DirEntry> + use<> {
+    fs::read_dir(dir.to_path_buf())
+        .into_iter()
+        .flatten()
+        .flatten()
+}
+
+/// Returns whether this is the directory of one run.
+pub fn is_run(dir: &Path) -> bool {
+    dir.join(RECORD).exists()
+}
+
+/// Reads the record of a run. It may still be running, or have been aborted.
+///
+/// # Errors
+///
+/// If the file is missing or damaged (exit 65). The message has the line.
+pub fn load(dir: &Path) -> Result<Record, Failure> {
+    let path = dir.join(RECORD);
+    let no_run = |error| {
+        Failure::data(format!(
+            "{} is not the directory of a run: {error}",
+            dir.display()
+        ))
+    };
+    let mut file = BufReader::new(File::open(&path).map_err(no_run)?);
+    let damaged = |line, why: &str| Failure::data(format!("{}:{line}: {why}", path.display()));
+
+    let mut record: Option<Record> = None;
+    let mut line = Vec::new();
+    let mut line_number = 0;
+    // A last line without a line break is still being written, so it is skipped.
+    while file.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
+        line_number += 1;
+        let entry = Entry::from_json(&line)
+            .map_err(|error| damaged(line_number, &format!("not an entry: {error}")))?;
+
+        // The first entry must be the start of the run, which creates the record. Later entries are added to it.
+        if let Some(record) = &mut record {
+            if let Fact::End { operations, .. } = entry.fact
+                && operations != record.history.len()
+            {
+                let why = format!("the run had {operations} operations, but lines are missing");
+                return Err(damaged(line_number, &why));
+            }
+            record.add(entry);
+        } else if let Fact::Start(setup) = entry.fact {
+            record = Some(Record::new(*setup, entry.at_us));
+        } else {
+            break;
+        }
+        line.clear();
+    }
+
+    let mut record = record.ok_or_else(|| damaged(1, "the start of the run is missing"))?;
+    record.sort();
+    Ok(record)
+}
+
+/// Returns the journals in the directory of a run.
+///
+/// # Errors
+///
+/// If they were deleted, or those of another system cannot be read.
+pub fn journals(dir: &Path, record: &Record) -> Result<Journals, Failure> {
+    if record.is_trimmed() {
+        return Err(Failure::data(format!(
+            "{}: the run took more than 20 MB, so its journals and its history were deleted after the check. Its report \
+             is {PAGE}. To keep them, start a run with --keep-data",
+            dir.display()
+        )));
+    }
+    if !record.setup.is_recorded {
+        return Ok(Journals::None);
+    }
+
+    let dir = dir.join(JOURNALS);
+    let clusters = record.clusters().len();
+    let is_foreign_system = record.setup.system.is_some();
+    if is_foreign_system {
+        Ok(Journals::Disks(disk_logs(&dir)?))
+    } else if clusters > 1 {
+        let all = (0..clusters).map(|index| of_cluster(&dir, index));
+        Ok(Journals::Clusters(all.collect()))
+    } else {
+        Ok(Journals::Inputs(journals::Journals::Directory(dir)))
+    }
+}
+
+/// Returns the directory for the journals of one of several clusters. `index` counts from 0.
+fn cluster_dir(journals: &Path, index: usize) -> PathBuf {
+    journals.join(format!("cluster-{}", index + 1))
+}
+
+/// Returns the journals of one of several clusters. A cluster that was never started has no directory.
+fn of_cluster(journals: &Path, index: usize) -> journals::Journals {
+    let dir = cluster_dir(journals, index);
+    if dir.exists() {
+        journals::Journals::Directory(dir)
+    } else {
+        journals::Journals::Records(BTreeMap::new())
+    }
+}
+
+/// Reads the writes of another system's servers: `n1.jsonl` and so on. Files of other kinds are skipped.
+pub(crate) fn disk_logs(dir: &Path) -> Result<Logs, Failure> {
+    let mut logs = Logs::new();
+    for file in entries(dir) {
+        let name = file.file_name();
+        let Some(server) = name.to_str().and_then(|name| name.strip_suffix(".jsonl")) else {
+            continue;
+        };
+
+        let path = file.path();
+        let writes = fs::read_to_string(&path)?
+            .lines()
+            .map(serde_json::from_str)
+            .collect::<Result<_, _>>()
+            .map_err(|error| Failure::data(format!("{}: {error}", path.display())))?;
+        logs.insert(server.into(), writes);
+    }
+    Ok(logs)
+}
+
+/// Judges the run in a directory again.
+///
+/// # Errors
+///
+/// Those of [`load`] and [`journals()`].
+pub fn judge(dir: &Path) -> Result<Report, Failure> {
+    let record = load(dir)?;
+    let journals = journals(dir, &record)?;
+    Ok(Report::new(record, &journals))
+}
+
+/// Saves what a run leaves besides its record: the metrics, and for simulated servers their logs and journals.
+///
+/// # Errors
+///
+/// If a file cannot be written.
+pub fn save(dir: &Path, run: &Run) -> Result<(), Failure> {
+    let record = &run.record;
+    fs::write(dir.join("metrics.prom"), metrics::together(&run.metrics))?;
+    // Real servers have written their logs and journals themselves.
+    if !record.setup.is_simulated() {
+        return Ok(());
+    }
+
+    for server in record.server_names() {
+        let log = simulated_log(record, &server);
+        fs::write(dir.join(format!("{server}.log")), log)?;
+    }
+
+    let journals = dir.join(JOURNALS);
+    let without = replay::options(record).without;
+    match &run.journals {
+        Journals::Inputs(inputs) => inputs.save(&journals, simulated::CLUSTER, without)?,
+        Journals::Clusters(clusters) => {
+            for (index, inputs) in clusters.iter().enumerate() {
+                inputs.save(&cluster_dir(&journals, index), simulated::CLUSTER, without)?;
+            }
+        }
+        Journals::None | Journals::Disks(_) => {}
+    }
+    Ok(())
+}
+
+/// Returns the log of a simulated server, in the format of a real one.
+pub fn simulated_log(record: &Record, server: &str) -> String {
+    let line = |event: &Event| {
+        let time =
+            jiff::Timestamp::from_microsecond(event.unix_us.cast_signed()).unwrap_or_default();
+        format!("{time:.6}  INFO {event} event={}\n", event.json())
+    };
+    record
+        .monitoring
+        .events
+        .iter()
+        .map(|line| &line.event)
+        .filter(|event| event.server == server)
+        .map(line)
+        .collect()
+}
+
+/// Writes `report.json` and `index.html`.
+///
+/// # Errors
+///
+/// If a file cannot be written.
+pub fn save_report(dir: &Path, report: &Report) -> Result<(), Failure> {
+    // Remove the old files first, for two reasons. If this function is interrupted, no outdated verdict is left behind.
+    // And if the directory comes from another person, a symbolic link in it cannot redirect the writes.
+    for name in [REPORT, PAGE] {
+        let _ = fs::remove_file(dir.join(name));
+    }
+
+    let page = raftlab_viewer::page(&report.stream());
+    fs::write(dir.join(PAGE), printable(&page))?;
+    Ok(fs::write(dir.join(REPORT), printable(&report.json()))?)
+}
+
+/// Deletes the journals of a run that was checked, and the history in its record.
+///
+/// # Errors
+///
+/// If the record cannot be written.
+pub fn trim(dir: &Path, record: &Record) -> Result<(), Failure> {
+    let _ = fs::remove_dir_all(dir.join(JOURNALS));
+
+    let file = RecordFile::create(dir)?;
+    for mut entry in record.entries() {
+        match &mut entry.fact {
+            Fact::Operation(_) => continue,
+            // Otherwise `load` would report the operations as missing.
+            Fact::End { operations, .. } => *operations = 0,
+            _ => {}
+        }
+        file.append(&entry);
+    }
+    file.append(&Entry {
+        at_us: record.end_us,
+        fact: Fact::Trimmed,
+    });
+    file.check()
+}
+
+/// Saves space in the directory of a finished run: compresses long journals, and deletes the servers' data directories.
+/// If `keeps_data`, those directories stay, and only the space that their logs have reserved but not used is freed.
+///
+/// Errors are ignored, because their only consequence is that the files take more space.
+pub fn tidy(dir: &Path, keeps_data: bool) {
+    compress_journals(&dir.join(JOURNALS));
+
+    for entry in entries(dir) {
+        let is_data_dir = server_name(&entry.file_name().to_string_lossy()).is_ok();
+        if !is_data_dir {
+            continue;
+        }
+        if keeps_data {
+            let _ = free_zeros(&entry.path());
+        } else {
+            let _ = fs::remove_dir_all(entry.path());
+        }
+    }
+}
+
+/// Compresses the journals of all clusters, if they are large together.
+fn compress_journals(dir: &Path) {
+    let cluster_dirs = entries(dir)
+        .map(|entry| entry.path())
+        .filter(|path| path.is_dir());
+    let files_of_clusters = cluster_dirs.flat_map(|cluster| entries(&cluster));
+
+    let mut paths = Vec::new();
+    let mut total_bytes = 0;
+    for file in entries(dir).chain(files_of_clusters) {
+        let is_journal = file
+            .file_name()
+            .to_string_lossy()
+            .ends_with(journal::SUFFIX);
+        if is_journal && let Ok(metadata) = file.metadata() {
+            paths.push(file.path());
+            total_bytes += metadata.len();
+        }
+    }
+
+    if total_bytes > JOURNAL_BYTES_MAX {
+        paths
+            .par_iter()
+            .for_each(|path| _ = journal::compress(path));
+    }
+}
+
+/// Turns the zeros at the end of each file into a hole, which needs no space, and deletes spare segments. The logs
+/// stay the same.
+fn free_zeros(path: &Path) -> io::Result<()> {
+    if path.is_dir() {
+        return fs::read_dir(path)?.try_for_each(|entry| free_zeros(&entry?.path()));
+    }
+    if path.extension().is_some_and(|extension| extension == "tmp") {
+        return fs::remove_file(path);
+    }
+
+    let bytes = fs::read(path)?;
+    // Compare whole blocks with zeros: etcd reserves 128 MB, which is too much to look at byte by byte.
+    let zeros = [0; 4096];
+    let last_used_block = bytes
+        .chunks(zeros.len())
+        .rposition(|block| block != &zeros[..block.len()]);
+    let used_bytes = last_used_block.map_or(0, |index| (index + 1) * zeros.len());
+
+    // Cut the zeros off, and extend the file to its old length again. The file system makes the new part a hole.
+    let file = File::options().write(true).open(path)?;
+    file.set_len(used_bytes as u64)?;
+    file.set_len(bytes.len() as u64)
+}

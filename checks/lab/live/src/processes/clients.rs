@@ -1,0 +1,211 @@
+//! Clients of real servers, which work in this process.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use raftlab_client::client::{FailureObserver, Options, Reason, RequestError};
+use raftlab_client::load::{self, Limits, Running, Target};
+use raftlab_common::Failure;
+use raftlab_core::ServerId;
+use raftlab_replica::api::Code;
+
+use super::Processes;
+use super::system::System;
+use raftlab_judge::history::{Action, Operation, Outcome};
+use raftlab_runner::backend::{Answer, Request};
+use raftlab_runner::record::Fact;
+use raftlab_runner::recording::{REQUEST_TIMEOUT, Tally};
+use raftlab_scenario::Load;
+
+/// Time that a client waits for one server's response before it tries the next server.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(700);
+
+/// Seed of a client that is not part of a load.
+pub const DEFAULT_SEED: u64 = 0;
+
+/// Timeout of a membership change.
+pub const CHANGE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Returns an observer that records a violation for each response which raftlab's server cannot give to a correct client.
+pub fn reply_check<S: System>(processes: &Processes<S>) -> Option<FailureObserver> {
+    if processes.is_foreign() {
+        return None;
+    }
+
+    let run = Arc::clone(&processes.run);
+    let check = move |reason: &Reason| {
+        let is_impossible = matches!(reason, Reason::InvalidResponse { .. })
+            || matches!(
+                reason.code(),
+                Some(Code::Malformed | Code::Discarded | Code::NotFound)
+            );
+        if is_impossible {
+            run.add_first(Fact::ImpossibleReply(format!(
+                "a valid request failed: {reason}"
+            )));
+        }
+    };
+    Some(FailureObserver(Arc::new(check)))
+}
+
+/// Returns the options of clients.
+pub fn options(in_session: bool, seed: u64) -> Options {
+    Options {
+        timeout: REQUEST_TIMEOUT,
+        attempt_timeout: ATTEMPT_TIMEOUT,
+        in_session,
+        seed,
+        ..Options::default()
+    }
+}
+
+/// Creates a client that sends its requests to the leader, or only to the server `to`.
+///
+/// With `in_session`, the client may retry a write, if the system has sessions. `is_write` says whether its request may
+/// change anything, which matters for how long it waits for each server.
+pub fn client<S: System>(
+    processes: &Processes<S>,
+    to: Option<ServerId>,
+    in_session: bool,
+    is_write: bool,
+) -> Result<S::Client, Failure> {
+    let endpoints = match to {
+        Some(server) => vec![processes.server(server)?.http],
+        None => processes.endpoints(),
+    };
+
+    // Normally a client soon gives up on a silent server, and tries the next. But a write without a session cannot be
+    // retried, so giving up early would only make its outcome unknown.
+    let has_session = in_session && S::HAS_SESSIONS;
+    let is_only_attempt = processes.is_foreign() && is_write && !has_session;
+    let has_single_server = processes.endpoints().len() == 1;
+    let attempt_timeout = if is_only_attempt || has_single_server {
+        REQUEST_TIMEOUT
+    } else {
+        ATTEMPT_TIMEOUT
+    };
+
+    let options = Options {
+        attempt_timeout,
+        on_failure: reply_check(processes),
+        ..options(in_session, DEFAULT_SEED)
+    };
+    S::client(&endpoints, options)
+}
+
+/// Sends a request from a new client, and records the outcome when it is known.
+pub fn submit<S: System>(
+    processes: &Processes<S>,
+    name: &str,
+    request: Request,
+) -> Result<(), Failure> {
+    let to = match &request {
+        Request::Operation { to, .. } => *to,
+        Request::Backup | Request::Change(_) => None,
+    };
+    // Only a `get` counts as a read. Backups and membership changes are treated like writes.
+    let is_write = match &request {
+        Request::Operation { action, .. } => !matches!(action, Action::Get),
+        Request::Backup | Request::Change(_) => true,
+    };
+    // A session lets the client retry a write that may already have been executed. A request that is addressed to one
+    // particular server is not to be retried, so it gets no session.
+    let in_session = to.is_none();
+    let mut client = client(processes, to, in_session, is_write)?;
+
+    let number = processes.run.begin_request(name, &request);
+    let processes = processes.clone();
+    tokio::spawn(async move {
+        let answer = match &request {
+            Request::Operation {
+                key,
+                action,
+                consistency,
+                ..
+            } => {
+                let result = match action {
+                    Action::Get => S::get(&mut client, key, *consistency).await,
+                    write => client.operate(key, write).await,
+                };
+                load::outcome(result)
+            }
+            Request::Backup => S::backup(&processes, &mut client).await,
+            Request::Change(proposal) => S::change(&processes, *proposal).await,
+        };
+        let run = &processes.run;
+        run.end_request(number, run.now(), answer);
+    });
+    Ok(())
+}
+
+/// Starts the clients of a load.
+pub fn start<S: System>(processes: &Processes<S>, load: &Load) -> Result<(), Failure> {
+    processes.stops_clients.send_replace(false);
+    let plan = processes.run.plan(load);
+    let tally = Arc::<Mutex<Tally>>::default();
+
+    let in_session = true;
+    let connect = |id| {
+        let options = Options {
+            on_failure: reply_check(processes),
+            ..options(in_session, plan.seed.wrapping_add(id))
+        };
+        S::client(&processes.endpoints(), options)
+    };
+    let run = Arc::clone(&processes.run);
+    let counted = Arc::clone(&tally);
+    let record = move |operation: &Operation| {
+        counted.lock().count(operation);
+        run.add_operation(operation.clone());
+    };
+    let limits = Limits {
+        duration: load.duration,
+        ..Limits::default()
+    };
+    let running = load::start(&plan, limits, connect, record)?;
+
+    let supervised = tokio::spawn(supervise(processes.clone(), running, tally));
+    let run = Arc::clone(&processes.run);
+    tokio::spawn(async move {
+        // End the load even after a panic of a client: otherwise the run would wait for it forever.
+        let _ = supervised.await;
+        run.end_load();
+    });
+    Ok(())
+}
+
+/// Records the counts of a load once a second until its clients have ended, and stops them on request.
+async fn supervise<S: System>(
+    processes: Processes<S>,
+    mut running: Running,
+    tally: Arc<Mutex<Tally>>,
+) {
+    let run = &processes.run;
+    let mut stops = processes.stops_clients.subscribe();
+    let take_second = || std::mem::take(&mut *tally.lock()).second(run.now());
+
+    let mut seconds = tokio::time::interval(Duration::from_secs(1));
+    // The first tick comes at once.
+    seconds.tick().await;
+    loop {
+        if *stops.borrow_and_update() {
+            running.stop();
+        }
+        tokio::select! {
+            _ = seconds.tick() => run.add_second(take_second()),
+            _ = stops.changed() => {}
+            _ = running.wait() => break,
+        }
+    }
+
+    let last = take_second();
+    if !last.is_empty() {
+        run.add_second(last);
+    }
+}
+
+/// Returns the outcome of a write.
+pub fn written(written: Result<(), RequestError>) -> Answer {
+    load::outcome(written.map(|()| Outcome::Done))
+}

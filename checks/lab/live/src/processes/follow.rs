@@ -1,0 +1,203 @@
+//! Observation of running servers: several samples per second, and their events.
+
+use std::fs::{self, File};
+use std::io::Read;
+use std::sync::Arc;
+use std::time::Duration;
+
+use raftlab_client::client::ServerHandle;
+use raftlab_core::ServerId;
+use raftlab_replica::event::Event;
+
+use futures_util::future::join_all;
+use raftlab_monitoring::EventLine;
+use raftlab_runner::backend::{Lifecycle, Monitor};
+use raftlab_runner::record::{ChangeKind, Fact, Samples, ServerFailure};
+use raftlab_runner::recording::SAMPLES_EVERY_US;
+
+use super::Processes;
+use super::incarnation::{self, Incarnation};
+use super::system::System;
+use crate::clock::Moment;
+use crate::directory::SCRAPES;
+
+/// Interval at which logs are read.
+const READS_EVERY: Duration = Duration::from_millis(50);
+
+/// Interval at which pages of metrics are saved.
+const SCRAPES_EVERY: Duration = Duration::from_secs(1);
+
+/// Starts to record a server's samples and events. This continues in the background until the run ends.
+pub fn follow<S: System>(processes: &Processes<S>, server: ServerId) {
+    tokio::spawn(until_the_end(
+        processes.clone(),
+        sample(processes.clone(), server),
+    ));
+    tokio::spawn(until_the_end(
+        processes.clone(),
+        S::follow(processes.clone(), server),
+    ));
+}
+
+/// Reads the log of a server that reports no events itself, and records the event in each line that has one.
+pub async fn read_log<S: System>(
+    processes: &Processes<S>,
+    name: ServerId,
+    mut event_in: impl FnMut(&[u8]) -> Option<Event>,
+) {
+    let run = &processes.run;
+    let Ok(mut file) = File::open(processes.dir.join(format!("{name}.log"))) else {
+        return;
+    };
+    // Log lines have wall-clock times. Convert all of them with one reading of the clocks, so that they stay in order.
+    let clock = Moment::now();
+
+    let mut unread = Vec::new();
+    loop {
+        // A read error is ignored, because the next round reads on from the same place.
+        let _ = file.read_to_end(&mut unread);
+
+        // The server may still be writing the last line, so take only the lines that end with a line break.
+        let last_break = unread.iter().rposition(|byte| *byte == b'\n');
+        let complete = last_break.map_or(0, |index| index + 1);
+        for line in unread[..complete].split(|byte| *byte == b'\n') {
+            if let Some(event) = event_in(line) {
+                let at_us = clock.at(event.unix_us);
+                run.add(Fact::Event(EventLine { at_us, event }));
+            }
+        }
+        unread.drain(..complete);
+
+        tokio::time::sleep(READS_EVERY).await;
+    }
+}
+
+/// Waits until a process ends. If the supervisor did not end it, records that as a crash. The process is not restarted.
+pub async fn report_end<S: System>(
+    processes: Processes<S>,
+    name: ServerId,
+    process: Arc<Incarnation>,
+) {
+    let Some(status) = process.ended().await else {
+        return;
+    };
+    if process.is_asked_to_end() {
+        return;
+    }
+    let run = &processes.run;
+    let at_us = run.now();
+
+    // An etcd server exits successfully by itself when it is removed from the cluster.
+    if S::ADDS_BEFORE_START && status.success() && is_removed(&processes, name).await {
+        run.add_change(at_us, name, ChangeKind::Left);
+        return;
+    }
+
+    let how = incarnation::describe(status);
+    let text = format!(
+        "{name} ended by itself, {how}: {}",
+        processes.last_words(name)
+    );
+    run.add_failure(
+        at_us,
+        name,
+        ServerFailure::Ended,
+        text,
+        processes.incarnation(name),
+    );
+}
+
+/// Returns whether the run has removed a server, or another server no longer lists it as a member.
+async fn is_removed<S: System>(processes: &Processes<S>, name: ServerId) -> bool {
+    let servers = processes.run.servers().into_iter();
+    let statuses = join_all(servers.map(|server| processes.status(server, Duration::MAX))).await;
+    if processes.run.server(name).is_err() {
+        return true;
+    }
+
+    let name = name.to_string();
+    let mut lists = statuses
+        .iter()
+        .flatten()
+        .map(|status| &status.members.members);
+    lists.any(|members| members.iter().all(|member| member.server != name))
+}
+
+async fn until_the_end<S: System>(processes: Processes<S>, work: impl Future<Output = ()>) {
+    let mut ending = processes.stops_monitoring.subscribe();
+    tokio::select! {
+        _ = ending.wait_for(|is_ending| *is_ending) => {}
+        () = work => {}
+    }
+}
+
+async fn sample<S: System>(processes: Processes<S>, server: ServerId) {
+    let is_scraped = processes.run.setup.samples == Samples::Scrapes;
+    let every = if is_scraped {
+        SCRAPES_EVERY
+    } else {
+        Duration::from_micros(SAMPLES_EVERY_US)
+    };
+    let mut interval = tokio::time::interval(every);
+    interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let Ok(mut connection) = processes.connect(server) else {
+        return;
+    };
+
+    let run = &processes.run;
+    loop {
+        interval.tick().await;
+        if run.server(server).is_err() {
+            // The server was removed.
+            return;
+        }
+        if !is_scraped {
+            take_sample(&processes, server, &mut connection).await;
+        } else if run.has_load() {
+            // An error is ignored here. If a file cannot be written, the diagnosis later says what is missing.
+            let _ = scrape(&processes, server, &mut connection).await;
+        }
+    }
+}
+
+/// Saves a server's metrics, and its log so far. If the server does not answer, the page is `up 0`, as in Prometheus.
+async fn scrape<S: System>(
+    processes: &Processes<S>,
+    server: ServerId,
+    connection: &mut ServerHandle,
+) -> std::io::Result<u64> {
+    let log = format!("{server}.log");
+    let page = connection
+        .metrics()
+        .await
+        .unwrap_or_else(|_| "up 0\n".into());
+    let dir = processes.dir.join(SCRAPES);
+    fs::create_dir_all(&dir)?;
+    let unix_ms = Moment::now().unix_us / 1000;
+    fs::write(dir.join(format!("{server}-{unix_ms}.prom")), page)?;
+    fs::copy(processes.dir.join(&log), dir.join(log))
+}
+
+/// Records the status and the metrics of a server.
+pub async fn take_sample<S: System>(
+    processes: &Processes<S>,
+    server: ServerId,
+    connection: &mut ServerHandle,
+) {
+    let Ok(managed) = processes.server(server) else {
+        return;
+    };
+    let _turn = managed.sampling.lock().await;
+
+    let answer = if processes.is_up(server) {
+        let status = processes.observe(server, connection).await;
+        let page = connection.metrics().await.ok();
+        status.zip(page)
+    } else {
+        None
+    };
+
+    let page = answer.as_ref().map(|(_, page)| page.as_str());
+    S::count_faults(processes, server, page);
+    processes.run.add_sample(server, answer);
+}

@@ -1,0 +1,475 @@
+//! raftlab's own servers. They inject faults themselves, on request.
+
+pub mod links;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use raftlab_client::client::RequestError;
+use raftlab_client::client::{Client, Options, Reason};
+use raftlab_common::{Failure, exit};
+use raftlab_core::ServerId;
+use raftlab_judge::history::Outcome;
+use raftlab_monitoring::metrics;
+use raftlab_replica::api::{Consistency, MemberRequest};
+use raftlab_replica::chaos::{ChaosRequest, LinkFault};
+use raftlab_replica::kv::Store;
+use raftlab_replica::peers::{Address, Peers};
+use raftlab_replica::wal::segment_number;
+use raftlab_replica::wire::Key;
+use raftlab_server::program::Flags;
+
+use self::links::Links;
+use super::clients::{CHANGE_TIMEOUT, client, reply_check, written};
+use super::system::System;
+use super::{LOOKS_EVERY, ManagedServer, Processes, disks, nemesis};
+use crate::clock::Moment;
+use crate::directory::{JOURNALS, entries};
+use raftlab_monitoring::EventLine;
+use raftlab_runner::Journals;
+use raftlab_runner::backend::{Answer, FaultInjector, Lifecycle};
+use raftlab_runner::record::Fact;
+use raftlab_scenario::{Injection, Proposal, Scenario};
+
+/// Delay before reconnecting to a server whose event stream ended or could not be opened.
+const RECONNECT_AFTER: Duration = Duration::from_millis(30);
+
+/// Timeout for a server to learn about a new peer from its log.
+const KNOWS_WITHIN: Duration = Duration::from_secs(2);
+
+/// Name of the file with the cluster's key, in the run's directory.
+pub const KEY: &str = "cluster.key";
+
+/// Link and clock faults in force. A server forgets them when it restarts, so they are sent to it again.
+#[derive(Debug, Default)]
+pub struct Udp {
+    links: Mutex<Links>,
+    /// Speeds of the clocks that were changed, in percent of the correct speed.
+    clocks: Mutex<BTreeMap<ServerId, f64>>,
+}
+
+impl System for Udp {
+    type Client = Client;
+
+    const NAME: &'static str = "udp";
+
+    const LOG_DIR: &'static str = "log";
+
+    // These servers mostly wait.
+    const JOBS: usize = 4;
+
+    fn new(_: &[String]) -> Result<Udp, Failure> {
+        Ok(Udp::default())
+    }
+
+    fn check_machine(_: &Scenario) -> Result<(), Failure> {
+        Ok(())
+    }
+
+    fn journals(processes: &Processes<Udp>) -> Result<Journals, Failure> {
+        Ok(Journals::Inputs(
+            raftlab_judge::journals::Journals::Directory(processes.dir.join(JOURNALS)),
+        ))
+    }
+
+    fn arguments(
+        processes: &Processes<Udp>,
+        name: ServerId,
+        server: &ManagedServer,
+    ) -> Result<Vec<String>, Failure> {
+        let run = &processes.run;
+        let mut peers = Peers::default();
+        for (other_name, other) in processes.servers().iter() {
+            if server.knows.contains(other_name) {
+                let address = Address {
+                    peer: other.peer.into(),
+                    http: Some(other.http.into()),
+                };
+                peers.insert(*other_name, address);
+            }
+        }
+        let state = if server.is_initial_voter {
+            "new"
+        } else {
+            "existing"
+        };
+
+        let mut arguments = vec![
+            "server".to_string(),
+            "--chaos".into(),
+            "--until-stdin-closes".into(),
+        ];
+        if server.is_edited {
+            // Without this flag, the server refuses to start with the edited initial voters.
+            arguments.push("--unsafe-initial-cluster".into());
+        }
+
+        let mut flag = |flag: &str, value: &dyn std::fmt::Display| {
+            arguments.extend([format!("--{flag}"), value.to_string()]);
+        };
+        flag("name", &name);
+        flag("data-dir", &server.data_dir.display());
+        flag("listen-peer", &server.peer);
+        flag("listen-http", &server.http);
+        flag("initial-cluster", &peers);
+        flag("initial-cluster-state", &state);
+        flag("initial-cluster-token", &processes.token);
+        flag("cluster-key-file", &processes.dir.join(KEY).display());
+        if let Some(dir) = &server.wal_dir {
+            flag("wal-dir", &dir.display());
+        }
+        if run.setup.is_recorded {
+            flag("record", &processes.dir.join(JOURNALS).display());
+        }
+
+        arguments.extend(processes.flags.lock().iter().cloned());
+        Ok(arguments)
+    }
+
+    fn files(server: &ManagedServer) -> Vec<PathBuf> {
+        let mut segments = BTreeSet::new();
+        for file in entries(&server.log_dir(Udp::LOG_DIR)) {
+            if let Some(number) = file.file_name().to_str().and_then(segment_number) {
+                segments.insert((number, file.path()));
+            }
+        }
+        let newest = segments.pop_last().map(|(_, path)| path);
+        newest.into_iter().collect()
+    }
+
+    fn check_flags(_: &Processes<Udp>, flags: &[String]) -> Result<(), Failure> {
+        // Find mistakes before any server stops.
+        Flags::check(flags).map_err(Failure::usage)
+    }
+
+    async fn follow(processes: Processes<Udp>, name: ServerId) {
+        let run = &processes.run;
+        loop {
+            let Ok(connection) = processes.connect(name) else {
+                return;
+            };
+            if let Ok(mut events) = connection.events().await {
+                while let Ok(Some(event)) = events.next().await {
+                    run.add(Fact::Event(EventLine {
+                        at_us: Moment::now().at(event.unix_us),
+                        event,
+                    }));
+                }
+            }
+            tokio::time::sleep(RECONNECT_AFTER).await;
+        }
+    }
+
+    fn client(endpoints: &[SocketAddr], options: Options) -> Result<Client, Failure> {
+        Client::new(endpoints, options).map_err(|error| Failure::internal(error.to_string()))
+    }
+
+    async fn read(processes: &Processes<Udp>, name: ServerId, key: &str) -> Option<Option<String>> {
+        read(processes, name, key).await
+    }
+
+    async fn get(
+        client: &mut Client,
+        key: &str,
+        consistency: Consistency,
+    ) -> Result<Outcome, RequestError> {
+        let read = client
+            .get(key, consistency)
+            .await
+            .map_err(RequestError::NotDone)?;
+        Ok(Outcome::Read(read.value))
+    }
+
+    async fn backup(processes: &Processes<Udp>, client: &mut Client) -> Answer {
+        match download_store(processes, client).await {
+            Ok(()) => (Outcome::Done, None),
+            Err(why) => (Outcome::Failed, Some(why)),
+        }
+    }
+
+    async fn change(processes: &Processes<Udp>, proposal: Proposal) -> Answer {
+        change(processes, proposal).await
+    }
+
+    async fn inject(processes: &Processes<Udp>, injection: Injection) -> Result<(), Failure> {
+        match injection {
+            Injection::FailWrite(_) => {
+                nemesis::check_tracer("`fail-write`")?;
+                nemesis::inject(processes, injection).await
+            }
+            Injection::Pause(server, duration) => {
+                let ms = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
+                tell(processes, server, &ChaosRequest::Pause { ms }).await
+            }
+            Injection::Link(from, to, fault) => set_link(processes, from, to, fault).await,
+            Injection::Disk(server, disk) => {
+                tell(processes, server, &ChaosRequest::Disk { disk }).await
+            }
+            Injection::ClockRate(server, percent) => {
+                tell(processes, server, &clock_rate(percent)).await?;
+                processes.system.clocks.lock().insert(server, percent);
+                Ok(())
+            }
+            Injection::ClockJump(server, jump_ms) => {
+                let request = ChaosRequest::Clock {
+                    rate_percent: None,
+                    jump_ms,
+                };
+                tell(processes, server, &request).await
+            }
+            Injection::Heal => heal(processes).await,
+            Injection::Timeout(server) => tell(processes, server, &ChaosRequest::Timeout).await,
+            Injection::Deliver(from, to, place) | Injection::Drop(from, to, place) => {
+                let request = ChaosRequest::Message {
+                    peer: to.to_string(),
+                    place,
+                    drop: matches!(injection, Injection::Drop(..)),
+                };
+                tell(processes, from, &request).await
+            }
+            Injection::CutPower(server) if processes.is_up(server) => {
+                // An error is ignored: a server that does not answer is still starting and has acknowledged nothing, so
+                // it is enough to kill it.
+                let _ = tell(processes, server, &ChaosRequest::Power).await;
+                processes.inject(Injection::Kill(server)).await.map(drop)
+            }
+            Injection::CutPower(_) => Ok(()),
+
+            Injection::Kill(_)
+            | Injection::MoveLog(..)
+            | Injection::Data(..)
+            | Injection::Propose(_) => {
+                unreachable!("these faults are the same for all systems")
+            }
+        }
+    }
+
+    /// Injects link and clock faults again after a restart. Disk faults survive it in a file beside the log.
+    async fn repeat(processes: &Processes<Udp>, server: ServerId) -> Result<(), Failure> {
+        let udp = &processes.system;
+        let mut requests = udp.links.lock().all_requests(server);
+        if let Some(percent) = udp.clocks.lock().get(&server) {
+            requests.push(clock_rate(*percent));
+        }
+        tell_all(processes, server, &requests).await
+    }
+
+    fn count_faults(processes: &Processes<Udp>, name: ServerId, page: Option<&str>) {
+        let incarnation = processes
+            .process_of(name)
+            .map_or(0, |process| process.number());
+        if let Some(page) = page {
+            let fired = metrics::fired(page);
+            processes
+                .run
+                .fault_counts()
+                .update(name, incarnation, &fired);
+        }
+    }
+
+    async fn faults(processes: &Processes<Udp>, name: ServerId) -> Vec<String> {
+        let Ok(mut connection) = processes.connect(name) else {
+            return Vec::new();
+        };
+        connection
+            .chaos()
+            .await
+            .map(|chaos| chaos.active)
+            .unwrap_or_default()
+    }
+}
+
+/// Returns the value of a key in the state machine of one server.
+pub async fn read<S: System<Client = Client>>(
+    processes: &Processes<S>,
+    name: ServerId,
+    key: &str,
+) -> Option<Option<String>> {
+    let in_session = false;
+    let is_write = false;
+    let mut client = client(processes, Some(name), in_session, is_write).ok()?;
+    let read = client.get(key, Consistency::Stale).await.ok()?;
+    Some(read.value)
+}
+
+/// Downloads the leader's store, and checks that it can be restored.
+async fn download_store(processes: &Processes<Udp>, client: &mut Client) -> Result<(), String> {
+    let mut stream = client
+        .snapshot()
+        .await
+        .map_err(|reason| reason.to_string())?;
+    let mut bytes = Vec::new();
+    while let Some(piece) = stream.next().await.map_err(|reason| reason.to_string())? {
+        bytes.extend_from_slice(&piece);
+    }
+
+    let Err(error) = Store::restore(&bytes[..], &Store::default()) else {
+        return Ok(());
+    };
+    let problem = format!("a complete backup cannot be restored: {error}");
+    processes
+        .run
+        .add_first(Fact::ImpossibleReply(problem.clone()));
+    Err(problem)
+}
+
+/// Requests a membership change or a transfer of leadership.
+pub async fn change<S: System<Client = Client>>(
+    processes: &Processes<S>,
+    proposal: Proposal,
+) -> Answer {
+    let on_failure = reply_check(processes);
+    let options = Options {
+        in_session: false,
+        timeout: CHANGE_TIMEOUT,
+        on_failure,
+        ..Options::default()
+    };
+    let request = match member_request(processes, proposal) {
+        Ok(request) => request,
+        Err(failure) => return (Outcome::Failed, Some(failure.message)),
+    };
+    match S::client(&processes.endpoints(), options) {
+        Ok(mut client) => written(client.change(&request).await.map(drop)),
+        Err(failure) => (Outcome::Failed, Some(failure.message)),
+    }
+}
+
+fn member_request<S: System>(
+    processes: &Processes<S>,
+    proposal: Proposal,
+) -> Result<MemberRequest, Failure> {
+    Ok(match proposal {
+        Proposal::Add(name) => {
+            let server = processes.server(name)?;
+            MemberRequest::AddLearner {
+                server: name.to_string(),
+                peer: server.peer.into(),
+                http: Some(server.http.into()),
+            }
+        }
+        Proposal::Promote(name) => MemberRequest::Promote {
+            server: name.to_string(),
+        },
+        Proposal::Demote(name) => MemberRequest::Demote {
+            server: name.to_string(),
+        },
+        Proposal::Remove(name) => MemberRequest::Remove {
+            server: name.to_string(),
+        },
+        Proposal::MoveLeader(name) => MemberRequest::MoveLeader {
+            to: name.to_string(),
+        },
+    })
+}
+
+fn clock_rate(percent: f64) -> ChaosRequest {
+    ChaosRequest::Clock {
+        rate_percent: Some(percent),
+        jump_ms: 0,
+    }
+}
+
+/// Replaces the faults of a link, and tells the servers at its ends. A stopped server is told when it starts.
+async fn set_link(
+    processes: &Processes<Udp>,
+    from: ServerId,
+    to: ServerId,
+    fault: LinkFault,
+) -> Result<(), Failure> {
+    let links = &processes.system.links;
+    links.lock().set((from, to), fault);
+    for server in [from, to] {
+        if processes.is_up(server) && knows_both(processes, server, from, to) {
+            let requests = links.lock().requests(server, [(from, to)]);
+            tell_all(processes, server, &requests).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns whether a server can know both ends of a link. A server that was added by editing the initial voters of
+/// others is unknown to those that were not edited, so they have no link to it.
+fn knows_both(processes: &Processes<Udp>, name: ServerId, from: ServerId, to: ServerId) -> bool {
+    let servers = processes.servers();
+    let Some(server) = servers.get(&name) else {
+        return false;
+    };
+    let is_edited = |end: ServerId| servers.get(&end).is_some_and(|end| end.is_edited);
+    let knows = |end: ServerId| end == name || !is_edited(end) || server.knows.contains(&end);
+    knows(from) && knows(to)
+}
+
+async fn heal(processes: &Processes<Udp>) -> Result<(), Failure> {
+    processes.system.links.lock().heal();
+    processes.system.clocks.lock().clear();
+    for server in processes.run.servers() {
+        nemesis::release(processes, server).await;
+        let is_up = processes.is_up(server);
+        let healed = if is_up {
+            tell(processes, server, &ChaosRequest::Heal).await
+        } else {
+            Ok(())
+        };
+        // If the server could not be told, remove the file with its disk faults instead. This is also needed for a
+        // running server whose disk stalls during its start, because it does not answer yet.
+        if healed.is_err() || !is_up {
+            disks::heal(&processes.server(server)?.log_dir(Udp::LOG_DIR))?;
+        }
+        healed?;
+    }
+    Ok(())
+}
+
+async fn tell_all(
+    processes: &Processes<Udp>,
+    server: ServerId,
+    requests: &[ChaosRequest],
+) -> Result<(), Failure> {
+    for request in requests {
+        tell(processes, server, request).await?;
+    }
+    Ok(())
+}
+
+/// Sends a fault to a server, which injects it. Retries if the server has only just been started, or does not
+/// know a peer from its log yet.
+async fn tell(
+    processes: &Processes<Udp>,
+    server: ServerId,
+    request: &ChaosRequest,
+) -> Result<(), Failure> {
+    let deadline = Instant::now() + KNOWS_WITHIN;
+    let key = Key::read_or_create(&processes.dir.join(KEY))
+        .map_err(|error| Failure::io(error.to_string()))?;
+    let token = key.fault_token();
+    let mut connection = processes.connect(server)?;
+
+    loop {
+        let Err(reason) = connection.set_chaos(request, &token).await else {
+            return Ok(());
+        };
+        let has_time = Instant::now() < deadline;
+        match reason {
+            Reason::ErrorResponse { .. } if has_time => {}
+            Reason::Unreachable { .. } if has_time && processes.is_up(server) => {}
+            Reason::ErrorResponse { error, .. } => {
+                return Err(Failure::data(format!(
+                    "{server} refuses the fault: {error}"
+                )));
+            }
+            reason => {
+                let message =
+                    format!("{server} did not confirm the fault, which may be in force: {reason}");
+                return Err(Failure {
+                    exit: exit::UNREACHABLE,
+                    message,
+                });
+            }
+        }
+        tokio::time::sleep(LOOKS_EVERY).await;
+    }
+}

@@ -1,0 +1,178 @@
+//! Supervises a run from its start to its report, and saves both in a directory.
+//!
+//! A run on processes ends with its scenario, by `raftlab down`, or by Ctrl-C or SIGTERM. Then everything that it started
+//! is stopped, and its recordings are judged. A second Ctrl-C ends the program at once. If the program is killed, its
+//! servers see their stdin close, and end.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use raftlab_common::{Failure, exit};
+use raftlab_runner::cluster::Cluster;
+use raftlab_runner::play::play;
+use raftlab_runner::record::{Entry, Fact};
+use raftlab_runner::recording::Listener;
+use raftlab_runner::simulated::simulate_with;
+use raftlab_runner::{Report, Run, Setup};
+use tokio::runtime::Builder;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::{mpsc, watch};
+
+use crate::control::{self, ControlContext, Ended, SOCKET};
+use crate::directory::{self, RecordFile};
+use crate::processes::Launcher;
+
+/// Time that other commands have to read the result after the end of a run.
+const READS_WITHIN: Duration = Duration::from_secs(1);
+
+/// Exit code of a program that Ctrl-C ended.
+const INTERRUPTED: i32 = 130;
+
+/// Carries out a run in the simulator, judges it, and saves it in an existing directory.
+///
+/// # Errors
+///
+/// If the cluster does not start, or a file cannot be written.
+pub fn simulate(dir: &Path, setup: Setup, listener: Listener) -> Result<Report, Failure> {
+    let file = RecordFile::create(dir)?;
+    conclude(dir, &file, simulate_with(setup, saving(&file, listener))?)
+}
+
+/// Carries out a run on processes, judges it, and saves it in an existing directory. Calls `on_leader` when the cluster
+/// is working.
+///
+/// # Errors
+///
+/// If the cluster does not start, or a file cannot be written. No server keeps running then.
+pub fn run(
+    launcher: &dyn Launcher,
+    dir: &Path,
+    setup: Setup,
+    listener: Listener,
+    on_leader: &dyn Fn(&Cluster),
+) -> Result<Report, Failure> {
+    let runtime = Builder::new_multi_thread()
+        .worker_threads(2)
+        .enable_all()
+        .build()?;
+    runtime.block_on(async {
+        let socket = control::listen(dir)?;
+        let file = RecordFile::create(dir)?;
+        let cluster = Arc::new(launcher.launch(dir, setup, saving(&file, listener))?);
+
+        // Other commands can reach the cluster from now on.
+        let (down, mut down_requests) = mpsc::channel(1);
+        let (publish_end, ended) = watch::channel(None);
+        let context = ControlContext {
+            dir: dir.into(),
+            cluster: Arc::clone(&cluster),
+            down,
+            ended,
+        };
+        let serving = tokio::spawn(control::serve(socket, context));
+
+        let operated = operate(&cluster, on_leader, &mut down_requests).await;
+        let run = cluster.shut_down().await;
+        let result = match operated {
+            Ok(()) => run.and_then(|run| conclude(dir, &file, run)),
+            Err(Failure { exit, message }) => Err(Failure {
+                exit,
+                message: format!("{message}; see the logs in {}", dir.display()),
+            }),
+        };
+
+        // Give waiting commands, such as `raftlab down`, time to read the result before exiting.
+        publish_end.send_replace(Some(Ended::new(result.as_ref(), dir)));
+        let _ = tokio::time::timeout(READS_WITHIN, serving).await;
+        let _ = fs_err::remove_file(dir.join(SOCKET));
+        result
+    })
+}
+
+/// Starts the cluster, and plays its scenario if it has one. Returns when the scenario has ended, or the user ends the run.
+async fn operate(
+    cluster: &Arc<Cluster>,
+    on_leader: &dyn Fn(&Cluster),
+    down_requests: &mut mpsc::Receiver<()>,
+) -> Result<(), Failure> {
+    let has_scenario = cluster.run.setup.scenario.is_some();
+    let work = async {
+        cluster.bootstrap().await?;
+        on_leader(cluster);
+        if has_scenario {
+            play(cluster).await;
+        } else {
+            std::future::pending::<()>().await;
+        }
+        Ok::<_, Failure>(())
+    };
+    let finished = tokio::select! {
+        done = work => Some(done),
+        () = interrupt() => None,
+        Some(()) = down_requests.recv() => None,
+    };
+
+    // While the run is ending, Ctrl-C ends the program at once.
+    tokio::spawn(async {
+        interrupt().await;
+        std::process::exit(INTERRUPTED);
+    });
+
+    if finished.is_none() && has_scenario {
+        let message = "the scenario was interrupted".to_string();
+        cluster.run.add(Fact::Stopped(Failure {
+            exit: exit::INCOMPLETE,
+            message,
+        }));
+    }
+    finished.unwrap_or(Ok(()))
+}
+
+/// Returns a listener that also appends each entry to the file.
+fn saving(file: &RecordFile, mut listener: Listener) -> Listener {
+    let file = file.clone();
+    Box::new(move |entry: &Entry| {
+        file.append(entry);
+        listener(entry);
+    })
+}
+
+/// Saves a finished run, judges it, and saves its report.
+fn conclude(dir: &Path, file: &RecordFile, run: Run) -> Result<Report, Failure> {
+    file.check()?;
+    directory::save(dir, &run)?;
+    let report = Report::new(run.record, &run.journals);
+    directory::save_report(dir, &report)?;
+    Ok(report)
+}
+
+/// Returns a flag that becomes true on Ctrl-C or SIGTERM, for commands that run several clusters.
+///
+/// # Errors
+///
+/// If the program cannot wait for signals.
+pub fn interrupted() -> Result<Arc<AtomicBool>, Failure> {
+    let runtime = Builder::new_current_thread().enable_io().build()?;
+    let flag = Arc::new(AtomicBool::new(false));
+    let is_interrupted = Arc::clone(&flag);
+    // The thread ends with the program.
+    std::thread::spawn(move || {
+        runtime.block_on(interrupt());
+        is_interrupted.store(true, Ordering::Relaxed);
+    });
+    Ok(flag)
+}
+
+/// Waits for Ctrl-C or SIGTERM.
+async fn interrupt() {
+    let Ok(mut terminate) = signal(SignalKind::terminate()) else {
+        // Without a handler, the signal kills this program. Its servers exit when their stdin closes.
+        return std::future::pending().await;
+    };
+    tokio::select! {
+        _ = tokio::signal::ctrl_c() => {}
+        _ = terminate.recv() => {}
+    }
+}

@@ -1,0 +1,43 @@
+//! The program `raftlab`.
+
+use std::ffi::OsString;
+use std::process::ExitCode;
+
+use raftlab::commands;
+use raftlab_common::exit;
+use raftlab_live::processes::parent_death;
+use raftlab_terminal::console;
+
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+fn main() -> ExitCode {
+    let arguments: Vec<OsString> = std::env::args_os().skip(1).collect();
+    match arguments.first().and_then(|command| command.to_str()) {
+        // To start a server or another child process, `raftlab` runs itself with `die-with` or `server`. That way it
+        // needs no second binary.
+        Some(parent_death::VERB) => parent_death::exec(&arguments),
+        Some("server") => raftlab_server::program::main(renamed(arguments)),
+        // `check` and `client` parse their own command lines.
+        Some("check") => raftlab_check::main(renamed(arguments)),
+        Some("client") => {
+            raftlab_client::commands::run(renamed(arguments), commands::live::endpoints)
+        }
+        _ => match commands::main() {
+            Ok(exit) => ExitCode::from(exit),
+            Err(failure) => {
+                console::print_error(&failure.message);
+                if failure.exit == exit::USAGE {
+                    eprintln!("\nFor more information, try '--help'.");
+                }
+                ExitCode::from(failure.exit)
+            }
+        },
+    }
+}
+
+/// Makes `raftlab COMMAND` the name of the program, which help texts show.
+fn renamed(mut arguments: Vec<OsString>) -> Vec<OsString> {
+    arguments[0] = format!("raftlab {}", arguments[0].display()).into();
+    arguments
+}

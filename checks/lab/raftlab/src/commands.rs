@@ -1,0 +1,167 @@
+//! The commands of `raftlab`. Most of them have a module of the same name, with their arguments. The other modules are:
+//!
+//! | module | contents |
+//! |---|---|
+//! | [`start`] | starts a run on any backend, and prints it as it happens |
+//! | [`live`] | `up`, and the commands that control a running cluster |
+//! | `help` | the help text, and suggestions for words that are not commands |
+
+mod assignment;
+pub(crate) mod clean;
+mod compare;
+pub mod diagnose;
+mod drill;
+mod help;
+pub mod live;
+mod report;
+mod run;
+pub mod start;
+mod test;
+
+use std::hash::{BuildHasher, RandomState};
+use std::io::{Write, stdout};
+
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use raftlab_common::{Failure, exit};
+use raftlab_terminal::Common;
+use raftlab_terminal::console::{self, Console};
+
+use self::run::Variant;
+use self::start::{BackendKind, RunOptions};
+use crate::random::{self, RandomArgs};
+use crate::serve::{self, ServeArgs};
+
+/// Runs Raft clusters, injects faults into them, and explains what happened.
+#[derive(Debug, Parser)]
+#[command(
+    name = "raftlab",
+    version,
+    max_term_width = 100,
+    arg_required_else_help = true
+)]
+#[command(mut_arg("out", |out| out.short(None).long("dir").help(DIR_HELP)))]
+struct Cli {
+    #[command(subcommand)]
+    command: Command,
+    #[command(flatten)]
+    common: Common,
+}
+
+const DIR_HELP: &str =
+    "Directory of the run [default: a new one in runs/, or that of the running cluster]";
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Open the web lab, where you break a simulated cluster by hand
+    Serve(ServeArgs),
+    /// Run a scenario, or list the built-in ones
+    Run(run::RunArgs),
+    /// Watch a cluster of real processes survive a minute of faults
+    Demo(RunOptions),
+    /// Compare the runs of two scenarios, or of two settings
+    Compare(compare::CompareArgs),
+    /// Check hand-ins, import a run into one, or write a complete example
+    #[command(after_help = assignment::EXAMPLES)]
+    Assignment(assignment::AssignmentArgs),
+    /// Test your solution of MIT's Raft lab in Go, in virtual time
+    #[command(after_help = test::EXAMPLES)]
+    Test(test::TestArgs),
+    /// Start a cluster of real processes
+    Up(live::UpArgs),
+    /// Inject a fault, start a load, or add or remove a server
+    #[command(after_help = help::lines())]
+    Do {
+        /// One line of the scenario language. You can leave out `do`, as in `raftlab kill leader`
+        #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true)]
+        line: Vec<String>,
+    },
+    /// Show the role of each server, and the active faults
+    Status,
+    /// Stop the cluster, check what it did, and write a report
+    Down,
+    /// Read from, write to and administer a cluster, like etcdctl
+    Client,
+    /// Find the cause of an incident from its metrics
+    Diagnose(diagnose::DiagnoseArgs),
+    /// Practise diagnosing an incident from its metrics
+    Drill(drill::DrillArgs),
+    /// Model-check Raft: explore every state of a small cluster
+    Check,
+    /// Inject random faults under load, and check that Raft recovers
+    Random(RandomArgs),
+    /// Check a recorded run again, and rewrite its report
+    Report(report::ReportArgs),
+    /// Delete old runs
+    Clean(clean::CleanArgs),
+    /// Print a completion script for a shell
+    #[command(hide = true)]
+    Completions { shell: clap_complete::Shell },
+    /// Print the manual page
+    #[command(hide = true)]
+    Man,
+    /// Print the page of the web lab, without its WebAssembly module
+    #[command(hide = true)]
+    Page,
+    /// A scenario line without `do`, or a mistake.
+    #[command(external_subcommand)]
+    Other(Vec<String>),
+}
+
+/// Parses the command line, and runs the command. Returns the exit code.
+///
+/// # Errors
+///
+/// If the command fails before its verdict.
+pub fn main() -> Result<u8, Failure> {
+    let matches = help::grouped(Cli::command()).get_matches();
+    let Cli { command, common } =
+        Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+    console::log_to_stderr(&common);
+
+    let common = &common;
+    let console = &Console::new(common);
+
+    match command {
+        Command::Serve(args) => serve::serve(&args, console),
+        Command::Run(args) => run::run(&args, common, console),
+        Command::Demo(options) => {
+            let start = Variant::plain(BackendKind::Udp).named("demo", common.seed)?;
+            start.with(&options).run(common, console)
+        }
+        Command::Compare(args) => compare::compare(&args, common, console),
+        Command::Assignment(args) => assignment::assignment(&args, common, console),
+        Command::Test(args) => test::test(&args, common, console),
+        Command::Up(args) => live::up(&args, common, console),
+        Command::Do { line } | Command::Other(line) => live::execute(&line, common, console),
+        Command::Status => live::send(raftlab_live::control::STATUS, common, console),
+        Command::Down => live::send("down", common, console),
+        Command::Diagnose(args) => diagnose::diagnose(&args, common, console),
+        Command::Drill(args) => drill::drill(&args, common, console),
+        Command::Random(args) if args.on != BackendKind::Sim => live::soak(&args, common, console),
+        Command::Random(args) => random::random(&args, common, console),
+        Command::Report(args) => report::report(args, console),
+        Command::Clean(args) => clean::clean(&args, console),
+        // If `check` or `client` is the first argument, the program has handled it before calling this function. So
+        // this arm is reached only if an option came first.
+        Command::Check | Command::Client => Err(Failure::usage(
+            "write `check` or `client` before all options",
+        )),
+        Command::Completions { shell } => {
+            clap_complete::generate(shell, &mut Cli::command(), "raftlab", &mut stdout());
+            Ok(exit::OK)
+        }
+        Command::Page => {
+            stdout().write_all(raftlab_course::page().as_bytes())?;
+            Ok(exit::OK)
+        }
+        Command::Man => {
+            clap_mangen::Man::new(Cli::command()).render(&mut stdout())?;
+            Ok(exit::OK)
+        }
+    }
+}
+
+/// Returns a random seed that is short enough to type.
+pub(crate) fn random_seed() -> u64 {
+    RandomState::new().hash_one(()) >> 32
+}

@@ -1,0 +1,82 @@
+//! `raftlab clean`: deletes old runs.
+
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+
+use clap::Args;
+use fs_err as fs;
+use raftlab_common::{Failure, exit, format};
+use raftlab_live::directory::{REPORT, entries};
+use raftlab_terminal::console::Console;
+use rustix::process::{Pid, test_kill_process};
+
+/// Arguments of `raftlab clean`.
+#[derive(Clone, Debug, Args)]
+pub struct CleanArgs {
+    /// Keep this many of the newest runs
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    keep: usize,
+    /// List the runs that would be deleted, but do not delete them
+    #[arg(long)]
+    dry_run: bool,
+}
+
+/// Deletes all runs in `runs/` except the newest ones. Runs that have not ended stay, and so do directories that a person
+/// named with `--dir`.
+pub fn clean(args: &CleanArgs, console: &Console) -> Result<u8, Failure> {
+    let paths = entries(Path::new("runs")).map(|entry| entry.path());
+    let mut runs: Vec<_> = paths
+        .filter(|path| !path.is_symlink() && process(path).is_some())
+        .collect();
+    // The names start with a timestamp, so sorting puts the newest runs last. Those are kept.
+    runs.sort();
+    runs.truncate(runs.len().saturating_sub(args.keep));
+    runs.retain(|run| has_ended(run));
+
+    let mut total = 0;
+    for run in &runs {
+        let bytes = size(run);
+        total += bytes;
+        console.print(&format!("{:>9}  {}\n", format::size(bytes), run.display()));
+        if !args.dry_run {
+            fs::remove_dir_all(run)?;
+        }
+    }
+
+    let count = runs.len();
+    let noun = if count == 1 { "run" } else { "runs" };
+    let outcome = if args.dry_run {
+        "would be deleted"
+    } else {
+        "deleted"
+    };
+    console.print(&format!(
+        "{count} {noun} {outcome}, {}\n",
+        format::size(total)
+    ));
+    Ok(exit::OK)
+}
+
+/// Returns whether a run has written its report, or its process is gone.
+fn has_ended(run: &Path) -> bool {
+    run.join(REPORT).exists() || process(run).is_none_or(|pid| test_kill_process(pid).is_err())
+}
+
+/// Returns the process that created a run, from the name of its directory, such as `20261231T235959Z-election-4711`.
+/// Returns `None` for any other name.
+fn process(run: &Path) -> Option<Pid> {
+    let (time, rest) = run.file_name()?.to_str()?.split_once('-')?;
+    jiff::civil::DateTime::strptime("%Y%m%dT%H%M%SZ", time).ok()?;
+    Pid::from_raw(rest.rsplit('-').next()?.parse().ok()?)
+}
+
+/// Returns the total size of all files in a directory, in bytes.
+pub fn size(dir: &Path) -> u64 {
+    let sizes = entries(dir).map(|entry| match entry.metadata() {
+        Ok(data) if data.is_dir() => size(&entry.path()),
+        // The servers' logs are sparse files: count only the allocated blocks.
+        Ok(data) => data.len().min(data.blocks() * 512),
+        Err(_) => 0,
+    });
+    sizes.sum()
+}

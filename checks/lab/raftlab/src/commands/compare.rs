@@ -1,0 +1,215 @@
+//! `raftlab compare`: two runs with the same seed and different settings, side by side.
+
+mod figures;
+
+use std::sync::atomic::Ordering;
+
+use clap::Args;
+use raftlab_common::{Failure, exit};
+use raftlab_live::directory::PAGE;
+use raftlab_live::supervise;
+use raftlab_runner::{Report, Verdict};
+use raftlab_terminal::Common;
+use raftlab_terminal::console::{Console, columns, rerun, wrap_words};
+use raftlab_viewer::overview::{self, Part, Row};
+
+use self::figures::{capitalized, figures};
+use super::run::{Variant, options};
+use super::start::{self, Start, is_good};
+
+/// Arguments of `raftlab compare`.
+#[derive(Clone, Debug, Args)]
+#[command(
+    after_help = "In the table, ≠ marks the rows that differ by more than noise. Any difference in what happened \
+                  counts. Numbers of operations must differ by more than 10 % and by at least 5, times by more than \
+                  10 % and by at least 1 ms, and percentages by at least 5 points."
+)]
+pub struct CompareArgs {
+    /// A scenario file, or the name of a built-in scenario
+    scenario: String,
+    /// The scenario of the second run [default: the same as that of the first]
+    other: Option<String>,
+    #[command(flatten)]
+    variant: Variant,
+    /// Change a setting of the second run, as --set does for the first
+    #[arg(long, value_name = "KEY=VALUE")]
+    vs: Vec<String>,
+}
+
+/// One of the two runs.
+struct Side {
+    /// Heading of its column, such as `pre-vote=on`.
+    label: String,
+    /// Phrase that tells it from the other run, such as "with pre-vote=on".
+    place: String,
+    report: Report,
+}
+
+/// Runs two scenarios, and prints a table that compares the runs.
+pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
+    let first = &args.scenario;
+    let second = args.other.as_ref().unwrap_or(first);
+    let seed = common.seed.unwrap_or(1);
+    if second == first && args.variant.set == args.vs {
+        return Err(Failure::usage(
+            "the two runs would be the same: give another scenario, or a difference, as in \
+             `raftlab compare rejoin --set pre-vote=off --vs pre-vote=on`",
+        ));
+    }
+
+    // Prepare both runs first, so that a mistake in the arguments is reported before a directory is created.
+    let second_variant = Variant {
+        on: args.variant.on,
+        set: args.vs.clone(),
+    };
+    let first_run = args.variant.named(first, Some(seed))?;
+    let second_run = second_variant.named(second, Some(seed))?;
+    let dir = start::directory(common, "compare")?;
+
+    let interrupted = supervise::interrupted()?;
+    let run = |start: Start, set: &[String], name: &str| {
+        let report = start.run_in(&dir.join(name))?;
+        if interrupted.load(Ordering::Relaxed) {
+            return Err(Failure {
+                exit: exit::INCOMPLETE,
+                message: "interrupted: there is nothing to compare".into(),
+            });
+        }
+        start.trim(&dir.join(name), &report);
+        let is_same_scenario = second == first;
+        Ok(Side::new(report, set, is_same_scenario))
+    };
+    let a = run(first_run, &args.variant.set, "a")?;
+    let b = run(second_run, &args.vs, "b")?;
+
+    let conclusion = conclusion(&a, &b);
+    let table = rows(&a, &b);
+    console.print(&format!(
+        "{}\n\n{}\n",
+        wrap_words(&conclusion, 0),
+        columns(table.iter().map(cells))
+    ));
+
+    let title = match args.other {
+        Some(_) => format!("{} and {}", a.label, b.label),
+        None => format!("{first}: {} or {}", a.label, b.label),
+    };
+    let in_figures = Part {
+        title: "In figures".into(),
+        table,
+        ..Part::default()
+    };
+    let parts = [a.part("a"), b.part("b"), in_figures];
+    let page = dir.join(PAGE);
+    fs_err::write(&page, overview::page(&title, &[conclusion], &parts))?;
+
+    console.print(&format!("page    {}\n", page.display()));
+    console.print(&rerun(&args.command_line(seed)));
+    Ok(a.verdict().worse(b.verdict()).exit())
+}
+
+impl CompareArgs {
+    /// Returns the command that repeats this comparison.
+    fn command_line(&self, seed: u64) -> String {
+        let scenarios = match &self.other {
+            Some(other) => format!("{} {other}", self.scenario),
+            None => self.scenario.clone(),
+        };
+        let set = options("--set", &self.variant.set);
+        let vs = options("--vs", &self.vs);
+        let on = self.variant.on.option();
+        format!("raftlab compare {scenarios}{set}{vs}{on} --seed {seed}")
+    }
+}
+
+impl Side {
+    fn new(report: Report, set: &[String], is_same_scenario: bool) -> Side {
+        let scenario = report.record.setup.scenario.as_ref();
+        let scenario = scenario.map_or("", |scenario| &scenario.name);
+        let set = set.join(" ");
+        let named = format!("{scenario} {set}").trim_end().to_string();
+
+        let (place, label) = match (is_same_scenario, set.is_empty()) {
+            (true, true) => ("as written".into(), "as written".into()),
+            (true, false) => (format!("with {set}"), set),
+            (false, _) => (format!("in `{named}`"), named),
+        };
+        Side {
+            label,
+            place,
+            report,
+        }
+    }
+
+    fn verdict(&self) -> Verdict {
+        self.report.verdict.verdict
+    }
+
+    fn part(&self, dir: &str) -> Part {
+        Part::of_run(
+            dir,
+            &self.label,
+            self.verdict(),
+            &self.report.verdict.summary(),
+        )
+    }
+}
+
+/// Returns the differences that matter, in a few sentences.
+fn conclusion(a: &Side, b: &Side) -> String {
+    let mut failures = Vec::new();
+    for side in [a, b] {
+        if !is_good(&side.report) {
+            let place = capitalized(&side.place);
+            let summary = side.report.verdict.summary();
+            failures.push(format!("{place}, the run fails: {summary}."));
+        }
+    }
+    if !failures.is_empty() {
+        return failures.join(" ") + " The figures of a failed run end there.";
+    }
+
+    figures::conclusion(
+        &[figures(&a.report), figures(&b.report)],
+        [&a.place, &b.place],
+    )
+}
+
+/// Returns the rows of the table: the settings, the verdicts, and each figure that one of the runs has.
+fn rows(a: &Side, b: &Side) -> Vec<Row> {
+    let head = Row {
+        cells: [String::new(), a.label.clone(), b.label.clone()],
+        differs: false,
+    };
+    let verdicts = Row {
+        cells: [
+            "verdict".into(),
+            a.verdict().to_string(),
+            b.verdict().to_string(),
+        ],
+        differs: a.verdict() != b.verdict(),
+    };
+
+    let mut rows = vec![head, verdicts];
+    for (first, second) in figures(&a.report).into_iter().zip(figures(&b.report)) {
+        if first.value.is_nothing() && second.value.is_nothing() {
+            continue;
+        }
+        rows.push(Row {
+            cells: [
+                first.name.to_string(),
+                first.value.to_string(),
+                second.value.to_string(),
+            ],
+            differs: first.value.differs(&second.value),
+        });
+    }
+    rows
+}
+
+/// Returns the cells of a row for the terminal, where a column of its own marks a difference.
+fn cells(row: &Row) -> Vec<String> {
+    let [name, a, b] = row.cells.clone();
+    let mark = if row.differs { "≠" } else { "" };
+    vec![name, mark.into(), a, b]
+}

@@ -1,0 +1,291 @@
+//! Measurements of a run, and a summary of how those of two runs differ.
+
+use std::fmt;
+
+use raftlab_common::format::{duration, float, grouped};
+use raftlab_monitoring::EventLine;
+use raftlab_replica::event::EventKind;
+use raftlab_runner::{Record, Report, Verdict};
+use raftlab_workload::operation::{Operation, Outcome};
+
+/// Minimum difference between two numbers of operations that can matter.
+const OPERATIONS_MIN: u64 = 5;
+/// Minimum difference between two durations that can matter, in microseconds.
+const TIME_MIN_US: u64 = 1000;
+/// Minimum difference between two percentages that matters.
+const SHARE_MIN: f64 = 5.0;
+/// Maximum number of operations whose responses are listed.
+const RESPONSES_MAX: usize = 6;
+/// Maximum number of differences that the summary above the table names.
+const NAMED_MAX: usize = 3;
+
+/// A measurement of a run, such as its p99 latency.
+#[derive(Clone, Debug)]
+pub struct Figure {
+    /// Name of its row.
+    pub name: &'static str,
+    /// Phrase for the summary above the table, with `{}` for the value. Empty to leave it out of the summary.
+    clause: &'static str,
+    /// The value.
+    pub value: Amount,
+}
+
+/// Value of a figure.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Amount {
+    /// The run has no such figure.
+    Missing,
+    /// Things that happened. Every difference matters.
+    Facts(Vec<String>),
+    /// Small number. Every difference matters.
+    Few(u64),
+    /// Number of operations.
+    Operations(u64),
+    /// Duration in microseconds.
+    Time(u64),
+    /// Percentage.
+    Share(f64),
+}
+
+impl Amount {
+    /// Returns whether two values differ by more than noise.
+    pub fn differs(&self, other: &Amount) -> bool {
+        let is_far = |a: u64, b: u64, minimum| {
+            let difference = a.abs_diff(b);
+            let exceeds_ten_percent = difference * 10 > a.max(b);
+            difference >= minimum && exceeds_ten_percent
+        };
+        match (self, other) {
+            (Amount::Operations(a), Amount::Operations(b)) => is_far(*a, *b, OPERATIONS_MIN),
+            (Amount::Time(a), Amount::Time(b)) => is_far(*a, *b, TIME_MIN_US),
+            (Amount::Share(a), Amount::Share(b)) => (a - b).abs() >= SHARE_MIN,
+            _ => self != other,
+        }
+    }
+
+    /// Returns whether the value is missing, 0 or empty.
+    pub fn is_nothing(&self) -> bool {
+        match self {
+            Amount::Missing => true,
+            Amount::Facts(facts) => facts.is_empty(),
+            Amount::Few(number) | Amount::Operations(number) => *number == 0,
+            Amount::Time(_) | Amount::Share(_) => false,
+        }
+    }
+}
+
+impl Figure {
+    /// Returns the figure as a part of a sentence, such as "the p99 latency is 4 ms".
+    fn phrase(&self) -> String {
+        self.clause.replace("{}", &self.value.to_string())
+    }
+}
+
+impl fmt::Display for Amount {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Amount::Missing => f.write_str("–"),
+            Amount::Facts(facts) if facts.is_empty() => f.write_str("none"),
+            Amount::Facts(facts) => f.write_str(&facts.join("; ")),
+            Amount::Few(number) | Amount::Operations(number) => f.write_str(&grouped(*number)),
+            Amount::Time(us) => f.write_str(&duration(*us)),
+            Amount::Share(percent) => write!(f, "{percent:.1} %"),
+        }
+    }
+}
+
+/// Returns the figures of a run, the most important ones first.
+pub fn figures(report: &Report) -> Vec<Figure> {
+    let Report {
+        record, analysis, ..
+    } = report;
+    let clients = &analysis.clients;
+    let time = |us: Option<u64>| us.map_or(Amount::Missing, Amount::Time);
+
+    // Counts of operations and outages mean something only under load. Without a load, a pause between two operations
+    // is a wait in the scenario, and not an outage.
+    let has_load = clients.done + clients.failed + clients.unknown > 0;
+    let operations = |count| {
+        if has_load {
+            Amount::Operations(count)
+        } else {
+            Amount::Missing
+        }
+    };
+    let outage = clients.longest_pause_us.filter(|_| has_load);
+
+    let truncations = record.monitoring.events.iter().filter_map(truncation);
+    let fsyncs = analysis
+        .servers
+        .iter()
+        .filter_map(|server| server.fsync_p50_us);
+
+    // A figure with an empty clause appears only in the table, and not in the summary above it.
+    let figure = |name, clause, value| Figure {
+        name,
+        clause,
+        value,
+    };
+    vec![
+        figure(
+            "violated",
+            "there are violations: {}",
+            expected_violations(report),
+        ),
+        figure(
+            "entries truncated",
+            "uncommitted entries are truncated ({})",
+            Amount::Facts(truncations.collect()),
+        ),
+        figure(
+            "unplanned leader changes",
+            "the number of unplanned leader changes is {}",
+            unplanned_leader_changes(report),
+        ),
+        figure("longest outage", "the longest outage is {}", time(outage)),
+        figure(
+            "operations done",
+            "clients finish {} operations",
+            operations(clients.done),
+        ),
+        figure("failed", "", operations(clients.failed)),
+        figure("unknown", "", operations(clients.unknown)),
+        figure("p99", "the p99 latency is {}", time(clients.p99_us)),
+        figure("p50", "", time(clients.p50_us)),
+        figure("last term", "", last_term(report)),
+        figure("had a leader", "", share_with_leader(report)),
+        figure(
+            "longest without a leader",
+            "",
+            Amount::Time(analysis.longest_leaderless_us),
+        ),
+        figure("slowest fsync p50", "", time(fsyncs.max())),
+        figure("responses", "", responses(record)),
+    ]
+}
+
+fn expected_violations(report: &Report) -> Amount {
+    if report.verdict.verdict == Verdict::ViolatedAsExpected {
+        Amount::Facts(vec![report.verdict.summary()])
+    } else {
+        Amount::Facts(Vec::new())
+    }
+}
+
+/// Counts the leaders after the first. Transfers do not count, because many scenarios begin by moving the leader to n1.
+fn unplanned_leader_changes(report: &Report) -> Amount {
+    let events = &report.record.monitoring.events;
+    let is_transfer = |term| {
+        events
+            .iter()
+            .any(|line| line.is_transfer() && line.event.term == term)
+    };
+    let leaderships = report.analysis.leaderships.iter();
+    let elected = leaderships.filter(|leadership| !is_transfer(leadership.term));
+    Amount::Few(elected.skip(1).count() as u64)
+}
+
+/// Returns the highest term that any server reached.
+fn last_term(report: &Report) -> Amount {
+    let Some(replay) = &report.replay else {
+        return Amount::Missing;
+    };
+    let servers = replay.figures.servers.values();
+    let terms = servers.filter_map(|server| server.terms.last().copied());
+    terms.max().map_or(Amount::Missing, Amount::Few)
+}
+
+/// Returns the share of the time since the first election in which the cluster had a leader.
+fn share_with_leader(report: &Report) -> Amount {
+    let Some(first) = report.analysis.leaderships.first() else {
+        return Amount::Missing;
+    };
+    let since_first_us = report.record.end_us.saturating_sub(first.span.from_us);
+    Amount::Share(100.0 * float(report.analysis.led_us) / float(since_first_us))
+}
+
+/// Lists the responses to the clients' operations, if there are only a few.
+fn responses(record: &Record) -> Amount {
+    if (1..=RESPONSES_MAX).contains(&record.history.len()) {
+        Amount::Facts(record.history.iter().map(response).collect())
+    } else {
+        Amount::Missing
+    }
+}
+
+/// Describes how many uncommitted entries a server truncated, if that is the event.
+fn truncation(EventLine { event, .. }: &EventLine) -> Option<String> {
+    let EventKind::Truncated { count, .. } = event.kind else {
+        return None;
+    };
+    Some(format!(
+        "{} at {}",
+        count.map_or("some".into(), grouped),
+        event.server
+    ))
+}
+
+fn response(operation: &Operation) -> String {
+    match operation.outcome {
+        Outcome::Done => format!("{operation}: done"),
+        Outcome::Unknown => format!("{}: unknown", operation.action),
+        _ => operation.to_string(),
+    }
+}
+
+/// Summarizes how the figures of two runs differ, in a few sentences. `places` has a phrase that refers to each run,
+/// such as `with pre-vote=on`.
+pub fn conclusion(runs: &[Vec<Figure>; 2], places: [&str; 2]) -> String {
+    let mut sentences = Vec::new();
+    let mut clauses = Vec::new();
+    let mut is_complete = true;
+    for (first, second) in runs[0].iter().zip(&runs[1]) {
+        if !first.value.differs(&second.value) {
+            continue;
+        }
+
+        // A list of facts gets a sentence of its own if only one run has such facts. Each number becomes a clause of
+        // one shared sentence. Any other difference is left to the table.
+        let can_be_named = !first.clause.is_empty()
+            && first.value != Amount::Missing
+            && second.value != Amount::Missing;
+        let are_facts = matches!(first.value, Amount::Facts(_));
+        if can_be_named && are_facts && second.value.is_nothing() {
+            sentences.push(format!("Only {}, {}.", places[0], first.phrase()));
+        } else if can_be_named && are_facts && first.value.is_nothing() {
+            sentences.push(format!("Only {}, {}.", places[1], second.phrase()));
+        } else if can_be_named && !are_facts && clauses.len() < NAMED_MAX {
+            clauses.push(format!("{} instead of {}", second.phrase(), first.value));
+        } else {
+            is_complete = false;
+        }
+    }
+
+    if let Some((last, others)) = clauses.split_last() {
+        let list = if others.is_empty() {
+            last.clone()
+        } else {
+            format!("{}, and {last}", others.join(", "))
+        };
+        sentences.push(format!("{}, {list}.", capitalized(places[1])));
+    }
+
+    let closing = if !is_complete {
+        "The table marks other differences."
+    } else if sentences.is_empty() {
+        "The runs are alike."
+    } else {
+        "The rest is alike."
+    };
+    sentences.push(closing.into());
+    sentences.join(" ")
+}
+
+/// Returns the text with a capital first letter.
+pub fn capitalized(text: &str) -> String {
+    let mut letters = text.chars();
+    match letters.next() {
+        Some(first) => first.to_uppercase().chain(letters).collect(),
+        None => String::new(),
+    }
+}

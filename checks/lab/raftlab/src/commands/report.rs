@@ -1,0 +1,75 @@
+//! `raftlab report`: checks a run again, and rewrites its report.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use raftlab_common::Failure;
+use raftlab_judge::journals::{self, IncarnationId, Journals, Options};
+use raftlab_live::directory::{self, PAGE};
+use raftlab_replica::journal;
+use raftlab_terminal::console::{Console, fit, wrap_words};
+
+use super::start::{is_good, print_verdict};
+
+/// Arguments of `raftlab report`.
+#[derive(Clone, Debug, Args)]
+pub struct ReportArgs {
+    /// The directory of a run, or a directory with the journals of all servers (see `raftlab-server --record DIR`)
+    dir: PathBuf,
+    /// Name a process that was killed, so that its journal may end abruptly. For example, `n1-2` is the second start of
+    /// n1. Only for journals that are not part of a run
+    #[arg(long, value_name = "INCARNATION", value_parser = incarnation)]
+    killed: Vec<IncarnationId>,
+}
+
+/// Checks a run, or the journals of servers that were started by hand.
+pub fn report(ReportArgs { dir, killed }: ReportArgs, console: &Console) -> Result<u8, Failure> {
+    let is_journal = |name: &str| journal::named(name).is_some();
+    if directory::entries(&dir).any(|file| file.file_name().to_str().is_some_and(is_journal)) {
+        return Ok(check_journals(dir, killed, console));
+    }
+    if !killed.is_empty() {
+        return Err(Failure::usage(
+            "a run knows which processes it killed: leave out --killed",
+        ));
+    }
+
+    let report = directory::judge(&dir)?;
+    directory::save_report(&dir, &report)?;
+
+    if !is_good(&report) {
+        // The report is long, so print the problem first, where it cannot be overlooked.
+        console.print(&format!(
+            "✗ {}\n\n",
+            wrap_words(&report.verdict.headline, 2)
+        ));
+    }
+    console.print(&fit(&format!(
+        "{}\nreport  {}\n",
+        report.text(),
+        dir.join(PAGE).display()
+    )));
+    Ok(print_verdict(
+        report.verdict.verdict,
+        &report.verdict.summary(),
+        console,
+    ))
+}
+
+/// Checks the journals of servers that were started by hand. Returns the exit code.
+fn check_journals(dir: PathBuf, killed: Vec<IncarnationId>, console: &Console) -> u8 {
+    let options = Options {
+        killed: killed.into_iter().collect(),
+        ..Options::default()
+    };
+    let replayed = journals::judge(&Journals::Directory(dir), &options);
+    for finding in &replayed.findings {
+        console.print(&fit(&format!("✗ {finding}\n")));
+    }
+    print_verdict(replayed.verdict, replayed.summary(), console)
+}
+
+fn incarnation(text: &str) -> Result<IncarnationId, String> {
+    let named = journal::named(&format!("{text}{}", journal::SUFFIX));
+    named.ok_or_else(|| format!("`{text}` is not an incarnation such as n1-2"))
+}

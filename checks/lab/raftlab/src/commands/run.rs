@@ -1,0 +1,268 @@
+//! `raftlab run`: runs one scenario or all of them, in the simulator or on processes.
+
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use clap::{Args, CommandFactory};
+use raftlab_common::suggest::unknown;
+use raftlab_common::{Failure, exit};
+use raftlab_live::directory::PAGE;
+use raftlab_live::processes::{Launcher, etcd, hashicorp};
+use raftlab_live::supervise;
+use raftlab_runner::{Setup, Verdict};
+use raftlab_scenario::{Command, Scenario};
+use raftlab_server::program::Flags;
+use raftlab_terminal::Common;
+use raftlab_terminal::console::{Console, fit, wrap_words};
+use raftlab_viewer::overview::{self, Part};
+use rayon::prelude::*;
+
+use super::start::{self, BackendKind, RunOptions, Start};
+use crate::scenario::library::{self, SCENARIOS};
+
+/// Highest number of servers that `--set servers=N` accepts.
+const SERVERS_MAX: u64 = 9;
+
+/// Scenarios that measure latencies. No other scenario runs at the same time.
+const MEASURING: [&str; 2] = ["failover", "reads"];
+
+/// Arguments of `raftlab run`.
+#[derive(Clone, Debug, Args)]
+#[command(after_long_help = super::help::lines())]
+pub struct RunArgs {
+    /// A scenario file, the name of a built-in scenario, or `all` to run every built-in one. Leave it out to list them
+    scenario: Option<String>,
+    #[command(flatten)]
+    variant: Variant,
+    /// With `all`, the number of scenarios to run at the same time [default: one per processor in the simulator, 4 on
+    /// udp, 1 on etcd and hashicorp]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=16))]
+    jobs: Option<u8>,
+    #[command(flatten)]
+    options: RunOptions,
+}
+
+/// Options that choose where a scenario runs, and with which settings.
+#[derive(Clone, Debug, Default, Args)]
+pub struct Variant {
+    /// Where the servers run
+    #[arg(long, value_enum, default_value_t, value_name = "WHERE")]
+    pub on: BackendKind,
+    /// Change a setting of the scenario: servers=5, etcd=PATH, or any flag of `raftlab server`, such as pre-vote=off
+    #[arg(long, value_name = "KEY=VALUE")]
+    pub set: Vec<String>,
+}
+
+/// Runs a scenario or all built-in ones, or lists them.
+pub fn run(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
+    match args.scenario.as_deref() {
+        Some("all") => all(args, common, console),
+        Some(name) => {
+            let start = args.variant.named(name, common.seed)?;
+            start.with(&args.options).run(common, console)
+        }
+        None => {
+            for (name, _) in SCENARIOS {
+                let scenario = library::find(name)?;
+                console.print(&fit(&format!("{}  {}\n", padded(name), scenario.title())));
+            }
+            console.note("\nRun one: raftlab run truncated");
+            Ok(exit::OK)
+        }
+    }
+}
+
+/// Runs all scenarios, and prints a line for each when it ends. The exit code is that of the worst verdict.
+fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
+    // Prepare all runs first, so that a mistake in the arguments is reported before a directory is created.
+    let mut together = Vec::new();
+    let mut alone = Vec::new();
+    for (name, _) in SCENARIOS.iter().copied() {
+        let start = args.variant.named(name, common.seed)?.with(&args.options);
+        if MEASURING.contains(&name) {
+            alone.push((name, start));
+        } else {
+            together.push((name, start));
+        }
+    }
+    let parent = start::directory(common, "run-all")?;
+    let interrupted = supervise::interrupted()?;
+
+    let default_jobs = args.variant.on.launcher().map(Launcher::jobs);
+    let jobs = args.jobs.map(usize::from).or(default_jobs);
+    // For rayon, 0 means a thread for each processor.
+    let pool = rayon::ThreadPoolBuilder::new()
+        .num_threads(jobs.unwrap_or(0))
+        .build()
+        .map_err(|error| Failure::io(error.to_string()))?;
+
+    let run =
+        |(name, start): &(&str, Start)| run_one_of_all(name, start, &parent, &interrupted, console);
+    // `with_max_len(1)` makes each scenario a job of its own, which any idle thread can take.
+    let mut parts: Vec<_> = pool.install(|| {
+        together
+            .par_iter()
+            .with_max_len(1)
+            .filter_map(run)
+            .collect()
+    });
+    parts.extend(alone.iter().filter_map(run));
+
+    let intro = "Each scenario breaks a cluster in one way. Open its story to see every step with its reason.";
+    let page = parent.join(PAGE);
+    fs_err::write(
+        &page,
+        overview::page("All scenarios", &[intro.into()], &parts),
+    )?;
+    console.print(&format!("page    {}\n", page.display()));
+
+    let verdicts = parts.iter().filter_map(|part| part.verdict);
+    Ok(verdicts.fold(Verdict::Verified, Verdict::worse).exit())
+}
+
+/// Runs one scenario of `run all` in a directory below `parent`, and prints its line. Returns its part of the page, or
+/// `None` if the servers do not support the scenario.
+fn run_one_of_all(
+    name: &str,
+    start: &Start,
+    parent: &Path,
+    interrupted: &AtomicBool,
+    console: &Console,
+) -> Option<Part> {
+    let padded = padded(name);
+    let print = |mark, text: &str| {
+        // The text starts after the mark, a space, the name and two more spaces.
+        let text = wrap_words(text, padded.len() + 4);
+        console.print(&format!("{mark} {padded}  {text}\n"));
+    };
+    if let Some(why) = start.why_unsupported() {
+        print('·', &why);
+        return None;
+    }
+
+    let dir = parent.join(name);
+    let (verdict, summary) = if interrupted.load(Ordering::Relaxed) {
+        (Verdict::Incomplete, "not run: interrupted".into())
+    } else {
+        match start.run_in(&dir) {
+            Ok(report) => {
+                start.trim(&dir, &report);
+                (report.verdict.verdict, report.verdict.summary())
+            }
+            Err(failure) => (Verdict::Error, failure.message),
+        }
+    };
+
+    let mark = if verdict.exit() == exit::OK {
+        '✔'
+    } else {
+        '✗'
+    };
+    if verdict == Verdict::Verified {
+        print(mark, &summary);
+    } else {
+        print(mark, &format!("{verdict}: {summary}"));
+    }
+
+    let title = start.setup.scenario.as_ref().map_or("", Scenario::title);
+    let heading = format!("`{name}` {title}");
+    Some(Part::of_run(name, &heading, verdict, &summary))
+}
+
+/// Pads a name with spaces to the length of the longest name of a scenario.
+fn padded(name: &str) -> String {
+    let lengths = SCENARIOS.iter().map(|(name, _)| name.len());
+    let width = lengths.max().unwrap_or(0);
+    format!("{name:width$}")
+}
+
+impl Variant {
+    /// Returns the variant that changes no setting.
+    pub fn plain(on: BackendKind) -> Variant {
+        Variant {
+            on,
+            set: Vec::new(),
+        }
+    }
+
+    /// Prepares the run of a built-in scenario, or of a file.
+    pub fn named(&self, name: &str, seed: Option<u64>) -> Result<Start, Failure> {
+        let command = format!(
+            "raftlab run {name}{}{}",
+            self.on.option(),
+            options("--set", &self.set)
+        );
+        self.start(library::find(name)?, command, seed)
+    }
+
+    /// Prepares the run of a scenario with this variant's settings. `command` is the command line that repeats the run.
+    pub fn start(
+        &self,
+        mut scenario: Scenario,
+        command: String,
+        seed: Option<u64>,
+    ) -> Result<Start, Failure> {
+        if let Some(first) = scenario.statements.first_mut()
+            && let Command::Up { servers, flags } = &mut first.command
+        {
+            for setting in &self.set {
+                apply(setting, servers, flags)?;
+            }
+        }
+
+        let setup = Setup {
+            command,
+            ..Setup::new(scenario)
+        };
+        Ok(Start::new(self.on, setup, seed))
+    }
+}
+
+/// Returns an option once for each of its values, for a command line.
+pub fn options(option: &str, values: &[String]) -> String {
+    values
+        .iter()
+        .flat_map(|value| [" ", option, " ", value])
+        .collect()
+}
+
+/// Applies one `--set KEY=VALUE` to a scenario. `servers` and `flags` are the two parts of the scenario's `up` line.
+fn apply(setting: &str, servers: &mut u64, flags: &mut Vec<String>) -> Result<(), Failure> {
+    let Some((key, value)) = setting.split_once('=') else {
+        return Err(Failure::usage(format!(
+            "`--set {setting}` has no value: write KEY=VALUE"
+        )));
+    };
+
+    if key == "servers" {
+        let Ok(number @ 1..=SERVERS_MAX) = value.parse() else {
+            return Err(Failure::usage(format!(
+                "`{value}` is not a number of servers from 1 to {SERVERS_MAX}"
+            )));
+        };
+        *servers = number;
+        return Ok(());
+    }
+
+    // Any other key is a flag of the server, or chooses the program of another system.
+    let key = key.replace('_', "-");
+    let server = Flags::command();
+    let mut known: Vec<_> = server
+        .get_arguments()
+        .filter_map(clap::Arg::get_long)
+        .collect();
+    known.extend(
+        ["servers", etcd::PROGRAM, hashicorp::PROGRAM].map(|flag| flag.trim_start_matches('-')),
+    );
+    if !known.contains(&key.as_str()) {
+        return Err(Failure::usage(unknown("key of --set", &key, known)));
+    }
+
+    let value = match value {
+        "on" => "true",
+        "off" => "false",
+        other => other,
+    };
+    flags.extend([format!("--{key}"), value.to_string()]);
+    Ok(())
+}

@@ -1,0 +1,301 @@
+//! Starts a run on any backend, and prints it as it happens. All commands with a cluster of their own share this.
+
+use std::io::{Write, stdout};
+use std::marker::PhantomData;
+use std::path::{Path, PathBuf};
+
+use clap::{Args, ValueEnum};
+use raftlab_common::Failure;
+use raftlab_live::directory::{self, PAGE};
+use raftlab_live::processes::{Launcher, Live, etcd::Etcd, hashicorp::Hashicorp, udp::Udp};
+use raftlab_live::supervise;
+use raftlab_runner::cluster::Cluster;
+use raftlab_runner::record::Entry;
+use raftlab_runner::recording::Listener;
+use raftlab_runner::transcript::{INDENT, Narrator};
+use raftlab_runner::{Report, Setup, Verdict};
+use raftlab_terminal::console::{
+    Console, fit, for_terminal, known_width, rerun, text_width, wrap_paragraphs, wrap_words,
+};
+use raftlab_terminal::rundir::{self, RunDir};
+use raftlab_terminal::{Common, WriteOut};
+
+use super::clean::size;
+
+/// Size in bytes above which the recordings of a verified run are deleted.
+const RUN_BYTES_MAX: u64 = 20_000_000;
+
+/// Environment of the servers: the simulator, or processes on this machine, raftlab's own or those of another system.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, ValueEnum, strum::Display,
+)]
+#[strum(serialize_all = "lowercase")]
+pub enum BackendKind {
+    /// In the simulator, in virtual time
+    #[default]
+    Sim,
+    /// As processes on this machine that talk over UDP
+    Udp,
+    /// As etcd processes on this machine
+    Etcd,
+    /// As processes on this machine that use hashicorp/raft, the library of Consul
+    Hashicorp,
+}
+
+/// Options that `up`, `run`, `demo` and `random` share.
+#[derive(Clone, Debug, Default, Args)]
+pub struct RunOptions {
+    /// Do not record the servers' inputs in journals. This saves disk space, but the run cannot be replayed and checked
+    #[arg(long)]
+    pub no_record: bool,
+    /// Keep the servers' data directories, and recordings above 20 MB, even if nothing went wrong
+    #[arg(long)]
+    pub keep_data: bool,
+    /// Additional flags for each server, such as `-- --read-mode lease` (see `raftlab server --help`). The simulator also
+    /// accepts `--link-latency 1ms..5ms`, `--sync-latency 1ms..5ms` and `--buggify 20s`. For the given time, `--buggify`
+    /// makes delays and failures inside the servers frequent that are otherwise rare, so an expectation with a time limit
+    /// may fail
+    #[arg(last = true, value_name = "SERVER FLAGS")]
+    pub flags: Vec<String>,
+}
+
+/// A run that a command has prepared, but not yet started.
+#[derive(Clone, Debug)]
+pub struct Start {
+    /// Environment of the servers.
+    pub on: BackendKind,
+    /// Settings of the run.
+    pub setup: Setup,
+    keeps_data: bool,
+}
+
+impl BackendKind {
+    /// Returns the launcher of the processes. `None` for the simulator.
+    pub fn launcher(self) -> Option<&'static dyn Launcher> {
+        match self {
+            BackendKind::Sim => None,
+            BackendKind::Udp => Some(&Live::<Udp>(PhantomData)),
+            BackendKind::Etcd => Some(&Live::<Etcd>(PhantomData)),
+            BackendKind::Hashicorp => Some(&Live::<Hashicorp>(PhantomData)),
+        }
+    }
+
+    /// Returns the option `--on` for a command line, after a space. Empty for the simulator, which is the default.
+    pub fn option(self) -> String {
+        if self == BackendKind::Sim {
+            String::new()
+        } else {
+            format!(" --on {self}")
+        }
+    }
+}
+
+impl Start {
+    /// Prepares a run. Without a seed here or in the scenario, the simulator uses the one for which the scenario was written,
+    /// and processes get a random one.
+    pub fn new(on: BackendKind, setup: Setup, seed: Option<u64>) -> Start {
+        let seed = seed.or_else(|| setup.scenario.as_ref()?.seed());
+        let seed = seed.unwrap_or_else(|| {
+            if on == BackendKind::Sim {
+                setup.seed
+            } else {
+                super::random_seed()
+            }
+        });
+        Start {
+            on,
+            setup: Setup { seed, ..setup },
+            keeps_data: false,
+        }
+    }
+
+    /// Applies the options of the command line.
+    #[must_use]
+    pub fn with(mut self, options: &RunOptions) -> Start {
+        let setup = &mut self.setup;
+        if options.no_record {
+            setup.is_recorded = false;
+            setup.command += " --no-record";
+        }
+        if !options.flags.is_empty() {
+            setup.flags.extend_from_slice(&options.flags);
+            setup.command = format!("{} -- {}", setup.command, options.flags.join(" "));
+        }
+        Start {
+            keeps_data: options.keep_data,
+            ..self
+        }
+    }
+
+    /// Returns why the servers cannot run the scenario, such as a fault that cannot be injected. `None` if they can.
+    pub fn why_unsupported(&self) -> Option<String> {
+        let launcher = self.on.launcher()?;
+        let scenario = self.setup.scenario.as_ref()?;
+        launcher.why_unsupported(scenario, &self.setup.flags)
+    }
+
+    /// Checks that this machine has everything that the run needs.
+    pub(super) fn check(&self) -> Result<(), Failure> {
+        if let Some(message) = self.why_unsupported() {
+            return Err(Failure {
+                exit: Verdict::Incomplete.exit(),
+                message,
+            });
+        }
+
+        match self.on.launcher() {
+            Some(launcher) => {
+                launcher.check_machine(self.setup.scenario.as_ref(), &self.setup.flags)
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Carries out the run, and prints its transcript and its verdict. Returns the exit code.
+    pub(crate) fn run(self, common: &Common, console: &Console) -> Result<u8, Failure> {
+        if let Some(why) = self.why_unsupported() {
+            return Ok(print_verdict(Verdict::Incomplete, &why, console));
+        }
+        self.check()?;
+
+        let scenario = self.setup.scenario.as_ref();
+        let dir = directory(common, scenario.map_or("up", |scenario| &scenario.name))?;
+        let print = printer(common);
+        if let Some(scenario) = scenario {
+            let marks = "» line of the scenario · ✔ as expected · ✗ fault · + other change";
+            let about = wrap_paragraphs(&scenario.about, 0);
+            let heading = format!("{about}\n\nrun     {}\nmarks   {marks}", dir.display());
+            print(fit(&heading).trim_start());
+        }
+
+        // A cluster without a scenario is controlled by hand, so its user is told how.
+        let greet = |cluster: &Cluster| {
+            if cluster.run.setup.scenario.is_none() {
+                print(&super::live::first_steps(cluster, &dir));
+            }
+        };
+        let report = self.carry_out(&dir, transcript_printer(print), &greet)?;
+        self.trim(&dir, &report);
+
+        if common.write_out == WriteOut::Json {
+            console.print(&report.json());
+            return Ok(report.verdict.verdict.exit());
+        }
+
+        for line in report.record.measured.table(text_width()) {
+            print(&line);
+        }
+        for check in &report.verdict.checks {
+            if !check.is_good() {
+                print(&fit(&format!("  {check}")));
+            }
+        }
+        console.print(&format!("report  {}\n", dir.join(PAGE).display()));
+        let exit = print_verdict(report.verdict.verdict, &report.verdict.summary(), console);
+        console.print(&rerun(&self.setup.rerun()));
+        Ok(exit)
+    }
+
+    /// Carries out the run without output, as a part of a larger command. Its files go to `dir`, which is created.
+    pub(super) fn run_in(&self, dir: &Path) -> Result<Report, Failure> {
+        self.check()?;
+        fs_err::create_dir_all(dir)?;
+        self.carry_out(dir, Box::new(|_| {}), &|_| {})
+    }
+
+    /// Carries out the run in `dir`, and tidies the directory afterwards. `listener` gets each entry of the record as
+    /// it happens. On real processes, `on_leader` is called as soon as the cluster is working.
+    fn carry_out(
+        &self,
+        dir: &Path,
+        listener: Listener,
+        on_leader: &dyn Fn(&Cluster),
+    ) -> Result<Report, Failure> {
+        let result = match self.on.launcher() {
+            None => supervise::simulate(dir, self.setup.clone(), listener),
+            Some(launcher) => {
+                supervise::run(launcher, dir, self.setup.clone(), listener, on_leader)
+            }
+        };
+
+        // The servers' data is evidence if anything went wrong.
+        let went_well = result.as_ref().is_ok_and(is_good);
+        directory::tidy(dir, self.keeps_data || !went_well);
+        result
+    }
+
+    /// Deletes the long recordings of a run that is verified and large.
+    pub(super) fn trim(&self, dir: &Path, report: &Report) {
+        if !self.keeps_data
+            && report.verdict.verdict == Verdict::Verified
+            && size(dir) > RUN_BYTES_MAX
+        {
+            // An error is ignored, because its only consequence is that the files take more disk space.
+            let _ = directory::trim(dir, &report.record);
+        }
+    }
+}
+
+/// Returns whether a run went as its scenario says.
+pub fn is_good(report: &Report) -> bool {
+    report.verdict.verdict.exit() == raftlab_common::exit::OK
+}
+
+/// Prints a verdict with its explanation, and returns its exit code.
+pub fn print_verdict(verdict: Verdict, explanation: &str, console: &Console) -> u8 {
+    console.print(&fit(&format!(
+        "VERDICT {}\n",
+        verdict.line(explanation, verdict.exit())
+    )));
+    verdict.exit()
+}
+
+/// Returns a listener that prints the transcript of a run as it happens.
+fn transcript_printer(print: fn(&str)) -> Listener {
+    let mut narrator = Narrator::default();
+    Box::new(move |entry: &Entry| {
+        for mut line in narrator.tell(entry) {
+            // In a pipe, each fact stays on one line.
+            if known_width().is_some() {
+                line.text = wrap_words(&line.text, INDENT);
+            }
+            print(&line.to_string());
+        }
+    })
+}
+
+/// Returns the function that prints a line of a run in progress. With JSON, stdout is for the report alone.
+fn printer(common: &Common) -> fn(&str) {
+    match common.write_out {
+        _ if common.quiet => |_| {},
+        WriteOut::Json => |text| eprintln!("{}", for_terminal(text)),
+        // `println!` would panic if stdout is a closed pipe, and end the program while its servers are running.
+        _ => |text| {
+            let line = format!("{text}\n");
+            let _ = stdout().write_all(for_terminal(&line).as_bytes());
+        },
+    }
+}
+
+/// Creates the directory of a command, and lets `runs/latest` point to it. Returns an absolute path.
+///
+/// # Errors
+///
+/// If the directory contains a run already, or cannot be created.
+pub fn directory(common: &Common, name: &str) -> Result<PathBuf, Failure> {
+    let given = common.out.as_deref();
+    if let Some(dir) = given
+        && (directory::is_run(dir) || dir.join(PAGE).exists())
+    {
+        return Err(Failure::data(format!(
+            "{} already contains a run: choose another directory",
+            dir.display()
+        )));
+    }
+
+    let dir = fs_err::canonicalize(RunDir::create(given, name)?.path())?;
+    if given.is_some() {
+        rundir::link_latest(&dir);
+    }
+    Ok(dir)
+}

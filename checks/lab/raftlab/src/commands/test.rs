@@ -1,0 +1,117 @@
+//! `raftlab test`: tests a solution of MIT's Raft lab.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use raftlab_common::shell::quoted;
+use raftlab_common::{Failure, duration_or_seconds};
+use raftlab_live::supervise;
+use raftlab_mit_lab::{Checkout, Finding, Limit, Options, Solution, report};
+use raftlab_terminal::console::{Console, fit, rerun};
+use raftlab_terminal::rundir::RunDir;
+use raftlab_terminal::{Common, WriteOut};
+
+pub const EXAMPLES: &str = "\
+Examples:
+  raftlab test ~/6.5840                      Test everything for a minute
+  raftlab test . --run TestFigure83C         Run one test with many seeds
+  raftlab test . --run TestBackup3B --seed 7 Repeat one run exactly
+  raftlab test . --run random --for 10m      Only inject random faults";
+
+#[derive(Debug, Args)]
+pub struct TestArgs {
+    /// Checkout of the lab. No file in it is changed
+    #[arg(value_name = "CHECKOUT")]
+    checkout: PathBuf,
+    /// Run only this: `course`, `scenarios`, `random`, a test or a part of its name, a scenario, or a scenario file. With
+    /// --seed, it runs once
+    #[arg(long, value_name = "NAME")]
+    run: Option<String>,
+    /// Start no further run after this time. Each test runs at least once
+    #[arg(long = "for", value_name = "TIME", default_value = "60s", value_parser = duration_or_seconds)]
+    duration: Duration,
+    /// Run everything with this many seeds, however long that takes
+    #[arg(long, value_name = "N", conflicts_with = "duration", value_parser = clap::value_parser!(u64).range(1..))]
+    seeds: Option<u64>,
+    /// Inject only random faults that the course's tester injects, too
+    #[arg(long)]
+    course_faults: bool,
+    /// The program `go` [default: go1.26.3 or go, from the PATH]
+    #[arg(long, value_name = "PATH", env = "RAFTLAB_GO")]
+    go: Option<PathBuf>,
+}
+
+pub fn test(args: &TestArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
+    let checkout = Checkout::find(&args.checkout)?;
+    let interrupted = supervise::interrupted()?;
+    console.note("building your solution; the first time, this takes half a minute");
+    let solution = Solution::build(checkout, args.go.as_deref())?;
+
+    let is_repetition = args.run.is_some() && common.seed.is_some();
+    let options = Options {
+        selection: args.run.clone(),
+        first_seed: common.seed,
+        limit: match args.seeds {
+            Some(seeds) => Limit::Seeds(seeds),
+            None if is_repetition => Limit::Seeds(1),
+            None => Limit::Time(args.duration),
+        },
+        has_only_course_faults: args.course_faults,
+        interrupted,
+    };
+    let results = raftlab_mit_lab::search(&solution, &options, &|text| {
+        console.progress(|| text.to_string());
+    })?;
+
+    let mut text = fit(&report::overview(solution.checkout(), &results));
+    if let Some(output) = report::output_of_only_run(&results).filter(|output| !output.is_empty()) {
+        let file = create_dir(args, common)?.write("output.txt", &output)?;
+        text = format!("{text}\noutput  {}\n", file.display());
+    }
+    if !results.findings.is_empty() {
+        let dir = create_dir(args, common)?;
+        for (number, finding) in (1..).zip(&results.findings) {
+            text += &fit(&report::finding(finding));
+            text += &save(finding, number, &dir, args)?;
+        }
+    }
+    text += &fit(&report::ending(&results));
+
+    if common.write_out == WriteOut::Json {
+        text = format!("{:#}\n", report::json(&results));
+    }
+    console.print(&text);
+    Ok(results.verdict().exit())
+}
+
+/// Creates the directory for our files. By default, that is in `runs/`, which must not appear in the checkout.
+fn create_dir(args: &TestArgs, common: &Common) -> Result<RunDir, Failure> {
+    let is_in_checkout = std::env::current_dir()?.starts_with(args.checkout.canonicalize()?);
+    let elsewhere = std::env::temp_dir().join(format!("raftlab-test-{}", std::process::id()));
+    let out = common.out.clone().or(is_in_checkout.then_some(elsewhere));
+    RunDir::create(out.as_deref(), "test")
+}
+
+/// Writes the files of a finding. Returns the lines that name them, and the command that repeats the run.
+fn save(finding: &Finding, number: u32, dir: &RunDir, args: &TestArgs) -> Result<String, Failure> {
+    let write = |extension, text: &str| dir.write(&format!("failure-{number}.{extension}"), text);
+    let output = write("txt", &report::output(finding))?;
+    let mut lines = format!("\noutput  {}\n", output.display());
+
+    if let Some(page) = report::page(finding) {
+        lines = format!("{lines}page    {}\n", write("html", &page)?.display());
+    }
+
+    let mut command = format!("raftlab test {}", quoted(&args.checkout.to_string_lossy()));
+    if let Some(go) = &args.go {
+        command = format!("{command} --go {}", quoted(&go.to_string_lossy()));
+    }
+    if let Some(scenario) = &finding.scenario {
+        let scenario = write("scenario", &scenario.to_string())?;
+        command = format!("{command} --run {}", quoted(&scenario.to_string_lossy()));
+    } else {
+        command = format!("{command} --run {} --seed {}", finding.name, finding.seed);
+    }
+    Ok(lines + &rerun(&command))
+}

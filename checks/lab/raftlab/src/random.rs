@@ -1,0 +1,567 @@
+//! `raftlab random`: a scenario with random settings and faults for each seed, played in the simulator.
+//!
+//! Each cluster has faults for a while, under load. Then everything is repaired, and the cluster must recover. The run is
+//! judged as any other. A failure is shrunk, and written as a scenario file that repeats it exactly.
+//! Each seed also tests the state machine alone: see [`store`]. Some seeds have a second run, in which an operator works on
+//! the cluster.
+
+pub mod store;
+pub mod trial;
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use raftlab_common::format::grouped;
+use raftlab_common::{Failure, Verdict, exit};
+use raftlab_model::{HostBug, Weakening};
+use raftlab_runner::simulated::host_bugs::simulated;
+use raftlab_runner::simulated::procedure_bugs::ProcedureBug;
+use raftlab_runner::simulated::spec;
+use raftlab_scenario::Scenario;
+use raftlab_scenario::Time;
+use raftlab_scenario::plan::Plan;
+use raftlab_terminal::Common;
+use raftlab_terminal::console::{Console, fit, rerun, wrap_list, wrap_words};
+use raftlab_terminal::rundir::RunDir;
+use raftlab_worlds::gallery::{self, Counterexample};
+use rayon::prelude::*;
+
+use self::trial::{Problem, Trial, shrink};
+use crate::commands::random_seed;
+use crate::commands::start::{BackendKind, RunOptions};
+
+/// Meaning of `VERIFIED` for random runs.
+const ONLY_A_SAMPLE: &str = "no violation in this random sample";
+
+/// One in this many runs is repeated, to make sure that the result is the same.
+const REPEATED: u64 = 20;
+
+/// Every seed that is a multiple of this has a second run, with procedures of an operator.
+const PROCEDURES_EVERY: u64 = 4;
+
+/// Number of seeds between two progress reports.
+const CHUNK: usize = 64;
+
+/// Arguments of `raftlab random`.
+#[derive(Clone, Debug, Args)]
+pub struct RandomArgs {
+    /// Number of seeds to try, counting up from --seed. Some seeds have two runs
+    #[arg(long, value_name = "N", default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
+    pub seeds: u64,
+    /// How long to inject faults in each run
+    #[arg(long = "for", value_name = "TIME", default_value = "20s", value_parser = raftlab_common::duration)]
+    pub duration: Duration,
+    /// Split the seeds into N parts, and run only part I
+    #[arg(long, value_name = "I/N", value_parser = Shard::parse)]
+    pub shard: Option<Shard>,
+    /// Do not shrink a failing run: keep all of its faults, even those that the failure does not depend on
+    #[arg(long)]
+    pub no_shrink: bool,
+    /// Disable this rule of Raft, or inject this bug, in all servers, and count how many seeds it takes to find a
+    /// violation. `all` tries each rule and bug in turn, and `procedures` tries each bug in the operator's procedures. If
+    /// you name only one, the failing scenario is saved
+    #[arg(long, value_name = "RULE", num_args = 1..)]
+    pub without: Option<Vec<String>>,
+    /// Simulate an operator in every run, who takes and restores backups, moves and adds servers, and brings back old
+    /// machines. By default, only every fourth seed has such a run, in addition to its ordinary one
+    #[arg(long)]
+    pub procedures: bool,
+    /// Run a soak test instead: a single cluster of real processes, in real time
+    #[arg(long, value_enum, default_value_t, value_name = "WHERE", conflicts_with_all = ["seeds", "shard", "no_shrink", "without", "procedures"])]
+    pub on: BackendKind,
+    /// With --on, the number of servers to start with
+    #[arg(long, value_name = "N", default_value_t = 3, requires = "on", value_parser = clap::value_parser!(u64).range(3..=7))]
+    pub nodes: u64,
+    /// With --on: options of the run.
+    #[command(flatten)]
+    pub run: RunOptions,
+}
+
+/// One of several equal parts of the seeds.
+#[derive(Clone, Copy, Debug)]
+pub struct Shard {
+    /// Number of this part, from 1.
+    number: u64,
+    /// Number of parts.
+    count: u64,
+}
+
+/// A plan that has failed, with its problem.
+struct Failed {
+    plan: Plan,
+    problem: Problem,
+}
+
+/// A plan with the result of playing it.
+struct Played {
+    plan: Plan,
+    trial: Trial,
+    /// Whether it was played twice, to compare the results.
+    is_repeated: bool,
+}
+
+/// A disabled rule or an injected bug that a search should notice.
+#[derive(Clone, Copy)]
+enum Planted {
+    OfModel(&'static Counterexample),
+    OfProcedure(ProcedureBug),
+}
+
+/// Totals of all runs.
+#[derive(Debug, Default)]
+struct Tally {
+    seeds: u64,
+    runs: u64,
+    repeated: u64,
+    operations: u64,
+    passed_us: u64,
+    faults: BTreeMap<String, u64>,
+    /// Number of requests that servers handled, by their names in the API.
+    requests: BTreeMap<String, u64>,
+    /// Number of an operator's procedures, by their verbs.
+    procedures: BTreeMap<String, u64>,
+    /// Number of runs in which each property was checked.
+    properties: BTreeMap<String, u64>,
+}
+
+/// Runs seeds until one fails, or all are done.
+///
+/// # Errors
+///
+/// If a rule is not known, or the scenario of a failure cannot be written.
+pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
+    check_flags(&args.run)?;
+    if let Some(rules) = &args.without {
+        return table(rules, args, common, console);
+    }
+
+    let first_seed = common.seed.unwrap_or_else(random_seed);
+    let began = Instant::now();
+    console.print(&format!("seed    {first_seed}\n"));
+    let total = args.offsets().count() as u64;
+    let without = None;
+    let (tally, failed) = search(args, first_seed, without, |tally| {
+        if !common.quiet {
+            console.note(&tally.progress(total, began));
+        }
+    });
+    let totals = tally.line(began);
+
+    let Some(failed) = failed else {
+        console.print(&format!("{totals}\n"));
+        tally.print_counts(console);
+        let exit = print_verdict(Verdict::Verified, ONLY_A_SAMPLE, console);
+        console.print(&rerun(
+            &args.command_line(first_seed, args.seeds, args.shard),
+        ));
+        return Ok(exit);
+    };
+
+    // After a failure, the counts of faults and requests are not printed: they would push the failure off the screen.
+    let seed = failed.plan.seed;
+    let verdict = failed.problem.verdict;
+    let reason = format!("{} (seed {seed})", failed.problem.property);
+    if failed.problem.property == store::PROPERTY {
+        print_mismatch(seed, &failed.problem, console);
+    } else {
+        save(failed, args, common, console)?;
+    }
+    console.print(&format!("{totals}\n"));
+    let exit = print_verdict(verdict, &reason, console);
+    // The seed that failed is the only one of its rerun, so there is nothing to divide.
+    let shard = None;
+    console.print(&rerun(&args.command_line(seed, 1, shard)));
+    Ok(exit)
+}
+
+/// Checks the options and the servers' flags, so that a mistake is reported before any seed is played.
+fn check_flags(options: &RunOptions) -> Result<(), Failure> {
+    if options.no_record || options.keep_data {
+        return Err(Failure::usage(
+            "simulated clusters have no files: add --on udp",
+        ));
+    }
+
+    let (_, settings) = spec::without(&options.flags)?;
+    spec::settings(&settings)?;
+    Scenario::parse("flags", &format!("up 3{}", spaced(&options.flags)))
+        .map_err(|error| Failure::usage(error.to_string()))?;
+    Ok(())
+}
+
+/// Joins flags, with a space before each.
+fn spaced(flags: &[String]) -> String {
+    flags.iter().flat_map(|flag| [" ", flag]).collect()
+}
+
+/// Prints the line with the verdict, and returns its exit code.
+fn print_verdict(verdict: Verdict, reason: &str, console: &Console) -> u8 {
+    let exit = verdict.exit();
+    console.print(&fit(&format!(
+        "VERDICT {verdict}  {reason}   exit {exit}\n"
+    )));
+    exit
+}
+
+impl RandomArgs {
+    /// Returns the distance of each seed to play from the first one.
+    fn offsets(&self) -> impl Iterator<Item = u64> {
+        (0..self.seeds).filter(|offset| self.shard.is_none_or(|shard| shard.contains(*offset)))
+    }
+
+    /// Returns the command that plays this number of seeds again, from `first_seed` on, or one shard of them.
+    fn command_line(&self, first_seed: u64, seeds: u64, shard: Option<Shard>) -> String {
+        let duration = Time(self.duration);
+        let mut command =
+            format!("raftlab random --seeds {seeds} --for {duration} --seed {first_seed}");
+        if let Some(Shard { number, count }) = shard {
+            command.extend([format!(" --shard {number}/{count}")]);
+        }
+        if self.procedures {
+            command += " --procedures";
+        }
+        if !self.run.flags.is_empty() {
+            command += " --";
+            command += &spaced(&self.run.flags);
+        }
+        command
+    }
+}
+
+/// Plays the seeds from `first` on, until one fails. Returns the totals so far, and the failure if there was one.
+///
+/// `without` is a defect to plant in every run. `progress` is called between chunks of seeds.
+fn search(
+    args: &RandomArgs,
+    first: u64,
+    without: Option<Planted>,
+    progress: impl Fn(&Tally),
+) -> (Tally, Option<Failed>) {
+    let seeds: Vec<u64> = args
+        .offsets()
+        .map(|offset| first.wrapping_add(offset))
+        .collect();
+    // A planted defect is often found within the first few seeds, so smaller chunks waste less work.
+    let chunk_size = if without.is_some() { CHUNK / 8 } else { CHUNK };
+
+    let mut tally = Tally::default();
+    for chunk in seeds.chunks(chunk_size) {
+        if tally.runs > 0 {
+            progress(&tally);
+        }
+
+        // The seeds are played in parallel but counted in order, so the result does not depend on timing.
+        let results: Vec<_> = chunk
+            .par_iter()
+            .map(|seed| play(args, *seed, without))
+            .collect();
+        for runs_of_seed in results {
+            tally.seeds += 1;
+            for Played {
+                plan,
+                trial,
+                is_repeated,
+            } in runs_of_seed
+            {
+                let Some(problem) = tally.add(trial, is_repeated) else {
+                    continue;
+                };
+                // Normally, any problem ends the search. But a planted defect counts as found only if a property is
+                // violated.
+                if without.is_none() || problem.verdict == Verdict::Violated {
+                    return (tally, Some(Failed { plan, problem }));
+                }
+            }
+        }
+    }
+    (tally, None)
+}
+
+/// Tests the store with a seed, and plays the seed's plans.
+fn play(args: &RandomArgs, seed: u64, without: Option<Planted>) -> Vec<Played> {
+    let mut plans = plans(args, seed, without);
+    if without.is_none()
+        && let Err(mismatch) = store::check(seed)
+    {
+        return vec![Played {
+            plan: plans.remove(0),
+            trial: Trial::of_store(mismatch),
+            is_repeated: false,
+        }];
+    }
+
+    let is_repeated = without.is_none() && seed.is_multiple_of(REPEATED);
+    let played = plans.into_iter().map(|plan| Played {
+        trial: Trial::of(&plan, is_repeated),
+        plan,
+        is_repeated,
+    });
+    played.collect()
+}
+
+/// Returns the plans of a seed. A planted defect is tried only in the kind of run that is made for it.
+fn plans(args: &RandomArgs, seed: u64, without: Option<Planted>) -> Vec<Plan> {
+    let is_operated_seed = seed.is_multiple_of(PROCEDURES_EVERY);
+    let (has_ordinary_run, has_operated_run) = match without {
+        _ if args.procedures => (false, true),
+        None => (true, is_operated_seed),
+        Some(Planted::OfModel(_)) => (true, false),
+        Some(Planted::OfProcedure(_)) => (false, is_operated_seed),
+    };
+
+    let mut plans = Vec::new();
+    if has_ordinary_run {
+        plans.push(Plan::simulated(seed, args.duration));
+    }
+    if has_operated_run {
+        plans.push(Plan::with_procedures(seed, args.duration));
+    }
+
+    for plan in &mut plans {
+        plan.flags += &spaced(&args.run.flags);
+        if let Some(planted) = without {
+            plan.flags.extend([" --without ", planted.name()]);
+        }
+        // A server with a planted host bug also runs without its guard against lost data. Losing its data would then
+        // violate a property whatever the bug is, so the plan must not do that. The exception is `WipedServerReturns`,
+        // which is about exactly such a loss.
+        if let Some(bug) = without.and_then(Planted::host_bug)
+            && bug != HostBug::WipedServerReturns
+        {
+            plan.loss = None;
+        }
+    }
+    plans
+}
+
+/// Prints how the store differs from its model. No scenario is involved, so only the seed repeats it.
+fn print_mismatch(seed: u64, problem: &Problem, console: &Console) {
+    console.print(&format!(
+        "✗ {}: {} (seed {seed})\n",
+        problem.property, problem.message
+    ));
+    console.print(&format!("repeat  raftlab random --seeds 1 --seed {seed}\n"));
+    for line in problem.details.iter().flat_map(|details| details.lines()) {
+        console.print(&format!("  {}\n", wrap_words(line, 4)));
+    }
+}
+
+/// Shrinks a plan that has failed, writes its scenario into a file, and prints the problem.
+fn save(
+    failed: Failed,
+    args: &RandomArgs,
+    common: &Common,
+    console: &Console,
+) -> Result<(), Failure> {
+    let Failed {
+        mut plan,
+        mut problem,
+    } = failed;
+    if !args.no_shrink {
+        (plan, problem) = shrink(plan, problem);
+    }
+    let dir = RunDir::create(common.out.as_deref(), "random")?;
+    let file = dir.write(&format!("seed-{}.scenario", plan.seed), &plan.text())?;
+
+    let headline = format!("{}: {}", problem.property, problem.message);
+    console.print(&format!("✗ {}\n", wrap_words(&headline, 2)));
+    if let Some(details) = problem.details {
+        console.print(&format!("  {}\n", wrap_words(&details, 2)));
+    }
+    console.print(&format!("\nrepeat  raftlab run {}\n", file.display()));
+    Ok(())
+}
+
+/// Prints a table of how many seeds it takes to detect each disabled rule or injected bug. `names` are the values of
+/// `--without`. If they stand for a single defect, the scenario that detects it is saved too.
+fn table(
+    names: &[String],
+    args: &RandomArgs,
+    common: &Common,
+    console: &Console,
+) -> Result<u8, Failure> {
+    let rows = Planted::all_named(names)?;
+    if args.procedures
+        && let Some(planted) = rows.iter().find(|planted| planted.host_bug().is_some())
+    {
+        let name = planted.name();
+        return Err(Failure::usage(format!(
+            "hosts without {name} also have no guard against lost data, which procedures need: leave out --procedures"
+        )));
+    }
+
+    let print = |name: &str, seeds: &str, property: &str| {
+        console.print(&fit(&format!("{name:30} {seeds:>6}  {property}\n")));
+    };
+    print("weakening", "seeds", "violated in the simulator");
+    let first_seed = common.seed.unwrap_or(1);
+    let mut tried = 0;
+    let mut found = 0;
+    for planted in &rows {
+        let name = planted.name();
+        if let Planted::OfModel(counterexample) = planted
+            && simulated(counterexample).is_err()
+        {
+            print(name, "–", "not simulated");
+            continue;
+        }
+
+        tried += 1;
+        let (tally, failed) = search(args, first_seed, Some(*planted), |_| {});
+        let Some(failed) = failed else {
+            print(name, &format!(">{}", args.seeds), "not found");
+            continue;
+        };
+        found += 1;
+        print(name, &tally.seeds.to_string(), &failed.problem.property);
+        if rows.len() == 1 {
+            save(failed, args, common, console)?;
+        }
+    }
+
+    let seeds = args.seeds;
+    console.print(&format!(
+        "{found} of {tried} weakenings were detected in the simulator, within {seeds} seeds\n"
+    ));
+    Ok(if found == tried {
+        exit::OK
+    } else {
+        exit::INCOMPLETE
+    })
+}
+
+impl Planted {
+    /// Returns the defects that the values of `--without` stand for.
+    fn all_named(names: &[String]) -> Result<Vec<Planted>, Failure> {
+        if names == ["all"] {
+            // `figure-8` is a second counterexample for a rule that the gallery also lists under its own name.
+            let counterexamples =
+                gallery::all().filter(|counterexample| counterexample.name != "figure-8");
+            return Ok(counterexamples.map(Planted::OfModel).collect());
+        }
+        if names == ["procedures"] {
+            let bugs = ProcedureBug::ALL.iter().copied();
+            return Ok(bugs.map(Planted::OfProcedure).collect());
+        }
+        names.iter().map(|name| Planted::named(name)).collect()
+    }
+
+    fn named(name: &str) -> Result<Planted, Failure> {
+        if let Some(bug) = ProcedureBug::named(name) {
+            return Ok(Planted::OfProcedure(bug));
+        }
+        let counterexample = gallery::find(name)?;
+        simulated(counterexample)?;
+        Ok(Planted::OfModel(counterexample))
+    }
+
+    /// Returns the bug of the host, if the defect is one.
+    fn host_bug(self) -> Option<HostBug> {
+        if let Planted::OfModel(counterexample) = self
+            && let Weakening::HostBug(bug) = counterexample.weakening
+        {
+            Some(bug)
+        } else {
+            None
+        }
+    }
+
+    fn name(self) -> &'static str {
+        match self {
+            Planted::OfModel(counterexample) => counterexample.name,
+            Planted::OfProcedure(bug) => bug.name(),
+        }
+    }
+}
+
+impl Tally {
+    /// Adds a trial, and returns its problem.
+    fn add(&mut self, trial: Trial, is_repeated: bool) -> Option<Problem> {
+        self.runs += 1;
+        self.repeated += u64::from(is_repeated);
+        self.operations += trial.operations;
+        self.passed_us += trial.passed_us;
+
+        for (fault, count) in trial.faults {
+            *self.faults.entry(fault).or_default() += count;
+        }
+        for (request, count) in trial.requests {
+            *self.requests.entry(request.into()).or_default() += count;
+        }
+        for (verb, count) in trial.procedures {
+            *self.procedures.entry(verb).or_default() += count;
+        }
+        for property in trial.properties {
+            *self.properties.entry(property.into()).or_default() += 1;
+        }
+        trial.problem
+    }
+
+    /// Prints how often each fault, request, procedure and property occurred.
+    fn print_counts(&self, console: &Console) {
+        console.print(&format!("faults  {}\n", counts(&self.faults)));
+        console.print(&format!("API     {}\n", counts(&self.requests)));
+        if !self.procedures.is_empty() {
+            console.print(&format!("ops     {}\n", counts(&self.procedures)));
+        }
+        console.print(&format!("checked {}\n", counts(&self.properties)));
+    }
+
+    /// Returns a line that says how many of `total` seeds are done.
+    fn progress(&self, total: u64, began: Instant) -> String {
+        let done = grouped(self.seeds);
+        let total = grouped(total);
+        let took = began.elapsed().as_secs_f64();
+        format!("{done} of {total} seeds in {took:.0} s")
+    }
+
+    /// Returns the totals in one line.
+    fn line(&self, began: Instant) -> String {
+        let runs = grouped(self.runs);
+        let repeated = grouped(self.repeated);
+        let passed = grouped(self.passed_us / 1_000_000);
+        let operations = grouped(self.operations);
+        let took = began.elapsed().as_secs_f64();
+
+        let twice = if self.repeated > 0 {
+            format!(", {repeated} of them twice to compare the results")
+        } else {
+            String::new()
+        };
+        let noun = if self.runs == 1 { "run" } else { "runs" };
+        let line = format!(
+            "{runs} {noun}{twice} · {passed} s of virtual time in {took:.1} s · {operations} operations"
+        );
+        wrap_list(&line, 0)
+    }
+}
+
+/// Lists names with their counts, after a label of 8 columns.
+fn counts(counts: &BTreeMap<String, u64>) -> String {
+    let counts: Vec<_> = counts
+        .iter()
+        .map(|(name, count)| format!("{name} {}", grouped(*count)))
+        .collect();
+    wrap_list(&counts.join(" · "), 8)
+}
+
+impl Shard {
+    fn parse(text: &str) -> Result<Shard, String> {
+        if let Some((number, count)) = text.split_once('/')
+            && let Ok(number) = number.parse()
+            && let Ok(count) = count.parse()
+            && (1..=count).contains(&number)
+        {
+            return Ok(Shard { number, count });
+        }
+        Err(format!(
+            "`{text}` is not a part of the seeds: write 2/4 for the second of four"
+        ))
+    }
+
+    /// Returns whether the seed at this offset from the first one belongs to the shard.
+    fn contains(self, offset: u64) -> bool {
+        offset % self.count == self.number - 1
+    }
+}

@@ -1,0 +1,322 @@
+//! Plays the scenario of one plan in the simulator, and shrinks a plan that fails.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use raftlab_judge::journals::{Options, brief};
+use raftlab_runner::record::{Change, Samples, ServerFailure};
+use raftlab_runner::report::{Check, CheckResult, Replay, replay};
+use raftlab_runner::simulated::spec;
+use raftlab_runner::{Journals, Record, Report, Run, Setup, Verdict, simulate};
+use raftlab_scenario::plan::{LIVENESS, Plan};
+
+use super::store::{self, Mismatch};
+
+/// Maximum number of runs in which smaller plans are tried.
+const TRIES: usize = 300;
+
+/// The first problem of a run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Problem {
+    /// Name of the violated property, or of the check that failed.
+    pub property: String,
+    /// The problem, in one sentence.
+    pub message: String,
+    /// Further details, such as the place in the journals.
+    pub details: Option<String>,
+    /// `VIOLATED`, unless the run could not be judged.
+    pub verdict: Verdict,
+}
+
+/// A plan that was played and judged.
+#[derive(Debug, Default)]
+pub struct Trial {
+    /// The first problem, if there was one.
+    pub problem: Option<Problem>,
+    /// Virtual time that passed, in microseconds.
+    pub passed_us: u64,
+    /// Number of the clients' operations.
+    pub operations: u64,
+    /// Number of faults that took effect, by kind.
+    pub faults: BTreeMap<String, u64>,
+    /// Number of requests that servers handled, by their names in the API.
+    pub requests: BTreeMap<&'static str, u64>,
+    /// Number of an operator's procedures, by their verbs.
+    pub procedures: BTreeMap<String, u64>,
+    /// Properties whose lines were played.
+    pub properties: BTreeSet<&'static str>,
+}
+
+impl Trial {
+    /// Plays a plan, and judges the run. If `is_repeated`, plays it a second time to check that the record is the same.
+    pub fn of(plan: &Plan, is_repeated: bool) -> Trial {
+        let setup = Setup {
+            samples: Samples::None,
+            ..Setup::new(plan.scenario())
+        };
+        let run = match simulate(setup.clone()) {
+            Ok(run) => run,
+            Err(failure) => return Trial::failed(violation(LIVENESS, failure.message)),
+        };
+        let Run {
+            record,
+            journals,
+            fired: mut faults,
+            operations: requests,
+            ..
+        } = run;
+
+        // A server that ends by itself counts as one more kind of fault.
+        let exits = record
+            .changes
+            .iter()
+            .filter(|change| change.failure() == Some(ServerFailure::Ended));
+        faults.insert("exit".into(), exits.count() as u64);
+        let procedures = count_procedures(&record);
+        let passed_us = record.end_us;
+        let operations = record.history.len() as u64;
+
+        // Each step of the plan tests a property. If the run stopped early, count only the steps that it completed and
+        // the step at which it stopped.
+        let mut played = plan.properties();
+        played.truncate(record.steps.len() + usize::from(record.stopped.is_some()));
+        let last_property = played.last().unwrap_or(&LIVENESS);
+
+        let is_deterministic =
+            !is_repeated || simulate(setup).is_ok_and(|again| again.record == record);
+        let mut problem = problem(record, &journals, last_property);
+        if problem.is_none() && !is_deterministic {
+            problem = Some(violation(
+                "same seed, same run",
+                "two runs of one scenario differ",
+            ));
+        }
+
+        Trial {
+            problem,
+            passed_us,
+            operations,
+            faults,
+            requests,
+            procedures,
+            properties: played.into_iter().collect(),
+        }
+    }
+
+    /// Returns the trial of a seed whose store differs from its model. Its plan is not played.
+    pub fn of_store(mismatch: Mismatch) -> Trial {
+        let problem = Problem {
+            details: Some(mismatch.details),
+            ..violation(store::PROPERTY, mismatch.message)
+        };
+        Trial::failed(problem)
+    }
+
+    fn failed(problem: Problem) -> Trial {
+        Trial {
+            problem: Some(problem),
+            ..Trial::default()
+        }
+    }
+}
+
+fn count_procedures(record: &Record) -> BTreeMap<String, u64> {
+    let mut counts = BTreeMap::new();
+    for procedure in record.changes.iter().filter_map(Change::procedure) {
+        let line = procedure.to_string();
+        let verb = line.split(' ').next().unwrap_or_default();
+        *counts.entry(verb.to_string()).or_default() += 1;
+    }
+    counts
+}
+
+fn violation(property: &str, message: impl Into<String>) -> Problem {
+    Problem {
+        property: property.into(),
+        message: message.into(),
+        details: None,
+        verdict: Verdict::Violated,
+    }
+}
+
+/// Judges a run, and returns its first problem. If a line of the scenario has failed, that counts as a violation of
+/// `last_property`, the property that the last played step tests.
+///
+/// A vacuous check is no problem: in a single run, a random fault may come too late to have an effect.
+fn problem(record: Record, journals: &Journals, last_property: &str) -> Option<Problem> {
+    // A planted bug in an operator's procedure counts as found only by its outcome: what clients read, and which
+    // servers run. So in that case the journals are not replayed, and the checks of properties are ignored.
+    let is_by_outcome = spec::procedure_bug(&record.setup.flags).is_some();
+    let options = Options {
+        is_verdict_only: true,
+        ..replay::options(&record)
+    };
+    let reports = if is_by_outcome {
+        Vec::new()
+    } else {
+        replay::judge(&record, journals, &options)
+    };
+
+    // If the replay has findings, report only the first, because the later ones are its consequences.
+    for replayed in &reports {
+        let Some(finding) = replayed.findings.first() else {
+            continue;
+        };
+        let problem = violation(finding.property.unwrap_or("replay"), &finding.message);
+        let details = finding
+            .place()
+            .map(|place| format!("in the journal of {place}"));
+        return Some(Problem {
+            verdict: replayed.verdict,
+            details,
+            ..problem
+        });
+    }
+
+    // The replay has found nothing, so go on to the clients' history and the other checks of a report.
+    let history = replay::history(&record, None);
+    let contradiction = history
+        .evidence
+        .as_ref()
+        .map(|evidence| brief(&evidence.why));
+    let replay = Replay::of_clusters(reports).unwrap_or_default();
+    let report = Report::of(record, Some(replay), Some(history));
+
+    let is_judged =
+        |result: &CheckResult| !(is_by_outcome && matches!(result.check, Check::Property(_)));
+    let mut checks = report.verdict.checks.into_iter().filter(is_judged);
+    let CheckResult {
+        check,
+        verdict,
+        message,
+    } = checks.find(|result| !result.is_good() && result.verdict != Verdict::Vacuous)?;
+
+    Some(match check {
+        Check::Scenario => violation(last_property, message),
+        Check::Panics => violation("no panic", message),
+        Check::Processes => violation("a server fails only because of a fault", message),
+        Check::Linearizability => Problem {
+            property: check.to_string(),
+            message,
+            details: contradiction,
+            verdict,
+        },
+        check => Problem {
+            property: check.to_string(),
+            message,
+            details: None,
+            verdict,
+        },
+    })
+}
+
+/// Makes a failing plan as short as possible, with as few faults and tasks as possible, while it still violates the
+/// same property. Returns the smaller plan and its problem.
+pub fn shrink(plan: Plan, problem: Problem) -> (Plan, Problem) {
+    let mut shrinker = Shrinker {
+        plan,
+        problem,
+        tries: 0,
+    };
+    // What the first round removes can make more of the plan unnecessary.
+    for _ in 0..2 {
+        shrinker.remove_extras();
+        shrinker.remove_tasks();
+        shrinker.shorten();
+        shrinker.remove_faults();
+    }
+    (shrinker.plan, shrinker.problem)
+}
+
+/// The smallest failing plan so far, with its problem.
+struct Shrinker {
+    plan: Plan,
+    problem: Problem,
+    /// Number of smaller plans that were proposed.
+    tries: usize,
+}
+
+impl Shrinker {
+    /// Replaces the plan by a smaller one if that violates the same property. Returns whether it did.
+    fn try_plan(&mut self, smaller: Plan) -> bool {
+        self.tries += 1;
+        if self.tries > TRIES {
+            return false;
+        }
+
+        let is_repeated = false;
+        match Trial::of(&smaller, is_repeated).problem {
+            Some(problem) if problem.property == self.problem.property => {
+                self.plan = smaller;
+                self.problem = problem;
+                true
+            }
+            _ => false,
+        }
+    }
+
+    /// Tries the plan without each of its optional parts.
+    fn remove_extras(&mut self) {
+        self.try_plan(Plan {
+            check: None,
+            ..self.plan.clone()
+        });
+        self.try_plan(Plan {
+            loss: None,
+            ..self.plan.clone()
+        });
+        self.try_plan(Plan {
+            requests: Vec::new(),
+            ..self.plan.clone()
+        });
+    }
+
+    /// Removes the operator's tasks, and then the faults during those that remain.
+    fn remove_tasks(&mut self) {
+        raftlab_worlds::shrink::shrink(self.plan.tasks.clone(), |tasks| {
+            self.try_plan(Plan {
+                tasks: tasks.to_vec(),
+                ..self.plan.clone()
+            })
+        });
+
+        for index in 0..self.plan.tasks.len() {
+            let mut calmer = self.plan.clone();
+            calmer.tasks[index].faults.clear();
+            self.try_plan(calmer);
+        }
+    }
+
+    /// Cuts off the end of the plan, first in large steps and then in smaller ones.
+    fn shorten(&mut self) {
+        for share in [0.5, 0.75, 0.9] {
+            while let Some(shorter) = shortened(&self.plan, share) {
+                if !self.try_plan(shorter) {
+                    break;
+                }
+            }
+        }
+    }
+
+    fn remove_faults(&mut self) {
+        raftlab_worlds::shrink::shrink(self.plan.faults.clone(), |faults| {
+            self.try_plan(Plan {
+                faults: faults.to_vec(),
+                ..self.plan.clone()
+            })
+        });
+    }
+}
+
+/// Returns the plan with a share of its duration, unless that is too short for anything to happen.
+fn shortened(plan: &Plan, share: f64) -> Option<Plan> {
+    let millis = u64::try_from(plan.duration.mul_f64(share).as_millis()).ok()?;
+    if millis < 100 {
+        return None;
+    }
+
+    let mut shorter = plan.clone();
+    shorter.duration = Duration::from_millis(millis);
+    shorter.faults.retain(|(time, _)| *time < shorter.duration);
+    Some(shorter)
+}

@@ -1,0 +1,303 @@
+//! `raftlab serve`: the web server of the web lab, `raftlab-course`.
+//!
+//! | request | response |
+//! |---|---|
+//! | `GET /` | the page. Links on other sites may lead to it. |
+//! | `GET /api/progress` | the number of states that the running search has found |
+//! | `POST /api/CALL` | the result of a [`Call`], such as `play`. It touches no file. |
+//! | `POST /api/explorer` | the port of stateright's Explorer, in which a person can explore a counterexample or a session further |
+//! | `GET /api/runs` | the recorded runs |
+//! | `GET /api/runs/NAME` | the events of a recorded run, finished or not; the saved page if its journals were deleted |
+//!
+//! A refusal has status 200, because browsers log any other status as an error.
+
+mod runs;
+
+use std::collections::VecDeque;
+use std::net::{AddrParseError, Ipv4Addr, SocketAddr, TcpListener};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, LazyLock};
+use std::time::Duration;
+
+use axum::extract::{DefaultBodyLimit, Json, Path as Segment, Request, State};
+use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, X_FRAME_OPTIONS};
+use axum::middleware;
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use clap::Args;
+use parking_lot::Mutex;
+use raftlab_check::commands::explore::{Commands, Explorer, Limits};
+use raftlab_common::Failure;
+use raftlab_course::{Call, Cancel, QUESTION_BYTES_MAX, Question, Refused, search};
+use raftlab_judge::journals::{decode_commands, describe_command, readable};
+use raftlab_live::directory::is_run;
+use raftlab_server::http::guard::{self, Access};
+use raftlab_terminal::console::Console;
+use raftlab_worlds::execution::Execution;
+use tokio::sync::Semaphore;
+
+/// Default directory of the runs.
+const RUNS: &str = "runs";
+
+/// Maximum duration of a request, after it has got its turn.
+const DURATION_MAX: Duration = Duration::from_secs(90);
+
+/// Time without a request after which the page of an Explorer counts as closed.
+const ABSENCE: Duration = Duration::from_secs(12);
+
+/// Maximum number of Explorers. Each has a thread, and a new one replaces the oldest.
+const EXPLORERS_MAX: usize = 8;
+
+/// The Explorers that are running, newest first.
+static EXPLORERS: Mutex<VecDeque<RunningExplorer>> = Mutex::new(VecDeque::new());
+
+/// Permits for simulations: one for each core.
+static SIMULATIONS: LazyLock<Semaphore> =
+    LazyLock::new(|| Semaphore::new(std::thread::available_parallelism().map_or(1, usize::from)));
+
+/// Permits for searches. They take seconds and much memory: one runs at a time, and clicks do not wait for it.
+static SEARCHES: Semaphore = Semaphore::const_new(1);
+
+/// Number of states that the running search has found.
+static STATES: AtomicU64 = AtomicU64::new(0);
+
+/// Arguments of `raftlab serve`.
+#[derive(Clone, Debug, Args)]
+pub struct ServeArgs {
+    /// The directory of a run to open, or a directory of runs to list
+    #[arg(default_value = RUNS)]
+    pub dir: PathBuf,
+    /// Address or port to listen on
+    #[arg(long, visible_alias = "port", value_name = "ADDRESS", default_value = "127.0.0.1:8000", value_parser = address)]
+    pub addr: SocketAddr,
+    /// Additional host names under which browsers may reach the page
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    pub host_whitelist: Vec<String>,
+    /// Do not open a browser
+    #[arg(long)]
+    pub no_open: bool,
+}
+
+/// An Explorer on a thread of its own. It stops when this value is dropped.
+struct RunningExplorer {
+    question: Question,
+    port: u16,
+    _stop: CancelOnDrop,
+}
+
+/// A flag that is set when this value is dropped.
+#[derive(Default)]
+struct CancelOnDrop(Cancel);
+
+impl Drop for CancelOnDrop {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
+/// Serves the web lab until Ctrl-C.
+///
+/// # Errors
+///
+/// If the address cannot be used, or the directory has no runs.
+pub fn serve(args: &ServeArgs, console: &Console) -> Result<u8, Failure> {
+    let dir = args
+        .dir
+        .canonicalize()
+        .or_else(|_| std::path::absolute(&args.dir))?;
+    if args.dir != Path::new(RUNS) && runs::list(&dir).is_empty() {
+        let advice = "pass a directory with a record.jsonl, or its parent";
+        return Err(Failure::data(format!(
+            "{} has no run: {advice}",
+            args.dir.display()
+        )));
+    }
+
+    let listener = TcpListener::bind(args.addr).map_err(|error| {
+        let next = SocketAddr::new(args.addr.ip(), args.addr.port().wrapping_add(1));
+        Failure::io(format!(
+            "cannot listen on {}: {error}; try another port: --addr {next}",
+            args.addr
+        ))
+    })?;
+    // If `dir` is a single run, the URL opens that run instead of the first page.
+    let fragment = if is_run(&dir) {
+        format!("/#run={}", runs::THIS)
+    } else {
+        String::new()
+    };
+    let url = format!("http://{}{fragment}", listener.local_addr()?);
+    console.print(&format!("open    {url}\n"));
+    console.note("Press Ctrl-C to stop");
+    if !args.no_open {
+        raftlab_terminal::console::open_in_browser(url);
+    }
+
+    // If the working directory has a subdirectory `ui`, stateright's Explorer (a web page for browsing the states of a
+    // model) serves those files in place of its own. So leave the user's directory.
+    std::env::set_current_dir("/")?;
+    let access = Access {
+        hosts: args.host_whitelist.clone(),
+        ..Access::default()
+    };
+    listen(listener, router(dir, access))?;
+    Ok(raftlab_common::exit::OK)
+}
+
+/// Serves the run in `dir` on a free port, until this process ends. Returns the address of its page.
+pub(crate) fn in_background(dir: &Path) -> std::io::Result<String> {
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+    let url = format!("http://{}/#run={}", listener.local_addr()?, runs::THIS);
+    let router = router(dir.into(), Access::default());
+    std::thread::spawn(|| listen(listener, router));
+    Ok(url)
+}
+
+fn listen(listener: TcpListener, router: axum::Router) -> std::io::Result<()> {
+    listener.set_nonblocking(true)?;
+    let runtime = tokio::runtime::Runtime::new()?;
+    runtime.block_on(async {
+        let listener = tokio::net::TcpListener::from_std(listener)?;
+        axum::serve(listener, router).await
+    })
+}
+
+/// Parses an address, or a port of this machine.
+fn address(text: &str) -> Result<SocketAddr, AddrParseError> {
+    match text.parse::<u16>() {
+        Ok(port) => Ok((Ipv4Addr::LOCALHOST, port).into()),
+        Err(_) => text.parse(),
+    }
+}
+
+fn router(dir: PathBuf, access: Access) -> axum::Router {
+    let page = async || {
+        let headers = [(X_FRAME_OPTIONS, "DENY")];
+        (headers, text("text/html", raftlab_course::page()))
+    };
+    let explore =
+        async |Json(question)| compute(&SIMULATIONS, |cancel| explorer(question, cancel)).await;
+    let list = async |State(dir): State<PathBuf>| Json(runs::list(&dir));
+    let progress = async || Json(STATES.load(Ordering::Relaxed));
+    let run = async |State(dir): State<PathBuf>, Segment(name): Segment<String>| {
+        compute(&SIMULATIONS, move |_| runs::open(&dir, &name)).await
+    };
+
+    axum::Router::new()
+        .route("/api/{call}", post(call))
+        .route("/api/explorer", post(explore))
+        .route("/api/runs", get(list))
+        .route("/api/runs/{name}", get(run))
+        .route("/api/progress", get(progress))
+        .route("/", get(page))
+        .layer(middleware::from_fn_with_state(
+            Arc::new(access),
+            guard::check,
+        ))
+        .layer(middleware::map_request(admit_links))
+        .layer(DefaultBodyLimit::max(QUESTION_BYTES_MAX))
+        .with_state(dir)
+}
+
+/// Lets a link on another site open the page, by removing the header that marks the request as cross-site. This is safe
+/// because the page contains no data. The request's `Host` and `Origin` are still checked.
+async fn admit_links(mut request: Request) -> Request {
+    if request.uri().path() == "/" {
+        request.headers_mut().remove("sec-fetch-site");
+    }
+    request
+}
+
+/// Returns a response with this media type and this text.
+fn text(media_type: &str, body: impl IntoResponse) -> Response {
+    let content_type = format!("{media_type}; charset=utf-8");
+    let headers = [
+        (CONTENT_TYPE, content_type.as_str()),
+        (CACHE_CONTROL, "no-cache"),
+    ];
+    (headers, body).into_response()
+}
+
+async fn call(Segment(call): Segment<Call>, Json(question): Json<Question>) -> Response {
+    let permits = if call == Call::Break {
+        &SEARCHES
+    } else {
+        &SIMULATIONS
+    };
+    compute(permits, move |cancel| {
+        let progress = |states| STATES.store(states, Ordering::Relaxed);
+        let answer = raftlab_course::answer(call, &question, cancel, &progress)?;
+        Ok(text("application/json", answer))
+    })
+    .await
+}
+
+/// Computes a response on a thread of its own, as soon as there is a permit. The web server drops this future when the
+/// client closes the connection, which cancels the work.
+async fn compute(
+    permits: &'static Semaphore,
+    work: impl FnOnce(&Cancel) -> Result<Response, Refused> + Send + 'static,
+) -> Response {
+    let permit = permits.acquire().await;
+    let guard = CancelOnDrop::default();
+    let cancel = guard.0.clone();
+    let thread = tokio::task::spawn_blocking(move || {
+        // The thread holds the permit, because it needs a moment to notice that it is cancelled.
+        let _permit = permit;
+        work(&cancel)
+    });
+
+    let result = match tokio::time::timeout(DURATION_MAX, thread).await {
+        Ok(joined) => joined.unwrap_or_else(|panic| Err(Refused::bug(panic))),
+        Err(_) => Err(Refused::too_large()),
+    };
+    result.map_err(Json).into_response()
+}
+
+/// Responds with the port of the Explorer for a question. Starts one if there is none yet.
+fn explorer(question: Question, cancel: &Cancel) -> Result<Response, Refused> {
+    if let Some(running) = EXPLORERS
+        .lock()
+        .iter()
+        .find(|running| running.question == question)
+    {
+        return Ok(Json(running.port).into_response());
+    }
+
+    let model = search::model(&question.scenario, &question.rule, cancel)?;
+    let limits = Limits {
+        time: search::DURATION_MAX,
+        bytes: search::bytes_max(model.setup()),
+        absence: ABSENCE,
+    };
+    let mut explorer = Explorer::bind("127.0.0.1:0")?;
+    // Make the Explorer show the commands of the key-value store in readable form.
+    explorer.commands = Some(Commands {
+        stream: |execution, violated| {
+            let described = Execution {
+                describe: describe_command,
+                ..execution.clone()
+            };
+            let mut stream = described.stream("", violated);
+            decode_commands(&mut stream);
+            stream
+        },
+        text: readable,
+    });
+
+    let port = explorer.address().port();
+    let guard = CancelOnDrop::default();
+    let stop = guard.0.clone();
+    std::thread::spawn(move || explorer.serve(&model, limits, &stop));
+
+    // Make room for the new Explorer. Dropping the oldest one stops its thread.
+    let mut running = EXPLORERS.lock();
+    running.truncate(EXPLORERS_MAX - 1);
+    running.push_front(RunningExplorer {
+        question,
+        port,
+        _stop: guard,
+    });
+    Ok(Json(port).into_response())
+}

@@ -1,0 +1,451 @@
+//! The course, as a learner and a teacher use it.
+
+use std::collections::BTreeSet;
+
+use raftlab_course::lesson::{BASIC_LESSONS, COURSE, Lesson, SlideKind};
+use serde_json::json;
+
+use crate::in_window;
+use crate::page::{END, ENTER, LAPTOP, LEFT, Lab, PHONE, Page, TAB};
+
+/// Name of the learner. It is as long as a name may be, and must be escaped in HTML.
+pub const NAME: &str = "Augusta Ada King, Countess of <Lovelace>";
+
+/// Two attempts at the task of a lesson, as actions that are separated by commas.
+///
+/// `Follower > Crash` uses the menu of the first server in that role, `Pre-vote = on` changes a setting, and
+/// `Split off n1 n2` makes a partition. `Old` is the server that leads at the start, and `New` is any other leader.
+struct Attempts {
+    lesson: &'static str,
+    near_miss: &'static str,
+    solution: &'static str,
+}
+
+const ATTEMPTS: [Attempts; COURSE.len()] = [
+    Attempts {
+        lesson: "why",
+        near_miss: "Write",
+        solution: "n1 > Crash, Write, n2 > Crash, Write",
+    },
+    Attempts {
+        lesson: "write",
+        near_miss: "Follower > Crash, Write",
+        solution: "Write",
+    },
+    Attempts {
+        lesson: "election",
+        near_miss: "Leader > Crash",
+        solution: "Leader > Crash, Down > Restart",
+    },
+    Attempts {
+        lesson: "truncated",
+        near_miss: "Old > Isolate, Old > Write to it, Heal",
+        solution: "Old > Isolate, Old > Write to it, Old > Crash, Old > Restart, Heal",
+    },
+    Attempts {
+        lesson: "survives",
+        near_miss: "Write, Leader > Isolate",
+        solution: "Write, Leader > Crash",
+    },
+    Attempts {
+        lesson: "minority",
+        near_miss: "Partition > Split the network, New > Write to it",
+        solution: "Partition > Split the network, Old > Write to it, New > Write to it",
+    },
+    Attempts {
+        lesson: "commit-index",
+        near_miss: "Follower > Crash, Follower > Crash, Write",
+        solution: "Follower > Crash, Follower > Crash, Follower > Crash, Write, Down > Restart",
+    },
+    Attempts {
+        lesson: "figure-8",
+        near_miss: "Follower > Crash, Follower > Crash, Follower > Crash, Write, Down > Restart",
+        solution: "Follower > Crash, Follower > Crash, Follower > Crash, Write, Old > Crash, Old > Restart, \
+                   Down > Restart",
+    },
+    Attempts {
+        lesson: "membership",
+        near_miss: "Add a server, Add a server",
+        solution: "Add a server, Learner > Promote, Add a server, Learner > Promote",
+    },
+    Attempts {
+        lesson: "slow-disk",
+        near_miss: "Leader > Slow (0.2 s), Write",
+        solution: "Leader > Very slow (2.5 s), Write",
+    },
+    Attempts {
+        lesson: "flapping",
+        near_miss: "Election timeout = 5 s, Write",
+        solution: "Election timeout = 5 s, Leader > Very slow (2.5 s), Write, Leader > Move to a fast disk, \
+                   Election timeout = 1 s, Write",
+    },
+    Attempts {
+        lesson: "snapshot",
+        near_miss: "Follower > Crash, Write, Write, Write, Down > Restart",
+        solution: "Follower > Crash, Add a server, Write, Write, Down > Restart",
+    },
+    Attempts {
+        lesson: "pre-vote",
+        near_miss: "Follower > Isolate, Heal",
+        solution: "Follower > Isolate, Heal, Pre-vote = on, Follower > Isolate, Heal",
+    },
+    Attempts {
+        lesson: "reads",
+        near_miss: "Measure reads, Read mode = ReadIndex, Read",
+        solution: "Measure reads, Read mode = ReadIndex, Measure reads, Read mode = lease, Measure reads",
+    },
+    Attempts {
+        lesson: "lease",
+        near_miss: "Old > Isolate, Write, Old > Read from it",
+        solution: "Old > Slow clock, Old > Isolate, Write, Old > Read from it",
+    },
+    Attempts {
+        lesson: "bypassed",
+        near_miss: "Partition > Split the network, Old > Write to it",
+        solution: "Add a server, Learner > Promote, Add a server, Learner > Promote, \
+                   Split off Old Follower, Old > Write to it",
+    },
+];
+
+/// How a test goes through the lessons.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Pace {
+    /// Skips to the end of each slide, and looks at it in one window.
+    Quick,
+    /// Watches each slide until it stops, and looks at it in windows of all sizes.
+    Thorough,
+}
+
+impl Pace {
+    fn check(self, page: &Page) {
+        match self {
+            Pace::Quick => page.check_screen(),
+            Pace::Thorough => page.check_screens(),
+        }
+    }
+}
+
+const IS_PAUSED: &str = "document.querySelector('[aria-label=\"Play (space)\"]')";
+
+/// Carries out actions that are written as in [`Attempts`], and skips to the end of each.
+fn attempt(page: &Page, actions: &str) {
+    let old_leader = page.leader(&[]);
+    for action in actions.split(", ") {
+        if let Some((setting, value)) = action.split_once(" = ") {
+            page.click("Settings");
+            page.choose(setting, value);
+            page.click("Restart with these");
+        } else if let Some(names) = action.strip_prefix("Split off ") {
+            let servers = names
+                .split(' ')
+                .map(|name| clickable(page, name, &old_leader));
+            split_off(page, &servers.collect());
+        } else {
+            for name in action.split(" > ") {
+                page.click(&clickable(page, name, &old_leader));
+            }
+        }
+        skip_to_end(page);
+    }
+}
+
+/// Returns the name of the server that `name` describes. Any other name is that of a button, and stays as it is.
+fn clickable(page: &Page, name: &str, old_leader: &str) -> String {
+    match name {
+        "Old" => old_leader.into(),
+        "New" => page.leader(&[old_leader]),
+        "Leader" | "Follower" | "Learner" | "Down" => page.wait(name, || {
+            let labels = page.servers();
+            let mut servers = labels.iter().filter_map(|label| label.split_once(": "));
+            let (server, _) = servers.find(|(_, state)| state.starts_with(name))?;
+            Some(server.into())
+        }),
+        _ => name.into(),
+    }
+}
+
+/// Makes a partition with these servers on one side, whichever sides the page suggests.
+fn split_off(page: &Page, servers: &BTreeSet<String>) {
+    page.click("Partition");
+    page.see("Split the network");
+    let first_side = page.evaluate(
+        "[...document.querySelectorAll('.sides > :first-child button')].map((button) => button.value)",
+    );
+    let suggested = serde_json::from_value(first_side).expect("names of servers");
+
+    for server in servers.symmetric_difference(&suggested) {
+        // The servers glide to their sides, and a click could miss one that is moving.
+        page.until("!document.getAnimations().some((motion) => motion instanceof CSSTransition)");
+        page.click(server);
+    }
+    page.click("Split the network");
+}
+
+/// Waits until the last action is simulated, and skips its playback.
+fn skip_to_end(page: &Page) {
+    page.until("document.body.ariaBusy === 'false'");
+    page.press(END);
+}
+
+/// Answers the question that precedes a learner's first task.
+fn give_name(page: &Page) {
+    page.see("what is your name?");
+    page.fill("Your name", NAME);
+    page.click("Start the task");
+    page.see("Your turn");
+}
+
+/// Takes the first `count` lessons, and solves their tasks at the second attempt.
+pub fn take_lessons(page: &Page, count: usize, tempo: Pace) {
+    page.click("Start the course");
+    page.see("1 of");
+    // The first slide shows nothing that has not been introduced.
+    for word in ["term 1", "no-op", "matchIndex", "Partition", "Timeline"] {
+        assert!(!page.text().contains(word), "{word}: {}", page.text());
+    }
+    page.choose("Speed", "fastest");
+
+    for (index, attempts) in ATTEMPTS[..count].iter().enumerate() {
+        let lesson = Lesson::open(attempts.lesson).expect(attempts.lesson);
+        watch_slides(page, &lesson, tempo);
+        if index == 0 {
+            give_name(page);
+        }
+        page.see(&lesson.slides.last().expect("a task").text);
+        tempo.check(page);
+
+        attempt(page, attempts.near_miss);
+        page.click("Hint");
+        page.see("Hint:");
+        assert!(!page.text().contains("Solved."), "{}", page.text());
+        tempo.check(page);
+
+        // A new cluster has no action that could be undone.
+        page.click("Start over");
+        page.until("document.querySelector('[data-do=undo]').disabled");
+        attempt(page, attempts.solution);
+        page.see("Solved.");
+        tempo.check(page);
+
+        let is_last = index + 1 == COURSE.len();
+        page.click(if is_last { "Finish" } else { "Next lesson" });
+    }
+}
+
+/// Plays the slides that precede the task, and tries every answer to their questions.
+fn watch_slides(page: &Page, lesson: &Lesson, tempo: Pace) {
+    let slides = lesson.slides.iter();
+    for slide in slides.filter(|slide| slide.kind != SlideKind::Task) {
+        page.see(&slide.text);
+        if tempo == Pace::Quick {
+            page.press(END);
+        }
+        page.until(IS_PAUSED);
+        for answer in &slide.answers {
+            page.click(&answer.text);
+            page.see(if answer.is_right { "Right." } else { "No." });
+        }
+        tempo.check(page);
+        page.click("Next");
+    }
+}
+
+/// Goes straight to the task of each advanced lesson, and solves it.
+pub fn solve_advanced_tasks(page: &Page) {
+    for attempts in &ATTEMPTS[BASIC_LESSONS..] {
+        open_task(page, attempts.lesson);
+        attempt(page, attempts.solution);
+        page.see("Solved.");
+        page.check_screen();
+    }
+}
+
+/// Follows a link to the task of a lesson, for a learner who has given their name.
+fn open_task(page: &Page, name: &str) {
+    let slides = Lesson::open(name).expect(name).slides;
+    page.link(&json!({ "lesson": name, "slide": slides.len() }));
+    page.see(&slides.last().expect("a task").text);
+}
+
+#[test]
+fn the_grid_shows_the_leaders_progress_and_a_deleted_entry() {
+    in_window(LAPTOP, &Lab::file(), |_, page| {
+        page.link(&json!({ "lesson": "flapping" }));
+        page.click("Text");
+        let text = "# Mine\nsay Watch.\nup 3\nisolate leader\nput x 1 to leader\nwait 5s\nheal\nwait 300ms";
+        page.fill("Scenario", text);
+        page.click("Run this text");
+        page.see("Watch.");
+        page.press(END);
+        for marker in ["matchIndex 2", "nextIndex 3"] {
+            page.until(&format!(
+                "document.querySelectorAll('.rv-table [title^=\"{marker}\"]').length >= 2"
+            ));
+        }
+
+        page.wait("a deleted entry", || {
+            page.press(LEFT);
+            let deleted =
+                page.evaluate("document.querySelector('.rv-table .rv-doomed, .rv-table del')");
+            deleted.is_object().then_some(())
+        });
+    });
+}
+
+#[test]
+fn the_course_starts_on_a_phone() {
+    in_window(PHONE, &Lab::file(), |_, page| {
+        take_lessons(page, 2, Pace::Thorough);
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_whole_course_works_on_a_phone() {
+    in_window(PHONE, &Lab::file(), |_, page| {
+        take_lessons(page, COURSE.len(), Pace::Thorough);
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_whole_course_fits_into_windows_of_three_sizes() {
+    in_window(LAPTOP, &Lab::file(), |_, page| {
+        take_lessons(page, COURSE.len(), Pace::Thorough);
+        page.see("You have solved all required tasks.");
+    });
+}
+
+#[test]
+fn a_task_is_solved_with_five_servers_and_the_keyboard_alone() {
+    in_window(LAPTOP, &Lab::file(), |_, page| {
+        let has_focus = |name: &str| {
+            let has_name = format!(
+                "((element) => element.tabIndex >= 0 && (element.ariaLabel || element.textContent).includes('{name}'))\
+                 (document.activeElement)"
+            );
+            page.evaluate(&has_name) == true
+        };
+        let enter = |name: &str| {
+            page.wait(name, || {
+                let is_there = has_focus(name);
+                page.press(if is_there { ENTER } else { TAB });
+                is_there.then_some(())
+            });
+        };
+
+        enter("A replicated write");
+        let slides = Lesson::open("write").expect("a lesson").slides.len();
+        for slide in 1..slides {
+            page.see(&format!("{slide} of {slides}"));
+            if has_focus("Play now") {
+                page.press(ENTER);
+            }
+            enter("Next");
+        }
+
+        page.see("what is your name?");
+        for key in ["A", "d", "a", ENTER] {
+            page.press(key);
+        }
+        page.see("Your turn");
+        enter("Use 5 servers instead");
+        page.wait("five servers", || (page.servers().len() == 5).then_some(()));
+
+        for action in [
+            &[": Follower", "Crash"][..],
+            &["Write"],
+            &[": Down", "Restart"],
+        ] {
+            for name in action {
+                enter(name);
+            }
+            skip_to_end(page);
+        }
+        page.see("Solved.");
+        enter("Explain it in your hand-in");
+        page.see("Required tasks solved 1 of 7");
+    });
+}
+
+#[test]
+fn a_teacher_shares_a_lesson_and_a_session_survives_damaged_links() {
+    in_window(LAPTOP, &Lab::file(), |_, page| {
+        let text = "# Mine\nsay <b>Watch</b>.\nup 3\ntask Crash one.\ngoal a server is down";
+        page.link(&json!({ "lesson": "flapping" }));
+        page.click("Text");
+        page.fill("Scenario", &text.replace("down", "dwn"));
+        page.click("Run this text");
+        page.see("Line 5: a server is dwn is not a fact; did you mean a server is down");
+        page.fill("Scenario", text);
+        page.click("Copy the link");
+        page.see("The link is");
+        let link = page
+            .evaluate("location.href")
+            .as_str()
+            .expect("a link")
+            .to_string();
+
+        page.visit("about:blank");
+        page.visit(&link[..link.len() - 20]);
+        page.see("Its end is cut off");
+        page.see("Start the course");
+        page.visit(&link);
+        page.see("<b>Watch</b>.");
+        page.click("Next");
+        give_name(page);
+        attempt(page, "n2 > Crash");
+        page.see("Solved.");
+
+        // A link with a mistake is explained, and leaves the session as it was.
+        for (parts, sentence) in [
+            (json!({ "lesson": "figure8" }), "did you mean figure-8"),
+            (
+                json!({ "lesson": "write", "slide": "x" }),
+                "has the slides 1 to 10",
+            ),
+            (
+                json!({ "lesson": "up 3\nask Why?", "slide": 1 }),
+                "Line 2: this question needs",
+            ),
+            (
+                json!({ "scenario": "up 3\nkil" }),
+                "Line 2: kil is not a command",
+            ),
+            (
+                json!({ "counterexample": "persist-vot" }),
+                "did you mean persist-vote",
+            ),
+            (json!({ "run": "this" }), "Recorded runs need"),
+            (json!({ "les": "" }), "names no lesson"),
+        ] {
+            page.link(&parts);
+            page.see(sentence);
+            assert!(page.servers()[1].starts_with("n2: Down"));
+        }
+
+        page.reload();
+        page.see("Your turn");
+        page.press(END);
+        page.see("Solved.");
+    });
+}
+
+#[test]
+fn a_refused_change_is_explained_and_a_new_partition_replaces_the_old_one() {
+    in_window(LAPTOP, &Lab::file(), |_, page| {
+        page.link(&json!({ "lesson": "minority", "slide": 10 }));
+        give_name(page);
+        attempt(page, "Split off n1 n2");
+        page.see("n1 n2: 2 of 5, no quorum");
+        attempt(page, "Split off n1 n4");
+        page.see("n2 n3 n5: 3 of 5, a quorum");
+
+        page.link(&json!({ "scenario": "up 3 --check-quorum false\nmove-leader n1\nisolate n1\npropose remove n2\nwait 200ms", "at": 9_000_000 }));
+        page.see("A simulated cluster");
+
+        page.click("n3");
+        page.click("Remove");
+        page.see("try again");
+    });
+}

@@ -1,0 +1,540 @@
+//! A web lab of its own for each test, and a page in Chromium that shows it. The page is controlled through
+//! `chromedriver`, which speaks the W3C `WebDriver` protocol: JSON over HTTP.
+
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpStream;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+/// Keys, as the protocol encodes them.
+pub const END: &str = "\u{e010}";
+pub const HOME: &str = "\u{e011}";
+pub const LEFT: &str = "\u{e012}";
+pub const TAB: &str = "\u{e004}";
+pub const ENTER: &str = "\u{e007}";
+const SELECT_ALL: &str = "\u{e009}a\u{e000}";
+
+/// Size of a browser's window, in CSS pixels.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Window {
+    width: u64,
+    height: u64,
+}
+
+pub const PHONE: Window = Window::new(400, 800);
+pub const LAPTOP: Window = Window::new(1280, 800);
+/// What a browser leaves of a screen of 1366 × 768 pixels. No other window has less room for the lab.
+pub const PROJECTOR: Window = Window::new(1366, 657);
+const DESKTOP: Window = Window::new(1920, 1080);
+
+impl Window {
+    const fn new(width: u64, height: u64) -> Window {
+        Window { width, height }
+    }
+}
+
+/// Timeout of each wait.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Flags of Chromium: no window, and no requests of its own.
+const FLAGS: [&str; 8] = [
+    "--headless",
+    "--disable-gpu",
+    "--disable-quic",
+    "--no-first-run",
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-sync",
+    // The address bar and the toolbar would be web pages of their own, which take a second to start.
+    "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,WebUIReloadButton",
+];
+
+/// A child process that is killed when this value is dropped.
+struct Process(Child);
+
+impl Process {
+    /// Starts a program, and returns the rest of the line in which it prints `before`.
+    fn start(command: &mut Command, before: &str) -> (Process, String) {
+        let program = command.get_program().to_string_lossy().into_owned();
+        let started = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
+        let mut child = started.unwrap_or_else(|error| panic!("cannot start {program}: {error}"));
+        let mut lines =
+            BufReader::new(child.stdout.take().expect("standard output is a pipe")).lines();
+        let process = Process(child);
+        let rest = |line: String| Some(line.split_once(before)?.1.to_string());
+        let found = lines.by_ref().map_while(Result::ok).find_map(rest);
+        // A full pipe would stop the program.
+        thread::spawn(move || lines.for_each(drop));
+        (
+            process,
+            found.unwrap_or_else(|| panic!("{program} did not print `{before}`")),
+        )
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// The single file, or `raftlab serve`, with a new directory.
+pub struct Lab {
+    _server: Option<Process>,
+    /// Address of the first page.
+    pub url: String,
+    /// Working directory, in which browsers save files, too.
+    pub dir: TempDir,
+}
+
+impl Lab {
+    /// Starts the server on a free port.
+    pub fn serve() -> Lab {
+        let dir = TempDir::new().expect("a temporary directory");
+        let serve = ["serve", "--no-open", "--addr", "127.0.0.1:0"];
+        let (server, address) = Process::start(lab().args(serve).current_dir(&dir), "http://");
+        Lab {
+            _server: Some(server),
+            url: format!("http://{address}/"),
+            dir,
+        }
+    }
+
+    /// Uses the file that `checks/course/build.sh` has built, or the one that `RAFTLAB_PAGE` names.
+    pub fn file() -> Lab {
+        let built = Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("raftlab.html");
+        let file = std::env::var_os("RAFTLAB_PAGE").map_or(built, Into::into);
+        let file = file
+            .canonicalize()
+            .expect("the page is built: run checks/course/build.sh first");
+        Lab {
+            _server: None,
+            url: format!("file://{}", file.display()),
+            dir: TempDir::new().expect("a directory"),
+        }
+    }
+
+    /// Waits until the browser has saved a file, and returns its text.
+    pub fn saved(&self, page: &Page, name: &str) -> String {
+        page.wait(name, || {
+            std::fs::read_to_string(self.dir.path().join(name))
+                .ok()
+                .filter(|text| !text.is_empty())
+        })
+    }
+
+    /// Returns the exit code and the output of `raftlab`.
+    pub fn run(&self, arguments: &[&str]) -> (Option<i32>, String) {
+        let output = lab()
+            .args(arguments)
+            .current_dir(&self.dir)
+            .output()
+            .expect("`raftlab run` starts");
+        (
+            output.status.code(),
+            String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into(),
+        )
+    }
+}
+
+fn lab() -> Command {
+    Command::new(env!("CARGO_BIN_EXE_raftlab"))
+}
+
+/// A page in a browser of its own.
+pub struct Page {
+    /// Port of the driver, and the path of the session there.
+    port: u16,
+    session: String,
+    window: Window,
+    _driver: Process,
+    _profile: TempDir,
+}
+
+impl Page {
+    /// Opens the first page of the lab in a window of this size.
+    pub fn open(lab: &Lab, window: Window) -> Page {
+        let profile = TempDir::new().expect("a temporary directory");
+        let mut flags = FLAGS.map(String::from).to_vec();
+        flags.push(format!("--user-data-dir={}", profile.path().display()));
+        // Chromium has no sandbox for root.
+        if profile.path().metadata().is_ok_and(|dir| dir.uid() == 0) {
+            flags.push("--no-sandbox".into());
+        }
+
+        let is_phone = window == PHONE;
+        let screen = json!({ "width": window.width, "height": window.height, "pixelRatio": 1, "touch": is_phone, "mobile": is_phone });
+        let capabilities = json!({
+            "goog:chromeOptions": {
+                "args": flags,
+                "mobileEmulation": { "deviceMetrics": screen },
+                "prefs": { "download.default_directory": lab.dir.path(), "profile.default_content_setting_values.automatic_downloads": 1 },
+            },
+            "goog:loggingPrefs": { "browser": "ALL" },
+        });
+
+        let (driver, port) = Process::start(
+            Command::new("chromedriver").arg("--port=0"),
+            "started successfully on port ",
+        );
+        let port = port.trim_end_matches('.').parse().expect("a port");
+        let mut page = Page {
+            port,
+            session: "/session".into(),
+            window,
+            _driver: driver,
+            _profile: profile,
+        };
+
+        let started = page
+            .post(
+                "",
+                &json!({ "capabilities": { "alwaysMatch": capabilities } }),
+            )
+            .expect("Chromium starts");
+        page.session = format!(
+            "/session/{}",
+            started["sessionId"].as_str().expect("a session")
+        );
+        page.visit(&lab.url);
+        page
+    }
+
+    /// Goes to an address.
+    pub fn visit(&self, url: &str) {
+        self.post("/url", &json!({ "url": url }))
+            .expect("the page opens");
+    }
+
+    /// Loads the page again, and waits for that.
+    pub fn reload(&self) {
+        self.post("/refresh", &json!({})).expect("the page opens");
+    }
+
+    /// Follows a link into the lab, with these parts after the `#`.
+    pub fn link(&self, parts: &Value) {
+        self.evaluate(&format!(
+            "location.hash = String(new URLSearchParams({parts}))"
+        ));
+    }
+
+    /// Sends a command of Chromium's own protocol.
+    pub fn devtools(&self, command: &str, parameters: &Value) -> Value {
+        self.post(
+            "/goog/cdp/execute",
+            &json!({ "cmd": command, "params": parameters }),
+        )
+        .expect(command)
+    }
+
+    /// Waits until a JavaScript expression is true.
+    pub fn until(&self, expression: &str) {
+        self.wait(expression, || {
+            (self.evaluate(&format!("Boolean({expression})")) == true).then_some(())
+        });
+    }
+
+    /// Checks that no menu or notice covers a server. Except on a phone, also checks that caption, stage, logs and
+    /// controls are inside the window, and do not overlap.
+    pub fn check_screen(&self) {
+        self.check_layout(self.window);
+        self.check_width();
+    }
+
+    /// Like [`Page::check_screen`], but a window that is not a phone's is also tried in two other sizes.
+    pub fn check_screens(&self) {
+        if self.window != PHONE {
+            for window in [DESKTOP, PROJECTOR] {
+                self.resize(window);
+                self.check_layout(window);
+            }
+            self.resize(self.window);
+        }
+        self.check_screen();
+    }
+
+    fn resize(&self, Window { width, height }: Window) {
+        let metrics =
+            json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": false });
+        self.devtools("Emulation.setDeviceMetricsOverride", &metrics);
+    }
+
+    fn check_layout(&self, window: Window) {
+        let hidden = self.evaluate(&format!("({})", include_str!("hidden.js")));
+        assert_eq!(hidden, json!([]), "in {window:?}: {}", self.text());
+    }
+
+    /// Prints the page on paper whose size is given in inches, and returns the PDF file.
+    pub fn print(&self, width: f64, height: f64) -> Vec<u8> {
+        let paper = json!({ "paperWidth": width, "paperHeight": height });
+        let printed = self.devtools("Page.printToPDF", &paper);
+        let encoded = printed["data"].as_str().expect("a PDF file");
+        BASE64_STANDARD.decode(encoded).expect("base64")
+    }
+
+    /// Sends a command of the session to the driver, and returns its value or its error.
+    fn command(&self, method: &str, path: &str, body: &str) -> Result<Value, Value> {
+        // No panic here: `drop` sends a command, also after the driver has ended.
+        let driver = TcpStream::connect(("127.0.0.1", self.port))
+            .map_err(|error| json!(error.to_string()))?;
+        let mut driver = BufReader::new(driver);
+
+        let head = format!(
+            "{method} {}{path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {}",
+            self.session,
+            body.len()
+        );
+        driver
+            .get_mut()
+            .write_all(format!("{head}\r\n\r\n{body}").as_bytes())
+            .expect("a request");
+
+        let head: Vec<_> = driver
+            .by_ref()
+            .lines()
+            .map_while(Result::ok)
+            .take_while(|line| !line.is_empty())
+            .collect();
+
+        let length = |line: &String| {
+            let line = line.to_lowercase();
+            line.strip_prefix("content-length:")?.trim().parse().ok()
+        };
+        let body = driver.take(head.iter().find_map(length).expect("a length"));
+        let value = serde_json::from_reader::<_, Value>(body).expect("JSON")["value"].take();
+        if head[0].contains(" 200 ") {
+            Ok(value)
+        } else {
+            Err(value)
+        }
+    }
+
+    fn post(&self, path: &str, body: &Value) -> Result<Value, Value> {
+        self.command("POST", path, &body.to_string())
+    }
+
+    /// Waits until `get` returns something.
+    pub fn wait<T>(&self, what: &str, mut get: impl FnMut() -> Option<T>) -> T {
+        let end = Instant::now() + TIMEOUT;
+        loop {
+            if let Some(found) = get() {
+                return found;
+            }
+            let address = || self.evaluate("location.href");
+            assert!(
+                Instant::now() < end,
+                "not on the page: {what}\n{}\n{}",
+                address(),
+                self.text()
+            );
+            thread::sleep(Duration::from_millis(50));
+        }
+    }
+
+    /// Waits until the page shows a text. Line breaks count as spaces.
+    pub fn see(&self, text: &str) {
+        self.wait(text, || self.text().contains(text).then_some(()));
+    }
+
+    /// Waits until an element with this text or label can be clicked, and clicks it. A server's label starts with its
+    /// name.
+    pub fn click(&self, name: &str) {
+        self.click_in("", name);
+    }
+
+    /// Like [`Page::click`], but only inside the element that the `XPath` `container` finds.
+    pub fn click_in(&self, container: &str, name: &str) {
+        let clickable = "self::a or self::button or self::summary or @role='button'";
+        let label = format!("@aria-label={name:?} or starts-with(@aria-label, \"{name}: \")");
+        let text = format!("normalize-space()={name:?} or strong={name:?}");
+        self.on(
+            &format!("{container}//*[{clickable}][{label} or {text}]"),
+            None,
+        );
+        self.check_width();
+    }
+
+    /// Replaces the text of the field with this label.
+    pub fn fill(&self, label: &str, text: &str) {
+        self.on(
+            &format!("//*[@aria-label={label:?}]"),
+            Some(&format!("{SELECT_ALL}{text}")),
+        );
+    }
+
+    /// Like [`Page::fill`], but enters the whole text at once, which is much faster than a key for each character.
+    pub fn paste(&self, label: &str, text: &str) {
+        self.fill(label, "");
+        self.devtools("Input.insertText", &json!({ "text": text }));
+    }
+
+    /// Clicks a button that asks for a file, and chooses this one.
+    pub fn upload(&self, button: &str, file: &Path) {
+        // The driver cannot use the browser's dialog. So keep that closed, and fill in the field that has asked for it.
+        self.evaluate(
+            "addEventListener('click', (event) => {
+                if (event.target.type !== 'file') return;
+                event.preventDefault();
+                window.fileField = event.target;
+            })",
+        );
+        self.click(button);
+        self.until("window.fileField");
+
+        let field = element(&self.evaluate("window.fileField"));
+        self.post(&format!("{field}/value"), &json!({ "text": file }))
+            .expect("the file is chosen");
+    }
+
+    /// Chooses an option of the list with this label.
+    pub fn choose(&self, label: &str, option: &str) {
+        self.on(
+            &format!("//select[@aria-label='{label}']/option[.='{option}']"),
+            None,
+        );
+    }
+
+    /// Presses a key.
+    pub fn press(&self, key: &str) {
+        let actions = ["keyDown", "keyUp"].map(|kind| json!({ "type": kind, "value": key }));
+        self.post(
+            "/actions",
+            &json!({ "actions": [{ "type": "key", "id": "keyboard", "actions": actions }] }),
+        )
+        .expect("the key is pressed");
+    }
+
+    /// Clicks the first visible element that an `XPath` finds, and types keys into it. Repeats that until it succeeds.
+    fn on(&self, path: &str, keys: Option<&str>) {
+        self.wait(path, || {
+            let found = self
+                .post("/elements", &json!({ "using": "xpath", "value": path }))
+                .ok()?;
+            let is_visible = |element: &String| {
+                self.command("GET", &format!("{element}/displayed"), "") == Ok(true.into())
+            };
+            let visible = found.as_array()?.iter().map(element).find(is_visible)?;
+
+            self.post(&format!("{visible}/click"), &json!({})).ok()?;
+            if let Some(keys) = keys {
+                self.post(&format!("{visible}/value"), &json!({ "text": keys }))
+                    .ok()?;
+            }
+            Some(())
+        });
+    }
+
+    /// Returns the visible text of the page.
+    pub fn text(&self) -> String {
+        let text = self.evaluate("document.body.innerText");
+        text.as_str()
+            .unwrap_or_default()
+            .split_whitespace()
+            .collect::<Vec<_>>()
+            .join(" ")
+    }
+
+    /// Returns the labels of the servers on the stage, such as `n1: Leader, term 1`.
+    pub fn servers(&self) -> Vec<String> {
+        let labels = self.evaluate(
+            "[...document.querySelectorAll('.rv-server:not([style*=none])')].map((server) => server.ariaLabel || '')",
+        );
+        let labels = labels
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_str);
+        labels
+            .filter(|label| label.starts_with('n'))
+            .map(String::from)
+            .collect()
+    }
+
+    /// Waits for a leader that is none of `others`, and returns its name.
+    pub fn leader(&self, others: &[&str]) -> String {
+        self.wait("a new leader", || {
+            let leaders = self
+                .servers()
+                .into_iter()
+                .filter(|label| label.contains(": Leader"));
+            leaders
+                .filter_map(|label| Some(label.split_once(':')?.0.to_string()))
+                .find(|name| !others.contains(&name.as_str()))
+        })
+    }
+
+    /// Waits for the outcome of a client's request, such as `write x = 1`.
+    pub fn outcome(&self, request: &str) -> String {
+        let list = "[...document.querySelectorAll('[aria-label=\"Requests of clients\"] li')]";
+        let outcomes = format!(
+            "Object.fromEntries({list}.map((item) => [item.firstChild.textContent, item.className.slice(3)]))"
+        );
+        self.wait(request, || {
+            let outcome = self.evaluate(&outcomes)[request].as_str()?.to_string();
+            (outcome != "waiting").then_some(outcome)
+        })
+    }
+
+    /// Returns the value of a JavaScript expression.
+    pub fn evaluate(&self, expression: &str) -> Value {
+        let script = json!({ "script": format!("return {expression}"), "args": [] });
+        self.post("/execute/sync", &script)
+            .expect("the expression has a value")
+    }
+
+    /// Checks that the page is not wider than its window.
+    fn check_width(&self) {
+        let wide = self
+            .evaluate("document.documentElement.scrollWidth")
+            .as_u64()
+            .expect("a width");
+        assert!(
+            wide <= self.window.width,
+            "the page is {wide} pixels wide, not {}\n{}",
+            self.window.width,
+            self.text()
+        );
+    }
+
+    /// Checks the page once more, and that the browser has logged no error.
+    pub fn close(self) {
+        self.check_width();
+        let log = self
+            .post("/se/log", &json!({ "type": "browser" }))
+            .expect("the browser's log");
+        let errors = log
+            .as_array()
+            .expect("a list")
+            .iter()
+            .filter(|entry| entry["level"] == "SEVERE");
+        assert_eq!(
+            errors.collect::<Vec<_>>(),
+            Vec::<&Value>::new(),
+            "errors in the browser's console"
+        );
+    }
+}
+
+impl Drop for Page {
+    fn drop(&mut self) {
+        let _ = self.command("DELETE", "", "");
+    }
+}
+
+/// Returns the path of an element, given the driver's reference to it.
+fn element(reference: &Value) -> String {
+    format!(
+        "/element/{}",
+        reference["element-6066-11e4-a52e-4f735466cecf"]
+            .as_str()
+            .expect("an element")
+    )
+}

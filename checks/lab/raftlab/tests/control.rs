@@ -1,0 +1,59 @@
+//! The control socket of a run.
+
+use std::fs;
+
+use raftlab::commands::live;
+use raftlab_live::control::{Connection, Reply, RunStatus, ServerStatus, listen};
+
+#[test]
+fn a_socket_works_in_a_directory_with_a_very_long_name() {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .unwrap();
+    let dir = std::env::temp_dir().join(format!(
+        "raftlab-{}-{}",
+        "long".repeat(40),
+        std::process::id()
+    ));
+    fs::create_dir_all(&dir).unwrap();
+
+    runtime.block_on(async {
+        assert!(Connection::open(Some(&dir)).is_err());
+        let listener = listen(&dir).unwrap();
+        Connection::open(Some(&dir)).unwrap();
+        assert!(
+            listen(&dir)
+                .unwrap_err()
+                .message
+                .contains("already running here")
+        );
+        drop(listener);
+        // A run that was killed leaves its socket behind.
+        listen(&dir).unwrap();
+    });
+    fs::remove_dir_all(&dir).unwrap();
+}
+
+#[test]
+fn the_status_fits_into_80_columns() {
+    let server = ServerStatus {
+        server: "n1".into(),
+        http: "127.0.0.1:54321".parse().unwrap(),
+        pid: Some(1_234_567),
+        role: "follower in term 1234".into(),
+        commit: Some(123_456),
+        faults: Vec::new(),
+    };
+    let status = RunStatus {
+        dir: "runs/latest".into(),
+        servers: vec![server],
+        done: 5,
+        declared: Vec::new(),
+    };
+    let text = live::text(&Reply::Status(Box::new(status)));
+    assert!(
+        text.lines().all(|line| line.chars().count() <= 80),
+        "{text}"
+    );
+}

@@ -1,0 +1,255 @@
+//! A cluster of real processes, controlled with `raftlab` commands.
+
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::path::{Path, PathBuf};
+use std::process::{Child, ChildStdout, Command, Output, Stdio};
+use std::sync::mpsc::channel;
+use std::time::{Duration, Instant};
+
+use raftlab::scenario::library;
+use raftlab_live::directory;
+use raftlab_runner::report::Check;
+use raftlab_runner::{Report, Verdict};
+use raftlab_viewer::stream::Kind;
+use serde_json::Value;
+
+/// Server flags with short timeouts, for short tests.
+pub const FAST: [&str; 5] = [
+    "--",
+    "--heartbeat-interval",
+    "40ms",
+    "--election-timeout",
+    "400ms",
+];
+
+/// Timeout for a command. It is long, because a command may have to build a program first.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// A running `raftlab up`, the supervisor of a cluster.
+pub struct Lab {
+    pub child: Child,
+    pub dir: PathBuf,
+    out: BufReader<ChildStdout>,
+}
+
+/// Returns the path of this test's directory, which does not exist yet.
+pub fn fresh_dir(name: &str) -> PathBuf {
+    let dir = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("live-{name}"));
+    let _ = fs::remove_dir_all(&dir);
+    dir
+}
+
+/// Returns the command `raftlab ARGS`, with `dir` as its working directory.
+pub fn lab(dir: &Path, args: &[&str]) -> Command {
+    fs::create_dir_all(dir).expect("a directory");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_raftlab"));
+    command.args(args).current_dir(dir).stdin(Stdio::null());
+    command
+}
+
+/// Runs `raftlab ARGS` in `dir`. Panics if it does not end in time.
+pub fn run_lab(dir: &Path, args: &[&str]) -> Output {
+    let child = lab(dir, args)
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .expect("the command starts");
+    let pid = child.id();
+    let (sender, receiver) = channel();
+    std::thread::spawn(move || sender.send(child.wait_with_output()));
+    let output = receiver.recv_timeout(COMMAND_TIMEOUT);
+    output
+        .unwrap_or_else(|_| panic!("{args:?}, process {pid}, does not end"))
+        .expect("its output")
+}
+
+/// Runs a built-in scenario on another system, and returns its report. Every expectation gets 30 s: the test machine
+/// may be busy, and elections may need several rounds.
+pub fn run_patiently(home: &Path, name: &str, on: &str) -> Report {
+    let script = library::find(name)
+        .expect("a scenario")
+        .to_string()
+        .replace("wait 300ms", "wait 900ms");
+    let patient = |line: &str| match line.split_once(" within ") {
+        Some((expected, _)) => format!("{expected} within 30s\n"),
+        // One late answer of the leader would end `same leader`.
+        None => line.replace("expect same leader for", "wait") + "\n",
+    };
+    let script: String = script.lines().map(patient).collect();
+    run_script(home, name, &script, on)
+}
+
+/// Runs a script on another system, and returns its report. The run must succeed.
+pub fn run_script(home: &Path, name: &str, script: &str, on: &str) -> Report {
+    let file = format!("{name}.scenario");
+    fs::create_dir_all(home).expect("a directory");
+    fs::write(home.join(&file), script).expect("a file");
+
+    // A race of hashicorp/raft itself can lower a term, and the lab would rightly report that.
+    let flags: &[&str] = if on == "hashicorp" {
+        &["--", "--fast-heartbeats=false"]
+    } else {
+        &[]
+    };
+    let mut arguments = vec!["run", &file, "--on", on, "--dir", name, "--keep-data"];
+    arguments.extend(flags);
+    let output = run_lab(home, &arguments);
+    assert_eq!(
+        output.status.code(),
+        Some(0),
+        "{name}\n{}",
+        all_output(&output)
+    );
+    directory::judge(&home.join(name)).expect("a run")
+}
+
+/// Runs `truncated` on another system: a partition, a crash, and what the logs and disks show about them.
+pub fn check_truncated(home: &Path, on: &str) {
+    let report = run_patiently(home, "truncated", on);
+    for check in [
+        Check::Property("Log Matching"),
+        Check::Property("committed on a quorum"),
+        Check::Linearizability,
+    ] {
+        assert_eq!(
+            report.verdict.of_check(&check).map(|result| result.verdict),
+            Some(Verdict::Verified),
+            "{check}"
+        );
+    }
+
+    let events = report.stream().events;
+    let truncated = events
+        .iter()
+        .position(|event| event.kind == Kind::Truncate)
+        .expect("a truncation");
+    let has_lost = |until: usize| {
+        let state = events[..until]
+            .iter()
+            .rev()
+            .find_map(|event| event.after.get("n1"));
+        state
+            .expect("a state of n1")
+            .log
+            .iter()
+            .any(|entry| entry.value == "x=lost")
+    };
+    assert!(
+        has_lost(truncated) && !has_lost(events.len()),
+        "{}",
+        report.text()
+    );
+}
+
+impl Lab {
+    /// Starts three servers, and waits until the cluster is up.
+    pub fn up(name: &str) -> Lab {
+        Lab::up_with(name, &FAST)
+    }
+
+    /// Starts three servers with further arguments of `raftlab up`, and waits until the cluster is up.
+    pub fn up_with(name: &str, more: &[&str]) -> Lab {
+        let home = fresh_dir(name);
+        let dir = home.join("run");
+        let path = dir.to_str().expect("a path in UTF-8");
+        let args = [&["up", "--nodes", "3", "--seed", "7", "--dir", path], more].concat();
+        let mut child = lab(&home, &args)
+            .stdout(Stdio::piped())
+            .spawn()
+            .expect("raftlab up starts");
+        let out = BufReader::new(child.stdout.take().expect("its stdout"));
+        let mut lab = Lab { child, dir, out };
+        lab.read_until("raftlab down, or Ctrl-C");
+        lab
+    }
+
+    /// Reads the output of `raftlab up` up to the line that contains `expected`.
+    pub fn read_until(&mut self, expected: &str) -> String {
+        let mut text = String::new();
+        while !text.contains(expected) {
+            assert!(
+                self.out.read_line(&mut text).expect("text") > 0,
+                "raftlab up ended before it printed {expected:?}:\n{text}"
+            );
+        }
+        text
+    }
+
+    /// Runs another `raftlab` command for this cluster.
+    pub fn run(&self, args: &[&str]) -> Output {
+        run_lab(self.dir.parent().expect("a parent directory"), args)
+    }
+
+    /// Runs another `raftlab` command, which must succeed, and returns its stdout.
+    pub fn run_ok(&self, args: &[&str]) -> String {
+        let output = self.run(args);
+        assert!(output.status.success(), "{args:?}: {}", all_output(&output));
+        String::from_utf8(output.stdout).expect("text")
+    }
+
+    /// Returns the status of the cluster.
+    pub fn status(&self) -> Value {
+        let status: Value =
+            serde_json::from_str(&self.run_ok(&["-w", "json", "status"])).expect("JSON");
+        status["status"].clone()
+    }
+
+    /// Returns the process IDs of all running servers.
+    pub fn pids(&self) -> Vec<u64> {
+        let servers = self.status()["servers"]
+            .as_array()
+            .expect("servers")
+            .clone();
+        servers
+            .iter()
+            .filter_map(|server| server["pid"].as_u64())
+            .collect()
+    }
+}
+
+impl Drop for Lab {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+/// Returns the verdict of one check of a run.
+pub fn verdict_of(run: &Path, check: &Check) -> Verdict {
+    directory::judge(run)
+        .expect("a run")
+        .verdict
+        .of_check(check)
+        .expect("the check has run")
+        .verdict
+}
+
+/// Returns the number of faults and other changes so far in a run that may not have started yet.
+pub fn changes(run: &Path) -> usize {
+    directory::load(run).map_or(0, |record| record.changes.len())
+}
+
+/// Returns whether a process is running. A zombie is not.
+pub fn is_running(pid: u64) -> bool {
+    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
+    stat.rsplit_once(") ")
+        .is_some_and(|(_, state)| !state.starts_with('Z'))
+}
+
+/// Waits until `condition` is true. Returns false after a timeout.
+pub fn wait_until(timeout: Duration, condition: impl Fn() -> bool) -> bool {
+    let deadline = Instant::now() + timeout;
+    while !condition() {
+        if Instant::now() > deadline {
+            return false;
+        }
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    true
+}
+
+/// Returns stdout and stderr of a command.
+pub fn all_output(output: &Output) -> String {
+    String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr)
+}

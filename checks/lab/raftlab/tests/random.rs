@@ -1,0 +1,252 @@
+//! Random runs: their verdicts, how they are shrunk, and the files that repeat them.
+
+use std::path::Path;
+use std::time::Duration;
+
+use raftlab::random::store;
+use raftlab::random::trial::{Trial, shrink};
+use raftlab_runner::report::Check;
+use raftlab_runner::simulated::procedure_bugs::ProcedureBug;
+use raftlab_runner::{Report, Setup, Verdict, simulate};
+use raftlab_scenario::Scenario;
+use raftlab_scenario::plan::{LOSSES, Plan};
+use serde_json::Value;
+
+fn plan(seed: u64) -> Plan {
+    Plan::simulated(seed, Duration::from_secs(20))
+}
+
+fn without(rule: &str, plan: Plan) -> Plan {
+    Plan {
+        flags: format!("{} --without {rule}", plan.flags),
+        ..plan
+    }
+}
+
+/// Returns the first plan that has a problem without the rule.
+fn failing(rule: &str) -> Plan {
+    let mut plans = (1..100).map(|seed| without(rule, plan(seed)));
+    plans
+        .find(|plan| Trial::of(plan, false).problem.is_some())
+        .expect("a seed violates a property")
+}
+
+#[test]
+fn the_store_matches_its_model() {
+    for seed in 1..=300 {
+        assert_eq!(store::check(seed), Ok(()), "seed {seed}");
+    }
+}
+
+#[test]
+fn a_store_that_skips_long_commands_is_a_violation() {
+    let skip_long = |store: &mut raftlab_replica::kv::Store, entry: &raftlab_core::Entry| {
+        let mut entry = entry.clone();
+        if matches!(&entry.payload, raftlab_core::Payload::Command(command) if command.0.len() > 32_000)
+        {
+            entry.payload = raftlab_core::Payload::Noop;
+        }
+        store.apply(&entry)
+    };
+    let mismatch = (1..=50)
+        .find_map(|seed| store::check_with(seed, skip_long).err())
+        .unwrap();
+
+    let problem = Trial::of_store(mismatch).problem.unwrap();
+    assert_eq!(problem.verdict, Verdict::Violated);
+    assert_eq!(problem.message, "wrong response");
+}
+
+/// Each kind of loss, in a cluster that gets that far.
+#[test]
+fn a_server_that_has_lost_data_is_noticed_unless_the_hosts_check_for_it() {
+    for loss in LOSSES {
+        let plan = Plan {
+            faults: Vec::new(),
+            loss: Some(loss),
+            ..Plan::simulated(1, Duration::from_secs(1))
+        };
+        let Trial {
+            problem, faults, ..
+        } = Trial::of(&plan, true);
+        let losses: u64 = ["disk_rot", "disk_replaced"]
+            .iter()
+            .filter_map(|name| faults.get(*name))
+            .sum();
+        assert_eq!(problem, None, "{loss:?}");
+        assert_eq!(losses, 1, "{loss:?}");
+        assert!(
+            Trial::of(&without("new-disk-new-name", plan), false)
+                .problem
+                .is_some(),
+            "{loss:?}"
+        );
+    }
+}
+
+/// Returns the properties whose violation shows the harm that a bug does.
+fn harm_of(bug: ProcedureBug) -> &'static [&'static str] {
+    match bug {
+        ProcedureBug::RememberPeers => &["linearizability", "complete backups"],
+        ProcedureBug::FoundingId | ProcedureBug::OnlyMembersAccuse => {
+            &["a server fails only because of a fault"]
+        }
+        ProcedureBug::DurableRefusal => &["linearizability"],
+        ProcedureBug::RestoredLogRequired | ProcedureBug::FreshSessionIds => {
+            &["linearizability", "possible replies"]
+        }
+        ProcedureBug::NewestAddressWins => &["a cluster works after a move"],
+    }
+}
+
+#[test]
+fn random_runs_find_each_bug_in_a_procedure_and_pass_without_it() {
+    for bug in ProcedureBug::ALL {
+        let shows_harm = |plan: &Plan| {
+            let problem = Trial::of(&without(bug.name(), plan.clone()), false).problem;
+            problem.is_some_and(|problem| harm_of(*bug).contains(&problem.property.as_str()))
+        };
+        // These are the seeds that have procedures in `raftlab random --seed 1`.
+        let mut plans = (4..=200)
+            .step_by(4)
+            .map(|seed| Plan::with_procedures(seed, Duration::from_secs(20)));
+        let plan = plans
+            .find(shows_harm)
+            .unwrap_or_else(|| panic!("no seed finds {bug:?}"));
+
+        assert_eq!(
+            Trial::of(&plan, false).problem,
+            None,
+            "seed {} without {bug:?}",
+            plan.seed
+        );
+    }
+}
+
+/// In this plan, a majority returns with empty disks after two clusters have had the same initial members.
+#[test]
+fn the_operator_stops_an_old_cluster_that_empty_servers_would_take_for_their_own() {
+    let plan = Plan::with_procedures(216, Duration::from_secs(20));
+    assert_eq!(Trial::of(&plan, false).problem, None);
+}
+
+/// In this plan, a late copy of a message arrives just after its receiver has started from an old copy of its disk.
+#[test]
+fn an_old_message_does_not_get_past_the_guard_against_lost_data() {
+    let plan = Plan::with_procedures(5744, Duration::from_secs(20));
+    assert_eq!(Trial::of(&plan, false).problem, None);
+}
+
+#[test]
+fn the_printed_command_repeats_a_failure_with_several_clusters() {
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("random-procedures");
+    let _ = std::fs::remove_dir_all(&dir);
+    std::fs::create_dir_all(&dir).unwrap();
+    let raftlab = |args: &[&str]| crate::lab().current_dir(&dir).args(args).output().unwrap();
+
+    let found = raftlab(&["random", "--without", "restored-log-required"]);
+    assert!(found.status.success(), "{found:?}");
+    let printed = String::from_utf8_lossy(&found.stdout);
+    let repeat = printed
+        .lines()
+        .find_map(|line| line.strip_prefix("repeat  raftlab "))
+        .unwrap();
+
+    let violated = Some(Verdict::Violated.exit().into());
+    let again = raftlab(&repeat.split(' ').collect::<Vec<_>>());
+    assert_eq!(again.status.code(), violated, "{again:?}");
+    let from_files = raftlab(&["report", "runs/latest"]);
+    assert_eq!(from_files.status.code(), violated, "{from_files:?}");
+}
+
+#[test]
+fn a_shrunk_run_violates_the_same_property() {
+    let large = failing("commit-own-term");
+    let problem = Trial::of(&large, false).problem.unwrap();
+    let (small, same) = shrink(large.clone(), problem.clone());
+    assert!(
+        small.faults.len() < large.faults.len().max(1),
+        "{} faults are left",
+        small.faults.len()
+    );
+    assert_eq!(same.property, problem.property);
+    assert_eq!(
+        Trial::of(&small, true).problem,
+        Some(same),
+        "the smaller run is deterministic"
+    );
+
+    let correct = Plan {
+        flags: plan(small.seed).flags,
+        ..small
+    };
+    assert_eq!(
+        Trial::of(&correct, false).problem,
+        None,
+        "the smaller run violates nothing with the rule"
+    );
+}
+
+/// `raftlab run` takes all samples and the web lab fewer, but looking at servers does not change what they do.
+#[test]
+fn the_text_of_a_failure_repeats_it_exactly_whatever_is_sampled() {
+    use raftlab_runner::record::{Fact, Samples};
+    for rule in ["commit-own-term", "persist-vote", "only-leader-appends"] {
+        let plan = failing(rule);
+        let run = |scenario, samples| {
+            let record = simulate(Setup {
+                samples,
+                ..Setup::new(scenario)
+            })
+            .unwrap()
+            .record;
+            let fingerprint = record
+                .log
+                .into_iter()
+                .find(|entry| matches!(entry.fact, Fact::Fingerprint(_)));
+            (fingerprint.expect("a fingerprint"), record.history)
+        };
+
+        let original = run(plan.scenario(), Samples::None);
+        for samples in [Samples::Status, Samples::All] {
+            assert!(
+                run(Scenario::parse("file", &plan.text()).unwrap(), samples) == original,
+                "{rule}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_failure_is_a_file_that_run_repeats() {
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("random-failure");
+    let _ = std::fs::remove_dir_all(&dir);
+    let found = crate::lab()
+        .args(["random", "--without", "commit-own-term", "--dir"])
+        .arg(&dir)
+        .output()
+        .unwrap();
+    assert!(found.status.success(), "{found:?}");
+    let file = dir.join(format!("seed-{}.scenario", failing("commit-own-term").seed));
+    let scenario = Scenario::parse("file", &std::fs::read_to_string(&file).unwrap()).unwrap();
+    let run = simulate(Setup::new(scenario)).unwrap();
+    let verdict = Report::new(run.record, &run.journals).verdict;
+    let violated = verdict.of_check(&Check::Property("commit rule")).unwrap();
+    assert_eq!(violated.verdict, Verdict::Violated);
+
+    let again = crate::lab()
+        .arg("run")
+        .arg(&file)
+        .arg("--dir")
+        .arg(dir.join("run"))
+        .output()
+        .unwrap();
+    assert_eq!(
+        again.status.code(),
+        Some(Verdict::Violated.exit().into()),
+        "{again:?}"
+    );
+    let report: Value =
+        serde_json::from_slice(&std::fs::read(dir.join("run/report.json")).unwrap()).unwrap();
+    assert_eq!(report["summary"], verdict.summary());
+}

@@ -1,0 +1,276 @@
+//! `raftlab serve`: what a click touches, clients that leave, and pages of other sites. The limits of sessions are tested
+//! in `raftlab-course`.
+
+#![cfg(target_os = "linux")]
+
+use std::fs;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpStream;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use raftlab_testing::wording;
+use serde_json::{Value, json};
+
+/// A running `raftlab serve`.
+struct WebLab {
+    process: Child,
+    port: u16,
+}
+
+impl WebLab {
+    fn start() -> WebLab {
+        let args = ["serve", "--no-open", "--quiet", "--addr", "127.0.0.1:0"];
+        let mut process = crate::lab()
+            .args(args)
+            .stdout(Stdio::piped())
+            .spawn()
+            .expect("lab starts");
+        let line = BufReader::new(process.stdout.take().expect("stdout"))
+            .lines()
+            .next();
+        let port = line
+            .and_then(|line| line.ok()?.rsplit(':').next()?.parse().ok())
+            .expect("its address");
+        WebLab { process, port }
+    }
+
+    fn post(&self, path: &str, body: &Value) -> Value {
+        let connection = send(self.port, &format!("POST {path}"), OWN, &body.to_string());
+        let (_, response) = receive(connection);
+        serde_json::from_str(&response).expect("JSON")
+    }
+
+    /// Returns whether the server uses the processor during the next 300 ms.
+    fn is_working(&self) -> bool {
+        let ticks = || {
+            let stat =
+                fs::read_to_string(format!("/proc/{}/stat", self.process.id())).expect("it runs");
+            stat.split(' ')
+                .nth(13)
+                .expect("its time in user mode")
+                .to_string()
+        };
+        let before = ticks();
+        std::thread::sleep(Duration::from_millis(300));
+        ticks() != before
+    }
+}
+
+impl Drop for WebLab {
+    fn drop(&mut self) {
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
+
+const OWN: &str = "Host: localhost";
+
+fn send(port: u16, request: &str, headers: &str, body: &str) -> TcpStream {
+    let mut server = TcpStream::connect(("127.0.0.1", port)).expect("it listens");
+    let json = format!(
+        "Content-Type: application/json\r\nContent-Length: {}",
+        body.len()
+    );
+    // In one piece: a server that refuses a request before its body arrives would reset the connection.
+    server
+        .write_all(format!("{request} HTTP/1.0\r\n{headers}\r\n{json}\r\n\r\n{body}").as_bytes())
+        .expect("a request");
+    server
+}
+
+/// Returns the status and the body of the response.
+fn receive(mut server: TcpStream) -> (u16, String) {
+    let mut response = String::new();
+    server.read_to_string(&mut response).expect("a response");
+    let (head, body) = response.split_once("\r\n\r\n").expect("a body");
+    (
+        head.split(' ')
+            .nth(1)
+            .and_then(|status| status.parse().ok())
+            .expect("a status"),
+        body.to_string(),
+    )
+}
+
+/// Waits for a value, but gives up before the server's own timeout.
+fn eventually<T>(value: impl Fn() -> Option<T>) -> T {
+    for _ in 0..4000 {
+        std::thread::sleep(Duration::from_millis(10));
+        if let Some(value) = value() {
+            return value;
+        }
+    }
+    panic!("it does not happen")
+}
+
+#[test]
+fn a_click_opens_no_file_and_starts_no_process() {
+    let server = WebLab::start();
+    let question = json!({"scenario": "up 3\nput x 1\nkill leader\nwait 3s", "rule": "persist-vote", "path": "/0/0"});
+    // The first request asks the system for the number of cores.
+    server.post("/api/catalogue", &question);
+
+    let calls = [
+        "-f",
+        "-e",
+        "trace=%file,fork,vfork",
+        "-p",
+        &server.process.id().to_string(),
+    ];
+    let Ok(mut strace) = Command::new("strace")
+        .args(calls)
+        .stderr(Stdio::piped())
+        .spawn()
+    else {
+        return eprintln!("skipped: strace is missing");
+    };
+    let mut lines = BufReader::new(strace.stderr.take().expect("stderr"))
+        .lines()
+        .map_while(Result::ok);
+    let is_traced = lines.next().is_some_and(|line| line.contains(" attached"));
+
+    for call in ["catalogue", "play", "page", "counterexample", "follow"] {
+        assert!(
+            server
+                .post(&format!("/api/{call}"), &question)
+                .get("error")
+                .is_none(),
+            "{call}"
+        );
+    }
+    // This request does open a directory, which shows that the trace works.
+    receive(send(server.port, "GET /api/runs/no-such-run", OWN, ""));
+    drop(server);
+
+    let calls: Vec<_> = lines
+        .filter(|line| line.contains("(\"") || line.contains(", \"") || line.contains("fork("))
+        .collect();
+    strace.wait().expect("strace ends with the server");
+    if !is_traced {
+        return eprintln!("skipped: strace may not attach to a process");
+    }
+    assert!(
+        !calls.is_empty() && calls.iter().all(|call| call.contains("/record.jsonl")),
+        "{calls:#?}"
+    );
+}
+
+#[test]
+fn a_request_that_is_too_large_is_refused() {
+    let server = WebLab::start();
+    for call in ["/api/play", "/api/explorer"] {
+        let response = server.post(
+            call,
+            &json!({"scenario": "up 1\nskew n1 10000%\nwait 900s"}),
+        );
+        assert_eq!(response["is_too_large"], true, "{response}");
+    }
+    assert!(server.post("/api/play", &json!({"scenario": "up 3\nwait 1s"}))["stream"].is_object());
+    let long = json!({"scenario": "#".repeat(raftlab_course::QUESTION_BYTES_MAX)}).to_string();
+    assert_eq!(
+        receive(send(server.port, "POST /api/play", OWN, &long)).0,
+        413
+    );
+}
+
+/// The search would take 30 seconds.
+#[test]
+fn work_ends_when_its_client_leaves() {
+    let server = WebLab::start();
+    let question = json!({"scenario": "up 9\nwait 1s", "rule": "commit-own-term"});
+    let client = send(server.port, "POST /api/break", OWN, &question.to_string());
+    eventually(|| server.is_working().then_some(()));
+    drop(client);
+    assert!((0..10).any(|_| !server.is_working()));
+}
+
+#[test]
+fn pages_of_other_sites_are_refused() {
+    let server = WebLab::start();
+    for request in ["GET /", "GET /api/runs", "POST /api/catalogue"] {
+        let ask = |headers| receive(send(server.port, request, headers, "{}"));
+        assert_eq!(ask(OWN).0, 200);
+        let linked = ask("Host: localhost\r\nSec-Fetch-Site: cross-site").0;
+        assert_eq!(
+            linked,
+            if request == "GET /" { 200 } else { 403 },
+            "a link may open only the page"
+        );
+        let (status, why) = ask("Host: example.org");
+        assert_eq!(status, 403);
+        wording(&why);
+        let (status, why) = ask("Host: localhost\r\nOrigin: http://example.org");
+        assert_eq!(status, 403);
+        wording(&why);
+    }
+}
+
+#[test]
+fn the_explorer_continues_a_session_and_refuses_other_sites() {
+    let server = WebLab::start();
+    let port = server.post(
+        "/api/explorer",
+        &json!({"scenario": "up 3\nput x 1 as w1\nwait 1ms\n", "rule": ""}),
+    );
+    let port = serde_json::from_value(port).expect("a port");
+    let ask = |request, headers| receive(send(port, request, headers, ""));
+
+    let (_, steps) = ask("GET /.states/0", OWN);
+    assert!(steps.contains("\"action\":\"crash n2\""), "{steps}");
+    // The leader has just received the write, and has committed nothing but its no-op.
+    assert!(steps.contains("n3@1 L 1 [1@1 2@1"), "{steps}");
+    assert!(
+        steps.contains("2@1=session") && !steps.contains("0x"),
+        "commands are text: {steps}"
+    );
+    assert!(
+        !steps.contains("fill its window"),
+        "the leader keeps the window of the simulator: {steps}"
+    );
+
+    assert_eq!(
+        ask("GET /", "Host: 127.0.0.1\r\nSec-Fetch-Site: same-site").0,
+        200,
+        "the web lab opens it"
+    );
+    assert!(ask("GET /app.js", OWN).1.contains("/.status"));
+    for request in [
+        "GET /",
+        "GET /.states/0",
+        "GET /.status",
+        "POST /.runtocompletion",
+    ] {
+        for headers in [
+            "Host: evil.example",
+            "Host: localhost\r\nOrigin: http://evil.example",
+        ] {
+            assert_eq!(ask(request, headers).0, 403, "{request} {headers}");
+        }
+    }
+}
+
+#[test]
+fn the_search_of_the_explorer_finds_a_violation() {
+    let server = WebLab::start();
+    let port = server.post(
+        "/api/explorer",
+        &json!({"scenario": "", "rule": "persist-vote"}),
+    );
+    let port = serde_json::from_value(port).expect("a port");
+    let ask = |request: &str| receive(send(port, request, OWN, ""));
+    ask("POST /.runtocompletion");
+    let status = eventually(|| {
+        serde_json::from_str::<Value>(&ask("GET /.status").1)
+            .ok()
+            .filter(|status| status["is_searching"] == false)
+    });
+    let path = status["properties"][0][2]
+        .as_str()
+        .expect("a counterexample");
+    assert_eq!(
+        (path.split('/').count(), &status["done"]),
+        (1 + 7, &json!(false))
+    );
+    assert_eq!(ask(&format!("GET /.states/{path}")).0, 200);
+}

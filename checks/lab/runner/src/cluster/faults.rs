@@ -1,0 +1,351 @@
+//! Fault injection on any backend.
+//!
+//! Every fault is recorded, and declares which counter has to increase: a run in which a fault never took effect proves
+//! less than it seems to.
+
+use std::time::Duration;
+
+use raftlab_common::Failure;
+use raftlab_core::ServerId;
+use raftlab_replica::chaos::{Fault as Counter, LinkFault};
+use raftlab_scenario::{DataFault, Fault, Proposal, Target};
+
+use super::Cluster;
+use crate::record::{Change, ChangeKind, Fact};
+
+/// Time to wait for a leader if a fault needs one.
+pub const LEADS_WITHIN: Duration = Duration::from_secs(5);
+
+/// How much a run insists on a fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Insistence {
+    /// The run waits for a leader if the fault needs one, and fails if this fault never takes effect.
+    Required,
+    /// The run does not wait, and fails only if no fault of this kind ever takes effect. This is `try` in a scenario.
+    BestEffort,
+}
+
+/// Injects a fault or repairs one, and records the change. `insistence` decides whether to wait for a leader, and
+/// whether the run fails if this fault never takes effect.
+///
+/// # Errors
+///
+/// If that is not possible: there is no leader, or a server is running that must be stopped, or the other way round.
+pub async fn inject(
+    cluster: &Cluster,
+    fault: &Fault,
+    insistence: Insistence,
+) -> Result<(), Failure> {
+    let _turn = cluster.backend.take_turn().await;
+
+    // Replace roles such as `leader` by the servers that have them now.
+    let within = match insistence {
+        Insistence::Required => LEADS_WITHIN,
+        Insistence::BestEffort => Duration::ZERO,
+    };
+    let mut fault = fault.clone();
+    for target in fault.targets_mut() {
+        *target = Target::Server(resolve(cluster, *target, within).await?);
+    }
+    check(cluster, &mut fault)?;
+
+    // Starting, stopping and adding servers is the cluster's work. The backend does the rest.
+    match &fault {
+        Fault::Stop(Target::Server(server)) => return cluster.stop(*server).await,
+        Fault::Start(Some(server)) => return start(cluster, *server).await,
+        Fault::Start(None) => return start_all(cluster).await,
+        Fault::MoveLog {
+            server: Target::Server(server),
+            ..
+        } => {
+            cluster.stop(*server).await?;
+            let moved = carry_out(cluster, &fault, insistence).await;
+            // The server starts again even if its log could not be moved.
+            start(cluster, *server).await?;
+            return moved;
+        }
+        Fault::EditCluster {
+            server,
+            initial_voters,
+        } => cluster.edit(*server, initial_voters)?,
+        Fault::Propose(Proposal::Add(server)) => cluster.add(*server)?,
+        Fault::Kill(_)
+        | Fault::Stop(_)
+        | Fault::CutPower(_)
+        | Fault::Pause { .. }
+        | Fault::Partition { .. }
+        | Fault::Isolate(_)
+        | Fault::Link { .. }
+        | Fault::Disk { .. }
+        | Fault::FailWrite(_)
+        | Fault::Skew { .. }
+        | Fault::Jump { .. }
+        | Fault::MoveLog { .. }
+        | Fault::Data(..)
+        | Fault::Deliver { .. }
+        | Fault::Drop { .. }
+        | Fault::Timeout(_)
+        | Fault::Propose(_)
+        | Fault::Heal => {}
+    }
+    carry_out(cluster, &fault, insistence).await
+}
+
+async fn start(cluster: &Cluster, server: ServerId) -> Result<(), Failure> {
+    cluster.start(server, ChangeKind::Started(Vec::new())).await
+}
+
+/// Starts all stopped servers, and returns the first failure. A server that refuses to start does not keep the others down.
+async fn start_all(cluster: &Cluster) -> Result<(), Failure> {
+    let stopped = &cluster.run.servers() - &cluster.running();
+    if stopped.is_empty() {
+        return Err(Failure::data("all servers are already running"));
+    }
+
+    let mut result = Ok(());
+    for server in stopped {
+        let started = start(cluster, server).await;
+        result = result.and(started);
+    }
+    result
+}
+
+/// Returns the server that a target stands for now. If the target is a role, waits up to `within` for a leader.
+///
+/// # Errors
+///
+/// If there is no such server, or no leader in time.
+pub async fn resolve(
+    cluster: &Cluster,
+    target: Target,
+    within: Duration,
+) -> Result<ServerId, Failure> {
+    match target {
+        Target::Server(server) => cluster.run.server(server),
+        Target::Leader => cluster.await_leader(within).await,
+        Target::Follower => {
+            let leader = cluster.await_leader(within).await?;
+            let follower = cluster
+                .running()
+                .into_iter()
+                .find(|server| *server != leader);
+            follower.ok_or_else(|| Failure::data("no running server is a follower"))
+        }
+    }
+}
+
+/// Returns an error if a fault is not possible now. Removes duplicate servers from each side of a partition.
+fn check(cluster: &Cluster, fault: &mut Fault) -> Result<(), Failure> {
+    match fault {
+        Fault::Partition { from, to, .. } => {
+            for side in [&mut *from, &mut *to] {
+                side.sort();
+                side.dedup();
+            }
+            if let Some(both) = from.iter().find(|server| to.contains(server)) {
+                return Err(Failure::data(format!("{both} is on both sides")));
+            }
+        }
+        Fault::Link { from, to, .. }
+        | Fault::Deliver { from, to, .. }
+        | Fault::Drop { from, to, .. } => {
+            if from == to {
+                return Err(Failure::data(format!("{from} has no link to itself")));
+            }
+        }
+        Fault::Data(target, data) => {
+            if let Some(server) = target.server()
+                && data.needs_stopped_server()
+                && cluster.backend.is_up(server)
+            {
+                let message =
+                    format!("{server} is running: `stop {server}` before you touch its disk");
+                return Err(Failure::data(message));
+            }
+        }
+        Fault::Kill(target)
+        | Fault::FailWrite(target)
+        | Fault::Pause { server: target, .. }
+        | Fault::Disk { server: target, .. }
+        | Fault::Skew { server: target, .. }
+        | Fault::Jump { server: target, .. }
+        | Fault::MoveLog { server: target, .. } => {
+            if let Some(server) = target.server() {
+                cluster.require_running(server)?;
+            }
+        }
+        Fault::Stop(_)
+        | Fault::Start(_)
+        | Fault::CutPower(_)
+        | Fault::Isolate(_)
+        | Fault::EditCluster { .. }
+        | Fault::Timeout(_)
+        | Fault::Propose(_)
+        | Fault::Heal => {}
+    }
+    Ok(())
+}
+
+/// Injects a fault and records it. Targets such as `leader` must already be replaced by names of servers.
+async fn carry_out(
+    cluster: &Cluster,
+    fault: &Fault,
+    insistence: Insistence,
+) -> Result<(), Failure> {
+    let Cluster { run, backend, .. } = cluster;
+    let all: Vec<_> = run.servers().into_iter().collect();
+    let targets = if matches!(fault, Fault::CutPower(None)) {
+        all.clone()
+    } else {
+        fault.servers()
+    };
+    // Find the servers whose counters can show the fault. The links of an isolated server are cut at both ends, so
+    // every server can count the datagrams that are lost.
+    let witnesses = if matches!(fault, Fault::Isolate(_)) {
+        &all
+    } else {
+        &targets
+    };
+
+    // Only what fires from now on counts for this fault, so bring the counts up to date first.
+    let evidence = Evidence::of(fault);
+    if evidence != Evidence::None {
+        for server in witnesses {
+            backend.read_metrics(*server).await;
+        }
+    }
+    let counts_before = run.fault_counts().clone();
+    expect_to_fire(cluster, fault, witnesses, insistence);
+
+    // Note which processes the fault will end, while they are still running.
+    let mut crashed = Vec::new();
+    if matches!(fault, Fault::Kill(_) | Fault::CutPower(_)) {
+        crashed.extend(targets.iter().filter(|server| backend.is_up(**server)));
+    }
+
+    let at_us = run.now();
+    let mut details = None;
+    for injection in fault.injections(&all) {
+        match backend.inject(injection).await {
+            Ok(new_details) => details = details.or(new_details),
+            Err(failure) => {
+                // The fault was not injected, so stop expecting it to fire. Going back to the earlier counts loses
+                // nothing, because the servers report their counts again.
+                *run.fault_counts() = counts_before;
+                return Err(failure);
+            }
+        }
+    }
+    if let Evidence::CountedByRun(counter) = evidence {
+        for server in &targets {
+            run.fault_counts().count(*server, counter);
+        }
+    }
+
+    record(
+        cluster,
+        Change::injected(at_us, fault.clone(), details),
+        &crashed,
+    );
+    Ok(())
+}
+
+/// Declares the counters that a fault must increase, on at least one of `servers`.
+fn expect_to_fire(cluster: &Cluster, fault: &Fault, servers: &[ServerId], insistence: Insistence) {
+    let text = fault.to_string();
+    let mut counts = cluster.run.fault_counts();
+    match Evidence::of(fault) {
+        Evidence::None => {}
+        Evidence::CountedByRun(counter) => counts.expect(&text, servers.to_vec(), counter),
+        Evidence::CountedByServers(counters) => {
+            for counter in counters {
+                match insistence {
+                    Insistence::Required => counts.expect(&text, servers.to_vec(), counter.name()),
+                    Insistence::BestEffort => counts.expect_kind(counter.name(), servers),
+                }
+            }
+        }
+    }
+}
+
+/// Records a change. A crash is recorded once for each server that it has ended, with the incarnation that it lost.
+fn record(cluster: &Cluster, change: Change, crashed: &[ServerId]) {
+    if crashed.is_empty() {
+        return cluster.run.add(Fact::Change(change));
+    }
+    for server in crashed {
+        cluster.run.add(Fact::Change(Change {
+            server: Some(*server),
+            crashed: cluster.backend.incarnation(*server),
+            ..change.clone()
+        }));
+    }
+}
+
+/// The counters that show that a fault has taken effect.
+#[derive(PartialEq)]
+enum Evidence {
+    /// There are none.
+    None,
+    /// The run increases the counter with this name itself: the affected servers are down, and cannot count.
+    CountedByRun(&'static str),
+    /// The servers must increase each of these counters.
+    CountedByServers(Vec<Counter>),
+}
+
+impl Evidence {
+    fn of(fault: &Fault) -> Evidence {
+        let by_servers = |counter| Evidence::CountedByServers(vec![counter]);
+        match fault {
+            Fault::Kill(_) => Evidence::CountedByRun("kill"),
+            Fault::CutPower(_) => Evidence::CountedByRun("power_cut"),
+            Fault::Data(_, DataFault::Rot(_)) => Evidence::CountedByRun("disk_rot"),
+            Fault::Data(_, DataFault::Wipe | DataFault::Restore) => {
+                Evidence::CountedByRun("disk_replaced")
+            }
+
+            Fault::Pause { .. } => by_servers(Counter::Pause),
+            Fault::Partition { .. } | Fault::Isolate(_) => by_servers(Counter::LinkCut),
+            Fault::Link { fault, .. } => Evidence::of_link(fault),
+            Fault::Disk { fault, .. } if fault.stall => by_servers(Counter::DiskStall),
+            Fault::Disk { .. } => by_servers(Counter::DiskSlow),
+            // Setting a clock right again is not a fault.
+            Fault::Skew { percent, .. } if (percent - 100.0).abs() > f64::EPSILON => {
+                by_servers(Counter::ClockRate)
+            }
+            Fault::Jump { .. } => by_servers(Counter::ClockJump),
+
+            Fault::Data(_, DataFault::Copy)
+            | Fault::Stop(_)
+            | Fault::Start(_)
+            | Fault::FailWrite(_)
+            | Fault::Skew { .. }
+            | Fault::MoveLog { .. }
+            | Fault::EditCluster { .. }
+            | Fault::Deliver { .. }
+            | Fault::Drop { .. }
+            | Fault::Timeout(_)
+            | Fault::Propose(_)
+            | Fault::Heal => Evidence::None,
+        }
+    }
+
+    fn of_link(fault: &LinkFault) -> Evidence {
+        let mut counters = Vec::new();
+        if fault.drop > 0.0 {
+            counters.push(Counter::LinkDrop);
+        }
+        if fault.duplicate > 0.0 {
+            counters.push(Counter::LinkDuplicate);
+        }
+        if fault.delay_ms + fault.jitter_ms > 0.0 {
+            counters.push(Counter::LinkDelay);
+        }
+
+        if counters.is_empty() {
+            Evidence::None
+        } else {
+            Evidence::CountedByServers(counters)
+        }
+    }
+}

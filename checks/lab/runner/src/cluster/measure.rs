@@ -1,0 +1,168 @@
+//! Measurements: a measurement is a named window of a load, and its result is one sample.
+//!
+//! Its operations are not in the history. A window of a second holds tens of thousands of them, on keys that no other
+//! client writes (`measure/…`). To judge them would take longer than the run, and to record them would slow down what
+//! is measured. The journals contain them as usual.
+
+use std::time::Duration;
+
+use raftlab_common::format::float;
+use raftlab_common::{Failure, exit, micros};
+use raftlab_scenario::{Load, Measure};
+use raftlab_workload::load::Report;
+
+use super::Cluster;
+use crate::backend::Work;
+use crate::record::Fact;
+use crate::record::measured::{Costs, Row, Sample};
+
+/// Start of the keys that measurements use.
+pub const KEY_PREFIX: &str = "measure/";
+
+/// Length of a value in bytes.
+pub const VALUE_BYTES: usize = 256;
+
+/// Ratio of a window's length to that of the warm-up before it. During the warm-up, connections open and queues fill,
+/// and operations are not counted.
+const WARM_UP_PARTS: u32 = 10;
+
+/// Interval at which the end of a window's last requests is polled.
+const POLL: Duration = Duration::from_millis(1);
+
+/// Measures throughput and latency, and records the sample.
+///
+/// The cost of reads is only counted in windows without writes, because the rounds and syncs of writes cannot be told
+/// apart. Idle servers work, too: they send heartbeats and renew leases. So the leader's work is first counted in an idle
+/// window of the same length, and subtracted.
+///
+/// # Errors
+///
+/// If other clients are working, or no read succeeded.
+pub async fn measure(cluster: &Cluster, measure: &Measure) -> Result<(), Failure> {
+    let Cluster { run, backend, .. } = cluster;
+    let load = &measure.load;
+    if run.has_load() {
+        return Err(Failure::data(
+            "other clients are working, and would falsify the result: `stop-load` first",
+        ));
+    }
+    if let Some(why) = backend.cannot_measure() {
+        run.add(Fact::Note(format!("skipped: {why}")));
+        return Ok(());
+    }
+    write_missing_keys(cluster, load).await?;
+
+    // Count the leader's work in an idle window, and then under the load.
+    let leader = cluster.look().await.leader();
+    let (_, writes) = load.reads;
+    let leader_work = || match leader {
+        Some(leader) if writes == 0 => backend.work(leader),
+        _ => None,
+    };
+    let before_idle = leader_work();
+    if before_idle.is_some() {
+        backend.sleep(load.duration.unwrap_or_default()).await;
+    }
+    let idle = work_between(before_idle, leader_work());
+    let (report, busy) = window(cluster, load, leader_work).await?;
+
+    let view = cluster.look().await;
+    let reads = report.reads.count();
+    let failed = report.failed();
+    if reads == 0 {
+        let message = format!(
+            "nothing was measured: no read succeeded in this window, and {failed} operations failed"
+        );
+        return Err(Failure {
+            exit: exit::UNREACHABLE,
+            message,
+        });
+    }
+
+    let leader_status = view.of_leader();
+    let followers = leader_status.map_or(0, |status| status.members.members.len() as u64 - 1);
+    // The cost of a read is known only if the same server led both windows, because the work of that server was
+    // counted.
+    let costs = match (busy, idle) {
+        (Some(busy), Some(idle)) if view.leader() == leader => {
+            Some(costs(busy, idle, reads, followers))
+        }
+        _ => None,
+    };
+    let sample = Sample {
+        operations_per_second: report.per_second(),
+        read_p50_ms: report.reads.percentile_ms(50.0),
+        read_p99_ms: report.reads.percentile_ms(99.0),
+        fsync_p50_ms: float(leader_status.map_or(0, |status| status.fsync_p50_us)) / 1000.0,
+        costs,
+        failed,
+    };
+    run.add(Fact::Measured(measure.clone(), sample));
+    Ok(())
+}
+
+/// Writes the keys of a load, unless an earlier measurement has. A read of a missing key would take less time.
+async fn write_missing_keys(cluster: &Cluster, load: &Load) -> Result<(), Failure> {
+    let covers_keys = |row: &Row| row.load.keys >= load.keys;
+    let has_keys = cluster.run.record().measured.rows.iter().any(covers_keys);
+    if !has_keys {
+        let only_writes = Load {
+            reads: (0, 1),
+            ..load.clone()
+        };
+        let no_work_count = || None;
+        window(cluster, &only_writes, no_work_count).await?;
+    }
+    Ok(())
+}
+
+/// Returns the cost of one read, from the leader's work in a window with `reads` reads and in an idle one.
+fn costs(busy: Work, idle: Work, reads: u64, followers: u64) -> Costs {
+    let per_read = |busy, idle| (float(busy) - float(idle)) / float(reads);
+    Costs {
+        rounds_per_read: per_read(busy.appends, idle.appends) / float(followers.max(1)),
+        fsyncs_per_read: per_read(busy.syncs, idle.syncs),
+    }
+}
+
+/// Runs a load to its end. Returns its results after the warm-up, and how much `work` grew in that time.
+async fn window(
+    cluster: &Cluster,
+    load: &Load,
+    work: impl Fn() -> Option<Work>,
+) -> Result<(Report, Option<Work>), Failure> {
+    let Cluster { run, backend, .. } = cluster;
+    let duration = load.duration.unwrap_or_default();
+    let warm_up = duration / WARM_UP_PARTS;
+
+    // Open the window. Its report starts to count when the warm-up is over.
+    run.swap_window(Some(Report::new(run.now() + micros(warm_up))));
+    let load = Load {
+        duration: Some(warm_up + duration),
+        ..load.clone()
+    };
+    if let Err(failure) = crate::play::act::start_load(cluster, &load, Box::new(|_| {})) {
+        run.swap_window(None);
+        return Err(failure);
+    }
+
+    backend.sleep(warm_up).await;
+    let work_before = work();
+    backend.sleep(duration).await;
+    // Wait for the requests that are still in progress, and then close the window.
+    while run.has_load() {
+        backend.sleep(POLL).await;
+    }
+
+    let report = run.swap_window(None).unwrap_or_else(|| Report::new(0));
+    Ok((report, work_between(work_before, work())))
+}
+
+/// Returns the work between two counts. `None` if one is missing, or the server restarted between them.
+fn work_between(before: Option<Work>, after: Option<Work>) -> Option<Work> {
+    let (before, after) = before.zip(after)?;
+    Some(Work {
+        appends: after.appends.checked_sub(before.appends)?,
+        syncs: after.syncs.checked_sub(before.syncs)?,
+    })
+}

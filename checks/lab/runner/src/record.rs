@@ -1,0 +1,460 @@
+//! The record of a run: everything that was done to a cluster, and everything that was seen of it.
+//!
+//! A record is a list of [`Entry`]s, and [`Record`] has them sorted by kind. Texts in it are for people only.
+
+mod change;
+pub mod clusters;
+pub mod disk_log;
+pub mod fault_windows;
+pub mod measured;
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+
+use raftlab_common::Failure;
+use raftlab_core::ServerId;
+use raftlab_monitoring::{EventLine, Monitoring, Sample, Second, Span, seconds};
+use raftlab_replica::api::Consistency;
+use raftlab_replica::chaos::FaultCount;
+use raftlab_scenario::{Command, Expect, Measure, Operate, Scenario};
+use raftlab_workload::operation::Operation;
+use serde::{Deserialize, Serialize};
+
+pub use self::change::{Change, ChangeKind, ServerFailure};
+use self::measured::Measured;
+use crate::simulated;
+
+/// Everything that a finished run leaves.
+#[derive(Debug)]
+pub struct Run {
+    /// Record of the run.
+    pub record: Record,
+    /// The servers' own recordings.
+    pub journals: Journals,
+    /// Last page of metrics of each server, by name.
+    pub metrics: BTreeMap<String, String>,
+    /// How often each kind of fault took effect, by the name of its counter.
+    pub fired: BTreeMap<String, u64>,
+    /// Number of requests that simulated servers have handled, by their names in the API. Empty for real servers.
+    pub operations: BTreeMap<&'static str, u64>,
+}
+
+/// The servers' own recordings, from which the properties of Raft are checked.
+#[derive(Debug)]
+pub enum Journals {
+    /// The servers recorded nothing.
+    None,
+    /// The inputs of raftlab's cores, which are replayed.
+    Inputs(raftlab_judge::journals::Journals),
+    /// The same for a simulated run with several [clusters](Record::clusters): one set of journals for each.
+    Clusters(Vec<raftlab_judge::journals::Journals>),
+    /// The writes of another system's servers to their disks.
+    Disks(disk_log::Logs),
+}
+
+/// Settings of a run.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Setup {
+    /// Name of the backend: `sim`, `udp`, `etcd` or `hashicorp`.
+    pub backend: String,
+    /// Name and version of the system under test. `None` for raftlab's own servers.
+    pub system: Option<String>,
+    /// Command that repeats the run.
+    pub command: String,
+    /// Seed of the clients, and of a simulation.
+    pub seed: u64,
+    /// Initial number of servers.
+    pub initial_voters: u64,
+    /// Additional flags for each server at its first start.
+    pub flags: Vec<String>,
+    /// Whether the servers write journals.
+    pub is_recorded: bool,
+    /// Samples that are taken of the servers.
+    pub samples: Samples,
+    /// Scenario; `None` if a person controls the cluster.
+    pub scenario: Option<Scenario>,
+}
+
+/// Samples that are taken of servers at regular times. Real servers support only `All` and `Scrapes`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Samples {
+    /// No samples.
+    None,
+    /// Only their status, once per second, which is enough for curves.
+    Status,
+    /// Status and metrics.
+    All,
+    /// Metrics pages and logs, saved as files while clients work, as monitoring does in production. Real servers only.
+    Scrapes,
+}
+
+/// A fact, and when it was recorded.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Entry {
+    /// Time in microseconds on the clock of the run: simulated time, or the machine's monotonic clock.
+    pub at_us: u64,
+    /// The fact.
+    pub fact: Fact,
+}
+
+/// Something that happened in a run.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Fact {
+    /// The run starts. This is the first fact of every record.
+    Start(Box<Setup>),
+    /// A server was added to the run, with its address for clients. Simulated servers have none.
+    Server(ServerId, Option<SocketAddr>),
+    /// The step with this index in the scenario begins.
+    Step(usize),
+    /// The expectation of the current step was decided.
+    Checked(Checked),
+    /// The current step is done.
+    StepDone,
+    /// The scenario could not continue.
+    Stopped(Failure),
+    /// A fault or another change of the cluster.
+    Change(Change),
+    /// A server reported an event.
+    Event(EventLine),
+    /// The status of a server.
+    Sample(Box<Sample>),
+    /// A single request was sent under this name, by the client with this number.
+    Request(String, u64),
+    /// An operation of a client has ended.
+    Operation(Operation),
+    /// The clients of a load start.
+    Load,
+    /// One second of a load has passed.
+    Second(Second),
+    /// A window of a measurement has ended.
+    Measured(Measure, measured::Sample),
+    /// An operator has saved a backup.
+    Backup(clusters::Backup),
+    /// A remark for people, such as why a line was skipped.
+    Note(String),
+    /// A server's log has a panic: its file, line and text.
+    Panic(String),
+    /// A server gave a reply that the protocol cannot give. The text says why. Only the first one is recorded.
+    ImpossibleReply(String),
+    /// A damaged snapshot was sent or received, although it must not be. Only the first one is recorded.
+    DamagedSnapshot(String),
+    /// A hash of everything that happened in a simulation.
+    Fingerprint(u64),
+    /// The clients and servers are being stopped.
+    Stopping,
+    /// The run has ended in order.
+    End {
+        /// The injected faults, and how often each fired after its injection.
+        fired: Vec<FaultCount>,
+        /// Number of all operations. A history with gaps could look linearizable.
+        operations: usize,
+    },
+    /// The journals and the history were deleted after the check, to save space.
+    Trimmed,
+}
+
+/// The result of waiting for an expectation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Checked {
+    /// The expectation.
+    pub expect: Expect,
+    /// True if it was met before its timeout.
+    pub holds: bool,
+    /// Time until it was true, or until its timeout, in milliseconds.
+    pub after_ms: u64,
+    /// Reason why the system under test never meets this expectation, if it is known to behave differently.
+    pub differs: Option<String>,
+    /// Details for people: why a request failed as expected, or the state of each server if the expectation failed.
+    pub details: Vec<String>,
+}
+
+/// The facts of a run, by kind. After [`sort`](Record::sort), all lists are ordered by time.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Record {
+    /// Settings of the run.
+    pub setup: Setup,
+    /// Start of the run in microseconds, on its clock.
+    pub start_us: u64,
+    /// End of the run, or its latest fact, in microseconds. Always later than the start.
+    pub end_us: u64,
+    /// All entries but the start, samples and operations, in the order in which they were recorded.
+    pub log: Vec<Entry>,
+    /// All servers that were ever part of the run, with their addresses for clients.
+    pub servers: BTreeMap<ServerId, Option<SocketAddr>>,
+    /// Time of each step of the scenario that is done, in order.
+    pub steps: Vec<Span>,
+    /// Results of the expectations, in order.
+    pub expectations: Vec<Checked>,
+    /// Reason why the scenario could not continue, if there was one.
+    pub stopped: Option<Failure>,
+    /// Faults and other changes.
+    pub changes: Vec<Change>,
+    /// What monitoring sees: samples, events, and the clients' results by the second.
+    pub monitoring: Monitoring,
+    /// All operations of the clients, ordered by start.
+    pub history: Vec<Operation>,
+    /// Names of the single requests, by the number of their client.
+    pub request_names: BTreeMap<u64, String>,
+    /// Results of measurements.
+    pub measured: Measured,
+    /// Panics in the servers' logs, with file and line.
+    pub panics: Vec<String>,
+    /// Injected faults, and how often each fired. `None` until the run has ended, and if it was aborted.
+    pub fired: Option<Vec<FaultCount>>,
+    /// Start of the current step, in microseconds.
+    step_us: u64,
+}
+
+impl Setup {
+    /// Returns the settings for a scenario in the simulator: its seed or 1, with journals and all samples.
+    pub fn new(scenario: Scenario) -> Setup {
+        let (initial_voters, flags) = scenario.founding();
+        let command = format!("raftlab run {}", scenario.name);
+        let seed = scenario.seed().unwrap_or(1);
+        Setup {
+            command,
+            seed,
+            flags,
+            scenario: Some(scenario),
+            ..Setup::by_hand(initial_voters)
+        }
+    }
+
+    /// Returns the settings for a cluster that follows no scenario.
+    pub fn by_hand(initial_voters: u64) -> Setup {
+        Setup {
+            backend: simulated::NAME.into(),
+            system: None,
+            command: "raftlab up".into(),
+            seed: 1,
+            initial_voters,
+            flags: Vec::new(),
+            is_recorded: true,
+            samples: Samples::All,
+            scenario: None,
+        }
+    }
+
+    /// Returns whether the servers are simulated.
+    pub fn is_simulated(&self) -> bool {
+        self.backend == simulated::NAME
+    }
+
+    /// Returns the commands of the scenario, in order. Empty without a scenario.
+    pub fn commands(&self) -> impl DoubleEndedIterator<Item = &Command> + Clone {
+        self.scenario
+            .iter()
+            .flat_map(|scenario| &scenario.statements)
+            .map(|statement| &statement.command)
+    }
+
+    /// Returns the single requests of the scenario that belong to the history, in order.
+    pub fn requests(&self) -> impl Iterator<Item = &Operate> {
+        self.commands().filter_map(|command| match command {
+            Command::Operate(request) if request.consistency != Consistency::Stale => Some(request),
+            _ => None,
+        })
+    }
+
+    /// Returns the command that repeats the run, with its seed.
+    pub fn rerun(&self) -> String {
+        // Replace line breaks, which would start a second command in a shell. The seed has to go before `--`, because
+        // the arguments after it are passed to the servers.
+        let command = self.command.replace(char::is_control, " ");
+        let (ours, for_servers) = command.split_at(command.find(" -- ").unwrap_or(command.len()));
+        format!("{ours} --seed {}{for_servers}", self.seed)
+    }
+}
+
+impl Entry {
+    /// Returns the entry as one line of JSON, without a line break.
+    #[expect(
+        clippy::missing_panics_doc,
+        reason = "plain data can always be serialized"
+    )]
+    pub fn to_json(&self) -> String {
+        serde_json::to_string(self).expect("plain data is JSON")
+    }
+
+    /// Parses a line of JSON.
+    ///
+    /// # Errors
+    ///
+    /// If it is not an entry.
+    pub fn from_json(line: &[u8]) -> serde_json::Result<Entry> {
+        serde_json::from_slice(line)
+    }
+}
+
+impl Record {
+    /// Creates the record of a run that starts at this time, in microseconds.
+    pub fn new(setup: Setup, start_us: u64) -> Record {
+        Record {
+            setup,
+            start_us,
+            // Plots need a time axis of some length, even if the run ends at once.
+            end_us: start_us.saturating_add(1000),
+            log: Vec::new(),
+            servers: BTreeMap::new(),
+            steps: Vec::new(),
+            expectations: Vec::new(),
+            stopped: None,
+            changes: Vec::new(),
+            monitoring: Monitoring::default(),
+            history: Vec::new(),
+            request_names: BTreeMap::new(),
+            measured: Measured::default(),
+            panics: Vec::new(),
+            fired: None,
+            step_us: start_us,
+        }
+    }
+
+    /// Adds an entry.
+    pub fn add(&mut self, entry: Entry) {
+        let Entry { at_us, fact } = entry;
+        if !self.is_ended() {
+            self.end_us = self.end_us.max(at_us);
+        }
+        match fact {
+            Fact::Start(_) => {}
+            Fact::Sample(sample) => self.monitoring.samples.push(*sample),
+            Fact::Operation(operation) => self.history.push(operation),
+            fact => {
+                self.index(at_us, fact.clone());
+                self.log.push(Entry { at_us, fact });
+            }
+        }
+    }
+
+    /// Files a fact of the log under its kind.
+    fn index(&mut self, at_us: u64, fact: Fact) {
+        match fact {
+            Fact::Server(server, http) => _ = self.servers.insert(server, http),
+            Fact::Step(_) => self.step_us = at_us,
+            Fact::Checked(checked) => self.expectations.push(checked),
+            Fact::StepDone => self.steps.push(Span {
+                from_us: self.step_us,
+                until_us: at_us,
+            }),
+            Fact::Stopped(failure) => _ = self.stopped.get_or_insert(failure),
+            Fact::Change(change) => self.changes.push(change),
+            Fact::Event(event) => self.monitoring.events.push(event),
+            Fact::Request(name, client) => _ = self.request_names.insert(client, name),
+            Fact::Second(second) => self.monitoring.load.push(second),
+            Fact::Measured(measure, sample) => self.measured.add(measure, sample),
+            Fact::Panic(panic) => self.panics.push(panic),
+            Fact::End { fired, .. } => self.fired = Some(fired),
+            _ => {}
+        }
+    }
+
+    /// Returns entries from which [`add`](Record::add) builds this record again. The start is first, and the end last.
+    pub fn entries(&self) -> impl Iterator<Item = Entry> {
+        let start = Entry {
+            at_us: self.start_us,
+            fact: Fact::Start(Box::new(self.setup.clone())),
+        };
+        let samples = self.monitoring.samples.iter().map(|sample| Entry {
+            at_us: sample.at_us,
+            fact: Fact::Sample(Box::new(sample.clone())),
+        });
+        let history = self.history.iter().map(|operation| Entry {
+            at_us: operation.start_us,
+            fact: Fact::Operation(operation.clone()),
+        });
+        let log = self.log.iter().cloned();
+        [start].into_iter().chain(samples).chain(history).chain(log)
+    }
+
+    /// Sorts all lists by time: on real processes, several tasks record at once.
+    pub fn sort(&mut self) {
+        let Monitoring {
+            samples,
+            events,
+            load,
+        } = &mut self.monitoring;
+
+        // The times of events are derived from the wall clock, and are not exact. So that sorting does not reorder the
+        // events of one server, raise the time of each to that of its predecessor, unless the wall clock went back.
+        let mut previous: BTreeMap<String, (u64, u64)> = BTreeMap::new();
+        for line in events.iter_mut() {
+            let (previous_unix_us, previous_at_us) =
+                previous.entry(line.event.server.clone()).or_default();
+            if line.event.unix_us >= *previous_unix_us {
+                line.at_us = line.at_us.max(*previous_at_us);
+            }
+            *previous_unix_us = line.event.unix_us;
+            *previous_at_us = line.at_us;
+        }
+
+        events.sort_by_key(|event| event.at_us);
+        samples.sort_by_key(|sample| sample.at_us);
+        load.sort_by_key(|second| second.at_us);
+        self.changes.sort_by_key(|change| change.at_us);
+        self.history.sort_by_key(|operation| operation.start_us);
+    }
+
+    /// Returns whether the run was shut down in order.
+    pub fn is_ended(&self) -> bool {
+        self.fired.is_some()
+    }
+
+    /// Returns whether the journals and the history were deleted after the check.
+    pub fn is_trimmed(&self) -> bool {
+        self.log
+            .last()
+            .is_some_and(|entry| entry.fact == Fact::Trimmed)
+    }
+
+    /// Returns the names of all servers, in the order of their numbers.
+    pub fn server_names(&self) -> Vec<String> {
+        self.servers.keys().map(ToString::to_string).collect()
+    }
+
+    /// Returns the samples of one server.
+    pub(crate) fn samples_of<'a>(&'a self, server: &'a str) -> impl Iterator<Item = &'a Sample> {
+        let samples = self.monitoring.samples.iter();
+        samples.filter(move |sample| sample.server == server)
+    }
+
+    /// Returns the events of one server.
+    pub(crate) fn events_of<'a>(&'a self, server: &'a str) -> impl Iterator<Item = &'a EventLine> {
+        let events = self.monitoring.events.iter();
+        events.filter(move |line| line.event.server == server)
+    }
+
+    /// Returns the single requests that have ended, in the order in which they were sent, each with its name.
+    pub fn requests(&self) -> Vec<(String, Operation)> {
+        let mut requests = Vec::new();
+        for operation in &self.history {
+            if let Some(name) = self.request_names.get(&operation.client) {
+                requests.push((name.clone(), operation.clone()));
+            }
+        }
+        requests.sort_by_key(|(_, operation)| operation.client);
+        requests
+    }
+
+    /// Returns false only if the run follows a scenario that sends no client requests, and no person sent any.
+    pub fn has_clients(&self) -> bool {
+        let has_load = self
+            .setup
+            .commands()
+            .any(|command| matches!(command, Command::Load(_) | Command::Measure(_)));
+        let has_requests = self.setup.requests().next().is_some();
+        !self.history.is_empty() || self.setup.scenario.is_none() || has_load || has_requests
+    }
+
+    /// Converts a time on the clock of the run to microseconds since its start.
+    pub fn since_start(&self, at_us: u64) -> u64 {
+        at_us.saturating_sub(self.start_us)
+    }
+
+    /// Converts a time on the clock of the run to seconds since its start.
+    pub fn seconds(&self, at_us: u64) -> f64 {
+        seconds(self.since_start(at_us))
+    }
+}

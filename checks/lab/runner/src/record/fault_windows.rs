@@ -1,0 +1,210 @@
+//! Fault windows: when each fault was in force.
+
+use std::time::Duration;
+
+use raftlab_common::micros;
+use raftlab_core::ServerId;
+use raftlab_monitoring::Span;
+use raftlab_replica::chaos::{DiskFault, LinkFault};
+use raftlab_scenario::{Fault, Injection};
+
+use super::{Change, ChangeKind, Record, ServerFailure};
+
+/// The part of a server that a fault affects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
+#[strum(serialize_all = "lowercase")]
+pub enum FaultKind {
+    /// The process is down.
+    Down,
+    /// The core's thread is paused.
+    Pause,
+    /// Datagrams are lost, delayed or duplicated.
+    Link,
+    /// The disk is slow or stalled.
+    Disk,
+    /// The clock is wrong.
+    Clock,
+}
+
+/// A fault, and when it was in force.
+#[derive(Clone, Debug, PartialEq)]
+pub struct FaultWindow {
+    /// Part of the server that the fault affects, such as its disk.
+    pub kind: FaultKind,
+    /// Interval from its injection until it was healed, or until the end of the run.
+    pub span: Span,
+    /// The change that opened the window.
+    pub change: Change,
+    /// Index of that change in [`Record::changes`].
+    pub index: usize,
+}
+
+impl Change {
+    /// Returns the part of a server that a fault affects. `None` for changes that open no fault window: repairs such as
+    /// `start` and `heal`, and changes such as `edit-cluster`.
+    pub fn fault_kind(&self) -> Option<FaultKind> {
+        let fault = match &self.kind {
+            ChangeKind::Injected(fault, _) => fault,
+            ChangeKind::Left
+            | ChangeKind::Failed(ServerFailure::Ended | ServerFailure::NoStop, _) => {
+                return Some(FaultKind::Down);
+            }
+            _ => return None,
+        };
+
+        // A fault with the default values sets a link, a disk or a clock right again.
+        match fault {
+            Fault::Kill(_) | Fault::Stop(_) | Fault::CutPower(_) => Some(FaultKind::Down),
+            Fault::Pause { .. } => Some(FaultKind::Pause),
+            Fault::Partition { .. } | Fault::Isolate(_) => Some(FaultKind::Link),
+            Fault::Link { fault, .. } if *fault != LinkFault::default() => Some(FaultKind::Link),
+            Fault::Disk { fault, .. } if *fault != DiskFault::default() => Some(FaultKind::Disk),
+            Fault::Skew { percent, .. } if (percent - 100.0).abs() > f64::EPSILON => {
+                Some(FaultKind::Clock)
+            }
+            Fault::Jump { .. } => Some(FaultKind::Clock),
+            Fault::Start(_)
+            | Fault::Link { .. }
+            | Fault::Disk { .. }
+            | Fault::FailWrite(_)
+            | Fault::Skew { .. }
+            | Fault::MoveLog { .. }
+            | Fault::Data(..)
+            | Fault::EditCluster { .. }
+            | Fault::Deliver { .. }
+            | Fault::Drop { .. }
+            | Fault::Timeout(_)
+            | Fault::Propose(_)
+            | Fault::Heal => None,
+        }
+    }
+
+    /// Returns whether a process has ended, in any way.
+    pub fn is_down(&self) -> bool {
+        self.fault_kind() == Some(FaultKind::Down)
+    }
+}
+
+/// Returns all fault windows, ordered by start.
+pub fn fault_windows(record: &Record) -> Vec<FaultWindow> {
+    let mut windows: Vec<FaultWindow> = Vec::new();
+    // Positions of the windows that a later change may end.
+    let mut open: Vec<usize> = Vec::new();
+
+    for (index, change) in record.changes.iter().enumerate() {
+        // Close the windows that this change ends.
+        let (ended, still_open): (Vec<usize>, Vec<usize>) = open
+            .iter()
+            .partition(|position| windows[**position].is_ended_by(change));
+        open = still_open;
+        for position in ended {
+            windows[position].span.until_us = change.at_us;
+        }
+
+        // If the change is a fault, open its window. A fault without a fixed duration lasts until the end of the run,
+        // unless a later change ends it.
+        let Some(kind) = change.fault_kind() else {
+            continue;
+        };
+        let until_us = if let Some(duration) = change.fault().and_then(fixed_duration) {
+            change.at_us.saturating_add(micros(duration))
+        } else {
+            open.push(windows.len());
+            record.end_us
+        };
+        windows.push(FaultWindow {
+            kind,
+            span: Span {
+                from_us: change.at_us,
+                until_us,
+            },
+            change: change.clone(),
+            index,
+        });
+    }
+
+    windows.retain(|window| window.span.from_us < record.end_us);
+    windows
+}
+
+/// Returns the duration of a fault that ends by itself.
+fn fixed_duration(fault: &Fault) -> Option<Duration> {
+    match fault {
+        Fault::Pause { duration, .. } => Some(*duration),
+        // A clock jumps once, and then runs on at its rate.
+        Fault::Jump { .. } => Some(Duration::ZERO),
+        Fault::Kill(_)
+        | Fault::Stop(_)
+        | Fault::Start(_)
+        | Fault::CutPower(_)
+        | Fault::Partition { .. }
+        | Fault::Isolate(_)
+        | Fault::Link { .. }
+        | Fault::Disk { .. }
+        | Fault::FailWrite(_)
+        | Fault::Skew { .. }
+        | Fault::MoveLog { .. }
+        | Fault::Data(..)
+        | Fault::EditCluster { .. }
+        | Fault::Deliver { .. }
+        | Fault::Drop { .. }
+        | Fault::Timeout(_)
+        | Fault::Propose(_)
+        | Fault::Heal => None,
+    }
+}
+
+impl FaultWindow {
+    /// Returns whether a later change ends this window. Faults of links and clocks outlast a restart: the backend
+    /// injects them again.
+    pub fn is_ended_by(&self, later: &Change) -> bool {
+        let is_same_server = self.change.server == later.server;
+        let replaces = is_same_server && later.fault_kind() == Some(self.kind);
+        let heals = later.is_repair() && (is_same_server || later.server.is_none());
+        match self.kind {
+            FaultKind::Down => replaces || (is_same_server && later.is_start()),
+            FaultKind::Pause => false,
+            FaultKind::Link => heals || is_same_link(&self.change, later),
+            FaultKind::Disk => heals || replaces,
+            FaultKind::Clock => {
+                heals || (is_same_server && matches!(later.fault(), Some(Fault::Skew { .. })))
+            }
+        }
+    }
+
+    /// Returns the links that the fault cuts: sender and receiver.
+    pub fn cut_links(&self, record: &Record) -> Vec<(String, String)> {
+        self.cut_ids(record)
+            .iter()
+            .map(|(from, to)| (from.to_string(), to.to_string()))
+            .collect()
+    }
+
+    pub(crate) fn cut_ids(&self, record: &Record) -> Vec<(ServerId, ServerId)> {
+        let Some(fault) = self.change.fault() else {
+            return Vec::new();
+        };
+        let all: Vec<_> = record.servers.keys().copied().collect();
+
+        let mut cut = Vec::new();
+        for injection in fault.injections(&all) {
+            if let Injection::Link(from, to, link) = injection
+                && link.cut
+            {
+                cut.push((from, to));
+            }
+        }
+        cut
+    }
+}
+
+/// Returns whether both faults are about the link between the same two servers.
+fn is_same_link(first: &Change, second: &Change) -> bool {
+    let ends = |change: &Change| {
+        let Some(&Fault::Link { from, to, .. }) = change.fault() else {
+            return None;
+        };
+        Some((from.min(to), from.max(to)))
+    };
+    ends(first).is_some() && ends(first) == ends(second)
+}

@@ -1,0 +1,223 @@
+//! Results of measurements: samples with the same name, read/write ratio and number of clients are pooled.
+//!
+//! A sample is a time window in which clients work in a closed loop. Windows of a run are far enough apart to be
+//! independent. Operations within a window are not, so confidence intervals are computed over windows.
+
+use std::fmt;
+
+use raftlab_common::format::{float, grouped, latency};
+use raftlab_scenario::{Load, Measure};
+use serde::{Deserialize, Serialize};
+
+/// Student's t for 95 %, by degrees of freedom from 1 on. The last one is an upper bound for all others.
+const T_95: [f64; 30] = [
+    12.706, 4.303, 3.182, 2.776, 2.571, 2.447, 2.365, 2.306, 2.262, 2.228, 2.201, 2.179, 2.160,
+    2.145, 2.131, 2.120, 2.110, 2.101, 2.093, 2.086, 2.080, 2.074, 2.069, 2.064, 2.060, 2.056,
+    2.052, 2.048, 2.045, 2.042,
+];
+
+/// Cell of a figure that no window has.
+const NONE: &str = "–";
+
+/// Columns to drop if a table is still too wide without its empty columns, the least important first: n, fsync p50,
+/// read p99, and read p50.
+const LEAST_IMPORTANT: [usize; 4] = [3, 7, 6, 5];
+
+/// Result of one measurement window.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Sample {
+    /// Successful reads and writes per second.
+    pub operations_per_second: f64,
+    /// Median read latency in milliseconds.
+    pub read_p50_ms: f64,
+    /// 99th percentile of the read latency, in milliseconds.
+    pub read_p99_ms: f64,
+    /// Median latency of the leader's latest fsyncs at the end of the window, in milliseconds.
+    pub fsync_p50_ms: f64,
+    /// Message rounds and fsyncs per read. `None` for real processes, and if clients also wrote.
+    pub costs: Option<Costs>,
+    /// Operations that failed or have an unknown outcome.
+    pub failed: u64,
+}
+
+/// Cost of a read, beyond the cost of an idle cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Costs {
+    /// Message rounds per read: AppendEntries sent by the leader, divided by the number of its followers.
+    pub rounds_per_read: f64,
+    /// Fsyncs of the leader's disk per read.
+    pub fsyncs_per_read: f64,
+}
+
+/// All samples of a run.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Measured {
+    /// A row for each name, ratio and number of clients.
+    pub rows: Vec<Row>,
+}
+
+/// The samples of one measurement.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Row {
+    /// Name of the measurement.
+    pub name: String,
+    /// Load of its first window.
+    pub load: Load,
+    /// A sample for each window.
+    pub samples: Vec<Sample>,
+}
+
+/// The mean of some samples, and its 95 % confidence interval. Samples are assumed to be independent and normally
+/// distributed.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Interval {
+    /// The mean.
+    pub mean: f64,
+    /// Half of the interval's width. `None` for a single sample.
+    pub half: Option<f64>,
+}
+
+impl Measured {
+    /// Adds the sample of a window.
+    pub fn add(&mut self, measure: Measure, sample: Sample) {
+        match self.rows.iter_mut().find(|row| row.includes(&measure)) {
+            Some(row) => row.samples.push(sample),
+            None => self.rows.push(Row {
+                name: measure.name,
+                load: measure.load,
+                samples: vec![sample],
+            }),
+        }
+    }
+
+    /// Returns the lines of a table with each mean, and half of its confidence interval. If the table is wider than
+    /// `width`, it has fewer columns. Without samples it has no lines.
+    pub fn table(&self, width: usize) -> Vec<String> {
+        let Some(first) = self.rows.first() else {
+            return Vec::new();
+        };
+        let mut rows = vec![first.cells().map(|(title, _)| title.to_string())];
+        for row in &self.rows {
+            rows.push(row.cells().map(|(_, cell)| cell));
+        }
+        let width_of = |column: usize| {
+            let widths = rows.iter().map(|row| row[column].chars().count());
+            widths.max().unwrap_or(0)
+        };
+
+        // Drop columns until the table fits: first the empty ones, then the least important. The names always stay.
+        let mut columns: Vec<_> = (1..rows[0].len()).collect();
+        let mut dispensable = columns.clone();
+        dispensable.retain(|column| rows[1..].iter().all(|row| row[*column] == NONE));
+        dispensable.extend(LEAST_IMPORTANT);
+        for dropped in dispensable {
+            // Each column of figures has two spaces before it.
+            let figures_width: usize = columns.iter().map(|column| width_of(*column) + 2).sum();
+            if width_of(0) + figures_width > width {
+                columns.retain(|column| *column != dropped);
+            }
+        }
+
+        // Names are aligned to the left, and figures to the right.
+        let mut lines = Vec::new();
+        for row in &rows {
+            let name_width = width_of(0);
+            let mut cells = vec![format!("{:name_width$}", row[0])];
+            for column in &columns {
+                let column_width = width_of(*column);
+                cells.push(format!("{:>column_width$}", row[*column]));
+            }
+            lines.push(cells.join("  "));
+        }
+        lines
+    }
+}
+
+impl Row {
+    /// Returns whether the sample of a measurement belongs in this row.
+    pub fn includes(&self, Measure { name, load }: &Measure) -> bool {
+        self.name == *name && self.load.reads == load.reads && self.load.clients == load.clients
+    }
+
+    /// Returns the interval of a figure over all windows that have it. `None` if none has.
+    pub fn interval(&self, figure: fn(&Sample) -> Option<f64>) -> Option<Interval> {
+        Interval::of(&self.samples.iter().filter_map(figure).collect::<Vec<_>>())
+    }
+
+    /// Returns the cells of the row, each with the title of its column.
+    fn cells(&self) -> [(&'static str, String); 10] {
+        let cell = |figure, write: fn(f64) -> String| match self.interval(figure) {
+            Some(Interval {
+                mean,
+                half: Some(half),
+            }) => format!("{} ± {}", write(mean), write(half)),
+            Some(Interval { mean, half: None }) => write(mean),
+            None => NONE.into(),
+        };
+        // A tiny negative value rounds to -0, which would be printed with its sign. Adding 0 turns it into 0.
+        let fraction = |value: f64| format!("{:.3}", (value * 1000.0).round() / 1000.0 + 0.0);
+
+        let (reads, writes) = self.load.reads;
+        let rate = cell(|sample| Some(sample.operations_per_second), whole);
+        let read_p50 = cell(|sample| Some(sample.read_p50_ms), fraction);
+        let read_p99 = cell(|sample| Some(sample.read_p99_ms), fraction);
+        let fsync_p50 = cell(|sample| Some(sample.fsync_p50_ms), fraction);
+        let rounds = cell(|sample| Some(sample.costs?.rounds_per_read), fraction);
+        let fsyncs = cell(|sample| Some(sample.costs?.fsyncs_per_read), fraction);
+
+        [
+            ("measured", self.name.clone()),
+            ("reads:writes", format!("{reads}:{writes}")),
+            ("clients", self.load.clients.to_string()),
+            ("n", self.samples.len().to_string()),
+            ("operations/s", rate),
+            ("read p50, ms", read_p50),
+            ("read p99, ms", read_p99),
+            ("fsync p50, ms", fsync_p50),
+            ("rounds/read", rounds),
+            ("fsyncs/read", fsyncs),
+        ]
+    }
+}
+
+impl Interval {
+    /// Computes the interval. `None` without samples.
+    pub fn of(samples: &[f64]) -> Option<Interval> {
+        let degrees_of_freedom = samples.len().checked_sub(1)?;
+        let count = float(samples.len() as u64);
+        let mean = samples.iter().sum::<f64>() / count;
+        if degrees_of_freedom == 0 {
+            return Some(Interval { mean, half: None });
+        }
+
+        let squares: f64 = samples.iter().map(|sample| (sample - mean).powi(2)).sum();
+        let standard_error = (squares / (count - 1.0) / count).sqrt();
+        let student_t = T_95[degrees_of_freedom.min(T_95.len()) - 1];
+        Some(Interval {
+            mean,
+            half: Some(student_t * standard_error),
+        })
+    }
+}
+
+impl fmt::Display for Sample {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let p50 = latency(self.read_p50_ms * 1000.0);
+        let p99 = latency(self.read_p99_ms * 1000.0);
+        write!(
+            f,
+            "{:.0}/s · {} failed · read p50 {p50} · p99 {p99}",
+            self.operations_per_second, self.failed
+        )
+    }
+}
+
+/// Formats a rate as a whole number with thousands separators.
+#[expect(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "a rate, which is at least 0"
+)]
+pub fn whole(value: f64) -> String {
+    grouped(value.max(0.0).round() as u64)
+}

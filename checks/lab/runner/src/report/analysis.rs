@@ -1,0 +1,312 @@
+//! Figures that follow from the record of a run: leadership, failovers, resources of each server, clients.
+
+use raftlab_common::format::float;
+use raftlab_monitoring::roles::{Leadership, Observation, Timeline, leaderless, leaderships};
+use raftlab_monitoring::{Sample, Second, Span};
+use raftlab_workload::operation::Operation;
+use serde::Serialize;
+
+use super::configurations::{Configuration, configurations};
+use super::failovers::{Failover, failovers};
+use crate::record::Record;
+use crate::record::fault_windows::{FaultWindow, fault_windows};
+use crate::simulated::spec;
+
+/// Maximum number of single requests that are shown of a run without a scenario.
+const REQUESTS_MAX: usize = 50;
+
+/// Everything that is derived from a [`Record`].
+#[derive(Debug)]
+pub struct Analysis {
+    /// Role and term of each server over time.
+    pub timelines: Vec<Timeline>,
+    /// All leaderships, ordered by start.
+    pub leaderships: Vec<Leadership>,
+    /// Periods in which faults were in force.
+    pub fault_windows: Vec<FaultWindow>,
+    /// Changes of leader, each with its cause.
+    pub failovers: Vec<Failover>,
+    /// Figures of each server.
+    pub servers: Vec<ServerFigures>,
+    /// Figures of the clients' load.
+    pub clients: Clients,
+    /// Single requests, each with the name that `expect` uses for it.
+    pub requests: Vec<(String, Operation)>,
+    /// Configurations, ordered by their index in the log.
+    pub configurations: Vec<Configuration>,
+    /// Total time with a leader, in microseconds.
+    pub led_us: u64,
+    /// Longest period without a leader after the first leader was elected, in microseconds.
+    pub longest_leaderless_us: u64,
+    /// Minimum election timeout of the servers, in microseconds.
+    pub election_timeout_us: u64,
+}
+
+/// Figures of one server.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+pub struct ServerFigures {
+    /// Name of the server.
+    pub server: String,
+    /// Number of restarts.
+    pub restarts: usize,
+    /// Terms in which the server led.
+    pub terms_led: Vec<u64>,
+    /// Total time as leader, in microseconds.
+    pub led_us: u64,
+    /// Median of the sampled median fsync latencies, in microseconds.
+    pub fsync_p50_us: Option<u64>,
+    /// Median of the sampled 99th percentiles of the fsync latency, in microseconds.
+    pub fsync_p99_us: Option<u64>,
+    /// Highest sampled 99th percentile of the fsync latency, in microseconds.
+    pub fsync_max_us: Option<u64>,
+    /// Resident memory in the first sample, in bytes.
+    pub rss_first: Option<u64>,
+    /// Resident memory in the last sample, in bytes.
+    pub rss_last: Option<u64>,
+    /// Growth of resident memory during the server's longest incarnation, in bytes per hour (linear regression).
+    pub rss_slope: Option<f64>,
+    /// Total CPU time of all incarnations, in seconds.
+    pub cpu_seconds: f64,
+    /// commitIndex in the last sample.
+    pub commit: Option<u64>,
+    /// Number of samples without an answer.
+    pub unanswered: usize,
+}
+
+/// Figures of the clients' load.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Clients {
+    /// Number of seconds with load.
+    pub seconds: usize,
+    /// Number of successful operations.
+    pub done: u64,
+    /// Number of failed operations.
+    pub failed: u64,
+    /// Number of operations with an unknown outcome.
+    pub unknown: u64,
+    /// Highest number of successful operations in one second.
+    pub done_max: u64,
+    /// Number of seconds without a successful operation.
+    pub idle: usize,
+    /// Median over all seconds of the median latency in a second, in microseconds.
+    pub p50_us: Option<u64>,
+    /// Median over all seconds of the 99th percentile of the latency in a second, in microseconds.
+    pub p99_us: Option<u64>,
+    /// Highest 99th percentile of the latency in any second, in microseconds.
+    pub p99_max_us: Option<u64>,
+    /// Longest time without a successful operation of any client, in microseconds.
+    pub longest_pause_us: Option<u64>,
+}
+
+impl Analysis {
+    /// Derives everything from a record.
+    pub fn of(record: &Record) -> Analysis {
+        let names = record.server_names();
+        let timelines: Vec<_> = names
+            .iter()
+            .map(|server| timeline(record, server))
+            .collect();
+        let leaderships = leaderships(&timelines);
+        let servers = timelines
+            .iter()
+            .map(|timeline| server_figures(record, timeline, &leaderships))
+            .collect();
+
+        let fault_windows = fault_windows(record);
+        let configurations = configurations(record);
+        let election_timeout_us = spec::election_timeout_us(&record.setup.flags);
+        let failovers = failovers(
+            record,
+            &leaderships,
+            &fault_windows,
+            &configurations,
+            election_timeout_us,
+        );
+
+        // The time before the first leader counts neither as time with a leader nor as time without one.
+        let gaps = leaderless(&leaderships, record.end_us);
+        let leaderless_us = gaps.iter().map(|gap| gap.us()).sum();
+        let since_first_leader_us = match leaderships.first() {
+            Some(first) => record.end_us.saturating_sub(first.span.from_us),
+            None => 0,
+        };
+
+        let mut requests = record.requests();
+        if record.setup.scenario.is_none() {
+            requests.truncate(REQUESTS_MAX);
+        }
+
+        Analysis {
+            timelines,
+            leaderships,
+            fault_windows,
+            failovers,
+            servers,
+            clients: clients(record),
+            requests,
+            configurations,
+            led_us: since_first_leader_us.saturating_sub(leaderless_us),
+            longest_leaderless_us: gaps.into_iter().map(Span::us).max().unwrap_or(0),
+            election_timeout_us,
+        }
+    }
+
+    /// Returns the latest request that was sent under this name.
+    pub fn request(&self, name: &str) -> Option<&Operation> {
+        self.requests
+            .iter()
+            .rfind(|(named, _)| named == name)
+            .map(|(_, request)| request)
+    }
+}
+
+/// Returns the roles of a server over time. Besides events and samples, which are all that a diagnosis has, it uses the
+/// recorded starts and ends of the server's process.
+fn timeline(record: &Record, server: &str) -> Timeline {
+    let mut observations = Vec::new();
+    for change in record.changes.iter().filter(|change| change.is_at(server)) {
+        if change.is_down() {
+            observations.push(Observation::Ended(change.at_us));
+        } else if change.is_start() {
+            observations.push(Observation::Started(change.at_us));
+        }
+    }
+    observations.extend(record.events_of(server).filter_map(Observation::of_event));
+    observations.extend(record.samples_of(server).map(Observation::Sample));
+
+    let span = Span {
+        from_us: record.start_us,
+        until_us: record.end_us,
+    };
+    Timeline::new(server, span, observations)
+}
+
+fn server_figures(
+    record: &Record,
+    timeline: &Timeline,
+    leaderships: &[Leadership],
+) -> ServerFigures {
+    let server = &timeline.server;
+    let (answers, unanswered): (Vec<&Sample>, Vec<&Sample>) = record
+        .samples_of(server)
+        .partition(|sample| sample.reachable);
+    let own_leaderships: Vec<_> = leaderships
+        .iter()
+        .filter(|led| led.server == *server)
+        .collect();
+
+    let readings = |read: fn(&Sample) -> Option<u64>| -> Vec<u64> {
+        answers.iter().copied().filter_map(read).collect()
+    };
+    let fsync_p50s = readings(|sample| sample.fsync_p50_us);
+    let fsync_p99s = readings(|sample| sample.fsync_p99_us);
+    let memory = readings(|sample| sample.rss_bytes);
+
+    ServerFigures {
+        server: server.clone(),
+        restarts: timeline.starts.len(),
+        terms_led: own_leaderships.iter().map(|led| led.term).collect(),
+        led_us: own_leaderships.iter().map(|led| led.span.us()).sum(),
+        fsync_p50_us: median_latency(&fsync_p50s),
+        fsync_p99_us: median_latency(&fsync_p99s),
+        fsync_max_us: fsync_p99s.into_iter().max(),
+        rss_first: memory.first().copied(),
+        rss_last: memory.last().copied(),
+        rss_slope: memory_growth_per_hour(record, timeline, &answers),
+        cpu_seconds: total(answers.iter().filter_map(|sample| sample.cpu_seconds)),
+        commit: answers.last().and_then(|sample| sample.commit),
+        unanswered: unanswered.len(),
+    }
+}
+
+/// Returns the growth of a server's resident memory during its longest incarnation, in bytes per hour.
+fn memory_growth_per_hour(
+    record: &Record,
+    timeline: &Timeline,
+    answers: &[&Sample],
+) -> Option<f64> {
+    let incarnations = timeline.incarnations();
+    let longest = incarnations.into_iter().max_by_key(|span| span.us())?;
+
+    let mut points = Vec::new();
+    for sample in answers {
+        if let Some(bytes) = sample.rss_bytes
+            && longest.covers(sample.at_us)
+        {
+            points.push((record.seconds(sample.at_us), float(bytes)));
+        }
+    }
+    let bytes_per_second = slope(&points)?;
+    Some(bytes_per_second * 3600.0)
+}
+
+/// Returns the total of a counter that starts again from 0 with each incarnation.
+pub fn total(readings: impl Iterator<Item = f64>) -> f64 {
+    let mut total = 0.0;
+    let mut previous = 0.0;
+    for reading in readings {
+        let has_restarted = reading < previous;
+        total += if has_restarted {
+            reading
+        } else {
+            reading - previous
+        };
+        previous = reading;
+    }
+    total
+}
+
+/// Returns the median of these latencies. Zeros are left out: they mean that nothing was measured yet.
+fn median_latency(latencies: &[u64]) -> Option<u64> {
+    let mut measured = latencies.to_vec();
+    measured.retain(|latency| *latency > 0);
+    measured.sort_unstable();
+    measured.get(measured.len() / 2).copied()
+}
+
+/// Returns the slope of the linear regression; `None` for fewer than ten points.
+pub fn slope(points: &[(f64, f64)]) -> Option<f64> {
+    if points.len() < 10 {
+        return None;
+    }
+    let count = float(points.len() as u64);
+    let mean_x = points.iter().map(|(x, _)| x).sum::<f64>() / count;
+    let mean_y = points.iter().map(|(_, y)| y).sum::<f64>() / count;
+
+    let mut covariance = 0.0;
+    let mut variance = 0.0;
+    for (x, y) in points {
+        covariance += (x - mean_x) * (y - mean_y);
+        variance += (x - mean_x).powi(2);
+    }
+    (variance > 0.0).then(|| covariance / variance)
+}
+
+fn clients(record: &Record) -> Clients {
+    let load = &record.monitoring.load;
+    let sum = |read: fn(&Second) -> u64| load.iter().map(read).sum();
+
+    let busy = || load.iter().filter(|second| second.done > 0);
+    let p50s: Vec<_> = busy().map(|second| second.p50_us).collect();
+    let p99s: Vec<_> = busy().map(|second| second.p99_us).collect();
+
+    let done = record
+        .history
+        .iter()
+        .filter(|operation| operation.is_done());
+    let mut ends: Vec<u64> = done.filter_map(|operation| operation.end_us).collect();
+    ends.sort_unstable();
+
+    Clients {
+        seconds: load.len(),
+        done: sum(|second| second.done),
+        failed: sum(|second| second.failed),
+        unknown: sum(|second| second.unknown),
+        done_max: load.iter().map(|second| second.done).max().unwrap_or(0),
+        idle: load.iter().filter(|second| second.done == 0).count(),
+        p50_us: median_latency(&p50s),
+        p99_us: median_latency(&p99s),
+        p99_max_us: p99s.into_iter().filter(|latency| *latency > 0).max(),
+        longest_pause_us: ends.windows(2).map(|pair| pair[1] - pair[0]).max(),
+    }
+}

@@ -1,0 +1,439 @@
+//! The checks of a run that need only its record.
+
+use std::collections::BTreeMap;
+
+use raftlab_common::format::{grouped, seconds};
+use raftlab_common::{Verdict, micros};
+use raftlab_judge::history::HistoryReport;
+use raftlab_judge::journals::brief;
+use raftlab_monitoring::{Monitoring, Sample};
+use raftlab_replica::role::Role;
+
+use super::{Analysis, Check, CheckResult, Replay, clusters, excuses};
+use crate::record::{Change, Fact, Record, Samples, ServerFailure};
+use crate::recording::REQUEST_TIMEOUT;
+
+/// Returns the results of all checks but that of the scenario.
+pub fn all(
+    record: &Record,
+    analysis: &Analysis,
+    replay: Option<&Replay>,
+    history: Option<&HistoryReport>,
+) -> Vec<CheckResult> {
+    // The checks of the clients' history are left out if there are no clients, as in some sessions of the web lab.
+    let has_clients = record.has_clients();
+    let mut results = vec![shutdown(record)];
+
+    // Safety, by the journals and by the clients' history.
+    if let Some(replay) = replay {
+        results.extend(replay.checks.iter().cloned());
+    } else {
+        let message = "the servers recorded no journals";
+        results.push(Check::Replay.result(Verdict::Incomplete, message));
+    }
+    results.extend(violations(record));
+    if has_clients {
+        results.push(linearizability(history));
+    }
+    results.extend(clusters::backups(record));
+
+    // Safety, by what monitoring has seen.
+    results.push(leaders(record));
+    results.push(terms(record));
+    if record.setup.samples != Samples::None {
+        results.push(commits(record));
+    }
+
+    // Whether the run has tested anything, and whether its processes behaved.
+    results.push(faults(record));
+    if has_clients {
+        results.push(acknowledged(analysis, history));
+    }
+    results.extend(answers(record));
+    results.push(processes(record, analysis));
+    results.push(panics(record));
+    results
+}
+
+fn linearizability(history: Option<&HistoryReport>) -> CheckResult {
+    let check = Check::Linearizability;
+    match history {
+        Some(history) => check.result(history.verdict, &history.summary),
+        None => check.result(Verdict::Incomplete, "the clients' history was not checked"),
+    }
+}
+
+fn shutdown(record: &Record) -> CheckResult {
+    if record.is_ended() {
+        return Check::Shutdown.passed(format!(
+            "complete after {:.1} s",
+            record.seconds(record.end_us)
+        ));
+    }
+    let message = "the run was not shut down with `raftlab down`: the last events may be missing";
+    Check::Shutdown.result(Verdict::Incomplete, message)
+}
+
+/// Returns a result for each violation that was seen while the servers ran.
+fn violations(record: &Record) -> impl Iterator<Item = CheckResult> {
+    record.log.iter().filter_map(|entry| {
+        let (check, message) = match &entry.fact {
+            Fact::ImpossibleReply(message) => (Check::Replies, message),
+            Fact::DamagedSnapshot(message) => (Check::Snapshots, message),
+            _ => return None,
+        };
+        Some(check.result(
+            Verdict::Violated,
+            format!("{message}, at {}", time(record, entry.at_us)),
+        ))
+    })
+}
+
+/// Evidence that a server led a term.
+struct Sighting<'a> {
+    term: u64,
+    leader: &'a str,
+    at_us: u64,
+    /// Follower that has said so. `None` if the leader itself has.
+    witness: Option<&'a str>,
+}
+
+/// Returns all evidence of leaders: first that in the servers' events, and then that in their samples.
+fn sightings(record: &Record) -> Vec<Sighting<'_>> {
+    let mut sightings = Vec::new();
+    for line in &record.monitoring.events {
+        let server = line.event.server.as_str();
+        let (leader, witness) = if line.role() == Some(Role::Leader) {
+            (server, None)
+        } else if let Some(leader) = line.leader() {
+            (leader, Some(server))
+        } else {
+            continue;
+        };
+        sightings.push(Sighting {
+            term: line.event.term,
+            leader,
+            at_us: line.at_us,
+            witness,
+        });
+    }
+
+    for sample in &record.monitoring.samples {
+        if sample.is_leader() {
+            sightings.push(Sighting {
+                term: sample.term.unwrap_or(0),
+                leader: &sample.server,
+                at_us: sample.at_us,
+                witness: None,
+            });
+        }
+    }
+    sightings
+}
+
+/// Checks that each term has at most one leader, by the servers' events and samples.
+fn leaders(record: &Record) -> CheckResult {
+    let check = Check::Property("one leader per term");
+
+    // Keep the first sighting of each leader, by cluster and term. Each cluster of a run counts its own terms, so two
+    // clusters may well have different leaders for the same term.
+    let clusters = record.clusters();
+    let mut terms: BTreeMap<_, BTreeMap<&str, Sighting<'_>>> = BTreeMap::new();
+    for sighting in sightings(record) {
+        let cluster = clusters
+            .iter()
+            .position(|cluster| cluster.period_us.contains(&sighting.at_us));
+        let leaders = terms.entry((cluster, sighting.term)).or_default();
+        leaders.entry(sighting.leader).or_insert(sighting);
+    }
+
+    if let Some(((_, term), leaders)) = terms.iter().find(|(_, leaders)| leaders.len() > 1) {
+        let mut claims = Vec::new();
+        for (leader, sighting) in leaders {
+            let time = time(record, sighting.at_us);
+            claims.push(match sighting.witness {
+                Some(witness) => format!("{leader} led according to {witness} at {time}"),
+                None => format!("{leader} led at {time}"),
+            });
+        }
+        let message = format!(
+            "term {term} has {} leaders: {}",
+            claims.len(),
+            claims.join(", ")
+        );
+        return check.result(Verdict::Violated, message);
+    }
+
+    match terms.len() {
+        0 => check.result(Verdict::Vacuous, "no leader was ever elected"),
+        count => check.passed(format!("{count} terms with a leader")),
+    }
+}
+
+/// The term that a server was seen in.
+struct TermReading<'a> {
+    server: &'a str,
+    at_us: u64,
+    term: u64,
+}
+
+/// Checks that the term of a server never decreases, not even by a restart, unless its disk was replaced.
+fn terms(record: &Record) -> CheckResult {
+    let check = Check::Property("terms never decrease");
+    let Monitoring {
+        events, samples, ..
+    } = &record.monitoring;
+    if events.is_empty() && samples.is_empty() {
+        return unseen(check);
+    }
+
+    // Events and samples arrive on different connections, and may overtake each other. So each list is checked by itself.
+    let in_events = events.iter().map(|line| TermReading {
+        server: &line.event.server,
+        at_us: line.at_us,
+        term: line.event.term,
+    });
+    let in_samples = samples.iter().filter_map(|sample| {
+        Some(TermReading {
+            server: &sample.server,
+            at_us: sample.at_us,
+            term: sample.term?,
+        })
+    });
+    let decrease = term_decrease(record, in_events).or_else(|| term_decrease(record, in_samples));
+    if let Some(message) = decrease {
+        return check.result(Verdict::Violated, message);
+    }
+
+    let events = grouped(events.len() as u64);
+    let samples = grouped(samples.len() as u64);
+    check.passed(format!("in {events} events and {samples} samples"))
+}
+
+/// Looks for a server whose term decreases from one reading to the next, and describes the first case. A decrease is
+/// allowed across a change that [may lose the term](may_lose_term).
+fn term_decrease<'a>(
+    record: &Record,
+    readings: impl Iterator<Item = TermReading<'a>>,
+) -> Option<String> {
+    let losses: Vec<_> = record
+        .changes
+        .iter()
+        .filter(|change| may_lose_term(record, change))
+        .collect();
+
+    let mut previous_terms = BTreeMap::new();
+    for TermReading {
+        server,
+        at_us,
+        term,
+    } in readings
+    {
+        let mut earlier_losses = losses
+            .iter()
+            .filter(|loss| loss.at_us <= at_us && (loss.is_at(server) || loss.begins_cluster()));
+        let loss_count = earlier_losses.clone().count();
+        // Skip a reading from the very moment of a loss: it may have been taken before the loss or after it.
+        if earlier_losses.any(|loss| loss.at_us == at_us) {
+            continue;
+        }
+
+        // Only readings after the same number of losses can be compared.
+        if let Some(previous) = previous_terms.insert((server, loss_count), term)
+            && term < previous
+        {
+            let time = time(record, at_us);
+            return Some(format!(
+                "{server} went from term {previous} to term {term} at {time}"
+            ));
+        }
+    }
+    None
+}
+
+/// Returns whether a server may have a lower term after this change than it has reported before.
+fn may_lose_term(record: &Record, change: &Change) -> bool {
+    // Our servers report a term before it is durable, so they may return with a lower one after their process ends.
+    // Allowing that here hides nothing: the replay of the journals knows which term was durable, and a run without
+    // journals is incomplete anyway.
+    let ends_our_server =
+        record.setup.system.is_none() && (change.crashed.is_some() || change.is_stop());
+    ends_our_server || change.replaces_disk() || change.begins_cluster()
+}
+
+/// Checks that commitIndex never decreases while a process runs. After a restart it starts from the snapshot.
+fn commits(record: &Record) -> CheckResult {
+    let check = Check::Property("commitIndex never decreases");
+    let has_commit = |sample: &Sample| sample.commit.is_some();
+    if !record.monitoring.samples.iter().any(has_commit) {
+        return unseen(check);
+    }
+
+    for (before, after) in successive(record, has_commit) {
+        let from = before.commit.unwrap_or(0);
+        let to = after.commit.unwrap_or(0);
+        if to < from
+            && !is_another_process(before, after)
+            && !is_ended_between(record, before, after)
+        {
+            let time = time(record, after.at_us);
+            let message = format!("{} went from {from} to {to} at {time}", after.server);
+            return check.result(Verdict::Violated, message);
+        }
+    }
+    check.passed("in the samples of every incarnation")
+}
+
+/// Returns all pairs of consecutive samples of one server, the earlier sample first. Only samples for which `counts`
+/// holds are considered.
+fn successive(record: &Record, counts: fn(&Sample) -> bool) -> Vec<(&Sample, &Sample)> {
+    let mut previous = BTreeMap::new();
+    let mut pairs = Vec::new();
+    for sample in &record.monitoring.samples {
+        if counts(sample)
+            && let Some(before) = previous.insert(&sample.server, sample)
+        {
+            pairs.push((before, sample));
+        }
+    }
+    pairs
+}
+
+/// Returns whether the server was restarted between two samples: a process's CPU time never decreases.
+fn is_another_process(before: &Sample, after: &Sample) -> bool {
+    after
+        .cpu_seconds
+        .zip(before.cpu_seconds)
+        .is_some_and(|(after, before)| after < before)
+}
+
+/// Returns whether the server was killed, stopped or started between two samples. A stopping server may still answer once.
+fn is_ended_between(record: &Record, before: &Sample, after: &Sample) -> bool {
+    let mut between = record
+        .changes
+        .iter()
+        .filter(|change| (before.at_us..=after.at_us).contains(&change.at_us));
+    between.any(|change| change.is_at(&before.server) && (change.is_down() || change.is_start()))
+}
+
+/// Checks that every process started, ran and stopped as it was told, unless a fault kept it from that.
+fn processes(record: &Record, analysis: &Analysis) -> CheckResult {
+    let check = Check::Processes;
+    if let Some(failure) = excuses::unexplained_failure(record, analysis) {
+        let message = format!("{failure}, at {}", time(record, failure.at_us));
+        return check.result(Verdict::Error, message);
+    }
+
+    // A restart that the run knows nothing of shows only in the samples.
+    for (before, after) in successive(record, |sample| sample.reachable) {
+        if is_another_process(before, after) && !is_ended_between(record, before, after) {
+            let time = time(record, after.at_us);
+            let message = format!("{} restarted before {time} without a command", after.server);
+            return check.result(Verdict::Error, message);
+        }
+    }
+    if record.monitoring.samples.is_empty() && record.setup.samples != Samples::None {
+        return unseen(check);
+    }
+
+    let is_end = |change: &Change| change.failure() == Some(ServerFailure::Ended);
+    if record.changes.iter().any(is_end) {
+        check.passed("only injected faults ended processes")
+    } else {
+        check.passed("no process ended by itself")
+    }
+}
+
+/// Checks that every injected fault fired.
+fn faults(record: &Record) -> CheckResult {
+    let check = Check::Faults;
+    let is_fault = |change: &Change| change.fault_kind().is_some();
+    if !record.is_ended() && record.changes.iter().any(is_fault) {
+        let message = "how often each fault fired is counted only at the end";
+        return check.result(Verdict::Incomplete, message);
+    }
+
+    let counts = record.fired.as_deref().unwrap_or_default();
+    let idle: Vec<_> = counts
+        .iter()
+        .filter(|count| count.fired == 0)
+        .map(|count| count.fault.as_str())
+        .collect();
+    if counts.is_empty() {
+        check.passed("no faults injected")
+    } else if idle.is_empty() {
+        check.passed(format!("all {} fired", counts.len()))
+    } else {
+        let message = format!("never fired: {}", idle.join(", "));
+        check.result(Verdict::Vacuous, message)
+    }
+}
+
+/// Checks that a write was acknowledged. Otherwise there was nothing to lose.
+fn acknowledged(analysis: &Analysis, history: Option<&HistoryReport>) -> CheckResult {
+    // Count the writes in the history, because the counts of a load lack the single operations of a scenario. If the
+    // run's own clients have no acknowledged write, take those of other clients, from the servers' logs.
+    let writes = history.map(|history| match history.writes {
+        0 => history.added.iter().filter(|write| write.is_done()).count() as u64,
+        writes => writes,
+    });
+    let done = analysis.clients.done.max(writes.unwrap_or(0));
+    if done == 0 || writes == Some(0) {
+        let missing = if done == 0 { "operation" } else { "write" };
+        let message =
+            format!("no {missing} was acknowledged, so the run proves nothing about lost data");
+        return Check::Acknowledged.result(Verdict::Vacuous, message);
+    }
+
+    let share_of_writes = writes.map_or(String::new(), |writes| {
+        format!(", {} of them writes", grouped(writes))
+    });
+    Check::Acknowledged.passed(format!("{} operations{share_of_writes}", grouped(done)))
+}
+
+/// Checks that no write timed out before anything was done to the cluster. Such a write does not violate
+/// linearizability, which allows any outcome for it, but no fault explains it. Returns `None` if there is none.
+fn answers(record: &Record) -> Option<CheckResult> {
+    // Clients stop retrying a little before their timeout, so nine tenths of it already count as a timeout.
+    let patience_us = micros(REQUEST_TIMEOUT) * 9 / 10;
+    let timeouts = record.history.iter().filter_map(|operation| {
+        let gave_up_us = operation.gave_up_us?;
+        let waited_us = gave_up_us.saturating_sub(operation.start_us);
+        (waited_us >= patience_us).then_some(gave_up_us)
+    });
+    let at_us = timeouts.min()?;
+
+    let first_change = record.changes.first();
+    let is_changed = first_change.is_some_and(|change| change.at_us <= at_us);
+    if is_changed || excuses::has_faults(record, at_us) {
+        return None;
+    }
+    let message = format!(
+        "a write timed out at {}, before any fault was injected: see the servers' logs",
+        time(record, at_us)
+    );
+    Some(Check::Answers.result(Verdict::Incomplete, message))
+}
+
+fn panics(record: &Record) -> CheckResult {
+    match &record.panics[..] {
+        [] if !record.is_ended() => {
+            Check::Panics.result(Verdict::Incomplete, "the logs are read only at the end")
+        }
+        [] => Check::Panics.passed("none in the server logs"),
+        [first, ..] => Check::Panics.result(
+            Verdict::Error,
+            format!("{} in all; {}", record.panics.len(), brief(first)),
+        ),
+    }
+}
+
+/// Returns the result of a check for which there is no data.
+fn unseen(check: Check) -> CheckResult {
+    check.result(Verdict::Vacuous, "no server ever answered")
+}
+
+/// Formats a moment as the time since the start of the run.
+fn time(record: &Record, at_us: u64) -> String {
+    seconds(record.since_start(at_us))
+}

@@ -1,0 +1,147 @@
+//! What the verdict excuses, and by which injected fault. `checks/PROPERTIES.md` has the whole list.
+
+use raftlab_monitoring::{EventLine, Monitoring, Sample};
+use raftlab_replica::event::EventKind;
+use raftlab_replica::wal::Damage;
+use raftlab_scenario::{DataFault, Fault};
+
+use super::Analysis;
+use crate::record::fault_windows::{FaultKind, FaultWindow};
+use crate::record::{Change, Record, ServerFailure};
+use crate::simulated::spec;
+
+/// Returns the first failure of a server that no injected fault explains.
+pub fn unexplained_failure<'a>(record: &'a Record, analysis: &Analysis) -> Option<&'a Change> {
+    for (index, change) in record.changes.iter().enumerate() {
+        if let Some(how) = change.failure()
+            && !is_explained(record, analysis, index, how)
+        {
+            return Some(change);
+        }
+    }
+    None
+}
+
+/// Returns whether a fault was injected by the time `at_us`, by the run or by another program, or a rule is disabled.
+pub fn has_faults(record: &Record, at_us: u64) -> bool {
+    let is_injected = record.changes.iter().any(|change| {
+        let is_copy = matches!(change.fault(), Some(Fault::Data(_, DataFault::Copy)));
+        change.at_us <= at_us && change.is_harmful() && change.failure().is_none() && !is_copy
+    });
+    let is_reported = record
+        .monitoring
+        .events
+        .iter()
+        .any(|line| line.at_us <= at_us && matches!(line.event.kind, EventKind::Fault { .. }));
+    is_injected || is_reported || spec::weakening(&record.setup.flags).is_some()
+}
+
+/// Returns whether an injected fault explains the failure of a server. `index` is the position of that failure in
+/// [`Record::changes`], and `how` its kind.
+fn is_explained(record: &Record, analysis: &Analysis, index: usize, how: ServerFailure) -> bool {
+    let failure = &record.changes[index];
+    let is_simulated = record.setup.is_simulated();
+    let is_foreign = record.setup.system.is_some();
+
+    // A new cluster has new disks, so only what happened since its start counts.
+    let earlier = &record.changes[..index];
+    let cluster_start = earlier.iter().rposition(Change::begins_cluster);
+    let before = &earlier[cluster_start.unwrap_or(0)..];
+    let has_bad_disk =
+        has_failed_write(before, failure, is_simulated) || has_damaged_log(record, before, failure);
+
+    let windows = analysis.fault_windows.iter();
+    let mut in_force =
+        windows.filter(|window| window.index < index && window.span.covers(failure.at_us));
+    let is_here =
+        |window: &FaultWindow, kind| window.kind == kind && window.change.server == failure.server;
+
+    match how {
+        ServerFailure::NoStart => {
+            // A stalled disk keeps any server from starting. A real server may also fail to answer in time if its disk
+            // is only slow. (If it exits instead, that is recorded as a failure of its own.)
+            let blocks_start = |window: &FaultWindow| {
+                is_here(window, FaultKind::Disk) && (!is_simulated || is_stall(&window.change))
+            };
+            has_bad_disk || in_force.any(blocks_start)
+        }
+        ServerFailure::NoStop => in_force.any(|window| {
+            // Before it stops, a leader of another system tries to transfer leadership, and waits for servers that it
+            // cannot reach. So a fault at any server can delay it, unless that fault is in a clock.
+            let blocks_transfer = is_foreign && window.kind != FaultKind::Clock;
+            is_here(window, FaultKind::Disk) || is_here(window, FaultKind::Pause) || blocks_transfer
+        }),
+        ServerFailure::Ended => has_bad_disk,
+        ServerFailure::Unexplained => false,
+    }
+}
+
+fn is_stall(change: &Change) -> bool {
+    matches!(change.fault(), Some(Fault::Disk { fault, .. }) if fault.stall)
+}
+
+/// Returns whether a `fail-write` was still pending at the server when it failed. The fault is used up once it has
+/// ended a process. A restart also clears it, except on a simulated disk.
+fn has_failed_write(before: &[Change], failure: &Change, is_simulated: bool) -> bool {
+    for change in before.iter().rev() {
+        if change.fault() == Some(&Fault::Heal) {
+            return false;
+        }
+        if change.server != failure.server {
+            continue;
+        }
+        if matches!(change.fault(), Some(Fault::FailWrite(_))) {
+            return true;
+        }
+        let is_used_up =
+            change.failure() == Some(ServerFailure::Ended) || (change.is_start() && !is_simulated);
+        if is_used_up {
+            return false;
+        }
+    }
+    false
+}
+
+/// Returns whether a fault in the server's data explains its failure. That is the case if its log was damaged and the
+/// server has not run since, or if its disk was replaced and it has not followed a leader since.
+fn has_damaged_log(record: &Record, before: &[Change], failure: &Change) -> bool {
+    let is_rot =
+        |change: &Change| matches!(change.fault(), Some(Fault::Data(_, DataFault::Rot(_))));
+    let of_server = || {
+        before
+            .iter()
+            .filter(|change| change.server == failure.server)
+    };
+    let Some(damage) = of_server().rfind(|change| is_rot(change) || change.replaces_disk()) else {
+        return false;
+    };
+
+    // A running server need not notice a damaged snapshot, so that damage counts only from its next start.
+    let is_in_snapshot = matches!(
+        damage.fault(),
+        Some(Fault::Data(_, DataFault::Rot(Damage::Snapshot)))
+    );
+    let noticeable_from_us = if is_in_snapshot {
+        let next_start =
+            of_server().find(|change| change.is_start() && change.at_us > damage.at_us);
+        next_start.map_or(u64::MAX, |start| start.at_us)
+    } else {
+        damage.at_us
+    };
+
+    // If the server has worked between then and its failure, the damage is no excuse. Look in the events too, because a
+    // run may have no samples.
+    let is_since = |at_us| noticeable_from_us < at_us && at_us < failure.at_us;
+    let shows_recovery = |sample: &Sample| {
+        let has_answered =
+            is_since(sample.at_us) && sample.reachable && failure.is_at(&sample.server);
+        has_answered && (is_rot(damage) || sample.leader.is_some())
+    };
+    let shows_leader = |line: &EventLine| {
+        is_since(line.at_us) && failure.is_at(&line.event.server) && line.leader().is_some()
+    };
+    let Monitoring {
+        samples, events, ..
+    } = &record.monitoring;
+    !samples.iter().any(shows_recovery) && !events.iter().any(shows_leader)
+}

@@ -1,0 +1,342 @@
+//! Checks and events of a run on another system, from its servers' logs and status. Nothing is replayed.
+//!
+//! The servers' own logs on disk ([`DiskWrite`]) have every entry, term and vote in order, but no times. Times come from
+//! the events and samples. A server's log at a moment is the part that goes with its term and commitIndex then.
+
+mod events;
+mod log;
+mod writes;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hasher};
+
+use raftlab_common::Verdict;
+use raftlab_common::format::grouped;
+use raftlab_engine::raft::{self, Placed};
+use raftlab_judge::journals::{Commit, Figures, ServerFigures};
+use raftlab_monitoring::Sample;
+
+use self::log::{Entry, EntryId, Log};
+use super::{Check, CheckResult, Replay};
+use crate::record::Record;
+use crate::record::disk_log::{DiskWrite, Logs};
+
+/// The log of each server at the end of the run.
+type FinalLogs<'a> = BTreeMap<&'a String, Log<'a>>;
+
+/// Checks the logs of all servers, and derives the figures and events of the report. The result also lists the writes
+/// to `keys`, which other clients may have written, for the check of the history.
+pub fn check(record: &Record, logs: &Logs, keys: &BTreeSet<String>) -> Replay {
+    let final_logs: FinalLogs<'_> = logs
+        .iter()
+        .map(|(server, writes)| (server, Log::replay(writes)))
+        .collect();
+    let figures = figures(record, logs, &final_logs);
+    let properties = properties(logs, &figures);
+
+    let is_on_disk = |write: &&DiskWrite| !matches!(write, DiskWrite::Key(_));
+    let write_count = logs.values().flatten().filter(is_on_disk).count() as u64;
+    let system = record.setup.system.as_deref().unwrap_or_default();
+    let summary = format!("{system} wrote {} entries and votes", grouped(write_count));
+
+    let overall = match properties.iter().find(|property| !property.is_good()) {
+        Some(violated) => Check::DiskLogs.result(Verdict::Violated, &violated.message),
+        None => Check::DiskLogs.passed(&summary),
+    };
+    let mut checks = vec![overall];
+
+    // A list of writes from incomplete logs would mislead the check of the history.
+    let mut writes = None;
+    match incomplete_log(record, &final_logs) {
+        Some(why) => checks.push(Check::Journals.result(Verdict::Error, why)),
+        None => writes = Some(writes::writes(record, logs, keys)),
+    }
+    checks.extend(properties);
+
+    Replay {
+        checks,
+        details: vec![summary],
+        events: events::events(record, logs, &figures),
+        figures,
+        writes,
+    }
+}
+
+/// Checks the properties of Raft that the logs can show.
+fn properties(logs: &Logs, figures: &Figures) -> Vec<CheckResult> {
+    let result = |name, violation: Option<String>, scope: &str| match violation {
+        Some(how) => Check::Property(name).result(Verdict::Violated, how),
+        None => Check::Property(name).passed(scope),
+    };
+
+    let mut properties = vec![
+        result(
+            "one vote per term",
+            double_vote(logs),
+            "in the votes on every disk",
+        ),
+        result(
+            "Log Matching",
+            mismatch(logs),
+            "in every entry on every disk",
+        ),
+        result(
+            "State Machine Safety",
+            conflicting_commits(logs),
+            "in every committed entry on every disk",
+        ),
+    ];
+    if figures.advances > 0 {
+        properties.push(result(
+            "committed on a quorum",
+            unfounded_commit(figures),
+            "in every sample of a leader",
+        ));
+    }
+    properties
+}
+
+/// Describes a log that is missing, or ends before the entries that its server had applied, if there is one.
+fn incomplete_log(record: &Record, final_logs: &FinalLogs<'_>) -> Option<String> {
+    let mut last_applied = BTreeMap::new();
+    for sample in &record.monitoring.samples {
+        if sample.reachable {
+            last_applied.insert(&sample.server, sample.applied.unwrap_or(0));
+        }
+    }
+
+    for (server, applied) in last_applied {
+        let file = format!("journals/{server}.jsonl");
+        let Some(log) = final_logs.get(server) else {
+            return Some(format!("{file} is missing"));
+        };
+        let end = log.last_index();
+        if end < applied {
+            return Some(format!(
+                "{file} ends at index {end}, but {server} had applied index {applied}"
+            ));
+        }
+    }
+    None
+}
+
+/// Describes how a server voted twice in one term, if one did.
+fn double_vote(logs: &Logs) -> Option<String> {
+    for (server, writes) in logs {
+        let mut votes = BTreeMap::new();
+        for write in writes {
+            if let DiskWrite::State {
+                term,
+                vote: Some(vote),
+                ..
+            } = write
+            {
+                let first = *votes.entry(term).or_insert(vote);
+                if first != vote {
+                    return Some(format!(
+                        "{server} voted for {first} and for {vote} in term {term}"
+                    ));
+                }
+            }
+        }
+    }
+    None
+}
+
+/// Checks Log Matching on every entry that a server ever wrote. Returns a message if two servers have entries with the
+/// same index and term, but with different contents or different predecessors.
+fn mismatch(logs: &Logs) -> Option<String> {
+    let mut held = Vec::new();
+    for (server, writes) in logs {
+        let mut log = Log::default();
+        for write in writes {
+            log.apply(write);
+            if let DiskWrite::Entry {
+                index,
+                term,
+                digest,
+                ..
+            } = *write
+            {
+                let previous_term = log.term_at(index.saturating_sub(1));
+                held.push((
+                    server,
+                    Placed {
+                        index,
+                        term,
+                        previous_term,
+                        value: digest,
+                    },
+                ));
+            }
+        }
+    }
+
+    let ([first, second], Placed { index, term, .. }) = raft::log_matching(held).err()?;
+    Some(format!(
+        "{first} and {second} disagree about entry {index} of term {term}"
+    ))
+}
+
+/// Names two servers that committed different entries with the same index, if there are any. Entries with the same index
+/// and term are compared by [`mismatch`].
+fn conflicting_commits(logs: &Logs) -> Option<String> {
+    let mut committed = Vec::new();
+    for (server, writes) in logs {
+        for id in ever_committed(writes) {
+            committed.push((server, id.index, id.term));
+        }
+    }
+
+    let ([first, second], index) = raft::state_machine_safety(committed).err()?;
+    Some(format!(
+        "{first} and {second} committed different entries with index {index}"
+    ))
+}
+
+/// Returns all entries that a server has ever known to be committed.
+fn ever_committed(writes: &[DiskWrite]) -> Vec<EntryId> {
+    let mut log = Log::default();
+    let mut ids = Vec::new();
+    for write in writes {
+        if let DiskWrite::Snapshot { index, term } = *write {
+            ids.push(EntryId { index, term });
+            if log.term_at(index) != Some(term) {
+                // The snapshot replaces these entries, so they will not be there at the end.
+                ids.extend(log.committed().map(|entry| entry.id));
+            }
+        }
+        log.apply(write);
+    }
+    ids.extend(log.committed().map(|entry| entry.id));
+    ids
+}
+
+/// Describes the first advance of commitIndex that breaks the commit rule, if there is one.
+fn unfounded_commit(figures: &Figures) -> Option<String> {
+    let mut commits = figures.commits.iter();
+    let commit = commits.find(|commit| !commit.follows_commit_rule())?;
+    let problem = if commit.entry_term == commit.term {
+        "without a majority"
+    } else {
+        "but its disk has lost the entry"
+    };
+    Some(format!(
+        "{} committed index {} in term {}, {problem}",
+        commit.server, commit.to, commit.term
+    ))
+}
+
+/// Returns the terms and committed entries of each server, and the advances of commitIndex that the samples show.
+/// `logs` has every write of each server to its disk, and `final_logs` the log that these writes leave at the end.
+fn figures(record: &Record, logs: &Logs, final_logs: &FinalLogs<'_>) -> Figures {
+    let change_times = record.changes.iter().map(|change| change.at_us).collect();
+    let mut figures = Figures::new(change_times);
+
+    let committed_anywhere = final_logs.values().flat_map(Log::committed);
+    let committed_by_index: BTreeMap<_, _> = committed_anywhere
+        .map(|entry| (entry.id.index, entry))
+        .collect();
+    for (server, log) in final_logs {
+        let terms = terms(&logs[*server]);
+        let term_decreases = terms.windows(2).filter(|pair| pair[0] > pair[1]).count();
+        let server_figures = ServerFigures {
+            applied: log.commit,
+            falls: term_decreases as u64,
+            terms,
+            digest: digest(log, &committed_by_index),
+        };
+        figures.servers.insert((*server).clone(), server_figures);
+    }
+
+    let mut previous_samples: BTreeMap<&str, &Sample> = BTreeMap::new();
+    for sample in &record.monitoring.samples {
+        if !sample.reachable {
+            continue;
+        }
+        let previous = previous_samples.insert(&sample.server, sample);
+        if let Some(log) = final_logs.get(&sample.server)
+            && let Some(commit) = advance(previous, sample, log)
+        {
+            figures.add(commit);
+        }
+    }
+    // `add` counts every advance, but lists only some of them. The last one is always to be listed.
+    figures.keep_last_advance();
+    figures
+}
+
+/// Returns the terms that a server has saved, in order and without repeats.
+fn terms(writes: &[DiskWrite]) -> Vec<u64> {
+    let mut terms = Vec::new();
+    for write in writes {
+        if let DiskWrite::State { term, .. } = write {
+            terms.push(*term);
+        }
+    }
+    terms.dedup();
+    terms
+}
+
+/// Returns a hash of a server's committed entries. For those that it got as a snapshot, it takes the entries that any
+/// server has `committed`.
+fn digest(log: &Log<'_>, committed: &BTreeMap<u64, &Entry<'_>>) -> String {
+    let mut hasher = DefaultHasher::new();
+    let mut hash = |entry: &Entry<'_>| {
+        hasher.write_u64(entry.id.index);
+        hasher.write_u64(entry.id.term);
+        hasher.write_u64(entry.digest);
+    };
+    for (_, entry) in committed.range(..log.first_index()) {
+        hash(entry);
+    }
+    for entry in log.committed() {
+        hash(entry);
+    }
+    format!("{:016x}", hasher.finish())
+}
+
+/// Returns the advance of commitIndex between two samples of a server, if the server made it as leader and the samples
+/// show the quorum behind it. `log` is the server's log at the end of the run.
+fn advance(previous: Option<&Sample>, sample: &Sample, log: &Log<'_>) -> Option<Commit> {
+    let term = sample.term?;
+    let last = sample.last?;
+    let from = previous.and_then(|previous| previous.commit).unwrap_or(0);
+    let to = sample.commit?;
+    if !sample.is_leader() || to <= from {
+        return None;
+    }
+
+    // A sample reads commitIndex first and the voters later. If the voters have just changed, they may not be the ones
+    // that committed the entry, so the advance cannot be checked.
+    if previous.is_some_and(|previous| previous.voters != sample.voters) {
+        return None;
+    }
+    // A new leader may have learned its commitIndex from its predecessor. The advance is certainly its own only if it
+    // reaches an entry of its own term.
+    let is_new_leader =
+        previous.is_none_or(|previous| !previous.is_leader() || previous.term != sample.term);
+    if is_new_leader && log.term_at(to) < Some(term) {
+        return None;
+    }
+
+    let mut matched = BTreeMap::new();
+    for voter in sample.voters.iter().flatten() {
+        let lag = if *voter == sample.server {
+            0
+        } else {
+            sample.peer(voter)?.lag?
+        };
+        matched.insert(voter.clone(), last.saturating_sub(lag));
+    }
+    Some(Commit {
+        at_us: sample.at_us,
+        server: sample.server.clone(),
+        term,
+        from,
+        to,
+        entry_term: log.term_at(to).unwrap_or(term),
+        quorum: matched.len() as u64 / 2 + 1,
+        matched,
+    })
+}

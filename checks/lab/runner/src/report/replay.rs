@@ -1,0 +1,253 @@
+//! Checks the journals of a run by replaying them through the core, and the clients' history for linearizability.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use raftlab_common::Verdict;
+use raftlab_core::ServerId;
+use raftlab_judge::history::{self, HistoryReport, LoggedWrite, OtherClients};
+use raftlab_judge::journals::{self, Events, Figures, FindingKind, Options, Outages};
+use raftlab_judge::linearizable::Limits;
+use raftlab_scenario::{Fault, KEY_PREFIX};
+use raftlab_workload::operation::{Action, Operation};
+
+use super::{Check, CheckResult, clusters, observed};
+use crate::cluster::measure;
+use crate::record::fault_windows::fault_windows;
+use crate::record::{Journals, Record, ServerFailure};
+use crate::simulated::spec;
+
+/// Result of replaying the journals through the core, or of checking the logs of another system's servers.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Replay {
+    /// Results of the checks: of the journals as a whole, and of each property that was evaluated.
+    pub checks: Vec<CheckResult>,
+    /// Details for people: a summary, every finding, and the properties that were never evaluated.
+    pub details: Vec<String>,
+    /// Terms, applied entries and advances of commitIndex.
+    pub figures: Figures,
+    /// Events for the viewer.
+    pub events: Events,
+    /// Committed writes to the keys that other clients may write. `None` if the journals could not be read to their end.
+    pub writes: Option<Vec<LoggedWrite>>,
+}
+
+impl Replay {
+    /// Checks the journals of a run. Returns `None` if there are none.
+    pub fn new(record: &Record, journals: &Journals, options: &Options) -> Option<Replay> {
+        match journals {
+            Journals::None => None,
+            Journals::Inputs(_) | Journals::Clusters(_) => {
+                Replay::of_clusters(judge(record, journals, options))
+            }
+            Journals::Disks(logs) => Some(observed::check(record, logs, &options.keys)),
+        }
+    }
+
+    /// Summarizes the reports of all clusters of a run. Returns `None` if there are none.
+    pub fn of_clusters(reports: Vec<journals::Report>) -> Option<Replay> {
+        let mut replays: Vec<_> = reports.into_iter().map(Replay::of).collect();
+        if replays.len() > 1 {
+            Some(clusters::join_replays(replays))
+        } else {
+            replays.pop()
+        }
+    }
+
+    /// Summarizes the report of a replay.
+    pub fn of(report: journals::Report) -> Replay {
+        let journals::Totals {
+            servers,
+            incarnations,
+            steps,
+            ..
+        } = report.totals;
+        let summary = format!(
+            "{}: {servers} servers, {incarnations} incarnations, {steps} steps",
+            report.summary()
+        );
+        let mut checks = overall_checks(&report, &summary);
+        let mut details = vec![summary];
+        details.extend(report.findings.iter().map(ToString::to_string));
+
+        for checked in &report.properties {
+            let check = Check::Property(checked.property.name);
+            match checked.holds() {
+                Some(true) => checks.push(check.passed(checked.details())),
+                Some(false) => checks.push(check.result(Verdict::Violated, checked.details())),
+                None => details.push(format!("· {check}: not judged, {}", checked.details())),
+            }
+        }
+
+        Replay {
+            checks,
+            details,
+            figures: report.figures,
+            events: report.events,
+            writes: report.writes,
+        }
+    }
+
+    /// Returns whether the replay ended early, because a journal is missing or damaged.
+    pub fn is_cut_short(&self) -> bool {
+        let has = |verdict| self.checks.iter().any(|result| result.verdict == verdict);
+        has(Verdict::Error) && !has(Verdict::Violated)
+    }
+}
+
+/// Returns the results of the checks that are about the journals as a whole.
+fn overall_checks(report: &journals::Report, summary: &str) -> Vec<CheckResult> {
+    let first_finding = |kind| report.findings.iter().find(|finding| finding.kind == kind);
+    let mut checks = Vec::new();
+
+    // The first violation is the cause of the others. If an event shows it, that has the better description.
+    if let Some(finding) = first_finding(FindingKind::Violated) {
+        let mut events = report.events.list.iter();
+        let shown = events.find_map(|event| event.violation.as_ref());
+        let message = shown.map_or(&finding.message, |violation| &violation.text);
+        checks.push(Check::Replay.result(Verdict::Violated, message));
+    } else if report.findings.is_empty() {
+        checks.push(Check::Replay.result(report.verdict, summary));
+    }
+
+    // Report a journal that diverges or was refused under a check of its own, so that a violation which the scenario
+    // expects does not excuse it.
+    if let Some(finding) = first_finding(FindingKind::Diverged) {
+        checks.push(Check::Journals.result(Verdict::Violated, finding.to_string()));
+    }
+    if let Some(finding) = first_finding(FindingKind::Refused) {
+        checks.push(Check::Journals.result(Verdict::Error, finding.to_string()));
+    }
+    checks
+}
+
+/// Replays the inputs of raftlab's cores. Returns a report for each cluster of the run, or none for other journals.
+pub fn judge(record: &Record, journals: &Journals, options: &Options) -> Vec<journals::Report> {
+    match journals {
+        Journals::Inputs(inputs) => vec![journals::judge(inputs, options)],
+        Journals::Clusters(all) => {
+            let judge = |(inputs, cluster)| {
+                journals::judge(inputs, &clusters::options(record, &cluster, options))
+            };
+            all.iter().zip(record.clusters()).map(judge).collect()
+        }
+        Journals::None | Journals::Disks(_) => Vec::new(),
+    }
+}
+
+/// Returns what the replay must know besides the journals: the faults, which incarnations were started or killed, and
+/// which servers were started with other initial voters.
+pub fn options(record: &Record) -> Options {
+    let flags = &record.setup.flags;
+    let mut options = Options::weakened(spec::weakening(flags));
+    options.has_host_bugs |= spec::procedure_bug(flags).is_some();
+    options.sessions_max = spec::sessions_max(flags);
+    options.keys = shared_keys(record);
+    options.is_running = !record.is_ended();
+    options.starts = certain_starts(record);
+    options.outages = outages(record);
+
+    for change in &record.changes {
+        if change.fault_kind().is_some() {
+            options.faults.insert(change.at_us);
+        }
+        let Some(server) = change.server else {
+            continue;
+        };
+        if let Some(incarnation) = change.crashed {
+            options.killed.insert((server, incarnation));
+        }
+        if matches!(change.fault(), Some(Fault::EditCluster { .. })) {
+            options.edited.insert(server);
+        }
+        if change.replaces_disk() {
+            options.replaced_disks.insert(server);
+        }
+    }
+    options
+}
+
+/// Counts the starts of each server that must have left a journal: those of processes that ran until the run ended them.
+fn certain_starts(record: &Record) -> BTreeMap<ServerId, u64> {
+    let mut starts = BTreeMap::new();
+    let mut running = BTreeSet::new();
+    for change in &record.changes {
+        let Some(server) = change.server else {
+            continue;
+        };
+        if change.is_start() {
+            running.insert(server);
+        } else if matches!(
+            change.failure(),
+            Some(ServerFailure::Ended | ServerFailure::NoStart)
+        ) {
+            // The process may have ended before it opened a journal.
+            running.remove(&server);
+        } else if change.is_stop() || change.crashed.is_some() {
+            running.remove(&server);
+            *starts.entry(server).or_default() += 1;
+        }
+    }
+
+    if record.is_ended() {
+        for server in running {
+            *starts.entry(server).or_default() += 1;
+        }
+    }
+    starts
+}
+
+/// Returns when each link lost its messages, because it was cut or its receiver was down.
+fn outages(record: &Record) -> Outages {
+    let mut outages = Outages::default();
+    for window in fault_windows(record) {
+        let mut links = window.cut_ids(record);
+        if let Some(receiver) = window.change.server
+            && window.change.is_down()
+        {
+            links.extend(record.servers.keys().map(|sender| (*sender, receiver)));
+        }
+        for link in links {
+            let periods = outages.0.entry(link).or_default();
+            periods.push(window.span.from_us..window.span.until_us);
+        }
+    }
+    outages
+}
+
+/// Returns the keys of a run's history that other clients may have written. Any program can reach real servers; the only
+/// other clients of simulated ones are those of `measure`.
+fn shared_keys(record: &Record) -> BTreeSet<String> {
+    let is_simulated = record.setup.is_simulated();
+    let keys = record.history.iter().map(|operation| &operation.key);
+    let shared: BTreeSet<_> = keys
+        .filter(|key| !is_simulated || key.starts_with(measure::KEY_PREFIX))
+        .collect();
+    shared.into_iter().cloned().collect()
+}
+
+/// Checks the history of a run's clients. The replay knows the writes of other clients.
+pub fn history(record: &Record, replay: Option<&Replay>) -> HistoryReport {
+    // A write is unique if no other client can have written the same value. A person may repeat a failed write by hand
+    // with another program, but will not guess the values of a scenario or a load.
+    let is_unique = |operation: &Operation| {
+        let writes_value = matches!(
+            operation.action,
+            Action::Put(_) | Action::Cas { value: Some(_), .. }
+        );
+        writes_value && (record.setup.scenario.is_some() || operation.key.starts_with(KEY_PREFIX))
+    };
+    let keys = shared_keys(record);
+    let others = OtherClients {
+        keys: &keys,
+        log: replay.and_then(|replay| replay.writes.as_deref()),
+        is_unique: &is_unique,
+    };
+    let judge = |operations| history::judge(operations, &others, Limits::default());
+
+    if record.clusters().len() > 1
+        && let Some(joined) = clusters::judge_histories(record, judge)
+    {
+        return joined;
+    }
+    judge(record.history.clone())
+}

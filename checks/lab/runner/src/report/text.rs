@@ -1,0 +1,321 @@
+//! The scenario and the results of its run, as text for a reviewer. For a simulated run it depends only on the seed.
+
+use raftlab_common::format::{float, grouped};
+use raftlab_judge::journals::{Commit, Events, Figures};
+use raftlab_viewer::stream::{Event, Kind, ServerState};
+use raftlab_workload::operation::{Operation, Outcome};
+
+use super::Report;
+use super::configurations::Configuration;
+use super::failovers::Failover;
+use crate::record::Record;
+use crate::transcript::transcript;
+
+/// Number of the first operations that are listed, besides the single requests.
+const OPERATIONS_MAX: usize = 24;
+
+/// Number of the newest entries that are listed of a log.
+const ENTRIES_MAX: usize = 5;
+
+/// Number of terms that are listed for a server.
+const TERMS_MAX: usize = 24;
+
+/// A section of the text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::VariantArray)]
+#[strum(serialize_all = "lowercase")]
+pub enum Section {
+    /// The transcript.
+    #[strum(to_string = "what happened")]
+    Transcript,
+    /// Every configuration, with its quorum.
+    Configurations,
+    /// The terms of each server, and what it has applied.
+    #[strum(to_string = "terms and applied entries")]
+    Servers,
+    /// The newest entries of each server before the first truncation or fault, and at the end.
+    #[strum(to_string = "logs before and after")]
+    Logs,
+    /// Advances of commitIndex, with the matchIndex behind each.
+    #[strum(to_string = "advances of commitIndex")]
+    Commits,
+    /// Injected faults, and how often each fired.
+    Faults,
+    /// Changes of leader, each with its cause.
+    #[strum(to_string = "leader changes")]
+    LeaderChanges,
+    /// The clients' operations, and whether they are linearizable.
+    Clients,
+    /// Results of `measure`.
+    Measurements,
+    /// The result of each check.
+    Checks,
+}
+
+impl Report {
+    /// Returns the scenario, the command that repeats it, and all sections that have lines.
+    pub fn text(&self) -> String {
+        let setup = &self.record.setup;
+        let script = setup
+            .scenario
+            .as_ref()
+            .map_or(String::new(), ToString::to_string);
+        let mut lines = vec![format!("{script}\n>> {}", setup.rerun())];
+
+        for section in <Section as strum::VariantArray>::VARIANTS {
+            let body = self.section(*section);
+            if body.is_empty() {
+                continue;
+            }
+            lines.push(format!("\n-- {section}"));
+            let is_indented = !matches!(section, Section::Transcript | Section::Measurements);
+            let indent = if is_indented { "  " } else { "" };
+            for line in body {
+                lines.push(format!("{indent}{line}").trim_end().to_string());
+            }
+        }
+        lines.join("\n") + "\n"
+    }
+
+    /// Returns the lines of a section. There may be none.
+    pub fn section(&self, section: Section) -> Vec<String> {
+        fn strings(all: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
+            all.into_iter().map(|item| item.to_string()).collect()
+        }
+        match (section, &self.replay) {
+            (Section::Transcript, _) => strings(transcript(&self.record)),
+            (Section::Configurations, _) => self.configurations(),
+            (Section::Servers, Some(replay)) => servers(&replay.figures),
+            (Section::Logs, Some(replay)) => self.logs(&replay.events),
+            (Section::Commits, Some(replay)) => self.commits(&replay.figures),
+            (Section::Servers | Section::Logs | Section::Commits, None) => Vec::new(),
+            (Section::Faults, _) => self.faults(),
+            (Section::LeaderChanges, _) => {
+                let failovers = self.analysis.failovers.iter();
+                failovers.map(|failover| self.failover(failover)).collect()
+            }
+            (Section::Clients, _) => self.clients(),
+            (Section::Measurements, _) => self.record.measured.table(usize::MAX),
+            (Section::Checks, _) => strings(&self.verdict.checks),
+        }
+    }
+
+    fn configurations(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        let mut previous = None;
+        for Configuration { members, at_us } in &self.analysis.configurations {
+            let index = match members.since {
+                Some(since) => format!("index {since:>5}  "),
+                None => String::new(),
+            };
+            let seconds = self.record.seconds(*at_us);
+            let quorums = members.quorums(previous);
+            lines.push(format!("{index}{seconds:7.2} s  {members}: {quorums}"));
+            previous = Some(members);
+        }
+        lines
+    }
+
+    /// Returns the log of each server before the turning point of the run, and at its end.
+    fn logs(&self, events: &Events) -> Vec<String> {
+        // The turning point is the first truncation, or else the first fault.
+        let mut lines = Vec::new();
+        let mut turning_point = 0;
+        let list = &events.list;
+        if let Some(position) = list.iter().position(|event| event.kind == Kind::Truncate) {
+            lines.push(list[position].label.clone());
+            turning_point = position;
+        } else if let Some(fault) = self.analysis.fault_windows.first() {
+            lines.push(fault.change.to_string());
+            let is_later = |event: &Event| event.at >= fault.span.from_us;
+            turning_point = list.iter().position(is_later).unwrap_or(0);
+        }
+
+        let all: Vec<_> = list.iter().chain(&events.end).collect();
+        for server in self.record.server_names() {
+            lines.extend(self.log_after(&all[..turning_point], &server, "before"));
+            lines.extend(self.log_after(&all, &server, "after"));
+        }
+        lines
+    }
+
+    /// Returns a line with the log that a server has after these events, if they show it.
+    fn log_after(&self, events: &[&Event], server: &str, label: &str) -> Option<String> {
+        let mut newest_first = events.iter().rev();
+        let state = newest_first.find_map(|event| event.after.get(server))?;
+        let seconds = self.record.seconds(events.last()?.at);
+        let entries = notable_entries(state);
+        Some(format!(
+            "{server} {label:6} {seconds:8.3} s  {entries}; commitIndex {}",
+            state.commit
+        ))
+    }
+
+    fn commits(&self, figures: &Figures) -> Vec<String> {
+        let commits = figures.commits.iter();
+        let mut lines: Vec<_> = commits.map(|commit| self.commit(commit)).collect();
+
+        let listed = if figures.advances > figures.commits.len() as u64 {
+            " (above: the first ones, those around each fault, and the last one)"
+        } else {
+            ""
+        };
+        let advances = grouped(figures.advances);
+        let unfounded = figures.unfounded;
+        lines.push(format!(
+        "{advances} advances in total{listed}, {unfounded} violate the commit rule (§5.3, §5.4.2)"
+    ));
+        lines
+    }
+
+    fn commit(&self, commit: &Commit) -> String {
+        let Commit {
+            server,
+            term,
+            from,
+            to,
+            entry_term,
+            quorum,
+            ..
+        } = commit;
+        let seconds = self.record.seconds(commit.at_us);
+        let matched: Vec<_> = commit
+            .matched
+            .iter()
+            .map(|(server, index)| format!("{server} {index}"))
+            .collect();
+        let matched = matched.join(", ");
+        let mark = mark(commit.follows_commit_rule());
+
+        format!(
+            "{seconds:8.3} s  {server} in term {term}: {from} ⇨ {to} (entry of term {entry_term}); matchIndex {matched}; \
+         quorum {quorum} {mark}"
+        )
+    }
+
+    fn faults(&self) -> Vec<String> {
+        let lines = self.record.fired.iter().flatten().map(|count| {
+            let mark = mark(count.fired > 0);
+            let times = if count.fired == 1 {
+                "once".into()
+            } else {
+                format!("{} times", grouped(count.fired))
+            };
+            format!("{mark} {}: fired {times}", count.fault)
+        });
+        lines.collect()
+    }
+
+    fn failover(&self, failover: &Failover) -> String {
+        let successor = match (&failover.next, failover.took_us()) {
+            (Some(next), Some(took_us)) => {
+                let timeouts = float(took_us) / float(self.analysis.election_timeout_us.max(1));
+                let when = if timeouts < 0.01 {
+                    "at once".to_string()
+                } else {
+                    format!("after {timeouts:.2} election timeouts")
+                };
+                format!("{} leads term {} {when}", next.server, next.term)
+            }
+            _ => "no new leader".into(),
+        };
+
+        let Failover {
+            server,
+            term,
+            cause,
+            ..
+        } = failover;
+        let seconds = self.record.seconds(failover.at_us);
+        format!("{seconds:8.3} s  {server} loses leadership of term {term}: {cause}; {successor}")
+    }
+
+    fn clients(&self) -> Vec<String> {
+        // List the first operations, and all that the scenario has given a name.
+        let Record {
+            history,
+            request_names,
+            setup,
+            ..
+        } = &self.record;
+        let mut lines = Vec::new();
+        for (position, operation) in history.iter().enumerate() {
+            let name = request_names
+                .get(&operation.client)
+                .filter(|_| setup.scenario.is_some());
+            if position < OPERATIONS_MAX || name.is_some() {
+                lines.push(self.operation(operation, name));
+            }
+        }
+        let unlisted = (history.len() - lines.len()) as u64;
+        if unlisted > 0 {
+            lines.push(format!("… and {} more operations", grouped(unlisted)));
+        }
+
+        let load = &self.analysis.clients;
+        if load.done + load.failed + load.unknown > 0 {
+            let [done, failed, unknown] = [load.done, load.failed, load.unknown].map(grouped);
+            lines.push(format!(
+            "under load: done {done}, failed {failed}, unknown {unknown}; no successful operation in {} of {} seconds",
+            load.idle, load.seconds
+        ));
+        }
+
+        if let Some(judged) = &self.history {
+            lines.push(format!("linearizability: {}", judged.summary));
+            if let Some(evidence) = &judged.evidence {
+                lines.extend(evidence.to_string().lines().map(String::from));
+            }
+        }
+        lines
+    }
+
+    fn operation(&self, operation: &Operation, name: Option<&String>) -> String {
+        let name = name.map_or(String::new(), |name| format!(" (`{name}`)"));
+        let text = match operation.outcome {
+            Outcome::Done => format!("{operation}: done"),
+            Outcome::Unknown => format!("{}: unknown", operation.action),
+            _ => operation.to_string(),
+        };
+        let Operation { client, key, .. } = operation;
+        let seconds = self.record.seconds(operation.start_us);
+        format!("{seconds:8.3} s  client {client}{name}, key {key}: {text}")
+    }
+}
+
+fn servers(figures: &Figures) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (name, server) in &figures.servers {
+        // Leave out the middle of a long list.
+        let mut terms: Vec<_> = server.terms.iter().map(u64::to_string).collect();
+        if terms.len() > TERMS_MAX {
+            let middle = TERMS_MAX / 2..terms.len() - TERMS_MAX / 2;
+            terms.splice(middle, ["…".to_string()]);
+        }
+
+        lines.push(format!(
+            "{name}  terms {}; decreased {} times; applied up to index {}, digest {}",
+            terms.join(" "),
+            server.falls,
+            server.applied,
+            server.digest
+        ));
+    }
+    lines
+}
+
+/// Lists the newest entries of a server, and the first that is not committed.
+fn notable_entries(state: &ServerState) -> String {
+    let newest_from = state.log.len().saturating_sub(ENTRIES_MAX);
+    let mut entries = Vec::new();
+    for (position, entry) in state.log.iter().enumerate() {
+        let is_first_uncommitted = state.commit > 0 && entry.index == state.commit + 1;
+        if position >= newest_from || is_first_uncommitted {
+            entries.push(format!("{}@{} {}", entry.index, entry.term, entry.value));
+        }
+    }
+    entries.join(", ")
+}
+
+fn mark(is_good: bool) -> char {
+    if is_good { '✔' } else { '✗' }
+}

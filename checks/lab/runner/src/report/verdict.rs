@@ -1,0 +1,297 @@
+//! The verdict of a run: the results of checks that a person can follow, and the worst of them.
+//!
+//! A run is `VERIFIED` only if nothing is missing: an orderly end, replayed journals, a linearizable history, faults that
+//! fired, acknowledged operations, and a scenario whose expectations were met. A scenario can declare that it violates a
+//! property: then it must, and the run is "VIOLATED, as expected".
+
+use std::fmt;
+
+use raftlab_common::{Verdict, exit};
+use raftlab_judge::history::HistoryReport;
+use raftlab_scenario::{Expected, Violation};
+use serde::Serialize;
+
+use super::followed::results;
+use super::{Analysis, Replay, checks, excuses};
+use crate::record::{Checked, Record};
+
+/// Maximum number of faults that are named with an expected violation.
+const CAUSES_MAX: usize = 3;
+
+/// Something that is checked in a run.
+#[derive(Clone, Debug, PartialEq, Eq, strum::Display)]
+#[strum(serialize_all = "lowercase")]
+pub enum Check {
+    /// The run was shut down in order.
+    Shutdown,
+    /// The replay of the journals violates no property.
+    Replay,
+    /// The logs on the disks of another system violate no property.
+    #[strum(to_string = "logs on disk")]
+    DiskLogs,
+    /// The journals are complete, and the servers did what the core does.
+    Journals,
+    /// The property of Raft with this name holds.
+    #[strum(to_string = "{0}")]
+    Property(&'static str),
+    /// The clients' history is linearizable.
+    Linearizability,
+    /// Servers gave only replies that the protocol can give.
+    #[strum(to_string = "possible replies")]
+    Replies,
+    /// No damaged snapshot was passed on.
+    #[strum(to_string = "intact snapshots")]
+    Snapshots,
+    /// Every backup has the acknowledged writes that its server had.
+    #[strum(to_string = "complete backups")]
+    Backups,
+    /// Every injected fault fired.
+    Faults,
+    /// A write was acknowledged.
+    Acknowledged,
+    /// No write timed out without a fault.
+    Answers,
+    /// Every process started, ran and stopped as it was told.
+    Processes,
+    /// No server panicked.
+    Panics,
+    /// The scenario was carried out, and its expectations were met.
+    Scenario,
+}
+
+/// The result of one check.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct CheckResult {
+    /// What was checked.
+    pub check: Check,
+    /// Verdict of this check.
+    pub verdict: Verdict,
+    /// Explanation.
+    pub message: String,
+}
+
+/// The verdict of a run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RunVerdict {
+    /// The worst verdict of all checks.
+    pub verdict: Verdict,
+    /// The main point in one sentence: the first failure, the expected violations, or else the results of the run.
+    pub headline: String,
+    /// Names of the other checks with that verdict, if it is a failure.
+    pub also_failed: Vec<String>,
+    /// The results of all checks.
+    pub checks: Vec<CheckResult>,
+}
+
+impl Check {
+    /// Returns a result of this check.
+    pub fn result(self, verdict: Verdict, message: impl Into<String>) -> CheckResult {
+        CheckResult {
+            check: self,
+            verdict,
+            message: message.into(),
+        }
+    }
+
+    /// Returns the result that this check passed.
+    pub fn passed(self, message: impl Into<String>) -> CheckResult {
+        self.result(Verdict::Verified, message)
+    }
+
+    /// Returns whether this check fails whenever one of the properties in the journals does.
+    fn is_of_all_properties(&self) -> bool {
+        matches!(self, Check::Replay | Check::DiskLogs)
+    }
+}
+
+impl Serialize for Check {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+impl CheckResult {
+    /// Returns whether the check passed, or found a violation that was expected.
+    pub fn is_good(&self) -> bool {
+        matches!(
+            self.verdict,
+            Verdict::Verified | Verdict::ViolatedAsExpected
+        )
+    }
+
+    /// Returns the sentence that heads a run which has failed this check.
+    fn headline(&self) -> String {
+        // The replay's text needs no prefix: it is a whole sentence about the first violation.
+        if self.check.is_of_all_properties() {
+            self.message.clone()
+        } else {
+            format!("{}: {}", self.check, self.message)
+        }
+    }
+
+    /// Returns whether the check found this kind of violation.
+    fn shows(&self, violation: Violation) -> bool {
+        let is_about = match violation {
+            Violation::Linearizability => self.check == Check::Linearizability,
+            Violation::Safety => {
+                self.check.is_of_all_properties() || matches!(self.check, Check::Property(_))
+            }
+        };
+        is_about && self.verdict == Verdict::Violated
+    }
+}
+
+impl fmt::Display for CheckResult {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (mark, note) = match self.verdict {
+            Verdict::Verified => ('✔', ""),
+            Verdict::ViolatedAsExpected => ('!', " (expected)"),
+            Verdict::Incomplete | Verdict::Vacuous => ('?', ""),
+            _ => ('✗', ""),
+        };
+        write!(f, "{mark} {}: {}{note}", self.check, self.message)
+    }
+}
+
+impl RunVerdict {
+    /// Runs all checks on a run.
+    pub(super) fn of(
+        record: &Record,
+        analysis: &Analysis,
+        replay: Option<&Replay>,
+        history: Option<&HistoryReport>,
+    ) -> RunVerdict {
+        let mut checks = checks::all(record, analysis, replay, history);
+        if let Some(played) = &record.setup.scenario {
+            add_scenario(record, &played.violations(), &mut checks);
+        }
+        let verdicts = checks.iter().map(|result| result.verdict);
+        let verdict = verdicts.fold(Verdict::Verified, Verdict::worse);
+
+        let evidence = history.and_then(|history| history.evidence.as_ref());
+        let is_stale_read = evidence.is_some_and(|evidence| evidence.is_stale_read);
+        let name = |result: &CheckResult| match &result.check {
+            Check::Linearizability if is_stale_read => "stale read".to_string(),
+            check => check.to_string(),
+        };
+
+        // The headline comes from the checks that decide the verdict.
+        let mut deciding = checks.iter().filter(|result| result.verdict == verdict);
+        let mut also_failed = Vec::new();
+        let headline = if verdict == Verdict::ViolatedAsExpected {
+            let specific = deciding.filter(|result| !result.check.is_of_all_properties());
+            let names: Vec<_> = specific.map(name).collect();
+            names.join(", ") + &after_faults(analysis)
+        } else if verdict != Verdict::Verified
+            && let Some(first) = deciding.next()
+        {
+            also_failed.extend(deciding.map(name));
+            first.headline()
+        } else {
+            match &results(record, analysis, replay)[..] {
+                [] => "every check passed".into(),
+                sentences => sentences.join(". "),
+            }
+        };
+
+        RunVerdict {
+            verdict,
+            headline,
+            also_failed,
+            checks,
+        }
+    }
+
+    /// Returns the headline, and the other checks that failed.
+    pub fn summary(&self) -> String {
+        match &self.also_failed[..] {
+            [] => self.headline.clone(),
+            others => format!("{}; also failed: {}", self.headline, others.join(", ")),
+        }
+    }
+
+    /// Returns the result of a check, if it was run.
+    pub fn of_check(&self, check: &Check) -> Option<&CheckResult> {
+        self.checks.iter().find(|result| result.check == *check)
+    }
+}
+
+/// Names the first faults of a run, for the end of a sentence.
+fn after_faults(analysis: &Analysis) -> String {
+    let first = analysis.fault_windows.iter().take(CAUSES_MAX);
+    let faults: Vec<_> = first.map(|window| format!("`{}`", window.change)).collect();
+    if faults.is_empty() {
+        return String::new();
+    }
+    format!(", after {}", faults.join(", "))
+}
+
+/// Adds the check of the scenario to the others, and marks the violations that the scenario has declared as `expected`.
+fn add_scenario(record: &Record, expected: &[Violation], checks: &mut Vec<CheckResult>) {
+    let result = scenario(record, expected, checks);
+    if result.verdict == Verdict::Incomplete {
+        // The run was interrupted. Drop the checks that are `VACUOUS`, because it may have had no time to reach them.
+        checks.retain(|result| result.verdict != Verdict::Vacuous);
+    }
+    checks.push(result);
+
+    // Without a fault, a violation is a bug, whatever the scenario says.
+    if !excuses::has_faults(record, u64::MAX) {
+        return;
+    }
+    for result in checks {
+        if expected.iter().any(|violation| result.shows(*violation)) {
+            result.verdict = Verdict::ViolatedAsExpected;
+        }
+    }
+}
+
+/// Checks that the scenario was carried out, and that its expectations were met.
+fn scenario(record: &Record, expected: &[Violation], checks: &[CheckResult]) -> CheckResult {
+    let check = Check::Scenario;
+    if let Some(failure) = &record.stopped {
+        let verdict = if failure.exit == exit::INCOMPLETE {
+            Verdict::Incomplete
+        } else {
+            Verdict::Error
+        };
+        return check.result(verdict, format!("stopped: {failure}"));
+    }
+
+    let all = &record.expectations;
+    let is_failed = |checked: &&Checked| !checked.holds && checked.differs.is_none();
+    if let Some(failed) = all.iter().find(is_failed) {
+        let mut message = format!(
+            "`{}` was not true after {} ms",
+            failed.expect, failed.after_ms
+        );
+        // For `members idle`, the first detail says what a server still has to do, so it opens the message. The details
+        // of other expectations only list the state of every server.
+        if failed.expect.what == Expected::MembersIdle
+            && let Some(reason) = failed.details.first()
+        {
+            message = format!("{reason}; {message}");
+        }
+        return check.result(Verdict::Unexpected, message);
+    }
+    if !record.is_ended() {
+        return check.result(Verdict::Incomplete, "it has not been played to its end");
+    }
+
+    for violation in expected {
+        if !checks.iter().any(|result| result.shows(*violation)) {
+            let name = violation.name();
+            let message = format!("expected a violation of {name}, but found none");
+            return check.result(Verdict::Unexpected, message);
+        }
+    }
+
+    let met = all.iter().filter(|checked| checked.holds).count();
+    match all.iter().find_map(|checked| checked.differs.as_ref()) {
+        Some(why) => check.passed(format!(
+            "{met} of {} expectations were met: {why}",
+            all.len()
+        )),
+        None => check.passed(format!("all {met} expectations were met")),
+    }
+}

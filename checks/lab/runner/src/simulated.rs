@@ -1,0 +1,507 @@
+//! Servers in a simulation, in virtual time.
+//!
+//! The simulation stands still except while a run [sleeps](Backend::sleep) or waits for a response. While time passes,
+//! clients work and servers are sampled as often as real ones.
+
+mod advance;
+mod clients;
+pub mod host_bugs;
+mod inject;
+mod operator;
+pub mod procedure_bugs;
+pub mod spec;
+mod workers;
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use parking_lot::{Mutex, MutexGuard};
+use raftlab_core::{Change, ServerId, Span};
+use raftlab_judge::journals::Recorder;
+use raftlab_model::{catch_panic, panic_message};
+use raftlab_replica::api::{Consistency, StatusDocument};
+use raftlab_workload::load::STOP_TIMEOUT;
+use raftlab_workload::operation::Outcome;
+
+use raftlab_replica::replica::{Observer, PendingWork};
+
+use raftlab_common::{Failure, micros};
+use raftlab_scenario::{Injection, Load, Proposal, Scenario};
+pub use raftlab_sim::server::CLUSTER;
+use raftlab_sim::server::SimulatedServer;
+use raftlab_sim::{
+    ClientId, ClientRequest, ClientResponse, JoinMode, Simulation, SimulationObserver,
+};
+
+use self::advance::Inner;
+use self::clients::RunningLoad;
+pub(crate) use self::workers::PATIENT_TIMEOUT;
+
+use crate::backend::{
+    Backend, FaultInjector, KnownDifferences, Lifecycle, LogRepair, Monitor, Operator, Pending,
+    Request, Work, Workload, ready,
+};
+use crate::cluster::Cluster;
+use crate::play::play;
+use crate::record::{Fact, Journals, Run, ServerFailure, Setup};
+use crate::recording::{Listener, Recording};
+
+/// Name of this backend.
+pub const NAME: &str = "sim";
+
+/// Timeout of a membership change whose outcome is recorded or awaited.
+const CHANGE_TIMEOUT: Span = Span(2_000_000);
+
+/// A simulation, and the clients in it.
+#[derive(Debug)]
+pub struct Simulated {
+    run: Arc<Recording>,
+    inner: Mutex<Inner>,
+}
+
+/// Limits of a simulation whose scenario may be hostile.
+#[derive(Clone, Debug)]
+pub struct Limits {
+    /// Maximum [work](Simulation::work) of the simulator, and maximum [size](Recorder::size) of the journals.
+    pub steps_max: u64,
+    /// Flag that stops the simulation when another thread sets it.
+    pub cancel: Arc<AtomicBool>,
+}
+
+/// Records the inputs of every core, unless the run has no journals.
+#[derive(Debug)]
+struct Inputs(Option<Recorder>);
+
+impl SimulationObserver for Inputs {
+    fn server_started(
+        &mut self,
+        server: ServerId,
+        _: u64,
+        real: &Arc<AtomicU64>,
+    ) -> Option<Box<dyn Observer>> {
+        Some(self.0.as_ref()?.start(server, real))
+    }
+
+    fn server_ended(&mut self, _: ServerId, _: u64, _: bool) {}
+}
+
+/// Plays the scenario of a run in the simulator, from its first line to its end.
+///
+/// # Errors
+///
+/// If the flags of the servers are invalid, or no leader is elected at the start. A line that cannot be carried out is no
+/// error here: it is in the record.
+pub fn simulate(setup: Setup) -> Result<Run, Failure> {
+    simulate_with(setup, Box::new(|_| {}))
+}
+
+/// Does the same as [`simulate`], and shows each entry to a listener as it is recorded.
+///
+/// # Errors
+///
+/// Those of [`simulate`].
+pub fn simulate_with(setup: Setup, listener: Listener) -> Result<Run, Failure> {
+    let no_limits = Limits {
+        steps_max: u64::MAX,
+        cancel: Arc::default(),
+    };
+    let cluster = cluster(setup, listener, no_limits)?;
+
+    let run = async {
+        cluster.bootstrap().await?;
+        play(&cluster).await;
+        cluster.shut_down().await
+    };
+    complete(&cluster, run).unwrap_or_else(|| {
+        // A core without one of its rules may never stop sending. What happened until then is still judged.
+        let endless =
+            Failure::data("servers exchange messages without end: --max-inputs is reached");
+        abort(&cluster, Fact::Stopped(endless))
+    })
+}
+
+/// Runs a future that plays on a simulated [`cluster()`] and ends its run. Returns `None` if a limit is reached first. A
+/// core without one of its rules may panic: then the run ends there, with the panic in its record.
+pub fn complete(
+    cluster: &Cluster,
+    run: impl Future<Output = Result<Run, Failure>>,
+) -> Option<Result<Run, Failure>> {
+    match catch_panic(|| run.now_or_never()) {
+        Ok(ended) => ended,
+        Err(panic) => Some(abort(cluster, Fact::Panic(panic_message(&*panic)))),
+    }
+}
+
+/// Ends a run at once, for this reason.
+fn abort(cluster: &Cluster, reason: Fact) -> Result<Run, Failure> {
+    cluster.run.add(reason);
+    cluster.run.abandon_requests();
+    cluster.finish()
+}
+
+/// Creates a simulated cluster whose servers are not running yet.
+///
+/// The cluster's async methods finish without waiting, so they need no async runtime. There is one exception: after the
+/// run has reached one of the `limits`, time stands still, and a [sleep](Backend::sleep) never ends.
+///
+/// # Errors
+///
+/// If the flags of the servers are invalid.
+pub fn cluster(setup: Setup, listener: Listener, limits: Limits) -> Result<Cluster, Failure> {
+    // Separate the flag `--without`, which gives the servers a defect, from their ordinary flags.
+    let (defect, flags) = spec::without(&setup.flags)?;
+    let settings = spec::settings(&flags)?;
+
+    // The inputs of the servers are recorded only if the setup asks for it.
+    let recorder = Recorder::default();
+    let active_recorder = setup.is_recorded.then(|| recorder.clone());
+    let inputs = Box::new(Inputs(active_recorder));
+
+    let simulation = Simulation::new(setup.seed, settings.spec, settings.durations, inputs);
+    let mut simulation = host_bugs::weaken(simulation, defect);
+    let procedure = setup.scenario.as_ref().and_then(Scenario::first_procedure);
+    if procedure.is_some() {
+        simulation = simulation.with_operator();
+    }
+    simulation.limit_work(limits.steps_max);
+
+    // The run is recorded in virtual time.
+    let virtual_us = Arc::clone(simulation.clock());
+    let clock = Box::new(move || virtual_us.load(Ordering::Relaxed));
+    let run = Arc::new(Recording::new(setup, clock, listener));
+
+    let inner = Inner {
+        operator: simulation.client(None),
+        simulation,
+        load: None,
+        requests: BTreeMap::new(),
+        sample_at: 0,
+        last_metrics: BTreeMap::new(),
+        stops: 0,
+        limits,
+        recorder,
+        earlier_journals: Vec::new(),
+        settings,
+    };
+    let backend = Simulated {
+        run: Arc::clone(&run),
+        inner: Mutex::new(inner),
+    };
+    Cluster::new(run, Box::new(backend))
+}
+
+/// Sends a single request from a client of its own, and returns that client.
+fn send_from_new_client(simulation: &mut Simulation, request: &Request) -> ClientId {
+    match request {
+        Request::Operation {
+            key,
+            action,
+            consistency,
+            to,
+        } => {
+            let request = match workers::request(key, action) {
+                ClientRequest::Get(key) if *consistency == Consistency::Stale => {
+                    ClientRequest::GetStale(key)
+                }
+                // A request to one given server is sent without a session. The client then does not repeat it once it
+                // may have been executed.
+                ClientRequest::Execute(operation) if to.is_some() => {
+                    ClientRequest::ExecuteOnce(operation)
+                }
+                other => other,
+            };
+            let client = simulation.client(*to);
+            simulation.request(client, request);
+            client
+        }
+        Request::Backup => {
+            let client = simulation.client(None);
+            simulation.request(client, ClientRequest::Export);
+            client
+        }
+        Request::Change(proposal) => {
+            let client = simulation.client(None);
+            simulation.request_with_timeout(client, change_request(*proposal), CHANGE_TIMEOUT);
+            client
+        }
+    }
+}
+
+fn change_request(proposal: Proposal) -> ClientRequest {
+    match proposal {
+        Proposal::Add(server) => ClientRequest::Change(Change::AddLearner(server)),
+        Proposal::Promote(server) => ClientRequest::Change(Change::Promote(server)),
+        Proposal::Demote(server) => ClientRequest::Change(Change::Demote(server)),
+        Proposal::Remove(server) => ClientRequest::Change(Change::Remove(server)),
+        Proposal::MoveLeader(server) => ClientRequest::Transfer(server),
+    }
+}
+
+impl Simulated {
+    fn inner(&self) -> MutexGuard<'_, Inner> {
+        self.inner.lock()
+    }
+
+    fn status_of(&self, server: ServerId) -> Option<StatusDocument> {
+        let inner = self.inner();
+        let metrics = inner
+            .simulation
+            .server(server)?
+            .metrics(inner.simulation.now())?;
+        Some(metrics.document())
+    }
+}
+
+impl KnownDifferences for Simulated {}
+
+impl Lifecycle for Simulated {
+    fn add(&self, server: ServerId, join: JoinMode) -> Result<Option<SocketAddr>, Failure> {
+        self.inner().simulation.add(server, join);
+        Ok(None)
+    }
+
+    fn set_initial_voters(&self, server: ServerId, voters: Vec<ServerId>) {
+        self.inner()
+            .simulation
+            .set_join_mode(server, JoinMode::InitialVoters(voters));
+    }
+
+    fn set_flags(&self, flags: &[String]) -> Result<(), Failure> {
+        let (_, flags) = spec::without(flags)?;
+        let spec = spec::settings(&flags)?.spec;
+        let simulation = &mut self.inner().simulation;
+        if spec.sessions_max != simulation.spec().sessions_max {
+            return Err(Failure::usage(
+                "`--max-sessions` is part of the replicated state: set it only in `up`",
+            ));
+        }
+        simulation.set_spec(spec);
+        Ok(())
+    }
+
+    fn is_up(&self, server: ServerId) -> bool {
+        self.inner()
+            .simulation
+            .server(server)
+            .is_some_and(SimulatedServer::is_up)
+    }
+
+    fn incarnation(&self, server: ServerId) -> Option<u64> {
+        self.inner()
+            .simulation
+            .server(server)
+            .map(|server| server.incarnations)
+    }
+
+    fn start(&self, server: ServerId) -> Result<(), Failure> {
+        self.inner()
+            .simulation
+            .start(server)
+            .map_err(|error| Failure::data(format!("{server} did not start: {error}")))
+    }
+
+    fn await_start(&self, _: ServerId) -> Pending<'_, Result<(), Failure>> {
+        ready(Ok(()))
+    }
+
+    fn stop(&self, server: ServerId) -> Pending<'_, bool> {
+        ready(self.inner().simulation.stop(server))
+    }
+}
+
+impl FaultInjector for Simulated {
+    fn inject(&self, injection: Injection) -> Pending<'_, Result<Option<String>, Failure>> {
+        let inner = &mut *self.inner();
+        ready(inject::inject(
+            &mut inner.simulation,
+            inner.operator,
+            &injection,
+        ))
+    }
+
+    fn operator(&self) -> Option<&dyn Operator> {
+        Some(self)
+    }
+}
+
+impl Monitor for Simulated {
+    fn status(&self, server: ServerId, _: Duration) -> Pending<'_, Option<StatusDocument>> {
+        ready(self.status_of(server))
+    }
+
+    fn pending_work(&self, server: ServerId, _: &StatusDocument) -> Vec<PendingWork> {
+        self.inner()
+            .simulation
+            .server(server)
+            .map(SimulatedServer::pending_work)
+            .unwrap_or_default()
+    }
+
+    fn has_repaired(&self, server: ServerId, repair: LogRepair) -> Pending<'_, bool> {
+        let mut inner = self.inner();
+        inner.read_metrics(&self.run, server);
+        let metrics = inner.last_metrics.get(&server);
+        ready(metrics.is_some_and(|metrics| repair.is_counted_by(metrics)))
+    }
+
+    fn read_metrics(&self, server: ServerId) -> Pending<'_, ()> {
+        self.inner().read_metrics(&self.run, server);
+        ready(())
+    }
+
+    fn read<'a>(&'a self, server: ServerId, key: &'a str) -> Pending<'a, Option<Option<String>>> {
+        let inner = self.inner();
+        let replica = inner
+            .simulation
+            .server(server)
+            .and_then(SimulatedServer::replica);
+        let value = |replica: &raftlab_replica::replica::Replica| {
+            let pair = replica.store().get(key.as_bytes());
+            pair.map(|pair| String::from_utf8_lossy(&pair.value.0).into_owned())
+        };
+        ready(replica.map(value))
+    }
+
+    fn work(&self, server: ServerId) -> Option<Work> {
+        let inner = self.inner();
+        let server = inner.simulation.server(server)?;
+        let sent = server.traffic.sent_by_kind();
+        let appends = sent
+            .filter(|(kind, _)| *kind == "append_entries")
+            .map(|(_, count)| count)
+            .sum();
+        Some(Work {
+            appends,
+            syncs: server.syncs.counts().buckets.iter().sum(),
+        })
+    }
+
+    fn operations(&self) -> BTreeMap<&'static str, u64> {
+        self.inner().simulation.operations().clone()
+    }
+}
+
+impl Workload for Simulated {
+    fn submit(&self, name: &str, request: Request) -> Result<(), Failure> {
+        let inner = &mut *self.inner();
+        let simulation = &mut inner.simulation;
+        let number = self.run.begin_request(name, &request);
+
+        // A real server refuses a lease read before its replica sees it, if leases are disabled. The simulation has only
+        // the replica, so the refusal happens here.
+        let is_lease_read = matches!(
+            request,
+            Request::Operation {
+                consistency: Consistency::Lease,
+                ..
+            }
+        );
+        if is_lease_read && simulation.spec().features.lease().is_none() {
+            let reason = "lease reads are disabled: start the servers with --read-mode lease";
+            let answer = (Outcome::Failed, Some(reason.into()));
+            self.run.end_request(number, self.run.now(), answer);
+            return Ok(());
+        }
+
+        let client = send_from_new_client(simulation, &request);
+        inner.requests.insert(client, (number, request));
+        Ok(())
+    }
+
+    fn change(&self, proposal: Proposal) -> Pending<'_, Result<(), String>> {
+        let mut inner = self.inner();
+        let operator = inner.operator;
+        inner
+            .simulation
+            .request_with_timeout(operator, change_request(proposal), CHANGE_TIMEOUT);
+        let no_deadline = u64::MAX;
+        let response = inner.advance(&self.run, no_deadline, Some(operator));
+        ready(match response {
+            Some(ClientResponse::NotDone(why) | ClientResponse::Unknown(why)) => Err(why),
+            _ => Ok(()),
+        })
+    }
+
+    fn start_load(&self, load: &Load) -> Result<(), Failure> {
+        let mut inner = self.inner();
+        let mut pinned_to = Vec::new();
+        if inner.settings.pins_clients {
+            pinned_to.extend(self.run.servers());
+        }
+        let running = RunningLoad::begin(&mut inner.simulation, &self.run, load, &pinned_to);
+        inner.load = Some(running);
+        Ok(())
+    }
+
+    fn stop_load(&self) -> Pending<'_, ()> {
+        let mut inner = self.inner();
+        if let Some(load) = &mut inner.load {
+            load.is_ending = true;
+        }
+
+        // Give the requests in progress some time to end.
+        let until = inner.simulation.now().0 + micros(STOP_TIMEOUT);
+        inner.advance(&self.run, until, None);
+        inner.end_load(&self.run);
+        ready(())
+    }
+}
+
+impl Backend for Simulated {
+    fn sleep(&self, time: Duration) -> Pending<'_, ()> {
+        let mut inner = self.inner();
+        let until = inner.simulation.now().0 + micros(time);
+        if let Err(panic) = catch_panic(|| inner.advance(&self.run, until, None)) {
+            // In WebAssembly, a panic does not release locks. Release this one before passing the panic on, because the
+            // run must still be finished, which needs the lock.
+            drop(inner);
+            panic!("{}", panic_message(&*panic));
+        }
+
+        // At a limit the sleep never ends, which is how `complete` learns of it.
+        if inner.is_exhausted() {
+            Box::pin(std::future::pending())
+        } else {
+            ready(())
+        }
+    }
+
+    fn finish(&self) -> Result<Journals, Failure> {
+        let run = &self.run;
+        let inner = &mut *self.inner();
+        inner.end_load(run);
+        inner.record_violations(run);
+        inner.record_pages(run);
+
+        // The counters of a simulated server outlast its restarts, so they all count as those of its first incarnation.
+        for server in inner.simulation.servers() {
+            run.fault_counts()
+                .update(server.id, 1, &server.fired.counts());
+            if let Some(failure) = server.failure.clone() {
+                run.add_failure(
+                    run.now(),
+                    server.id,
+                    ServerFailure::Unexplained,
+                    failure,
+                    None,
+                );
+            }
+        }
+        run.add(Fact::Fingerprint(inner.simulation.fingerprint()));
+
+        if !run.setup.is_recorded {
+            return Ok(Journals::None);
+        }
+        let last = inner.recorder.take();
+        if inner.earlier_journals.is_empty() {
+            return Ok(Journals::Inputs(last));
+        }
+        let mut all = std::mem::take(&mut inner.earlier_journals);
+        all.push(last);
+        Ok(Journals::Clusters(all))
+    }
+}

@@ -1,0 +1,222 @@
+//! Injects the model's host bugs (bugs in the program around the Raft core) into simulated servers.
+
+use std::sync::Arc;
+
+use raftlab_common::Failure;
+use raftlab_core::{Body, Message, Raft, Role, Round, ServerId, Span, Write};
+use raftlab_model::{HostBug, Weakening};
+use raftlab_replica::kv::Command;
+use raftlab_replica::replica::Request;
+use raftlab_sim::{HostBugs, Simulation};
+use raftlab_worlds::gallery::Counterexample;
+
+use super::procedure_bugs::ProcedureBug;
+
+/// A deliberate defect of all simulated servers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Defect {
+    /// A disabled rule or a host bug of the model.
+    OfModel(Weakening),
+    /// A host bug that needs an operator.
+    OfProcedure(ProcedureBug),
+}
+
+/// The program around a simulated Raft core, with this bug injected.
+#[derive(Clone, Copy, Debug)]
+struct BuggyHost(HostBug);
+
+/// Returns why simulated servers cannot have this bug, or `None` if they can.
+pub fn why_impossible(weakening: Weakening) -> Option<&'static str> {
+    let Weakening::HostBug(bug) = weakening else {
+        return None;
+    };
+    match bug {
+        HostBug::RestartAppliesLog | HostBug::RewriteAfterError => {
+            Some("the bug is inside the core, where no rule can be disabled to cause it")
+        }
+        HostBug::AnswersBeforeApply => {
+            Some("the bug is between core and state machine, inside a real replica")
+        }
+        HostBug::EffectsOutliveApplied
+        | HostBug::ApplyErrorSwallowed
+        | HostBug::CommittedTakenForApplied
+        | HostBug::SnapshotWithoutSessions => {
+            Some("the bug is in the model's state machine, and real replicas have their own")
+        }
+        HostBug::CompactedBeforeSnapshot => {
+            Some("the bug leaves a disk state that a real log cannot represent")
+        }
+        _ => None,
+    }
+}
+
+/// Returns the disabled rule or injected bug of a counterexample, for use in the simulator.
+///
+/// # Errors
+///
+/// If the simulator cannot reproduce the bug.
+pub fn simulated(counterexample: &Counterexample) -> Result<Weakening, Failure> {
+    let Counterexample {
+        name, weakening, ..
+    } = *counterexample;
+    match why_impossible(weakening) {
+        None => Ok(weakening),
+        Some(why) => Err(Failure::usage(format!(
+            "{name} is not simulated: {why}; see `check weaken {name}`"
+        ))),
+    }
+}
+
+/// Gives all servers of a simulation a defect.
+pub fn weaken(simulation: Simulation, defect: Option<Defect>) -> Simulation {
+    match defect {
+        Some(Defect::OfModel(Weakening::Rule(rule))) => {
+            simulation.with_shape(Box::new(move |config| config.without(rule)))
+        }
+        Some(Defect::OfModel(Weakening::HostBug(bug))) => {
+            simulation.with_host_bugs(Arc::new(BuggyHost(bug)))
+        }
+        Some(Defect::OfProcedure(bug)) => simulation.with_host_bugs(Arc::new(bug)),
+        None => simulation,
+    }
+}
+
+impl HostBugs for BuggyHost {
+    fn skips_sync(&self, raft: &Raft, writes: &[Write]) -> bool {
+        syncs_later(self.0, raft, writes)
+    }
+
+    fn writes_kept(&self, writes: &[Write]) -> Option<Vec<Write>> {
+        if !matches!(
+            self.0,
+            HostBug::VoteNotPersisted | HostBug::TermNotPersisted
+        ) {
+            return None;
+        }
+        let kept = writes.iter().filter_map(|write| self.0.disk_write(write));
+        Some(kept.collect())
+    }
+
+    fn ignores_write_errors(&self) -> bool {
+        self.0 == HostBug::WriteErrorSwallowed
+    }
+
+    fn replaces_entries_in_two_writes(&self) -> bool {
+        self.0 == HostBug::TruncateAppendTorn
+    }
+
+    fn truncates_at_corruption(&self) -> bool {
+        self.0 == HostBug::CorruptTailTruncated
+    }
+
+    fn erases_rejected_log(&self) -> bool {
+        self.0 == HostBug::WipedServerReturns
+    }
+
+    /// The model's hosts have no guard against lost data. With one, a server would exit before its bug shows.
+    fn trusts_disks(&self) -> bool {
+        true
+    }
+
+    fn reads_clock_too_early(&self) -> bool {
+        self.0 == HostBug::NowSampledBeforeReceive
+    }
+
+    fn stops_clock_in_pause(&self) -> bool {
+        self.0 == HostBug::ClockStopsInPause
+    }
+
+    fn corrupt_request(&self, request: &mut Request) {
+        if self.0 == HostBug::NoSessions
+            && let Request::Execute(Command::Execute {
+                request: in_session,
+                ..
+            }) = request
+        {
+            *in_session = None;
+        }
+    }
+
+    fn corrupt_message(&self, raft: &Raft, message: &mut Message) {
+        self.0.corrupt_message(raft, message);
+    }
+
+    fn postpones(&self, raft: &Raft, from: ServerId, message: &Message) -> bool {
+        self.0.postpones(from, raft, message)
+    }
+
+    fn skip_check(&self, raft: &Raft, message: &mut Message) {
+        grants_unchecked(raft, message);
+    }
+
+    fn inject_messages(
+        &self,
+        before: &Raft,
+        after: &Raft,
+        sender: ServerId,
+        message: &Message,
+    ) -> Vec<(ServerId, Message)> {
+        invented_replies(self.0, before, after, sender, message)
+    }
+
+    fn injects_messages(&self) -> bool {
+        matches!(
+            self.0,
+            HostBug::MatchSeeded | HostBug::RejectionTakenForMatch
+        )
+    }
+
+    fn forge_message(&self, raft: &Raft, message: &mut Message) {
+        self.0.forge_message(raft, message);
+    }
+}
+
+/// Returns whether the disk of this server confirms these writes before they are durable.
+///
+/// A real replica gets a single confirmation for a batch. So all effects that wait for this batch are released, not only
+/// those that the model releases.
+fn syncs_later(bug: HostBug, raft: &Raft, writes: &[Write]) -> bool {
+    let appends = writes
+        .iter()
+        .any(|write| matches!(write, Write::Log { .. }));
+    match bug {
+        HostBug::RequestVoteBeforeSync => matches!(raft.role(), Role::Candidate { .. }) && !appends,
+        HostBug::AckBeforeSync => !raft.is_leader() && appends,
+        _ => raft.is_leader() && bug.confirms_early(writes),
+    }
+}
+
+/// Returns the replies that a host bug invents after a step. A new leader gets one from every server, any other leader
+/// only from the server whose message it has just received.
+fn invented_replies(
+    bug: HostBug,
+    before: &Raft,
+    after: &Raft,
+    sender: ServerId,
+    message: &Message,
+) -> Vec<(ServerId, Message)> {
+    let Some(answer) = bug.injected_reply(before, after, Some(message)) else {
+        return Vec::new();
+    };
+    let reply = Message {
+        term: after.term(),
+        body: Body::AppendReply {
+            answer,
+            round: Round::default(),
+            promise: Span(0),
+        },
+    };
+
+    let is_new_leader = !before.is_leader();
+    let senders = after
+        .peers()
+        .filter(|peer| is_new_leader || *peer == sender);
+    senders.map(|peer| (peer, reply.clone())).collect()
+}
+
+/// Raises the last log entry in a vote request to at least the voter's, so that it passes the up-to-date check.
+fn grants_unchecked(raft: &Raft, message: &mut Message) {
+    if let Body::RequestVote { last, .. } = &mut message.body {
+        *last = raft.log().last().max(*last);
+    }
+}

@@ -1,0 +1,307 @@
+//! Settings of simulated servers from the flags of `raftlab-server`.
+
+use std::num::{NonZero, NonZeroUsize};
+
+use raftlab_common::{Failure, duration, micros, size};
+use raftlab_core::{Features, Limits, Rule, Span, Time};
+use raftlab_model::Weakening;
+use raftlab_replica::kv::SESSIONS_MAX;
+use raftlab_replica::protocol::{FLAGS, Protocol, parse};
+use raftlab_replica::replica::ReplicaLimits;
+use raftlab_replica::wire::{self, ETHERNET_MTU};
+use raftlab_sim::{Bandwidth, Durations, Latency, Spec};
+use raftlab_worlds::gallery;
+
+use crate::simulated::host_bugs::{Defect, simulated};
+use crate::simulated::procedure_bugs::ProcedureBug;
+
+/// Length of a log segment in bytes: short, so that logs have many.
+const SEGMENT_BYTES: u64 = 64 << 10;
+
+/// Default of `--election-timeout`, in microseconds.
+const ELECTION_TIMEOUT_US: u64 = 1_000_000;
+
+/// Flag that disables a rule of Raft. Only simulated servers have it.
+pub const WITHOUT: &str = "--without";
+
+/// Returns the rule that `--without` disables, if any, and the other flags.
+///
+/// # Errors
+///
+/// If there is no such rule, or simulated servers cannot run without it.
+pub fn without(flags: &[String]) -> Result<(Option<Defect>, Vec<String>), Failure> {
+    let Some(position) = flags.iter().position(|flag| flag == WITHOUT) else {
+        return Ok((None, flags.to_vec()));
+    };
+
+    let name = flags.get(position + 1).map_or("", String::as_str);
+    let defect = if let Some(rule) = Rule::named(name) {
+        Defect::OfModel(Weakening::Rule(rule))
+    } else if let Some(bug) = ProcedureBug::named(name) {
+        Defect::OfProcedure(bug)
+    } else {
+        Defect::OfModel(simulated(gallery::find(name)?)?)
+    };
+    let other_flags = [&flags[..position], &flags[position + 2..]].concat();
+    Ok((Some(defect), other_flags))
+}
+
+/// Returns the defect that valid flags give to the servers, if any.
+fn defect(flags: &[String]) -> Option<Defect> {
+    let (defect, _) = without(flags).ok()?;
+    defect
+}
+
+/// Returns the rule that valid flags disable, if any.
+pub fn weakening(flags: &[String]) -> Option<Weakening> {
+    match defect(flags)? {
+        Defect::OfModel(weakening) => Some(weakening),
+        Defect::OfProcedure(_) => None,
+    }
+}
+
+/// Returns the bug in an operator's procedures that valid flags inject, if any.
+pub fn procedure_bug(flags: &[String]) -> Option<ProcedureBug> {
+    match defect(flags)? {
+        Defect::OfProcedure(bug) => Some(bug),
+        Defect::OfModel(_) => None,
+    }
+}
+
+/// Returns the maximum number of sessions in the flags of simulated servers. Returns `None` for the flags of others.
+pub fn sessions_max(flags: &[String]) -> Option<NonZeroUsize> {
+    let (_, flags) = without(flags).ok()?;
+    Some(settings(&flags).ok()?.spec.sessions_max)
+}
+
+/// Returns the election timeout in the flags of any system's servers, or the default, in microseconds.
+pub fn election_timeout_us(flags: &[String]) -> u64 {
+    let words: Vec<&str> = flags.iter().flat_map(|flag| flag.split('=')).collect();
+    let given = words
+        .windows(2)
+        .rfind(|pair| pair[0] == "--election-timeout");
+    given
+        .and_then(|pair| duration(pair[1]).ok())
+        .map_or(ELECTION_TIMEOUT_US, micros)
+}
+
+/// Settings of a simulation.
+#[derive(Clone, Copy, Debug)]
+pub struct Settings {
+    /// Settings of the servers.
+    pub spec: Spec,
+    /// Links and disks: `--link-latency 100us..400us`, `--sync-latency 200us..700us`, `--link-bandwidth 125MB` and
+    /// `--disk-bandwidth 250MB` (per second), and `--reorder true` if datagrams overtake each other. With `--buggify 20s`, rare events
+    /// are frequent for that long, and clients differ ([`raftlab_sim::buggify`]).
+    pub durations: Durations,
+    /// True if the clients of a load are pinned, so that every server receives requests all the time: `--pin-clients true`.
+    /// A pinned client only writes or only reads, at one server and without retries. The last client is never pinned.
+    pub pins_clients: bool,
+    /// Number of the cores' inputs, plus the log entries in them, after which the run is stopped: `--max-inputs N`.
+    pub inputs_max: u64,
+}
+
+/// Returns the settings of a simulation. Its servers have the flags of the protocol, and some that real servers lack:
+/// `--disregard-votes BOOL` (dissertation 4.2.3), `--message-entries N`, `--chunk-bytes N`,
+/// `--window-bytes N` or `MIN..MAX`, `--kept-bytes N` (entries behind a snapshot), `--segment-bytes N`, `--max-sessions N`,
+/// and the [limits of a replica](ReplicaLimits): `--max-uncommitted N`, `--max-wait TIME` and `--applied-at-once N`.
+///
+/// # Errors
+///
+/// If a flag is invalid, or only real servers have it.
+pub fn settings(flags: &[String]) -> Result<Settings, Failure> {
+    let mut values = FlagValues::new();
+    let mut words = flags.iter().map(String::as_str);
+    while let Some(word) = words.next() {
+        let (flag, value) = match word.split_once('=') {
+            Some(flag_and_value) => flag_and_value,
+            None => (word, words.next().unwrap_or_default()),
+        };
+
+        let name = flag.strip_prefix("--").unwrap_or_default();
+        match values.set(name, value) {
+            Ok(()) => {}
+            Err(FlagError::Unknown) => return Err(unknown_flag(flag)),
+            Err(FlagError::Invalid(why)) => {
+                let message = format!("invalid value '{value}' for '{flag}': {why}");
+                return Err(Failure::usage(message));
+            }
+        }
+    }
+
+    Ok(Settings {
+        spec: values.spec()?,
+        durations: values.durations,
+        pins_clients: values.pins_clients,
+        inputs_max: values.inputs_max,
+    })
+}
+
+/// The values of all flags, before they are checked against each other.
+struct FlagValues {
+    protocol: Protocol,
+    disregard_votes: bool,
+    limits: Limits,
+    chunk_bytes: Option<u64>,
+    segment_bytes: u64,
+    replica_limits: ReplicaLimits,
+    sessions_max: NonZeroUsize,
+    durations: Durations,
+    pins_clients: bool,
+    inputs_max: u64,
+}
+
+/// Reason why a flag cannot be set.
+enum FlagError {
+    Unknown,
+    /// The text says what is wrong with the value.
+    Invalid(String),
+}
+
+impl From<String> for FlagError {
+    fn from(why: String) -> FlagError {
+        FlagError::Invalid(why)
+    }
+}
+
+impl FlagValues {
+    /// Returns the defaults.
+    fn new() -> FlagValues {
+        FlagValues {
+            protocol: Protocol::default(),
+            disregard_votes: false,
+            limits: Limits::default(),
+            chunk_bytes: None,
+            segment_bytes: SEGMENT_BYTES,
+            replica_limits: ReplicaLimits::default(),
+            sessions_max: SESSIONS_MAX,
+            durations: Durations::default(),
+            pins_clients: false,
+            inputs_max: u64::MAX,
+        }
+    }
+
+    /// Sets the flag with this name, which is given without its dashes.
+    fn set(&mut self, name: &str, value: &str) -> Result<(), FlagError> {
+        const NUMBER: &str = "a whole number above 0";
+        const BOOL: &str = "true or false";
+        let FlagValues {
+            limits,
+            replica_limits,
+            durations,
+            ..
+        } = self;
+
+        match name {
+            // The core.
+            "disregard-votes" => self.disregard_votes = parse(value, BOOL)?,
+            "message-entries" => limits.message_entries = NonZero::get(parse(value, NUMBER)?),
+            "chunk-bytes" => self.chunk_bytes = Some(NonZero::get(parse(value, NUMBER)?)),
+            "window-bytes" => (limits.window_bytes_min, limits.window_bytes_max) = window(value)?,
+            "kept-bytes" => limits.kept_bytes = size(value)?,
+
+            // The replica and its log.
+            "max-uncommitted" => replica_limits.uncommitted = NonZero::get(parse(value, NUMBER)?),
+            "max-wait" => replica_limits.wait = Span(micros(duration(value)?)),
+            "applied-at-once" => {
+                replica_limits.applied_at_once = NonZero::get(parse(value, NUMBER)?)
+            }
+            "max-sessions" => self.sessions_max = parse(value, NUMBER)?,
+            "segment-bytes" => self.segment_bytes = NonZero::get(parse(value, NUMBER)?),
+
+            // The simulation around them.
+            "link-latency" => durations.link = latency(value, durations.link)?,
+            "sync-latency" => durations.sync = latency(value, durations.sync)?,
+            "link-bandwidth" => durations.link_bandwidth = bandwidth(value)?,
+            "disk-bandwidth" => durations.disk_bandwidth = bandwidth(value)?,
+            "reorder" => durations.reorders = parse(value, BOOL)?,
+            "buggify" => durations.buggify.until = Time(micros(duration(value)?)),
+            "pin-clients" => self.pins_clients = parse(value, BOOL)?,
+            "max-inputs" => self.inputs_max = NonZero::get(parse(value, NUMBER)?),
+
+            _ if FLAGS.iter().any(|(known, ..)| *known == name) => {
+                self.protocol.set(name, value)?;
+            }
+            _ => return Err(FlagError::Unknown),
+        }
+        Ok(())
+    }
+
+    /// Returns the settings of the servers, or fails if the flags do not fit together.
+    fn spec(&self) -> Result<Spec, Failure> {
+        // The seed is not used: the simulation draws one for each start of a server.
+        let unused_seed = 0;
+        let replica = self
+            .protocol
+            .settings(unused_seed)
+            .map_err(|error| Failure::usage(error.to_string()))?;
+
+        let largest_mtu = u16::MAX;
+        let chunk_bytes_max = wire::limits(largest_mtu).chunk_bytes;
+        if let Some(bytes) = self.chunk_bytes
+            && bytes > chunk_bytes_max
+        {
+            return Err(Failure::usage(format!(
+                "invalid value '{bytes}' for '--chunk-bytes': a datagram holds at most {chunk_bytes_max}"
+            )));
+        }
+
+        // The sizes of messages follow from the MTU, as they do on real servers.
+        let for_mtu = wire::limits(self.protocol.mtu.unwrap_or(ETHERNET_MTU));
+        let mut limits = self.limits;
+        limits.message_bytes = for_mtu.message_bytes;
+        limits.chunk_bytes = self.chunk_bytes.unwrap_or(for_mtu.chunk_bytes);
+
+        Ok(Spec {
+            features: Features {
+                disregard_votes: self.disregard_votes,
+                ..self.protocol.features()
+            },
+            timing: replica.timing,
+            disk_io: replica.disk_io,
+            compaction: replica.compaction,
+            limits,
+            segment_bytes: self.segment_bytes,
+            replica_limits: self.replica_limits,
+            sessions_max: self.sessions_max,
+        })
+    }
+}
+
+fn unknown_flag(flag: &str) -> Failure {
+    Failure::usage(format!(
+        "unexpected argument '{flag}': simulated servers do not have it. `raftlab run --help` lists the simulator's own \
+         flags, and `raftlab server --help` those for `--on udp`"
+    ))
+}
+
+/// Parses the smallest and the largest size of a window, in bytes. A single size is both.
+fn window(text: &str) -> Result<(u64, u64), String> {
+    let (min, max) = text.split_once("..").unwrap_or((text, text));
+    Ok((size(min)?, size(max)?))
+}
+
+/// Parses a size per second.
+fn bandwidth(text: &str) -> Result<Bandwidth, String> {
+    let bytes = size(text)?;
+    if bytes < 1000 {
+        return Err("it must be at least 1KB, per second".into());
+    }
+    Ok(Bandwidth(bytes))
+}
+
+/// Parses the range of a latency. Outliers remain as rare as they are in `previous`.
+fn latency(text: &str, previous: Latency) -> Result<Latency, String> {
+    let (min, max) = text.split_once("..").unwrap_or((text, text));
+    let min = Span(micros(duration(min)?));
+    let max = Span(micros(duration(max)?));
+    let is_valid = Span(0) < min && min <= max && max <= Span(10_000_000);
+    if !is_valid {
+        return Err("it must be a range within 1us..10s".into());
+    }
+    Ok(Latency {
+        min,
+        max,
+        ..previous
+    })
+}

@@ -1,0 +1,203 @@
+//! The transcript: what happened in a run, a line for each fact that a reader needs.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use raftlab_core::ServerId;
+use raftlab_replica::event::{Event, EventKind};
+use raftlab_scenario::{Command, Expected, ExpectedOutcome};
+
+use crate::record::{Checked, Entry, Fact, Record};
+use crate::report::configurations::Members;
+
+/// Column at which the text of a line starts.
+pub const INDENT: usize = 21;
+
+/// A line of a transcript.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Line {
+    /// Time since the start of the run, in seconds.
+    pub seconds: f64,
+    /// A server, `clients`, `all`, or empty for the scenario.
+    pub subject: String,
+    /// What happened.
+    pub text: String,
+}
+
+/// Puts the entries of a run into words, one after another. It leaves out what it has told before.
+#[derive(Debug, Default)]
+pub struct Narrator {
+    start_us: u64,
+    commands: Vec<Command>,
+    /// Number of seconds of the current load.
+    seconds: u64,
+    /// Configurations that were told so far, in order.
+    configurations: Vec<Members>,
+    /// Position of the configuration that each server reported last.
+    reported: BTreeMap<String, usize>,
+}
+
+/// Returns the transcript of a run.
+pub fn transcript(record: &Record) -> Vec<Line> {
+    let start = record.entries().next();
+    let mut narrator = Narrator::default();
+    let mut lines = Vec::new();
+    for entry in start.iter().chain(&record.log) {
+        lines.extend(narrator.tell(entry));
+    }
+    lines
+}
+
+impl Narrator {
+    /// Returns the lines for the next entry: often none.
+    pub fn tell(&mut self, entry: &Entry) -> Vec<Line> {
+        let told = self.words(entry);
+        let seconds = raftlab_monitoring::seconds(entry.at_us.saturating_sub(self.start_us));
+        let mut lines = Vec::new();
+        if let Some((subject, text)) = told {
+            lines.push(Line {
+                seconds,
+                subject,
+                text,
+            });
+        }
+
+        // After an expectation that has failed, show the state of the cluster.
+        if let Fact::Checked(checked) = &entry.fact
+            && !checked.holds
+            && checked.differs.is_none()
+        {
+            for detail in &checked.details {
+                lines.push(Line {
+                    seconds,
+                    subject: String::new(),
+                    text: format!("  {detail}"),
+                });
+            }
+        }
+        lines
+    }
+
+    /// Returns the subject and the text of the line for an entry, or `None` if the transcript leaves the entry out.
+    /// Also notes what later lines depend on, such as the start of the run.
+    fn words(&mut self, entry: &Entry) -> Option<(String, String)> {
+        let (subject, text) = match &entry.fact {
+            Fact::Start(setup) => {
+                self.start_us = entry.at_us;
+                self.commands = setup.commands().cloned().collect();
+                let members = Members::initial((1..=setup.initial_voters).map(ServerId));
+                ("all", self.configuration("all", members)?)
+            }
+            Fact::Step(step) if *step > 0 => ("", format!("» {}", self.commands.get(*step)?)),
+            Fact::Checked(checked) => ("", checked.to_string()),
+            Fact::Change(change) => {
+                if change.begins_cluster() {
+                    self.configurations.clear();
+                    self.reported.clear();
+                }
+                let mark = if change.is_harmful() { '✗' } else { '+' };
+                let subject = change
+                    .server
+                    .map_or("all".into(), |server| server.to_string());
+                return Some((subject, format!("{mark} {change}")));
+            }
+            Fact::Event(line) => (line.event.server.as_str(), self.event(&line.event)?),
+            Fact::Load => {
+                self.seconds = 0;
+                return None;
+            }
+            Fact::Second(second) => {
+                // Every fifth second of a load is enough, beginning with the first.
+                self.seconds += 1;
+                if self.seconds % 5 != 1 {
+                    return None;
+                }
+                ("clients", second.to_string())
+            }
+            Fact::Measured(_, sample) => ("clients", sample.to_string()),
+            Fact::Note(note) => ("", note.clone()),
+            Fact::ImpossibleReply(message) | Fact::DamagedSnapshot(message) => {
+                ("", format!("✗ {message}"))
+            }
+            Fact::Stopping => ("", "stopping the cluster".into()),
+            _ => return None,
+        };
+        Some((subject.to_string(), text))
+    }
+
+    /// Describes an event. Faults and ends are left out, because the run records them itself. So is news of who leads.
+    fn event(&mut self, event: &Event) -> Option<String> {
+        if let Some(members) = Members::of(event) {
+            return self.configuration(&event.server, members);
+        }
+        let is_left_out = matches!(
+            event.kind,
+            EventKind::Fault { .. } | EventKind::Leader { .. } | EventKind::Ended { .. }
+        );
+        (!is_left_out).then(|| event.to_string())
+    }
+
+    /// Describes a configuration that a server reports, if it is news: the server is the first to adopt it, or the
+    /// first to return to it from a later one. Returns `None` otherwise.
+    fn configuration(&mut self, server: &str, members: Members) -> Option<String> {
+        // A server that only catches up with a configuration that was told before is no news.
+        let known = self
+            .configurations
+            .iter()
+            .rposition(|known| *known == members);
+        let last_reported = self.reported.get(server).copied();
+        if let Some(position) = known
+            && last_reported.is_none_or(|last| position > last)
+        {
+            self.reported.insert(server.to_string(), position);
+            return None;
+        }
+
+        let since = members
+            .since
+            .map_or(String::new(), |index| format!(" since {index}"));
+        let quorums = members.quorums(self.configurations.last());
+        let text = format!("{members}{since}: {quorums}");
+
+        self.reported
+            .insert(server.to_string(), self.configurations.len());
+        self.configurations.push(members);
+        Some(text)
+    }
+}
+
+impl fmt::Display for Line {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "{:7.2} s  {:9} {}",
+            self.seconds, self.subject, self.text
+        )
+    }
+}
+
+impl fmt::Display for Checked {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let after_ms = self.after_ms;
+        if !self.holds {
+            return match &self.differs {
+                Some(why) => write!(f, "≠ not within {after_ms} ms: {why}"),
+                None => write!(f, "✗ NOT within {after_ms} ms"),
+            };
+        }
+        write!(f, "✔ after {after_ms} ms")?;
+
+        // For the outcome of a request, add what it means to the client.
+        let Expected::Outcome { outcome, .. } = &self.expect.what else {
+            return Ok(());
+        };
+        match (outcome, self.details.first()) {
+            (ExpectedOutcome::Done, _) => f.write_str(": the client was told that it succeeded"),
+            (ExpectedOutcome::Unknown, _) => {
+                f.write_str(": the client got no answer, and cannot know the outcome")
+            }
+            (ExpectedOutcome::Failed, Some(reason)) => write!(f, ": it failed: {reason}"),
+            _ => Ok(()),
+        }
+    }
+}

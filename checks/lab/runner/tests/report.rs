@@ -1,0 +1,384 @@
+//! The figures and the page of a report.
+
+use raftlab_monitoring::Sample;
+use raftlab_monitoring::roles::{RoleInterval, State, Timeline};
+use raftlab_replica::role::{Role, RoleReason};
+use raftlab_runner::record::{Entry, Fact, ServerFailure};
+use raftlab_runner::report::failovers::Failover;
+use raftlab_runner::transcript::transcript;
+use raftlab_runner::{Record, Setup, Verdict};
+use raftlab_viewer::stream::{EntryKind, Kind, Mark};
+use raftlab_viewer::{BYTES_MAX, page};
+use raftlab_workload::operation::{Action, Operation, Outcome};
+
+use super::scene::{Scene, report, sample, us};
+use super::{built_in, judge, run};
+
+#[test]
+fn a_record_and_its_report_survive_json() {
+    let mut run = run(built_in("membership"));
+    let before = judge(&run);
+
+    let mut again = Record::new(run.record.setup.clone(), run.record.start_us);
+    for entry in run.record.entries() {
+        again.add(Entry::from_json(entry.to_json().as_bytes()).unwrap());
+    }
+    again.sort();
+    run.record = again;
+
+    let after = judge(&run);
+    assert!(
+        before.text() == after.text()
+            && before.json() == after.json()
+            && before.stream() == after.stream()
+    );
+}
+
+#[test]
+fn a_seed_determines_the_record() {
+    let [first, second] = [(); 2].map(|()| run(built_in("truncated")).record);
+    assert!(first == second);
+}
+
+#[test]
+fn leadership_is_measured() {
+    let analysis = report(Scene::short().ended()).analysis;
+    // n1 led from 0.445 s to 2 s, n2 from 3.2 s to the end at 7 s. n3 was not the leader when it was isolated.
+    assert_eq!(
+        (analysis.led_us, analysis.longest_leaderless_us),
+        (5_355_000, 1_200_000)
+    );
+    let [failover] = &analysis.failovers[..] else {
+        panic!("{:?}", analysis.failovers)
+    };
+    assert_eq!(
+        (failover.server.as_str(), failover.fault, failover.took_us()),
+        ("n1", Some(0), Some(1_200_000))
+    );
+    assert_eq!(
+        (
+            analysis.servers[0].restarts,
+            &analysis.servers[0].terms_led[..]
+        ),
+        (1, &[1][..])
+    );
+    assert_eq!(analysis.clients.done, 2800);
+}
+
+#[test]
+fn a_role_change_without_an_event_is_taken_from_samples() {
+    let mut record = Scene::short().ended();
+    record
+        .monitoring
+        .events
+        .retain(|line| line.event.server != "n2");
+    let last = report(record).analysis.leaderships.pop().unwrap();
+    assert_eq!(
+        (last.server.as_str(), last.term, last.span.from_us),
+        ("n2", 2, us(3200))
+    );
+}
+
+/// Returns the roles of a server, each with its term and its start in milliseconds.
+fn roles(timeline: &Timeline) -> Vec<(Role, u64, u64)> {
+    let role = |interval: &RoleInterval| match interval.state {
+        State::Up { role, term } => Some((role, term, (interval.span.from_us - us(0)) / 1000)),
+        State::Unheard | State::Down => None,
+    };
+    timeline.intervals.iter().filter_map(role).collect()
+}
+
+#[test]
+fn late_events_and_samples_do_not_confuse_the_roles() {
+    let mut scene = Scene::short();
+    // An event from before n1 was killed, recorded after.
+    scene.role(2050, 1, Role::Follower, 1);
+    let mut record = scene.ended();
+    // The state of n2 just before it became leader, with a slightly later timestamp.
+    record
+        .monitoring
+        .samples
+        .push(sample(3210, "n2", Role::Candidate, 2, 3210));
+    let silent = [(5300, "n2"), (6300, "n3"), (6350, "n3")];
+    record
+        .monitoring
+        .samples
+        .extend(silent.map(|(at_ms, server)| Sample::silent(us(at_ms), server.into())));
+
+    let all = report(record).analysis.timelines;
+    assert_eq!(
+        roles(&all[0])[2..],
+        [
+            (Role::Leader, 1, 445),
+            (Role::Follower, 1, 4200),
+            (Role::Follower, 2, 4600)
+        ]
+    );
+    assert_eq!(
+        roles(&all[1])[2..],
+        [(Role::Candidate, 2, 3155), (Role::Leader, 2, 3200)]
+    );
+}
+
+/// Returns the only failover of a run in which n1 leads first, and then `story` happens.
+fn failover(story: impl FnOnce(&mut Scene)) -> Failover {
+    let mut scene = Scene::new(3, 12);
+    scene.elect(400, 1, 1, &[2, 3]);
+    scene.members(500, 1, 1, &[], 0);
+    story(&mut scene);
+    let [failover] = report(scene.ended()).analysis.failovers.try_into().unwrap();
+    failover
+}
+
+#[test]
+fn an_election_is_blamed_only_on_a_fault_that_explains_it() {
+    let removed = failover(|scene| {
+        scene.fault(1000, "slow-disk n1 2500ms");
+        scene.fault(1200, "heal");
+        scene.role_because(1500, 1, Role::Follower, 1, RoleReason::Removed);
+        scene.elect(2600, 2, 2, &[3]);
+    });
+    assert_eq!(removed.fault, None);
+
+    // The first fault was replaced, and the second one is too weak.
+    let slow = failover(|scene| {
+        scene.fault(1000, "slow-disk n1 2s");
+        scene.fault(3000, "slow-disk n1 150ms");
+        scene.fault(8000, "kill n1");
+        scene.elect(9500, 2, 2, &[3]);
+    });
+    assert_eq!((slow.fault, slow.is_direct), (Some(2), true));
+
+    // The leader steps down because of an isolated follower's term.
+    let rejoins = failover(|scene| {
+        scene.fault(1000, "isolate n3");
+        scene.role(2500, 3, Role::Candidate, 2);
+        scene.fault(6000, "heal");
+        scene.role(6010, 1, Role::Follower, 2);
+        scene.elect(7500, 2, 3, &[1, 3]);
+    });
+    assert_eq!((rejoins.fault, rejoins.is_direct), (Some(0), false));
+
+    let unexplained = failover(|scene| {
+        scene.fault(1000, "slow-disk n3 2500ms");
+        scene.elect(3500, 2, 2, &[1, 3]);
+    });
+    assert_eq!(unexplained.fault, None);
+}
+
+#[test]
+fn a_failover_begins_when_the_leader_loses_its_followers() {
+    for fault in ["partition n1 | n2,n3", "pause n1 3s"] {
+        let silenced = failover(|scene| {
+            scene.fault(1000, fault);
+            scene.elect(2380, 2, 2, &[3]);
+        });
+        assert_eq!(
+            (silenced.fault, silenced.took_us()),
+            (Some(0), Some(1_425_000)),
+            "{fault}"
+        );
+    }
+
+    // A leader with a slow disk can lead for a long time.
+    let slow = failover(|scene| {
+        scene.fault(1000, "slow-disk n1 2500ms");
+        scene.role(8000, 1, Role::Follower, 1);
+        scene.elect(9455, 2, 2, &[1, 3]);
+    });
+    assert_eq!(
+        (slow.fault, slow.at_us, slow.took_us()),
+        (Some(0), us(8000), Some(1_500_000))
+    );
+}
+
+#[test]
+fn the_verdict_gives_no_duration_if_the_old_leader_led_until_the_election() {
+    let mut scene = Scene::new(3, 12);
+    scene.elect(400, 1, 1, &[2, 3]);
+    scene.members(500, 1, 1, &[], 0);
+    scene.fault(1000, "isolate n3");
+    scene.fault(3000, "heal");
+    scene.elect(3100, 3, 2, &[1, 2]);
+
+    let summary = report(scene.ended()).verdict.summary();
+
+    assert!(summary.contains("`isolate n3`; n3 takes over"), "{summary}");
+}
+
+/// Without a scenario, a person sends them. Those of a load are too many.
+#[test]
+fn single_requests_are_part_of_the_story() {
+    let mut scene = Scene::short();
+    scene.add(700, Fact::Request(String::new(), 2));
+    for (client, at_ms) in [(1, 600), (2, 700)] {
+        let times = (us(at_ms), us(at_ms + 10));
+        scene.add(
+            at_ms,
+            Fact::Operation(Operation::new(
+                client,
+                "x".into(),
+                Action::Put("1".into()),
+                times,
+                Outcome::Done,
+            )),
+        );
+    }
+
+    let events = report(scene.ended())
+        .stream()
+        .events
+        .into_iter()
+        .filter(|event| event.kind == Kind::Client);
+    assert_eq!(
+        events.map(|event| event.at).collect::<Vec<_>>(),
+        [700_000, 710_000]
+    );
+}
+
+#[test]
+fn the_page_has_faults_and_curves_and_heal_ends_no_crash() {
+    let mut scene = Scene::short();
+    scene.fault(5500, "kill n1");
+    let stream = report(scene.ended()).stream();
+    let faults: Vec<_> = stream
+        .faults
+        .iter()
+        .map(|fault| {
+            (
+                fault.from / 1000,
+                fault.to.map(|to| to / 1000),
+                fault.cut.len(),
+            )
+        })
+        .collect();
+    assert_eq!(
+        faults,
+        [
+            (2000, Some(4000), 0),
+            (5000, Some(6000), 4),
+            (5500, None, 0)
+        ]
+    );
+    assert_eq!(
+        stream.curves[0].points[..2],
+        [(1_000_000, Some(100.0)), (2_000_000, Some(200.0))]
+    );
+}
+
+#[test]
+fn text_from_a_run_cannot_become_markup() {
+    let mut scene = Scene::short();
+    scene.fail(6500, 3, ServerFailure::Ended, "</script><b> & \"x\"");
+    assert_eq!(
+        page(&report(scene.ended()).stream())
+            .matches("</script>")
+            .count(),
+        3
+    );
+}
+
+#[test]
+fn the_command_that_repeats_a_run_is_one_command_with_its_seed() {
+    let rerun = |command: &str| {
+        Setup {
+            command: command.into(),
+            seed: 7,
+            ..Setup::by_hand(3)
+        }
+        .rerun()
+    };
+    assert_eq!(
+        rerun("raftlab up -- --pre-vote=false"),
+        "raftlab up --seed 7 -- --pre-vote=false"
+    );
+    assert_eq!(
+        rerun("raftlab up\necho evil"),
+        "raftlab up echo evil --seed 7"
+    );
+}
+
+#[test]
+fn a_configuration_is_told_once_and_again_after_a_rollback() {
+    let mut scene = Scene::new(3, 1);
+    let mut lines = Vec::new();
+    for since in [1, 12, 1] {
+        scene.members(100, 1, 1, &[4], since);
+        scene.members(100, 2, 1, &[4], since);
+        lines.push(transcript(&scene.record).len());
+    }
+    assert_eq!(lines, [2, 3, 4]);
+}
+
+#[test]
+fn the_page_of_half_an_hour_is_small() {
+    let mut scene = Scene::new(5, 1800);
+    for (term, at_ms) in (1..).zip((1000..1_790_000).step_by(6000)) {
+        let leader = term % 5 + 1;
+        scene.elect(
+            at_ms,
+            leader,
+            term,
+            &(1..=5)
+                .filter(|server| *server != leader)
+                .collect::<Vec<_>>(),
+        );
+        scene.fault(at_ms + 4000, &format!("kill n{leader}"));
+        scene.fault(at_ms + 5500, &format!("start n{leader}"));
+    }
+    let report = report(scene.ended());
+    assert_eq!(
+        report.verdict.verdict,
+        Verdict::Verified,
+        "{:?}",
+        report.verdict
+    );
+    assert!(page(&report.stream()).len() < BYTES_MAX);
+}
+
+#[test]
+fn a_page_gets_kinds_of_entries_sections_and_violating_servers_as_values() {
+    let events = |name| {
+        crate::judge(&crate::run(crate::built_in(name)))
+            .stream()
+            .events
+    };
+
+    let replication = events("replication");
+    let entries = replication
+        .iter()
+        .flat_map(|event| event.after.values())
+        .flat_map(|server| &server.log);
+    let kinds: Vec<_> = entries
+        .map(|entry| (entry.kind, entry.value.as_str()))
+        .collect();
+    for kind in [
+        (EntryKind::NoOp, "no-op"),
+        (EntryKind::Session, "session"),
+        (EntryKind::Command, "color=blue"),
+    ] {
+        assert!(kinds.contains(&kind), "{kind:?}");
+    }
+
+    let election = replication
+        .iter()
+        .find(|event| event.mark == Some(Mark::Election))
+        .unwrap();
+    assert_eq!(Vec::from_iter(&election.sections), ["§5.2"]);
+
+    for (name, property) in [
+        ("lease", "linearizability"),
+        ("bypassed", "Leader Completeness"),
+        ("bypassed", "State Machine Safety"),
+    ] {
+        let mut violations = events(name).into_iter().filter_map(|event| event.violation);
+        let servers = violations
+            .find(|violation| violation.property == property)
+            .unwrap()
+            .servers;
+        assert!(
+            servers.len() == 2 && servers[0] != servers[1],
+            "{name}: {servers:?}"
+        );
+    }
+}

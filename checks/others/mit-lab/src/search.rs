@@ -1,0 +1,517 @@
+//! Runs the course's tests, the scenarios and random faults with many seeds, on all cores.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use fs_err as fs;
+use parking_lot::Mutex;
+use raftlab_common::suggest::unknown;
+use raftlab_common::{Failure, Verdict};
+use raftlab_scenario::Scenario;
+
+use crate::checkout::Edition;
+use crate::judge::{self, Outcome, Problem};
+use crate::plan::{Detail, with_seed};
+use crate::record::{Entry, Place, Record};
+use crate::solution::Solution;
+use crate::stage::{Reach, Stage};
+use crate::trace::{SETTLING, Trace};
+use crate::{random, shrink};
+
+const SCENARIOS: [(&str, &str); 6] = [
+    ("election", include_str!("../scenarios/election.scenario")),
+    (
+        "replication",
+        include_str!("../scenarios/replication.scenario"),
+    ),
+    ("truncated", include_str!("../scenarios/truncated.scenario")),
+    ("survives", include_str!("../scenarios/survives.scenario")),
+    ("minority", include_str!("../scenarios/minority.scenario")),
+    ("figure-8", include_str!("../scenarios/figure-8.scenario")),
+];
+
+/// Number of failures that are explained for each part. One bug often fails many tests.
+const FINDINGS_MAX: usize = 3;
+
+/// Virtual microseconds at the end of a failed test whose steps are shown. The tester waits 10 s before it complains.
+const TEST_TAIL: u64 = 15_000_000;
+
+/// Number of commands at the end of a failed test that are recorded in detail.
+const DETAILED_COMMANDS: usize = 100;
+
+/// What to run, and for how long.
+pub struct Options {
+    /// Name of the only part, test or scenario to run, or the path of a scenario.
+    pub selection: Option<String>,
+    /// First seed. By default, it is that of the scenario, or 1.
+    pub first_seed: Option<u64>,
+    /// End of the search.
+    pub limit: Limit,
+    /// True to leave out the faults that the course's tester never injects.
+    pub has_only_course_faults: bool,
+    /// Once this is set, no further run is started.
+    pub interrupted: Arc<AtomicBool>,
+}
+
+/// End of a search.
+#[derive(Clone, Copy)]
+pub enum Limit {
+    /// After this time, once everything has run at least once.
+    Time(Duration),
+    /// After everything has run with this many seeds.
+    Seeds(u64),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Part {
+    Course,
+    Scenarios,
+    Random,
+}
+
+/// A test, a scenario or the random faults, and the results of its runs.
+pub struct Row {
+    pub part: Part,
+    pub name: String,
+    scenario: Option<Scenario>,
+    pub runs: u64,
+    pub unfinished: u64,
+    /// The runs that failed, in the order of their seeds.
+    pub failures: Vec<FailedRun>,
+    pub time: Duration,
+    /// Sum of the digests of all runs. It is the same for two searches only if each seed has repeated exactly.
+    pub digest: u64,
+}
+
+pub struct FailedRun {
+    pub seed: u64,
+    pub problem: Problem,
+    /// Number of servers, or 0 in one of the course's tests.
+    servers: u64,
+    /// Virtual microsecond at which the problem showed.
+    time: u64,
+}
+
+/// Everything that a search has found out.
+pub struct Results {
+    pub(crate) reach: Reach,
+    /// Number of tests and scenarios that were left out, because they need a later stage.
+    pub(crate) skipped: usize,
+    pub(crate) rows: Vec<Row>,
+    pub(crate) has_extras: bool,
+    /// The calls in a loop that polls without blocking. It is no failure, but it is slow on a real machine.
+    pub(crate) polling: Option<Vec<Place>>,
+    /// False if loops could not be made interruptible, and the course's tests could not be watched.
+    pub(crate) is_instrumented: bool,
+    /// The failures that are explained.
+    pub findings: Vec<Finding>,
+    /// Names and seeds of the failed runs that passed when they were repeated.
+    pub(crate) unrepeated: Vec<(String, u64)>,
+    /// The record of a search that had only one run, if that did not fail.
+    pub(crate) only_run: Option<Record>,
+}
+
+/// A failure that was repeated, to explain it.
+pub struct Finding {
+    /// Name of the test or scenario.
+    pub name: String,
+    /// Seed of the failed run, before it was shrunk.
+    pub seed: u64,
+    /// The scenario that fails, with its own seed. The course's tests have none.
+    pub scenario: Option<Scenario>,
+    pub(crate) problem: Problem,
+    pub(crate) record: Record,
+    pub(crate) trace: Trace,
+}
+
+struct Search<'a> {
+    solution: &'a Solution,
+    stage: Stage,
+    has_extras: bool,
+    first_seed: u64,
+    limit: Limit,
+    start: Instant,
+    rows: Mutex<Vec<Row>>,
+    polling: Mutex<Option<Vec<Place>>>,
+    only_run: Mutex<Option<Record>>,
+    interrupted: &'a AtomicBool,
+}
+
+/// Tests a solution. `progress` gets a line about the state of the search now and then.
+///
+/// # Errors
+///
+/// If the selection names nothing that can run, or a run cannot be started.
+pub fn search(
+    solution: &Solution,
+    options: &Options,
+    progress: &(dyn Fn(&str) + Sync),
+) -> Result<Results, Failure> {
+    let reach = Stage::of_solution(solution)?;
+    let (rows, skipped) = select(solution, reach.stage, options.selection.as_deref())?;
+
+    // A saved failure has its own seed, and is meant to be run once.
+    let own_seed = rows[0].scenario.as_ref().and_then(Scenario::seed);
+    let search = Search {
+        solution,
+        stage: reach.stage,
+        has_extras: !options.has_only_course_faults,
+        first_seed: options.first_seed.or(own_seed).unwrap_or(1),
+        limit: match options.limit {
+            Limit::Time(_) if own_seed.is_some() => Limit::Seeds(1),
+            limit => limit,
+        },
+        start: Instant::now(),
+        rows: Mutex::new(rows),
+        polling: Mutex::new(None),
+        only_run: Mutex::new(None),
+        interrupted: &options.interrupted,
+    };
+    rayon::broadcast(|_| search.work(progress))
+        .into_iter()
+        .collect::<Result<(), _>>()?;
+
+    progress("repeating and shrinking the failures");
+    let mut rows = std::mem::take(&mut *search.rows.lock());
+    for row in &mut rows {
+        row.failures.sort_by_key(|run| run.seed);
+    }
+
+    let mut findings = Vec::new();
+    let mut unrepeated = Vec::new();
+    for (row, run) in worth_explaining(&rows) {
+        match search.explain(row, run)? {
+            Some(finding) => findings.push(finding),
+            None => unrepeated.push((row.name.clone(), run.seed)),
+        }
+    }
+
+    Ok(Results {
+        reach,
+        skipped,
+        rows,
+        has_extras: search.has_extras,
+        polling: search.polling.into_inner(),
+        is_instrumented: solution.is_instrumented,
+        findings,
+        unrepeated,
+        only_run: search.only_run.into_inner(),
+    })
+}
+
+/// Returns the rows to run, of which there is at least one, and the number of those that need a later stage.
+///
+/// What is asked for by its name, or by a part of a test's name, runs at any stage.
+fn select(
+    solution: &Solution,
+    stage: Stage,
+    selection: Option<&str>,
+) -> Result<(Vec<Row>, usize), Failure> {
+    let parse = |name, text: &str| {
+        Scenario::parse(name, text).map_err(|error| Failure::data(error.to_string()))
+    };
+    if let Some(file) = selection.filter(|name| Path::new(name).is_file()) {
+        let scenario = parse(file, &fs::read_to_string(file)?)?;
+        let name = scenario.name.clone();
+        return Ok((vec![Row::new(Part::Scenarios, &name, Some(scenario))], 0));
+    }
+
+    let mut rows = Vec::new();
+    if solution.checkout().edition != Edition::Of2026 {
+        let tests = solution.tests()?;
+        rows.extend(tests.iter().map(|name| Row::new(Part::Course, name, None)));
+    } else if selection.is_some_and(|name| name == Part::Course.name() || name.starts_with("Test"))
+    {
+        return Err(Failure::usage(
+            "the tester of 2026 starts processes, which cannot share virtual time; try `--run scenarios` or `--run random`",
+        ));
+    }
+    for (name, text) in SCENARIOS {
+        rows.push(Row::new(Part::Scenarios, name, Some(parse(name, text)?)));
+    }
+    rows.push(Row::new(Part::Random, "random", None));
+
+    let is_part = |name: &&str| Part::ALL.iter().any(|part| part.name() == *name);
+    if let Some(name) = selection.filter(|name| !is_part(name)) {
+        return Ok((select_by_name(rows, name)?, 0));
+    }
+
+    rows.retain(|row| selection.is_none_or(|name| name == row.part.name()));
+    let (rows, skipped): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row.needs() <= stage);
+    if rows.is_empty() {
+        return Err(Failure::data("the checkout has no test that can run"));
+    }
+    Ok((rows, skipped.len()))
+}
+
+/// Returns the row with this name, or else the tests whose names contain it, as `go test -run` would.
+fn select_by_name(rows: Vec<Row>, name: &str) -> Result<Vec<Row>, Failure> {
+    let is_exact = rows.iter().any(|row| row.name == name);
+    let is_meant = |row: &Row| {
+        if is_exact {
+            row.name == name
+        } else {
+            row.part == Part::Course && row.name.contains(name)
+        }
+    };
+
+    let (meant, others): (Vec<_>, Vec<_>) = rows.into_iter().partition(is_meant);
+    if meant.is_empty() {
+        let names = others.iter().map(|row| row.name.as_str());
+        let names = names.chain([Part::Course, Part::Scenarios].map(Part::name));
+        return Err(Failure::usage(unknown("test or scenario", name, names)));
+    }
+    Ok(meant)
+}
+
+/// Returns one failure of each of the course's tests, and one of each kind of problem in our own runs.
+fn worth_explaining(rows: &[Row]) -> Vec<(&Row, &FailedRun)> {
+    let tests = rows.iter().filter(|row| row.part == Part::Course);
+    let of_tests = tests.filter_map(|row| Some((row, *row.shortest_failures().first()?)));
+
+    // Random runs come first, because they shrink best.
+    let mut own: Vec<(&Row, &FailedRun)> = Vec::new();
+    for row in rows.iter().rev().filter(|row| row.part != Part::Course) {
+        for run in row.shortest_failures() {
+            if !own
+                .iter()
+                .any(|(_, other)| other.problem.is_like(&run.problem))
+            {
+                own.push((row, run));
+            }
+        }
+    }
+    own.truncate(FINDINGS_MAX);
+    of_tests.take(FINDINGS_MAX).chain(own).collect()
+}
+
+impl Search<'_> {
+    fn work(&self, progress: &dyn Fn(&str)) -> Result<(), Failure> {
+        while let Some((position, job, seed)) = self.next_job() {
+            let start = Instant::now();
+            let scenario = self.scenario(&job, seed);
+            let (record, outcome) = match &scenario {
+                Some(scenario) => self.play(scenario, Detail::Verdict)?,
+                None => self.test(&job.name, seed, None)?,
+            };
+            for (_, entry) in &record.entries {
+                if let Entry::Polling { stack } = entry {
+                    self.polling.lock().get_or_insert(stack.clone());
+                }
+            }
+
+            let mut rows = self.rows.lock();
+            let is_only_run = rows.len() == 1 && matches!(self.limit, Limit::Seeds(1));
+            let row = &mut rows[position];
+            row.time += start.elapsed();
+            row.digest = row.digest.wrapping_add(record.digest);
+            match outcome {
+                Outcome::Passed if is_only_run => *self.only_run.lock() = Some(record),
+                Outcome::Passed => {}
+                Outcome::Unfinished => row.unfinished += 1,
+                // Go would have interrupted this loop, so it may be correct.
+                Outcome::Failed(Problem::BusyLoop, _) if !self.solution.is_instrumented => {
+                    row.unfinished += 1;
+                }
+                Outcome::Failed(problem, length) => row.failures.push(FailedRun {
+                    seed,
+                    problem,
+                    servers: scenario.map_or(0, |scenario| scenario.founding().0),
+                    time: record.time_at(length.saturating_sub(1)),
+                }),
+            }
+
+            let runs: u64 = rows.iter().map(|row| row.runs).sum();
+            let failures: usize = rows.iter().map(|row| row.failures.len()).sum();
+            let seconds = self.start.elapsed().as_secs();
+            progress(&format!(
+                "{runs} runs in {seconds} s · {failures} failed · {}",
+                job.name
+            ));
+        }
+        Ok(())
+    }
+
+    /// Returns the position of the row that runs next, a copy of it without results, and the seed. The row is from the
+    /// part that has had the least of its share of the time.
+    fn next_job(&self) -> Option<(usize, Row, u64)> {
+        let mut rows = self.rows.lock();
+        let runs_max = match self.limit {
+            _ if self.interrupted.load(Ordering::Relaxed) => 0,
+            Limit::Seeds(seeds) => seeds,
+            Limit::Time(time) if self.start.elapsed() < time => u64::MAX,
+            Limit::Time(_) => 1,
+        };
+        let used_share = |part: Part| {
+            let time: Duration = rows
+                .iter()
+                .filter(|row| row.part == part)
+                .map(|row| row.time)
+                .sum();
+            time / part.share()
+        };
+        let open = rows
+            .iter()
+            .enumerate()
+            .filter(|(_, row)| row.runs < runs_max);
+        let (position, _) =
+            open.min_by_key(|(_, row)| (row.runs > 0, used_share(row.part), row.runs))?;
+
+        let row = &mut rows[position];
+        let seed = self.first_seed.wrapping_add(row.runs);
+        row.runs += 1;
+        Some((
+            position,
+            Row::new(row.part, &row.name, row.scenario.clone()),
+            seed,
+        ))
+    }
+
+    /// Returns the scenario that a row plays with a seed. The course's tests have none.
+    fn scenario(&self, row: &Row, seed: u64) -> Option<Scenario> {
+        if row.part == Part::Random {
+            return Some(random::scenario(seed, self.stage, self.has_extras));
+        }
+        row.scenario
+            .as_ref()
+            .map(|scenario| with_seed(scenario, seed))
+    }
+
+    fn test(
+        &self,
+        name: &str,
+        seed: u64,
+        detailed_from: Option<u64>,
+    ) -> Result<(Record, Outcome), Failure> {
+        let record = self.solution.test(name, seed, detailed_from)?;
+        let outcome = judge::test(&record);
+        Ok((record, outcome))
+    }
+
+    fn play(&self, scenario: &Scenario, detail: Detail) -> Result<(Record, Outcome), Failure> {
+        let record = self.solution.play(scenario, detail)?;
+        let outcome = judge::scenario(&record, scenario, self.solution.checkout().edition)?;
+        Ok((record, outcome))
+    }
+
+    /// Shrinks a failed run if that is possible, and repeats it with a detailed record. Returns `None` if it passes now.
+    fn explain(&self, row: &Row, run: &FailedRun) -> Result<Option<Finding>, Failure> {
+        let scenario = self.scenario(row, run.seed);
+        let scenario = scenario.map(|scenario| self.shrink(row, scenario, &run.problem));
+        let detailed_from = match scenario {
+            Some(_) => 0,
+            None => self.start_of_details(row, run)?,
+        };
+        let (record, outcome) = match &scenario {
+            Some(scenario) => self.play(scenario, Detail::Trace)?,
+            None => self.test(&row.name, run.seed, Some(detailed_from))?,
+        };
+
+        let Outcome::Failed(problem, length) = outcome else {
+            return Ok(None);
+        };
+        let mut trace = Trace::new(&record, length, &problem);
+        if scenario.is_none() {
+            trace.keep_tail(detailed_from);
+        }
+        Ok(Some(Finding {
+            name: row.name.clone(),
+            seed: run.seed,
+            scenario,
+            problem,
+            record,
+            trace,
+        }))
+    }
+
+    /// Returns the virtual microsecond from which a failed test is recorded in detail. For long logs, that is slow.
+    fn start_of_details(&self, row: &Row, run: &FailedRun) -> Result<u64, Failure> {
+        let (outline, _) = self.test(&row.name, run.seed, Some(run.time + TEST_TAIL))?;
+        let is_command = |(_, entry): &&(u64, Entry)| matches!(entry, Entry::Accepted { .. });
+        let times: Vec<_> = outline
+            .entries
+            .iter()
+            .filter(is_command)
+            .map(|(time, _)| *time)
+            .collect();
+        if times.len() <= DETAILED_COMMANDS {
+            return Ok(0);
+        }
+
+        let before_last_commands = times[times.len() - DETAILED_COMMANDS].saturating_sub(SETTLING);
+        Ok(before_last_commands.max(run.time.saturating_sub(TEST_TAIL)))
+    }
+
+    fn shrink(&self, row: &Row, scenario: Scenario, problem: &Problem) -> Scenario {
+        // A scenario with a seed of its own is a saved failure, which must be repeated as it is.
+        let is_saved = row.scenario.as_ref().and_then(Scenario::seed).is_some();
+
+        // What a story expects depends on its other lines. Without them, even a correct solution would fail.
+        let needs_all_lines = row.part == Part::Scenarios && problem.is_expectation();
+        if is_saved || needs_all_lines || self.interrupted.load(Ordering::Relaxed) {
+            return scenario;
+        }
+        shrink::shrink(self.solution, scenario, problem)
+    }
+}
+
+impl Part {
+    pub const ALL: [Part; 3] = [Part::Course, Part::Scenarios, Part::Random];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Part::Course => "course",
+            Part::Scenarios => "scenarios",
+            Part::Random => "random",
+        }
+    }
+
+    /// Returns the part's share of the time, in percent.
+    fn share(self) -> u32 {
+        match self {
+            Part::Course => 45,
+            Part::Scenarios => 5,
+            Part::Random => 50,
+        }
+    }
+}
+
+impl Row {
+    fn new(part: Part, name: &str, scenario: Option<Scenario>) -> Row {
+        Row {
+            part,
+            name: name.to_string(),
+            scenario,
+            runs: 0,
+            unfinished: 0,
+            failures: Vec::new(),
+            time: Duration::ZERO,
+            digest: 0,
+        }
+    }
+
+    /// Returns the failed runs, beginning with the one that is easiest to read.
+    fn shortest_failures(&self) -> Vec<&FailedRun> {
+        let mut runs: Vec<_> = self.failures.iter().collect();
+        runs.sort_by_key(|run| (run.servers, run.time));
+        runs
+    }
+
+    fn needs(&self) -> Stage {
+        match &self.scenario {
+            Some(scenario) => Stage::of_scenario(scenario),
+            None => Stage::of_test(&self.name),
+        }
+    }
+}
+
+impl Results {
+    /// Returns the verdict. It is never VERIFIED, because no number of random runs shows that there is no bug.
+    pub fn verdict(&self) -> Verdict {
+        let failures = self.rows.iter().flat_map(|row| &row.failures);
+        let verdicts = failures.map(|run| run.problem.verdict());
+        verdicts.fold(Verdict::Incomplete, Verdict::worse)
+    }
+}

@@ -1,0 +1,101 @@
+//! The directory for a run's report. It is created before the search starts, so that a path that cannot be written is
+//! reported at once.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
+
+use raftlab_common::Failure;
+
+/// The directory of one run.
+#[derive(Debug)]
+pub struct RunDir(PathBuf);
+
+impl RunDir {
+    /// Creates the directory `out`. If that is `None`, creates `runs/<utc>-<command>-<process id>`, and links
+    /// `runs/latest` to it.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the directory cannot be created or written.
+    pub fn create(out: Option<&Path>, command: &str) -> Result<RunDir, Failure> {
+        let dir = out.map_or_else(|| fresh(command), Path::to_path_buf);
+        let probe = dir.join(format!(".probe-{}", std::process::id()));
+        let written = fs::create_dir_all(&dir)
+            .and_then(|()| fs::write(&probe, ""))
+            .and_then(|()| fs::remove_file(&probe));
+        written.map_err(|error| Failure::at(&dir, &error))?;
+
+        if out.is_none()
+            && let Some(name) = dir.file_name()
+        {
+            link_latest(Path::new(name));
+        }
+        Ok(RunDir(dir))
+    }
+
+    /// Writes a file into the directory and returns its path.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file cannot be written.
+    pub fn write(&self, name: &str, text: &str) -> Result<PathBuf, Failure> {
+        let path = self.0.join(name);
+        fs::write(&path, text).map_err(|error| Failure::at(&path, &error))?;
+        Ok(path)
+    }
+
+    /// Returns the path of the directory.
+    pub fn path(&self) -> &Path {
+        &self.0
+    }
+}
+
+/// Links `runs/latest` to a run's directory, given as a name in `runs` or as an absolute path. Errors are ignored,
+/// because the link is only a convenience.
+pub fn link_latest(to: &Path) {
+    let _ = fs::create_dir_all("runs");
+    let link = Path::new("runs/latest");
+    let _ = fs::remove_file(link);
+    #[cfg(unix)]
+    let _ = std::os::unix::fs::symlink(to, link);
+}
+
+fn fresh(command: &str) -> PathBuf {
+    let now = timestamp(UNIX_EPOCH.elapsed().unwrap_or_default().as_secs());
+    Path::new("runs").join(format!("{now}-{command}-{}", std::process::id()))
+}
+
+/// Formats seconds since 1970 as `20261226T074109Z`. A library for dates would add two packages to the build of `check`,
+/// which has a limit of 100.
+pub fn timestamp(seconds: u64) -> String {
+    // Count off whole months, until the remaining days are within one.
+    let mut year = 1970;
+    let mut month = 1;
+    let mut days = seconds / 86_400;
+    while days >= days_in_month(year, month) {
+        days -= days_in_month(year, month);
+        month += 1;
+        if month > 12 {
+            month = 1;
+            year += 1;
+        }
+    }
+
+    let day = days + 1;
+    let hour = seconds / 3600 % 24;
+    let minute = seconds / 60 % 60;
+    let second = seconds % 60;
+    format!("{year}{month:02}{day:02}T{hour:02}{minute:02}{second:02}Z")
+}
+
+/// Returns the length of a month. January is 1.
+fn days_in_month(year: u64, month: u64) -> u64 {
+    let is_leap = year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
+    match month {
+        2 if is_leap => 29,
+        2 => 28,
+        4 | 6 | 9 | 11 => 30,
+        _ => 31,
+    }
+}

@@ -1,0 +1,246 @@
+//! The gallery: what breaks without each rule of Raft.
+//!
+//! Every entry disables one rule, names the property that is violated without it, and gives a small world that shows
+//! it. Each of these bugs has happened in real systems or is described in the literature; the entry links to the
+//! reports.
+//!
+//! An entry is the header of `counterexamples/NAME.trace`, and the steps below it are the shortest execution, which
+//! `check weaken NAME` finds. The files are embedded when the program is built. Known bugs that the model cannot show
+//! have no trace: [`UNREACHABLE`] lists them.
+//!
+//! # Adding an entry
+//!
+//! 1. Add a [`Rule`](raftlab_core::Rule) to the core, or a [`HostBug`](raftlab_model::HostBug) to the model. A test fails
+//!    until it has an entry.
+//! 2. Create `counterexamples/NAME.trace` with only a header. Values start in column 11, and two spaces separate their
+//!    parts:
+//!
+//!    ```text
+//!    # Pre-votes are counted as votes, and one term has two leaders.
+//!    format    1
+//!    rule      pre-votes-are-no-votes
+//!    bug       prevote-counted-as-vote
+//!    order     liveness 9
+//!    way       rule
+//!    violates  Election Safety
+//!    seen in   canonical/raft#196  https://github.com/canonical/raft/issues/196
+//!    bounds    3 servers · terms <= 1 · pre-vote
+//!    ```
+//!
+//! 3. Run `cargo run --bin check -- weaken NAME --write`. It adds the steps and the figures of the search, and updates
+//!    `counterexamples/README.md`. Do the same after editing a header: `--write` writes the header that the program was
+//!    built with.
+//!
+//! | key | value |
+//! |---|---|
+//! | `rule` | Name of the file. For a host bug, `NAME  SECTION: STATEMENT`; a rule of the core has those two already. |
+//! | `bug` | Name of the bug that the linked reports have in common. |
+//! | `order` | Topic, and position within it. Entries with the same position are sorted by name. |
+//! | `way` | `rule` disables the rule of the same name, and `rule  commit-own-term` another one. `host  AckBeforeSync` adds that host bug. |
+//! | `violates` | Name of the property. |
+//! | `next` | Optional: the consequence after the last step, if that step does not show the harm yet. |
+//! | `seen in` | Name and address of a report of the bug. One line for each report. |
+//! | `published` | Optional: states and time that another model checker needed to find the bug. |
+//! | `bounds` | Bounds of the world, as small as possible. |
+//! | `found`, `rule on` | Figures of the searches without and with the rule. `--write` adds them. |
+
+mod code;
+mod entry;
+mod experiment;
+mod index;
+mod searched;
+mod unreachable;
+
+use std::sync::LazyLock;
+
+use raftlab_common::suggest::unknown;
+use raftlab_common::{Failure, Verdict};
+use raftlab_model::{Bounds, Property, Setup, Weakening};
+use raftlab_viewer::stream::{Detail, Stream};
+
+use crate::execution::Execution;
+use crate::search::counted;
+use crate::trace::Trace;
+pub use code::{Code, code};
+pub use experiment::{Experiment, first_violated};
+pub use index::index;
+pub use searched::{End, Searched};
+pub use unreachable::UNREACHABLE;
+
+/// Name and text of each trace in `counterexamples/`, sorted by name.
+const TRACES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/traces.rs"));
+
+/// A rule of Raft, and what breaks without it.
+#[derive(Debug)]
+pub struct Counterexample {
+    /// Name of the rule.
+    pub name: &'static str,
+    /// Name of the bug that the linked reports have in common.
+    pub bug: &'static str,
+    /// Way in which the rule is disabled.
+    pub weakening: Weakening,
+    /// Section that states the rule: § for the paper, D for the dissertation.
+    pub section: &'static str,
+    /// The rule, in one sentence.
+    pub statement: &'static str,
+    /// Effect of the missing rule, in one sentence.
+    pub title: &'static str,
+    /// Consequence that follows after the last step. Empty if the last step already shows the harm.
+    pub next: &'static str,
+    /// Name of the violated property.
+    pub property: &'static str,
+    /// Bounds of the world that shows the violation.
+    pub bounds: Bounds,
+    /// Text of the trace. Some executions take minutes to find again.
+    pub trace: &'static str,
+    /// Header of the trace, with the links to reports of the bug.
+    pub(crate) header: &'static Trace,
+    violated: &'static Property,
+    /// Position of the topic, and position within the topic.
+    order: (usize, u32),
+}
+
+/// Returns all entries: elections, replication, disks, liveness, membership, reads, snapshots, and client retries.
+///
+/// # Panics
+///
+/// Panics with file and line if a header is malformed. The tests therefore fail on such a build.
+pub fn all() -> impl Iterator<Item = &'static Counterexample> + Clone {
+    static ENTRIES: LazyLock<Vec<Counterexample>> = LazyLock::new(|| {
+        let parse = |&(name, trace)| {
+            Counterexample::parse(name, trace)
+                .unwrap_or_else(|error| panic!("counterexamples/{name}.trace: {error}"))
+        };
+        let mut entries: Vec<_> = TRACES.iter().map(parse).collect();
+        entries.sort_by_key(|entry| entry.order);
+        entries
+    });
+    ENTRIES.iter()
+}
+
+/// Returns the counterexample for the rule or known bug called `name`.
+pub fn named(name: &str) -> Option<&'static Counterexample> {
+    all()
+        .find(|entry| entry.name == name)
+        .or_else(|| all().find(|entry| entry.bug == name))
+}
+
+/// Returns the counterexample for a name that a user has typed.
+///
+/// # Errors
+///
+/// Fails with suggestions if there is none, or with the reason if the model cannot show this bug.
+pub fn find(name: &str) -> Result<&'static Counterexample, Failure> {
+    if let Some(entry) = named(name) {
+        return Ok(entry);
+    }
+
+    let message = match UNREACHABLE.iter().find(|(bug, _)| *bug == name) {
+        Some((_, reason)) => format!("there is no counterexample for `{name}`. {reason}"),
+        None => unknown(
+            "rule",
+            name,
+            all().flat_map(|entry| [entry.name, entry.bug]),
+        ),
+    };
+    Err(Failure::usage(message))
+}
+
+impl Trace {
+    /// Returns the stream of `execution`, which is the [replay](Trace::replay) of this trace, with what the header says.
+    pub fn stream(&self, execution: &Execution) -> Stream {
+        let mut stream = match named(self.name("rule")) {
+            Some(entry) => entry.stream(execution),
+            None => execution.stream(&self.title, self.property().ok()),
+        };
+        stream.title.clone_from(&self.title);
+        stream.summary[0].clone_from(&self.title);
+
+        // The header may also say what the search with the rule enabled has found.
+        if let Some(with_rule) = Searched::parse(self, "rule on")
+            && with_rule.end == End::Exhausted
+            && let Some(last_sentence) = stream.summary.last_mut()
+        {
+            let states = counted(with_rule.states, with_rule.full_states);
+            *last_sentence = format!("{last_sentence} With it, it holds in all {states}.");
+        }
+
+        let lines = self
+            .facts
+            .iter()
+            .map(|(key, value)| format!("{key:9} {value}"))
+            .collect();
+        stream.details.push(Detail::new("About this trace", lines));
+        stream
+    }
+}
+
+impl Counterexample {
+    /// Returns the stream of an execution without this rule. It says whether the property is violated at the end, and
+    /// what happens next.
+    pub fn stream(&self, execution: &Execution) -> Stream {
+        let Counterexample {
+            title,
+            section,
+            statement,
+            property,
+            next,
+            ..
+        } = self;
+        let mut stream = execution.stream(title, Some(self.violated));
+
+        // The stream has a verdict only if the property is violated.
+        let mut result = format!("“{property}” still holds.");
+        if let Some(badge) = &mut stream.verdict {
+            badge.name = Verdict::ViolatedAsExpected;
+            result = format!(
+                "Without it, “{property}” is violated after {} steps.",
+                execution.steps.len()
+            );
+        }
+
+        // Append the consequence, `next`, to both texts that describe the violation: that of the last event, and the
+        // ending of the stream.
+        if !next.is_empty() {
+            if let Some(last) = stream.events.last_mut()
+                && let Some(violation) = &mut last.violation
+            {
+                violation.text = format!("{}. {next}", violation.text);
+            }
+            if let Some(ending) = &mut stream.ending {
+                *ending = format!("{ending}. {next}");
+            }
+        }
+
+        stream.summary = vec![
+            title.to_string(),
+            format!("Disabled rule ({section}): {statement}"),
+            result,
+        ];
+        stream
+    }
+
+    /// Returns the violated property.
+    pub fn property(&self) -> &'static Property {
+        self.violated
+    }
+
+    /// Returns the world with the rule disabled, and the property to test.
+    pub fn setup(&self) -> Setup {
+        Setup::new(self.bounds.clone()).weakened(self.weakening, self.property())
+    }
+
+    /// Returns this entry's world with all rules enabled, and without the faults that only the bug needs.
+    pub fn with_rule(&self) -> Setup {
+        let mut setup = Setup::new(Bounds {
+            max_faults: 0,
+            ..self.bounds.clone()
+        });
+        setup.liveness = if self.violated.is_liveness() {
+            vec![self.violated]
+        } else {
+            Vec::new()
+        };
+        setup
+    }
+}

@@ -1,0 +1,153 @@
+//! Reads an entry of the gallery from the header of its trace.
+
+use raftlab_common::suggest::unknown;
+use raftlab_core::Rule;
+use raftlab_model::{HostBug, Weakening};
+
+use super::Counterexample;
+use crate::trace::{Trace, TraceError, columns};
+
+/// Keys that the header of an entry can have.
+const KEYS: [&str; 12] = [
+    "format",
+    "rule",
+    "bug",
+    "order",
+    "way",
+    "violates",
+    "next",
+    "seen in",
+    "published",
+    "bounds",
+    "found",
+    "rule on",
+];
+
+/// Topics, in the order of the gallery.
+const TOPICS: [&str; 8] = [
+    // Elections, votes and terms.
+    "elections",
+    // Log replication and commit.
+    "replication",
+    // What a server must have on disk before it acts.
+    "durability",
+    // No leader is elected, nothing is committed, or a healthy leader is deposed, although no more faults happen. The
+    // first entries are about elections and replication, the others about pre-vote and check-quorum.
+    "liveness",
+    // Membership changes, one server at a time.
+    "membership",
+    // A replaced leader that does not know it yet answers with old data. A read is stale if it misses a command that was
+    // acknowledged before the read started. The first entries are about heartbeat rounds, the others about leases, in
+    // worlds with clocks.
+    "reads",
+    // Snapshots and compacted logs.
+    "snapshots",
+    // Client retries and the state machine: a command is executed twice, or not at all. One server is enough to show it.
+    "sessions",
+];
+
+impl Counterexample {
+    /// Parses the header of `trace`, the text of the file `NAME.trace`. The steps are not read, and can be missing.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a fact is unknown, repeated, missing or invalid.
+    pub fn parse(name: &'static str, trace: &'static str) -> Result<Counterexample, TraceError> {
+        // Entries live as long as the program.
+        let header: &'static Trace = Box::leak(Box::new(Trace::parse_header(trace)?));
+        check_facts(header)?;
+
+        let (rule, meaning) = columns(header.required("rule")?);
+        if rule != name {
+            return Err(header.error(
+                "rule",
+                format!("`{rule}` differs from the name of the file"),
+            ));
+        }
+
+        let weakening =
+            weakening(name, header.required("way")?).map_err(|why| header.error("way", why))?;
+        let (section, statement) = match weakening {
+            Weakening::Rule(rule) => (rule.section(), rule.statement()),
+            Weakening::HostBug(_) => meaning
+                .split_once(": ")
+                .ok_or_else(|| header.error("rule", "expected `NAME  SECTION: STATEMENT`"))?,
+        };
+
+        let violated = header.property()?;
+        Ok(Counterexample {
+            name,
+            bug: header.required("bug")?,
+            weakening,
+            section,
+            statement,
+            title: &header.title,
+            next: header.fact("next").unwrap_or_default(),
+            property: violated.name,
+            bounds: header.bounds()?,
+            trace,
+            violated,
+            order: order(header.required("order")?).map_err(|why| header.error("order", why))?,
+            header,
+        })
+    }
+}
+
+/// Checks that all keys are known, and that only `seen in` is repeated. Every entry links to at least one report.
+fn check_facts(header: &Trace) -> Result<(), TraceError> {
+    for (index, (key, value)) in header.facts.iter().enumerate() {
+        // The title is line 1, and the facts follow it.
+        let error = |reason: String| Err(TraceError::new(index + 2, reason));
+
+        if key == "seen in" {
+            let (_, link) = columns(value);
+            if link.is_empty() {
+                return error("expected a name, two spaces and a link".to_string());
+            }
+        } else if !KEYS.contains(&key.as_str()) {
+            return error(unknown("key", key, KEYS));
+        } else if header.facts[..index]
+            .iter()
+            .any(|(earlier, _)| earlier == key)
+        {
+            return error(format!("the fact `{key}` is repeated"));
+        }
+    }
+    header.required("seen in").map(drop)
+}
+
+/// Parses the value of `way` for the entry called `name`.
+fn weakening(name: &str, way: &str) -> Result<Weakening, String> {
+    match columns(way) {
+        ("rule", rule) => {
+            let rule = if rule.is_empty() { name } else { rule };
+            let names = Rule::ALL.iter().map(|rule| rule.name());
+            Rule::named(rule)
+                .map(Weakening::Rule)
+                .ok_or_else(|| unknown("rule of the core", rule, names))
+        }
+        ("host", bug) => {
+            let names = HostBug::ALL.map(|bug| format!("{bug:?}"));
+            match names.iter().position(|name| name == bug) {
+                Some(index) => Ok(Weakening::HostBug(HostBug::ALL[index])),
+                None => Err(unknown("host bug", bug, names.iter().map(String::as_str))),
+            }
+        }
+        _ => Err(format!(
+            "`{way}` is not a way: expected `rule`, `rule  NAME` or `host  NAME`"
+        )),
+    }
+}
+
+/// Parses the value of `order` into the position of the topic, and the position within the topic.
+fn order(text: &str) -> Result<(usize, u32), String> {
+    let (topic, number) = text.split_once(' ').unwrap_or((text, ""));
+    let position = TOPICS
+        .iter()
+        .position(|known| *known == topic)
+        .ok_or_else(|| unknown("topic", topic, TOPICS))?;
+    let number = number
+        .parse()
+        .map_err(|_| format!("expected a number after `{topic}`"))?;
+    Ok((position, number))
+}

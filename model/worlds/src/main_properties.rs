@@ -1,0 +1,125 @@
+//! The four properties that define the project. `check` shows that each one holds, and that it fails without its rule.
+
+use raftlab_common::Failure;
+use raftlab_engine::Reductions;
+use raftlab_model::witness::{
+    CHANGE_COMMITTED, COMMAND_COMMITTED, OLDER_TERM_NOT_COMMITTED, RIVAL_CANDIDATES, SECOND_LEADER,
+};
+use raftlab_model::{RaftModel, Witness};
+
+use crate::gallery::{self, Counterexample};
+use crate::search::{Engine, Plan, SearchResult, search};
+use crate::trace::Trace;
+use crate::walk;
+
+/// A guarantee of Raft, with the rule that it needs.
+#[derive(Debug)]
+pub struct MainProperty {
+    /// Name in the verdict.
+    pub name: &'static str,
+    /// Name of the entry in the gallery that disables its rule.
+    pub rule: &'static str,
+    /// Situations that a world must reach to put the guarantee to the test.
+    witnesses: &'static [&'static Witness],
+    /// Number of steps of the gallery's trace from which stateright starts, because a whole search would take too long.
+    prefix: usize,
+}
+
+/// All four.
+pub const MAIN_PROPERTIES: [MainProperty; 4] = [
+    MainProperty {
+        name: "Election Safety",
+        rule: "one-vote-per-term",
+        witnesses: &[RIVAL_CANDIDATES],
+        prefix: 0,
+    },
+    MainProperty {
+        name: "Leader Completeness",
+        rule: "up-to-date-log",
+        witnesses: &[COMMAND_COMMITTED, SECOND_LEADER],
+        prefix: 0,
+    },
+    MainProperty {
+        name: "current-term commit rule",
+        rule: "commit-own-term",
+        witnesses: &[OLDER_TERM_NOT_COMMITTED],
+        // After these steps, three terms have had a leader, and the one of term 3 has an entry from term 1.
+        prefix: 11,
+    },
+    MainProperty {
+        name: "single-step membership",
+        rule: "one-server-at-a-time",
+        witnesses: &[CHANGE_COMMITTED, SECOND_LEADER],
+        prefix: 0,
+    },
+];
+
+impl MainProperty {
+    /// Returns whether a search has visited all states of a world in which this guarantee was at stake.
+    pub fn is_shown_by(&self, result: &SearchResult) -> bool {
+        let is_reached = |wanted: &&Witness| {
+            let mut reached = result.witnesses.iter().filter(|(_, depth)| depth.is_some());
+            reached.any(|(name, _)| *name == wanted.name)
+        };
+        result.is_complete() && self.witnesses.iter().all(is_reached)
+    }
+
+    /// Returns the number of steps that an engine is given before it searches.
+    pub fn given_steps(&self, engine: Engine) -> usize {
+        if engine == Engine::Raftlab {
+            0
+        } else {
+            self.prefix
+        }
+    }
+
+    /// Disables the rule, and searches for an execution in which the guarantee fails. With one of stateright's engines,
+    /// the search uses no reduction, and no result of the engine.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the search has a bug, or if the core no longer follows the gallery's trace.
+    pub fn refute(&self, plan: &Plan) -> Result<SearchResult, Failure> {
+        let entry = gallery::find(self.rule)?;
+        let mut setup = entry.setup();
+
+        if plan.engine != Engine::Raftlab {
+            setup.bounds.unreduced = true;
+            let plan = Plan {
+                prefix: self.first_actions(entry)?,
+                ..plan.clone()
+            };
+            return search(self.rule, setup, &plan, &|_| ());
+        }
+
+        // Where the search for a shortest execution takes long, take any, and remove the steps that it does not need.
+        let plan = Plan {
+            reductions: Reductions::ALL,
+            takes_any_violation: self.prefix > 0,
+            ..plan.clone()
+        };
+        let mut result = search(self.rule, setup, &plan, &|_| ())?;
+        if let Some(violation) = &mut result.violation {
+            let model = RaftModel::new(result.setup.clone());
+            let steps = violation.execution.steps.iter();
+            let actions: Vec<_> = steps.map(|step| step.action.clone()).collect();
+            if let Some(shorter) = walk::shrink(&model, &actions, violation.property) {
+                *violation = shorter;
+            }
+        }
+        Ok(result)
+    }
+
+    fn first_actions(&self, entry: &Counterexample) -> Result<Vec<raftlab_model::Action>, Failure> {
+        if self.prefix == 0 {
+            return Ok(Vec::new());
+        }
+
+        let execution = Trace::parse(entry.trace).and_then(|trace| trace.replay());
+        let execution = execution.map_err(|error| {
+            Failure::internal(format!("counterexamples/{}.trace: {error}", entry.name))
+        })?;
+        let steps = execution.steps.into_iter().take(self.prefix);
+        Ok(steps.map(|step| step.action).collect())
+    }
+}

@@ -1,0 +1,874 @@
+//! One driver with a slow disk, and the checks of each of its events.
+//!
+//! In the obligations, a step and its writes are one. On a slow disk, a crash can lose the writes of several steps. The
+//! premises below say that no other server has seen these steps, so they can be struck from the execution. A leader's steps
+//! are seen at once, and the obligation `crash-keeps-log` says what it may lose. `checks/PROPERTIES.md` has the whole
+//! argument.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use raftlab_core::{
+    Answer, Apply, Batch, Body, Chunk, Config, DiskIo, Driver, Durable, Effects, Entry, Index,
+    Input, Membership, Message, Names, Options, Output, Payload, Raft, ReadAt, ReadId, Role,
+    ServerId, Snapshot, Stored, Term, Time, Write,
+};
+
+use raftlab_model::{CoreStep, DERIVED_STATE, NO_PANIC, Observed};
+use raftlab_proof::Transition;
+
+use super::duties::Duties;
+use super::properties::{self, History};
+use super::{Event, FAR, calm, group, survives_saving};
+
+/// A property, obligation or premise that does not hold.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Broken {
+    /// Its name.
+    pub name: &'static str,
+    /// Its statement, or a description of the violation.
+    pub why: String,
+}
+
+impl Broken {
+    pub(super) fn panic(message: String) -> Broken {
+        Broken {
+            name: NO_PANIC,
+            why: message,
+        }
+    }
+}
+
+/// The name and the statement of a guarantee that the driver must give for the obligations to apply with a slow disk.
+type Premise = (&'static str, &'static str);
+
+const WRITES_MATCH_STATE: Premise = (
+    "writes-match-state",
+    "With its pending writes, the disk has every stored field of the server.",
+);
+const DISK_SURVIVES_SAVING: Premise = (
+    "disk-survives-saving",
+    "What a server stores is the same after it is serialized and read back.",
+);
+const SETTINGS_ARE_KEPT: Premise = (
+    "settings-are-kept",
+    "Setting the limits or the features of a server changes none of its other settings.",
+);
+const EFFECTS_WAIT_FOR_DISK: Premise = (
+    "effects-wait-for-disk",
+    "Each effect comes from the core, and only a leader's leave before all earlier writes are on disk.",
+);
+const APPLY_IN_ORDER: Premise = (
+    "apply-in-order",
+    "The state machine gets each entry once and in order, a read only after its readIndex, and saves exactly what it has applied.",
+);
+const LEADER_CAN_CRASH: Premise = (
+    "leader-can-crash",
+    "If a leader crashed now and lost its pending writes, that would meet the obligations.",
+);
+const WRITES_CANNOT_TEAR: Premise = (
+    "writes-cannot-tear",
+    "A step writes its term and vote first, and then at most one record of its log.",
+);
+const CHUNKS_ARE_PASSED_ON: Premise = (
+    "chunks-are-passed-on",
+    "The host gets chunks as the core has produced them, and reports a whole snapshot as its last chunk describes it.",
+);
+
+/// The effects of a step that its states before and after do not show.
+#[derive(Debug, Default)]
+pub struct StepDetails {
+    /// Records that the core wants written.
+    pub writes: Vec<Write>,
+    /// Messages that the core has produced, each with its receiver.
+    pub produced: Vec<(ServerId, Message)>,
+    /// Output that the driver has released to the host.
+    pub output: Output,
+    /// Writes that a crash loses, if the step is one, or if what is broken is about a crash after the step.
+    pub lost: Vec<Write>,
+    /// The core after such a crash.
+    pub restarted: Option<Raft>,
+}
+
+/// A server, its disk and its state machine.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Host {
+    config: Arc<Config>,
+    options: Options,
+    driver: Driver,
+    disk: Arc<Durable>,
+    writing: Option<Batch>,
+    /// Chunks of a snapshot that wait for the disk.
+    chunks: Vec<Chunk>,
+    applied: Index,
+    /// Number of steps whose effects wait behind the batch, without those of a leader that only write.
+    queued: usize,
+    now: Time,
+    /// `None` if only the obligations and the fields are checked.
+    records: Option<Records>,
+    /// Everything that the last event has broken.
+    pub broken: Vec<Broken>,
+}
+
+/// The part of the past that the checks of the sample read.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Records {
+    history: History,
+    duties: Duties,
+}
+
+/// An effect that other servers or clients can see.
+#[derive(PartialEq)]
+enum Visible<'a> {
+    Message(&'a (ServerId, Message)),
+    Restore(&'a Snapshot),
+    Entry(&'a Entry),
+    Read(&'a ReadAt),
+}
+
+/// The reaction of the core and the driver to one input.
+struct Reaction<'a> {
+    effects: &'a Effects,
+    output: &'a Output,
+    /// True if this is a step of a leader, which may be the step that ends its leadership.
+    leads: bool,
+    /// Number of records whose write the input confirms.
+    confirmed_records: usize,
+}
+
+/// Returns the host's name for the bytes of the snapshot that ends at `index`.
+pub(super) fn reference(index: Index) -> Arc<[u8]> {
+    index.0.to_le_bytes().into()
+}
+
+/// Returns the event in which a message arrives.
+pub(super) fn receive(from: ServerId, term: Term, body: Body) -> Event {
+    Event::Input(Input::Receive {
+        from,
+        message: Message { term, body },
+    })
+}
+
+impl Host {
+    /// Creates a new server, whose steps are checked against the obligations and their premises.
+    pub(super) fn new(config: &Arc<Config>) -> Host {
+        Host::start(
+            config,
+            Options::default(),
+            Durable::default(),
+            Time(0),
+            None,
+        )
+    }
+
+    /// Creates a new server, whose steps are also checked against every property of one server, and against the
+    /// [duties](Duties) of its driver. That is slower.
+    pub(super) fn with_all_properties(config: &Arc<Config>, options: Options) -> Host {
+        let history = Some(History::new());
+        let mut host = Host::start(config, options, Durable::default(), Time(0), history);
+
+        let unchanged = Config::clone(config);
+        let with_same_features = unchanged.clone().with(config.features());
+        let with_same_limits = unchanged.clone().with_limits(*config.limits());
+        let is_kept = with_same_features == unchanged && with_same_limits == Ok(unchanged);
+        host.require(is_kept, SETTINGS_ARE_KEPT);
+        host
+    }
+
+    /// Starts a server from `disk` at the time `now`, and checks its first effects. With the `history` of its state
+    /// machine, all properties are checked.
+    fn start(
+        config: &Arc<Config>,
+        options: Options,
+        disk: Durable,
+        now: Time,
+        history: Option<History>,
+    ) -> Host {
+        let mut broken = Vec::new();
+        let check_recovery = |raft: &Raft, effects: &Effects| {
+            if history.is_some() {
+                let step = CoreStep::new(None, now, raft, effects);
+                broken.extend(properties::broken_by_core(&step));
+            }
+        };
+        let driver =
+            Driver::start_observed(config.clone(), disk.clone(), options, now, check_recovery);
+
+        let records = history.map(|history| Records {
+            history,
+            duties: Duties::new(options, now, driver.raft()),
+        });
+        let mut host = Host {
+            config: config.clone(),
+            options,
+            driver,
+            disk: disk.into(),
+            writing: None,
+            chunks: Vec::new(),
+            applied: options.applied,
+            queued: 0,
+            now,
+            records,
+            broken,
+        };
+
+        // The only visible effect that a start may have is to restore the snapshot from the disk.
+        let output = host.driver.output();
+        let saved = host.disk.snapshot.as_deref().map(Visible::Restore);
+        let only_restores = leaving(&output).all(|effect| Some(effect) == saved);
+        host.require(
+            only_restores && output.messages.is_empty(),
+            EFFECTS_WAIT_FOR_DISK,
+        );
+
+        host.carry_out(output);
+        host.require(host.applied >= host.disk.log.base().index, APPLY_IN_ORDER);
+        host.check_fields();
+        host
+    }
+
+    /// Returns the core.
+    pub fn raft(&self) -> &Raft {
+        self.driver.raft()
+    }
+
+    pub(super) fn driver(&self) -> &Driver {
+        &self.driver
+    }
+
+    /// Returns whether the host was asked for a snapshot, and has not reported back.
+    pub(super) fn is_saving(&self) -> bool {
+        let records = self.records.as_ref();
+        records.is_some_and(|records| records.duties.is_saving())
+    }
+
+    pub(super) fn is_writing(&self) -> bool {
+        self.writing.is_some()
+    }
+
+    /// Returns the index of the last entry that the state machine has applied.
+    pub(super) fn applied(&self) -> Index {
+        self.applied
+    }
+
+    /// Returns the chunks that wait for the disk, oldest first.
+    pub(super) fn chunks(&self) -> &[Chunk] {
+        &self.chunks
+    }
+
+    pub(super) fn now(&self) -> Time {
+        self.now
+    }
+
+    /// Returns whether a read with this id waits for its answer.
+    pub(super) fn has_read(&self, id: ReadId) -> bool {
+        let Some(reads) = self.raft().reads() else {
+            return false;
+        };
+        let is_in_round = reads.open.iter().any(|open| open.reads.contains(&id));
+        is_in_round || reads.waiting.contains(&id) || reads.logged.iter().any(|read| read.id == id)
+    }
+
+    /// Returns the number of batches that are being written or wait for the disk.
+    pub(super) fn batches(&self) -> usize {
+        self.driver.unsynced().count()
+    }
+
+    /// Returns the vote on the disk, and then those that wait for it.
+    pub(super) fn votes(&self) -> impl Iterator<Item = Option<ServerId>> {
+        let pending = self.pending().filter_map(|write| match write {
+            Write::Vote { voted_for, .. } => Some(*voted_for),
+            _ => None,
+        });
+        [self.disk.voted_for].into_iter().chain(pending)
+    }
+
+    /// Returns each configuration that is on the disk or waits for it.
+    pub(super) fn configurations(&self) -> Vec<&Membership> {
+        let mut entries = vec![self.disk.log.entries()];
+        let mut configs: Vec<&Membership> = self
+            .disk
+            .snapshot
+            .iter()
+            .map(|snapshot| &*snapshot.membership)
+            .collect();
+        configs.extend(self.chunks.iter().map(|chunk| &*chunk.membership));
+        for write in self.pending() {
+            match write {
+                Write::Log {
+                    entries: written, ..
+                } => entries.push(written),
+                Write::Snapshot(snapshot) => configs.push(&snapshot.membership),
+                Write::Vote { .. } | Write::Promise(_) => {}
+            }
+        }
+
+        for entry in entries.into_iter().flatten() {
+            if let Payload::Membership(config) = &entry.payload {
+                configs.push(config);
+            }
+        }
+        configs
+    }
+
+    /// Returns the messages for `peer` that wait for the disk, each with the number of its batch.
+    pub(super) fn messages_for(&self, peer: ServerId) -> Vec<(usize, &Message)> {
+        let mut messages = Vec::new();
+        for (batch, effects) in self.driver.unsynced().enumerate() {
+            for (to, message) in effects.messages() {
+                if *to == peer {
+                    messages.push((batch, message));
+                }
+            }
+        }
+        messages
+    }
+
+    pub(super) fn is_queue_within(&self, max: usize) -> bool {
+        self.queued <= max && self.chunks.len() <= max.min(1) + 1
+    }
+
+    pub(super) fn renamed(&self, names: &impl Names) -> Host {
+        Host {
+            config: self.config.clone(),
+            driver: self.driver.renamed(self.config.clone(), names),
+            disk: self.disk.renamed(names).into(),
+            writing: self.writing.as_ref().map(|batch| batch.renamed(names)),
+            chunks: self
+                .chunks
+                .iter()
+                .map(|chunk| chunk.renamed(names))
+                .collect(),
+            records: self.records.clone(),
+            broken: self.broken.clone(),
+            ..*self
+        }
+    }
+
+    /// Returns the server after an event, or `None` if the event is impossible or leaves it as it is.
+    pub(super) fn after(&self, event: &Event) -> Option<Host> {
+        let mut next = Host {
+            broken: Vec::new(),
+            ..self.clone()
+        };
+
+        match event {
+            // These events bypass the driver.
+            Event::Crash {
+                written,
+                keeps_applied,
+            } => self.crash(&self.config, *written, *keeps_applied),
+            Event::RestartWith(features) => {
+                let config = (*self.config).clone().with(*features);
+                let written = 0;
+                let keeps_applied = false;
+                self.crash(&config.into(), written, keeps_applied)
+            }
+            Event::WaitUntil(now) => {
+                let is_possible = is_leader(self.raft()) && self.now < *now;
+                is_possible.then_some(Host { now: *now, ..next })
+            }
+            Event::Calm => {
+                let undone = calm::settle(&mut next);
+                next.broken.extend(undone);
+                next.check_fields();
+                is_leader(self.raft()).then_some(next)
+            }
+            Event::SkipRounds => {
+                next.driver.raft_mut().skip_rounds(FAR);
+                Some(next)
+            }
+            Event::Group(events) => {
+                // The properties and the duties are about single steps.
+                let bare = Host {
+                    records: None,
+                    ..next.clone()
+                };
+                next.broken = group::check(bare, events);
+                (!next.broken.is_empty()).then_some(next)
+            }
+            Event::FailToSave => {
+                next.records.as_mut()?.duties.end_snapshot();
+                next.driver.snapshot_failed();
+                Some(next)
+            }
+
+            // Each of the other events becomes an input for the driver.
+            Event::Input(_) | Event::Sync | Event::Store | Event::FailToStore => {
+                let input = next.input_of(event)?;
+                self.step(next, &input)
+            }
+        }
+    }
+
+    /// Returns the input that an event causes, if it causes one. If that is a report of the disk, the disk does the work.
+    pub(super) fn input_of(&mut self, event: &Event) -> Option<Input> {
+        match event {
+            Event::Input(input) => Some(input.clone()),
+            Event::Sync => self.finish_write(),
+            Event::Store => self.store_chunk(),
+            Event::FailToStore => {
+                // The chunks behind the one that fails are dropped, too.
+                let chunks = std::mem::take(&mut self.chunks);
+                chunks.first().map(Chunk::failed)
+            }
+            Event::Group(_)
+            | Event::FailToSave
+            | Event::Crash { .. }
+            | Event::RestartWith(_)
+            | Event::WaitUntil(_)
+            | Event::SkipRounds
+            | Event::Calm => None,
+        }
+    }
+
+    /// Takes the input that an event causes, without the copies that the obligations need. Returns the driver's output,
+    /// which is already carried out.
+    pub(super) fn take_unchecked(&mut self, event: &Event) -> Output {
+        let Some(input) = self.input_of(event) else {
+            return Output::default();
+        };
+
+        self.feed(&input, |_, _| {});
+        self.take_output()
+    }
+
+    /// Passes an input to the driver, and shows `observer` the core after it, with its effects. Returns the answer.
+    pub(super) fn feed(
+        &mut self,
+        input: &Input,
+        observer: impl FnOnce(&Raft, &Effects),
+    ) -> Option<Answer> {
+        let now = self.now;
+        let records = &mut self.records;
+        self.driver
+            .step_observed(now, input.clone(), |raft, effects| {
+                if let Some(records) = records {
+                    records.duties.note_step(now, input, raft, effects);
+                }
+                observer(raft, effects);
+            })
+    }
+
+    /// Takes the driver's output, carries it out, and returns it.
+    pub(super) fn take_output(&mut self) -> Output {
+        let output = self.driver.output();
+        self.carry_out(output.clone());
+        output
+    }
+
+    /// Passes an input to the driver, and checks the step against the obligations and the premises. Returns the server
+    /// afterwards, or `None` if nothing has changed.
+    ///
+    /// `next` is the copy of this server that takes the step. If the input is a report of the disk, that copy's disk
+    /// has already done the work.
+    fn step(&self, mut next: Host, input: &Input) -> Option<Host> {
+        let confirmed_records = match (input, &self.writing) {
+            (Input::Persisted(_), Some(batch)) => batch.writes().len(),
+            _ => 0,
+        };
+        if !self.driver.accepts_input() && confirmed_records == 0 {
+            return None;
+        }
+
+        let mut effects = Effects::default();
+        next.feed(input, |_, observed| effects = observed.clone());
+        let output = next.driver.output();
+
+        if self.records.is_some() {
+            let step = CoreStep::new(Some((self.raft(), input)), self.now, next.raft(), &effects);
+            let broken_properties = properties::broken_by_core(&step);
+            next.broken.extend(broken_properties);
+        }
+
+        // Many inputs are ignored. That is no step, so there is nothing more to check.
+        if output == Output::default() && next == *self {
+            return None;
+        }
+
+        // Check the obligations. The driver can join several AppendEntries into one, so check those that it releases as
+        // well as those that the core has produced. With inline writes, it releases those of an earlier step.
+        let mut step = Transition::new(self.raft(), self.now, input, next.raft(), &effects);
+        if self.options.disk_io == DiskIo::Parallel {
+            step.add_messages(output.messages.iter().filter(|sent| has_entries(sent)));
+        }
+        let broken_obligations = broken(&step);
+        next.broken.extend(broken_obligations);
+
+        // Check the premises about what the driver does with the effects.
+        let keeps_term = self.raft().term() == next.raft().term();
+        let leads = is_leader(next.raft()) || (is_leader(self.raft()) && keeps_term);
+        let reaction = Reaction {
+            effects: &effects,
+            output: &output,
+            leads,
+            confirmed_records,
+        };
+        next.require(self.effects_wait(&reaction, &next), EFFECTS_WAIT_FOR_DISK);
+        next.require(!can_tear(effects.writes()), WRITES_CANNOT_TEAR);
+        let has_same_chunks = output.chunks_to_send == effects.chunks_to_send
+            && output.chunks_to_store == effects.chunks_to_store;
+        next.require(has_same_chunks, CHUNKS_ARE_PASSED_ON);
+
+        // Without deadlines, only a leader reads its clock. Reset that of any other server, so that equal states do not
+        // differ by it.
+        if self.options.timing.is_none() && !is_leader(next.raft()) {
+            next.now = Time(0);
+        }
+
+        // Count the steps that wait behind the current write: the row limits their number.
+        let only_writes = leads && !effects.writes().is_empty();
+        if next.is_writing() && effects.waits_for_disk() && !only_writes {
+            next.queued += 1;
+        }
+        next.carry_out(output);
+
+        // These two checks copy the disk, so they are skipped if the driver has not changed.
+        let is_changed = next.driver != self.driver;
+        if is_changed {
+            next.check_fields();
+        }
+        if is_changed && leads {
+            let leader = if is_leader(next.raft()) {
+                next.raft()
+            } else {
+                self.raft()
+            };
+            next.require(next.can_crash_as(leader), LEADER_CAN_CRASH);
+        }
+        if let (Some(before), Some(after)) = (self.observed(), next.observed()) {
+            let broken_properties = properties::broken_by_step(before, input, after);
+            next.broken.extend(broken_properties);
+        }
+        (is_changed || next != *self).then_some(next)
+    }
+
+    /// Returns the view that properties read, if they are checked.
+    fn observed(&self) -> Option<Observed<'_>> {
+        let history = &self.records.as_ref()?.history;
+        Some(Observed {
+            raft: self.raft(),
+            disk: &self.disk,
+            ghosts: history.ghosts(),
+            applied: self.applied,
+            machine: Some(history.machine()),
+            after: Index(0),
+            is_synced: self.pending().next().is_none(),
+            history: None,
+        })
+    }
+
+    /// Records a premise as broken, unless it `holds`.
+    fn require(&mut self, holds: bool, premise: Premise) {
+        let (name, statement) = premise;
+        if !holds && !self.broken.iter().any(|broken| broken.name == name) {
+            self.broken.push(Broken {
+                name,
+                why: statement.to_string(),
+            });
+        }
+    }
+
+    /// Compares each stored field with the disk and its pending writes, and each derived one with its definition.
+    fn check_fields(&mut self) {
+        let disk = with_writes(&self.disk, self.pending());
+        let audit = self.driver.audit(Some(&disk));
+
+        if let Some(field) = audit.differs_from_disk {
+            let (name, _) = WRITES_MATCH_STATE;
+            let why =
+                format!("even with its pending writes, the disk lacks the server's `{field}`");
+            self.broken.push(Broken { name, why });
+        }
+        if let Some(field) = audit.differs_from_definition {
+            let name = DERIVED_STATE;
+            let why = format!("`{field}` differs from its definition");
+            self.broken.push(Broken { name, why });
+        }
+    }
+
+    /// Returns the effects of the event that has led from this server to `next`.
+    pub(super) fn details(&self, event: &Event, next: &Host) -> StepDetails {
+        let mut details = StepDetails::default();
+        let mut host = self.clone();
+
+        if let Event::Crash { .. } | Event::RestartWith(_) = event {
+            let written = match event {
+                Event::Crash { written, .. } => *written,
+                _ => 0,
+            };
+            details.lost = self.pending().skip(written).cloned().collect();
+            details.restarted = Some(next.raft().clone());
+        }
+
+        if let Some(input) = host.input_of(event) {
+            host.driver.step_observed(self.now, input, |_, effects| {
+                details.writes = effects.writes().to_vec();
+                details.produced = effects.messages().cloned().collect();
+            });
+            details.output = host.driver.output();
+        }
+
+        let (about_a_crash, _) = LEADER_CAN_CRASH;
+        if next
+            .broken
+            .iter()
+            .any(|broken| broken.name == about_a_crash)
+        {
+            let (restarted, _) = Raft::recover(next.config.clone(), (*next.disk).clone());
+            details.lost = next.pending().cloned().collect();
+            details.restarted = Some(restarted);
+        }
+        details
+    }
+
+    /// Puts the current batch on the disk, and returns its confirmation.
+    fn finish_write(&mut self) -> Option<Input> {
+        let Ok(confirmation) = self.writing.take()?.write(|writes| {
+            let disk = Arc::make_mut(&mut self.disk);
+            for write in writes {
+                disk.apply(write);
+            }
+            Ok::<(), Infallible>(())
+        });
+        self.queued = 0;
+        Some(confirmation)
+    }
+
+    /// Stores the oldest chunk that waits, and returns the input that reports this to the core.
+    fn store_chunk(&mut self) -> Option<Input> {
+        if self.chunks.is_empty() {
+            return None;
+        }
+        let chunk = self.chunks.remove(0);
+        let reference = reference(chunk.last.index);
+        let report = if chunk.is_last() {
+            chunk.completed(reference.clone())
+        } else {
+            chunk.stored()
+        };
+
+        // The core's own helpers have built the report, so check that it describes the snapshot as the chunk does.
+        if let Input::Stored(Stored::Whole(reported)) = &report {
+            let Chunk {
+                last,
+                membership,
+                offset,
+                length,
+                data,
+            } = chunk;
+            let is_whole = offset + data.len() as u64 == length;
+            let described = Snapshot {
+                last,
+                membership,
+                length,
+                reference,
+            };
+            self.require(is_whole && **reported == described, CHUNKS_ARE_PASSED_ON);
+        }
+        Some(report)
+    }
+
+    /// Passes the driver's output to the disk and the state machine.
+    fn carry_out(&mut self, output: Output) {
+        if let Some(Records { history, duties }) = &mut self.records {
+            for apply in &output.apply {
+                history.record(apply);
+            }
+            for neglected in duties.check(&self.driver, self.now, &output) {
+                if !self.broken.contains(&neglected) {
+                    self.broken.push(neglected);
+                }
+            }
+        }
+
+        self.writing = output.batch.or(self.writing.take());
+        self.chunks.extend(output.chunks_to_store);
+
+        for apply in output.apply {
+            match apply {
+                Apply::Entry(entry) => {
+                    self.require(entry.id.index.0 == self.applied.0 + 1, APPLY_IN_ORDER);
+                    self.applied = entry.id.index;
+                }
+                Apply::Restore(snapshot) => {
+                    self.require(
+                        snapshot.last.index <= self.disk.log.base().index,
+                        EFFECTS_WAIT_FOR_DISK,
+                    );
+                    self.require(snapshot.last.index > self.applied, APPLY_IN_ORDER);
+                    self.applied = snapshot.last.index;
+                }
+                Apply::Read(read) => self.require(read.index <= self.applied, APPLY_IN_ORDER),
+                Apply::TakeSnapshot(through) => {
+                    self.require(through == self.applied, APPLY_IN_ORDER);
+                }
+            }
+        }
+    }
+
+    /// Returns the writes that are not on disk yet, in order.
+    pub(super) fn pending(&self) -> impl Iterator<Item = &Write> {
+        let in_progress = self.writing.iter().flat_map(Batch::writes);
+        let next_batch = self.driver.unsynced().skip(1).flat_map(Effects::writes);
+        in_progress.chain(next_batch)
+    }
+
+    /// Returns the effects that the driver holds back, each with the number of writes that it waits for.
+    fn held(&self) -> impl Iterator<Item = (Visible<'_>, usize)> {
+        let mut writes = 0;
+        self.driver.unsynced().flat_map(move |effects| {
+            writes += effects.writes().len();
+            visible(effects).map(move |effect| (effect, writes))
+        })
+    }
+
+    /// Returns whether each effect that leaves or waits after a step comes from the core, and has overtaken no write.
+    fn effects_wait(&self, reaction: &Reaction, next: &Host) -> bool {
+        // List each effect of the core with the number of writes that it must wait for. A leader's need not wait.
+        let all_writes = self.pending().count() + reaction.effects.writes().len();
+        let new_effects_need = if reaction.leads { 0 } else { all_writes };
+        let new_effects = visible(reaction.effects).map(|source| (source, new_effects_need));
+        let sources: Vec<(Visible, usize)> = self.held().chain(new_effects).collect();
+
+        // Effects mostly keep their order, so each search starts where the last one has ended.
+        let mut start = 0;
+        let mut has_source = |effect: &Visible, waits_for: usize| {
+            let found = (start..sources.len()).chain(0..start).find(|&position| {
+                let (source, needs) = &sources[position];
+                source == effect && *needs <= waits_for + reaction.confirmed_records
+            });
+            start = found.unwrap_or(0);
+            found.is_some()
+        };
+
+        leaving(reaction.output).all(|effect| has_source(&effect, 0))
+            && next
+                .held()
+                .all(|(effect, waits_for)| has_source(&effect, waits_for))
+    }
+
+    /// Returns the server after a crash and a restart with `config`. The first `written` records of the unfinished
+    /// batch survive, and so does the state machine if `keeps_applied`. Returns `None` if the batch has fewer records.
+    fn crash(&self, config: &Arc<Config>, written: usize, keeps_applied: bool) -> Option<Host> {
+        let in_progress = self.writing.as_ref().map_or(&[][..], Batch::writes);
+        let disk = with_writes(&self.disk, in_progress.get(..written)?);
+        let applied = if keeps_applied {
+            self.applied
+        } else {
+            Index(0)
+        };
+        let options = Options {
+            applied,
+            ..self.options
+        };
+
+        let history = match &self.records {
+            Some(records) if keeps_applied => Some(records.history.clone()),
+            Some(_) => Some(History::new()),
+            None => None,
+        };
+        // Saving is slow, so only the sample does it.
+        let is_intact = history.is_none() || survives_saving(&disk);
+        // A clock without deadlines starts again, so that equal states do not differ by it.
+        let now = options.timing.map_or(Time(0), |_| self.now);
+
+        let mut next = Host::start(config, options, disk, now, history);
+        next.require(is_intact, DISK_SURVIVES_SAVING);
+
+        // If writes were pending, the steps behind them are struck from the execution. The state before the crash is
+        // then that of an earlier step, which is what the restart has recovered from the disk.
+        let before = if self.is_writing() {
+            next.raft()
+        } else {
+            self.raft()
+        };
+        let broken_obligations = broken(&Transition::crash(before, next.raft()));
+        next.broken.extend(broken_obligations);
+        next.require(
+            next.raft().commit() <= next.disk.log.base().index,
+            WRITES_MATCH_STATE,
+        );
+        Some(next)
+    }
+
+    /// Returns whether the obligations allow that `leader`, whose effects have left, now loses all pending writes.
+    fn can_crash_as(&self, leader: &Raft) -> bool {
+        let is_no_compaction = |write: &&Write| !matches!(write, Write::Snapshot(_));
+        let uncompacted = with_writes(&self.disk, self.pending().filter(is_no_compaction));
+        let (restarted, _) = Raft::recover(self.config.clone(), (*self.disk).clone());
+        let crash = Transition::crash_before_compaction(leader, &uncompacted, &restarted);
+        crash.broken().next().is_none()
+    }
+}
+
+fn broken(step: &Transition) -> Vec<Broken> {
+    let mut broken = Vec::new();
+    for obligation in step.broken() {
+        broken.push(Broken {
+            name: obligation.name,
+            why: obligation.statement.to_string(),
+        });
+    }
+    broken
+}
+
+fn is_leader(raft: &Raft) -> bool {
+    matches!(raft.role(), Role::Leader { .. })
+}
+
+/// Returns whether a crash between the records of one step can leave more than a new term and vote.
+fn can_tear(writes: &[Write]) -> bool {
+    // A promise is no part of the state that the obligations speak of.
+    let mut records = writes
+        .iter()
+        .filter(|write| !matches!(write, Write::Promise(_)));
+
+    let first = records.next();
+    let Some(second) = records.next() else {
+        return false;
+    };
+
+    let is_vote_then_log = matches!(first, Some(Write::Vote { .. }))
+        && matches!(second, Write::Log { .. } | Write::Snapshot(_));
+    !is_vote_then_log || records.next().is_some()
+}
+
+fn with_writes<'a>(disk: &Durable, writes: impl IntoIterator<Item = &'a Write>) -> Durable {
+    let mut disk = disk.clone();
+    for write in writes {
+        disk.apply(write);
+    }
+    disk
+}
+
+fn has_entries((_, message): &(ServerId, Message)) -> bool {
+    matches!(message.body, Body::AppendEntries { .. })
+}
+
+/// Returns the visible effects that the core has produced in a step.
+fn visible(effects: &Effects) -> impl Iterator<Item = Visible<'_>> {
+    let messages = effects.messages().map(Visible::Message);
+    let entries = effects.committed().iter().map(Visible::Entry);
+    let reads = effects.reads().iter().map(Visible::Read);
+    messages
+        .chain(effects.restored().map(Visible::Restore))
+        .chain(entries)
+        .chain(reads)
+}
+
+/// Returns the visible effects that the driver releases. Messages with entries are left to the obligations.
+fn leaving(output: &Output) -> impl Iterator<Item = Visible<'_>> {
+    let messages = output
+        .messages
+        .iter()
+        .filter(|sent| !has_entries(sent))
+        .map(Visible::Message);
+    let for_state_machine = output.apply.iter().filter_map(|apply| match apply {
+        Apply::Restore(snapshot) => Some(Visible::Restore(snapshot)),
+        Apply::Entry(entry) => Some(Visible::Entry(entry)),
+        Apply::Read(read) => Some(Visible::Read(read)),
+        Apply::TakeSnapshot(_) => None,
+    });
+    messages.chain(for_state_machine)
+}

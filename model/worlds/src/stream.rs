@@ -1,0 +1,346 @@
+//! Executions of the model as the stream of events that [`raftlab_viewer`] draws.
+//!
+//! [`message`] and [`recent_state`] also serve for real servers that run the Raft core.
+
+use std::collections::BTreeMap;
+
+use raftlab_common::Verdict;
+use raftlab_core::{self as core, AppendResult, Body, Command, Entry, Payload, ServerId};
+use raftlab_model::{self as model, Action, Check, Property, Sent, Server, State, server_id};
+use raftlab_viewer::stream::{
+    Badge, Detail, Disk, EntryKind, Event, Kind, LogEntry, Mark, Message, Progress, Role, SCHEMA,
+    ServerState, Stream, Violation,
+};
+
+use crate::execution::{Execution, server};
+use crate::explain::{self, Reason};
+
+impl Execution {
+    /// Returns the execution as a stream. If its last state violates `property`, the stream says how.
+    pub fn stream(&self, title: &str, property: Option<&Property>) -> Stream {
+        let mut stream = Stream {
+            schema: SCHEMA.to_string(),
+            title: title.to_string(),
+            summary: vec![title.to_string()],
+            servers: self
+                .initial
+                .servers()
+                .iter()
+                .map(|server| server.raft().id().to_string())
+                .collect(),
+            initial: self.states(&self.initial),
+            ..Stream::default()
+        };
+
+        // The viewer refers to messages by ids, which the model does not have. So each message gets an id when it is
+        // sent, and a delivery or a loss refers to the latest equal message on the same link.
+        let mut ids = BTreeMap::new();
+        let mut next_id = 0;
+        for (index, step) in self.steps.iter().enumerate() {
+            let mut event = self.event(index);
+            let id_of =
+                |src, dst, message| ids.get(&(server_id(src), server_id(dst), message)).copied();
+            match &step.action {
+                Action::Deliver { src, dst, msg } => event.delivered = id_of(*src, *dst, msg),
+                Action::Drop(lost) => event.dropped = id_of(lost.src, lost.dst, &lost.msg),
+                _ => {}
+            }
+            if let Some((from, _)) = step.at {
+                for (to, sent) in &step.done.sent {
+                    ids.insert((from, *to, sent), next_id);
+                    event.sent.push(message(next_id, from, *to, sent));
+                    next_id += 1;
+                }
+            }
+            stream.events.push(event);
+        }
+
+        if let Some(property) = property {
+            self.add_violation(&mut stream, property);
+        }
+        stream
+    }
+
+    /// Returns the event of step `index`, without its messages.
+    fn event(&self, index: usize) -> Event {
+        let step = &self.steps[index];
+        let before = self.before(index);
+
+        // An event lists only the servers that have changed.
+        let old = self.states(before);
+        let mut after = self.states(&step.after);
+        after.retain(|name, state| old[name] != *state);
+
+        let mut output = vec![format!("> {}", step.label)];
+        output.extend(self.record(index).iter().map(|line| format!("  {line}")));
+
+        // Start with the event for the loss of a message, the only step in which no server takes part. For any other
+        // step, kind and label are replaced below.
+        let mut event = Event {
+            at: index as u64 + 1,
+            kind: Kind::Drop,
+            label: step.label.clone(),
+            decisions: step.decisions().map(String::from).collect(),
+            output,
+            after,
+            ..explained(&step.reasons)
+        };
+        let Some((id, input)) = &step.at else {
+            return event;
+        };
+
+        let was = server(before, *id);
+        let is = server(&step.after, *id);
+        (event.kind, event.label) = explain::describe(*id, input);
+        event.server = Some(id.to_string());
+        event.notation = Some(match input {
+            model::Event::Deliver { from, message } => Sent {
+                from: *from,
+                to: *id,
+                message,
+            }
+            .to_string(),
+            _ => step.label.clone(),
+        });
+        if was.violation.is_none()
+            && let Some(broken) = &is.violation
+        {
+            let text = format!("{id} violates `{}`: {}", broken.property, broken.why);
+            event.decisions.push(text.clone());
+            event.because.push(text);
+        }
+
+        let is_first_to_commit = old
+            .values()
+            .all(|other| other.commit < is.raft().commit().0);
+        event.mark = match input {
+            model::Event::Fault(_) => Some(Mark::Fault),
+            _ if is.raft().is_leader() && !was.raft().is_leader() => Some(Mark::Election),
+            _ if is_first_to_commit => Some(Mark::Commit),
+            _ => None,
+        };
+        event
+    }
+
+    /// Adds the violation of `property` in the last state, if there is one. That can be the initial state.
+    fn add_violation(&self, stream: &mut Stream, property: &Property) {
+        let Some(why) = self.violation(property) else {
+            return;
+        };
+
+        // If the violation is not between two servers, blame the one that took the last step.
+        let last_server = self
+            .steps
+            .last()
+            .and_then(|step| step.at.as_ref())
+            .map(|(id, _)| vec![*id]);
+        let involved = property
+            .violating_pair(&self.last().servers())
+            .map(Vec::from)
+            .or(last_server);
+        let servers = involved.iter().flatten().map(ToString::to_string).collect();
+        let mut violation = Violation {
+            property: property.name.to_string(),
+            text: why.clone(),
+            servers,
+        };
+
+        // A liveness property is violated by what follows the last state, and by no server in particular.
+        if let Check::Liveness(schedule) = property.check
+            && let Err((end, timeline)) = schedule.run(&self.last().servers())
+        {
+            violation.text = format!("from here on, {end}");
+            violation.servers.clear();
+            stream
+                .details
+                .push(Detail::new("After the last step", timeline));
+        }
+
+        if let Some(last) = stream.events.last_mut() {
+            last.mark = Some(Mark::Violation);
+            last.violation = Some(violation);
+        }
+        stream.verdict = Some(Badge {
+            name: Verdict::Violated,
+            text: property.name.to_string(),
+        });
+        stream.summary.push(format!("{why}."));
+        stream.ending = Some(why);
+    }
+
+    /// Returns the states of all servers, by name, with their whole logs.
+    pub fn states(&self, state: &State) -> BTreeMap<String, ServerState> {
+        let named = |server: &Server| {
+            let mut shown = recent_state(server, usize::MAX, self.describe);
+            shown.disk.log = server.disk.log.to_string();
+            (server.raft().id().to_string(), shown)
+        };
+        state.servers().into_iter().map(named).collect()
+    }
+}
+
+/// Returns an event that has only these reasons.
+pub fn explained(reasons: &[Reason]) -> Event {
+    Event {
+        because: reasons.iter().map(|reason| reason.text.clone()).collect(),
+        sections: reasons
+            .iter()
+            .filter_map(|reason| reason.section)
+            .map(String::from)
+            .collect(),
+        ..Event::default()
+    }
+}
+
+/// Returns the state of a running server with a shortened log: the newest `entries_max` entries, plus the first
+/// uncommitted one, which may still be truncated. Of the log on disk, only the last entry is included. `describe`
+/// returns the kind and the text of a command.
+pub fn recent_state(
+    server: &Server,
+    entries_max: usize,
+    describe: impl Fn(&Command) -> (EntryKind, String),
+) -> ServerState {
+    let raft = server.raft();
+    let name = |id: ServerId| id.to_string();
+    let votes = match raft.role() {
+        core::Role::PreCandidate { votes } | core::Role::Candidate { votes } => {
+            votes.iter().copied().map(name).collect()
+        }
+        _ => Vec::new(),
+    };
+    let peers = raft.peers();
+    let progress = peers.filter_map(|peer| {
+        let progress = raft.progress(peer)?;
+        Some((
+            name(peer),
+            Progress::new(progress.match_index.0, progress.next_index.0),
+        ))
+    });
+
+    let log_entry = |entry: &Entry| {
+        let durable = server.observed().has_durable(entry);
+        let (kind, value) = match &entry.payload {
+            Payload::Command(command) => describe(command),
+            Payload::Noop => (EntryKind::NoOp, entry.payload.to_string()),
+            Payload::Membership(members) => (EntryKind::Configuration, members.to_string()),
+        };
+        LogEntry {
+            index: entry.id.index.0,
+            term: entry.id.term.0,
+            kind,
+            value,
+            durable,
+        }
+    };
+
+    let executed = server.machine.iter().flat_map(|machine| &machine.executed);
+    ServerState {
+        role: role(raft.role()),
+        term: raft.term().0,
+        vote: raft.voted_for().map(name),
+        leader: raft.leader().map(name),
+        votes,
+        progress: progress.collect(),
+        log: recent_entries(raft, entries_max).map(log_entry).collect(),
+        commit: raft.commit().0,
+        applied: server.applied.0,
+        executed: executed
+            .map(|(command, index)| format!("{command} at {index}"))
+            .collect(),
+        disk: Disk {
+            term: server.disk.term.0,
+            vote: server.disk.voted_for.map(name),
+            log: match server.disk.log.entries() {
+                [_, .., last] => format!("[… {last}]"),
+                _ => server.disk.log.to_string(),
+            },
+        },
+        unsynced: server.unsynced().map(ToString::to_string).collect(),
+        broken: server
+            .violation
+            .as_ref()
+            .map(|broken| format!("{}: {}", broken.property, broken.why)),
+        snapshot: raft.snapshot().map(|snapshot| snapshot.last.index.0),
+        snapshot_members: raft
+            .snapshot()
+            .map(|snapshot| snapshot.membership.to_string()),
+        learners: raft.membership().learners().map(name).collect(),
+        members: Some(raft.membership().to_string()),
+        voters: raft.membership().voters().iter().map(name).collect(),
+        ..ServerState::default()
+    }
+}
+
+/// Returns the newest `entries_max` entries of the log. If the first uncommitted entry is older than these, it comes
+/// before them.
+fn recent_entries(raft: &core::Raft, entries_max: usize) -> impl Iterator<Item = &Entry> {
+    let entries = raft.log().entries();
+    let newest = &entries[entries.len().saturating_sub(entries_max)..];
+    let is_older = move |entry: &&Entry| {
+        newest
+            .first()
+            .is_some_and(|first| entry.id.index < first.id.index)
+    };
+
+    // After a restart, a server does not know which entries are committed, so no entry is singled out as uncommitted.
+    let knows_commit = raft.commit() > raft.log().base().index;
+    let uncommitted_max = usize::from(knows_commit);
+    let first_uncommitted = raft.log().after(raft.commit(), uncommitted_max);
+    first_uncommitted.iter().filter(is_older).chain(newest)
+}
+
+/// Returns a role without its state.
+pub fn role(role: &core::Role) -> Role {
+    match role {
+        core::Role::Follower { .. } => Role::Follower,
+        core::Role::PreCandidate { .. } => Role::PreCandidate,
+        core::Role::Candidate { .. } => Role::Candidate,
+        core::Role::Leader { .. } => Role::Leader,
+    }
+}
+
+/// Describes a message between two servers.
+pub fn message(id: u64, from: ServerId, to: ServerId, message: &core::Message) -> Message {
+    Message {
+        id,
+        from: from.to_string(),
+        to: to.to_string(),
+        kind: message.body.name().to_string(),
+        term: message.term.0,
+        label: label(&message.body),
+        text: message.body.to_string(),
+        is_heartbeat: matches!(&message.body, Body::AppendEntries { entries, .. } if entries.is_empty()),
+    }
+}
+
+/// Returns the content of a message in at most 12 characters, unless the indexes are long.
+fn label(body: &Body) -> String {
+    match body {
+        Body::RequestVote { .. } => "vote?".to_string(),
+        Body::PreVote { .. } => "pre-vote?".to_string(),
+        Body::VoteReply { granted } | Body::PreVoteReply { granted, .. } => {
+            if *granted { "yes" } else { "no" }.to_string()
+        }
+        Body::AppendEntries { entries, .. } => match &entries[..] {
+            [] => "heartbeat".to_string(),
+            [only] => format!("append {}", only.id.index),
+            [first, .., last] => format!("append {}–{}", first.id.index, last.id.index),
+        },
+        Body::AppendReply {
+            answer: AppendResult::Accepted { matched },
+            ..
+        } => format!("has {matched}"),
+        Body::AppendReply {
+            answer: AppendResult::Rejected { .. },
+            ..
+        } => "rejected".to_string(),
+        Body::InstallSnapshot(chunk) => format!("snapshot {}", chunk.last.index),
+        Body::SnapshotReply {
+            refused: Some(_), ..
+        } => "chunk missed".to_string(),
+        Body::Removed { .. } => "removed".to_string(),
+        Body::SnapshotReply { .. } => "next chunk".to_string(),
+        Body::TimeoutNow => "take over".to_string(),
+        Body::NewerTerm => "newer term".to_string(),
+    }
+}

@@ -1,0 +1,41 @@
+//! Leases and clock skew: a lease that is shorter than the promise by twice the skew is safe, and one tick more leads
+//! to a stale read.
+
+use raftlab_model::{Bounds, Setup};
+use raftlab_worlds::search::{Plan, search};
+
+/// Returns the first property that is violated in this world, if any. Panics if the search is incomplete.
+fn violated_property(skew: u32, promise: u32, drift: u32) -> Option<&'static str> {
+    let ticks = promise;
+    let bounds = format!(
+        "3 servers · terms <= 2 · timeouts <= 2 · reads <= 1 · clock ticks <= {ticks} · skew <= {skew} · \
+         lease reads (promise {promise}, drift {drift})"
+    );
+    let setup = Setup::new(bounds.parse::<Bounds>().expect("bounds"));
+    let outcome = search(&bounds, setup, &Plan::default(), &|_| ()).expect("a search");
+    let violation = outcome.violation.as_ref();
+    assert!(
+        violation.is_some() || outcome.is_complete(),
+        "{bounds}: the search is incomplete"
+    );
+    violation.map(|violation| violation.property.name)
+}
+
+#[test]
+fn a_lease_tolerates_its_maximum_skew() {
+    assert_eq!(violated_property(1, 3, 2), None);
+}
+
+#[test]
+fn a_lease_does_not_tolerate_one_more_tick() {
+    assert_eq!(
+        violated_property(2, 3, 2),
+        Some("Linearizability of reads"),
+        "the clocks are a tick further apart"
+    );
+    assert_eq!(
+        violated_property(1, 3, 1),
+        Some("Linearizability of reads"),
+        "the lease is a tick longer"
+    );
+}

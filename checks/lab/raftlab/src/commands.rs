@@ -133,7 +133,7 @@ pub fn main() -> Result<u8, Failure> {
         Command::Test(args) => test::test(&args, common, console),
         Command::Up(args) => live::up(&args, common, console),
         Command::Do { line } | Command::Other(line) => live::execute(&line, common, console),
-        Command::Status => live::send(raftlab_live::control::STATUS, common, console),
+        Command::Status => live::send(crate::live::control::STATUS, common, console),
         Command::Down => live::send("down", common, console),
         Command::Diagnose(args) => diagnose::diagnose(&args, common, console),
         Command::Drill(args) => drill::drill(&args, common, console),

@@ -4,12 +4,14 @@
 //! |---|---|
 //! | [`scenario`] | the script language, and the scenarios that come with the program |
 //! | [`random`] | simulated clusters with random faults, one per seed |
+//! | [`live`] | clusters of real processes, and the directory of a run |
 //! | [`serve`] | the web lab, in which a person breaks a simulated cluster by hand |
 //! | [`commands`] | the command line |
 //!
-//! Runs are played and judged by `raftlab-runner`, and on real processes by `raftlab-live`.
+//! Runs are played and judged by `raftlab-runner`.
 
 pub mod commands;
+pub mod live;
 pub mod random;
 pub mod scenario;
 pub mod serve;

@@ -31,11 +31,12 @@ use raftlab_check::commands::explore::{Commands, Explorer, Limits};
 use raftlab_common::Failure;
 use raftlab_course::{Call, Cancel, QUESTION_BYTES_MAX, Question, Refused, search};
 use raftlab_judge::journals::{decode_commands, describe_command, readable};
-use raftlab_live::directory::is_run;
 use raftlab_server::http::guard::{self, Access};
 use raftlab_terminal::console::Console;
 use raftlab_worlds::execution::Execution;
 use tokio::sync::Semaphore;
+
+use crate::live::directory::is_run;
 
 /// Default directory of the runs.
 const RUNS: &str = "runs";

@@ -3,7 +3,7 @@
 use std::fs;
 
 use raftlab::commands::live;
-use raftlab_live::control::{Connection, Reply, RunStatus, ServerStatus, listen};
+use raftlab::live::control::{Connection, Reply, RunStatus, ServerStatus, listen};
 
 #[test]
 fn a_socket_works_in_a_directory_with_a_very_long_name() {

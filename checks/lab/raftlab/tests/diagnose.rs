@@ -274,7 +274,7 @@ fn a_healthy_cluster() {
 fn a_diagnosis_does_not_use_the_injected_faults() {
     for scenario in ["slow-disk", "bypassed", "election"] {
         let dir = run(scenario, 4, &[]);
-        let mut monitoring = raftlab_live::directory::load(&dir).unwrap().monitoring;
+        let mut monitoring = raftlab::live::directory::load(&dir).unwrap().monitoring;
         monitoring.events.retain(|line| {
             !matches!(
                 line.event.kind,

@@ -1,6 +1,6 @@
 //! The system under test, as a run sees it: servers that start, stop and fail, and clients that talk to them.
 //!
-//! [`simulated`](crate::simulated) runs them in virtual time, and `raftlab-live` runs real servers on this machine:
+//! [`simulated`](crate::simulated) runs them in virtual time, and the program `raftlab` runs real servers on this machine:
 //! raftlab's own, or those of another system. A run never asks which one it has.
 //!
 //! A [`Backend`] consists of one trait for each kind of caller:

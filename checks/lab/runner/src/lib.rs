@@ -13,7 +13,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! This needs no file, thread or clock. Backends on real processes are in `raftlab-live`.
+//! This needs no file, thread or clock. Backends on real processes are in the program `raftlab`.
 //!
 //! ```text
 //! Scenario ─▶ play ─▶ Cluster ◀─▶ Backend

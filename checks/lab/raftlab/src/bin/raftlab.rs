@@ -4,8 +4,8 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use raftlab::commands;
+use raftlab::live::processes::parent_death;
 use raftlab_common::exit;
-use raftlab_live::processes::parent_death;
 use raftlab_terminal::console;
 
 #[global_allocator]

@@ -13,12 +13,12 @@ use raftlab_course::hand_in::checklist::Checklist;
 use raftlab_course::hand_in::review::{Evidence, Review};
 use raftlab_course::hand_in::{self, HandIn, Recording, Source, page};
 use raftlab_course::{Cancel, Refused, example};
-use raftlab_live::directory;
 use raftlab_terminal::Common;
 use raftlab_terminal::console::{Console, fit};
 
 use super::run::Variant;
 use super::start::{self, BackendKind};
+use crate::live::directory;
 
 /// Examples for the help text.
 pub const EXAMPLES: &str = "\

@@ -6,9 +6,10 @@ use std::path::Path;
 use clap::Args;
 use fs_err as fs;
 use raftlab_common::{Failure, exit, format};
-use raftlab_live::directory::{REPORT, entries};
 use raftlab_terminal::console::Console;
 use rustix::process::{Pid, test_kill_process};
+
+use crate::live::directory::{REPORT, entries};
 
 /// Arguments of `raftlab clean`.
 #[derive(Clone, Debug, Args)]

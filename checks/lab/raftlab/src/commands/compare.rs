@@ -6,8 +6,6 @@ use std::sync::atomic::Ordering;
 
 use clap::Args;
 use raftlab_common::{Failure, exit};
-use raftlab_live::directory::PAGE;
-use raftlab_live::supervise;
 use raftlab_runner::{Report, Verdict};
 use raftlab_terminal::Common;
 use raftlab_terminal::console::{Console, columns, rerun, wrap_words};
@@ -16,6 +14,8 @@ use raftlab_viewer::overview::{self, Part, Row};
 use self::figures::{capitalized, figures};
 use super::run::{Variant, options};
 use super::start::{self, Start, is_good};
+use crate::live::directory::PAGE;
+use crate::live::supervise;
 
 /// Arguments of `raftlab compare`.
 #[derive(Clone, Debug, Args)]

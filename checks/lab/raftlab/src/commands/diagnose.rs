@@ -6,9 +6,10 @@ use std::time::Duration;
 use clap::Args;
 use raftlab_common::Failure;
 use raftlab_diagnose::{Credentials, Diagnosis, Input, Options};
-use raftlab_live::directory;
 use raftlab_terminal::console::{Console, fit};
 use raftlab_terminal::{Common, WriteOut};
+
+use crate::live::directory;
 
 /// Arguments of `raftlab diagnose`.
 #[derive(Clone, Debug, Args)]

@@ -6,7 +6,6 @@ use clap::Args;
 use fs_err as fs;
 use raftlab_common::{Failure, exit};
 use raftlab_diagnose::MONITORING;
-use raftlab_live::directory::{self, PAGE, SCRAPES};
 use raftlab_runner::record::Samples;
 use raftlab_runner::{Record, Report, simulate};
 use raftlab_scenario::Scenario;
@@ -17,6 +16,7 @@ use rand_chacha::rand_core::{RngCore, SeedableRng};
 
 use super::run::Variant;
 use super::start::{self, BackendKind, Start, is_good};
+use crate::live::directory::{self, PAGE, SCRAPES};
 
 /// Arguments of `raftlab drill`.
 #[derive(Clone, Debug, Args)]

@@ -6,7 +6,6 @@ use std::path::Path;
 use clap::Args;
 use raftlab_common::{Failure, exit};
 use raftlab_core::ServerId;
-use raftlab_live::control::{Connection, Reply, RunStatus, STATUS, ServerStatus};
 use raftlab_replica::chaos::FaultCount;
 use raftlab_runner::Setup;
 use raftlab_runner::cluster::Cluster;
@@ -16,6 +15,7 @@ use raftlab_terminal::console::{Console, fit};
 use raftlab_terminal::{Common, WriteOut};
 
 use super::start::{BackendKind, RunOptions, Start};
+use crate::live::control::{Connection, Reply, RunStatus, STATUS, ServerStatus};
 use crate::random::RandomArgs;
 
 /// Arguments of `raftlab up`.

@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use clap::Args;
 use raftlab_common::Failure;
 use raftlab_judge::journals::{self, IncarnationId, Journals, Options};
-use raftlab_live::directory::{self, PAGE};
 use raftlab_replica::journal;
 use raftlab_terminal::console::{Console, fit, wrap_words};
 
 use super::start::{is_good, print_verdict};
+use crate::live::directory::{self, PAGE};
 
 /// Arguments of `raftlab report`.
 #[derive(Clone, Debug, Args)]

@@ -6,9 +6,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use clap::{Args, CommandFactory};
 use raftlab_common::suggest::unknown;
 use raftlab_common::{Failure, exit};
-use raftlab_live::directory::PAGE;
-use raftlab_live::processes::{Launcher, etcd, hashicorp};
-use raftlab_live::supervise;
 use raftlab_runner::{Setup, Verdict};
 use raftlab_scenario::{Command, Scenario};
 use raftlab_server::program::Flags;
@@ -18,6 +15,9 @@ use raftlab_viewer::overview::{self, Part};
 use rayon::prelude::*;
 
 use super::start::{self, BackendKind, RunOptions, Start};
+use crate::live::directory::PAGE;
+use crate::live::processes::{Launcher, etcd, hashicorp};
+use crate::live::supervise;
 use crate::scenario::library::{self, SCENARIOS};
 
 /// Highest number of servers that `--set servers=N` accepts.

@@ -6,9 +6,6 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use raftlab_common::Failure;
-use raftlab_live::directory::{self, PAGE};
-use raftlab_live::processes::{Launcher, Live, etcd::Etcd, hashicorp::Hashicorp, udp::Udp};
-use raftlab_live::supervise;
 use raftlab_runner::cluster::Cluster;
 use raftlab_runner::record::Entry;
 use raftlab_runner::recording::Listener;
@@ -21,6 +18,9 @@ use raftlab_terminal::rundir::{self, RunDir};
 use raftlab_terminal::{Common, WriteOut};
 
 use super::clean::size;
+use crate::live::directory::{self, PAGE};
+use crate::live::processes::{Launcher, Live, etcd::Etcd, hashicorp::Hashicorp, udp::Udp};
+use crate::live::supervise;
 
 /// Size in bytes above which the recordings of a verified run are deleted.
 const RUN_BYTES_MAX: u64 = 20_000_000;

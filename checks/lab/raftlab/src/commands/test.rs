@@ -6,11 +6,12 @@ use std::time::Duration;
 use clap::Args;
 use raftlab_common::shell::quoted;
 use raftlab_common::{Failure, duration_or_seconds};
-use raftlab_live::supervise;
 use raftlab_mit_lab::{Checkout, Finding, Limit, Options, Solution, report};
 use raftlab_terminal::console::{Console, fit, rerun};
 use raftlab_terminal::rundir::RunDir;
 use raftlab_terminal::{Common, WriteOut};
+
+use crate::live::supervise;
 
 pub const EXAMPLES: &str = "\
 Examples:

@@ -6,9 +6,10 @@ use axum::http::header::CONTENT_SECURITY_POLICY;
 use axum::response::{Html, IntoResponse, Json, Response};
 use fs_err as fs;
 use raftlab_course::Refused;
-use raftlab_live::directory::{self, PAGE, REPORT, is_run};
 use raftlab_runner::{Report, Verdict};
 use serde::{Deserialize, Serialize};
+
+use crate::live::directory::{self, PAGE, REPORT, is_run};
 
 /// Name of the run in URLs, if `raftlab serve` was given the directory of a single run.
 pub const THIS: &str = "this";

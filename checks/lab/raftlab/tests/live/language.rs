@@ -75,7 +75,7 @@ fn a_distant_learner_is_promoted_under_load() {
 fn every_verb_works_on_real_processes() {
     // Only `fail-write` needs strace.
     let fails = Scenario::parse("test", "up 1\nfail-write n1").expect("a valid scenario");
-    let can_trace = raftlab_live::processes::nemesis::check_machine(&fails).is_ok();
+    let can_trace = raftlab::live::processes::nemesis::check_machine(&fails).is_ok();
     let script = if can_trace {
         EVERY_LINE.to_string()
     } else {
@@ -201,6 +201,6 @@ fn counts_that_another_system_lacks_are_not_expected() {
         let scenario = Scenario::parse("test", &format!("up 3\nexpect n1 {condition} for 1s"))
             .expect("a valid scenario");
         assert!(runs_on_processes(&scenario));
-        assert!(raftlab_live::processes::nemesis::why_unsupported(&scenario, "etcd").is_some());
+        assert!(raftlab::live::processes::nemesis::why_unsupported(&scenario, "etcd").is_some());
     }
 }

@@ -14,7 +14,7 @@ use std::net::TcpListener;
 use std::process::Stdio;
 use std::time::Duration;
 
-use raftlab_live::directory;
+use raftlab::live::directory;
 use raftlab_runner::Record;
 use raftlab_runner::record::fault_windows::{FaultKind, fault_windows};
 use serde_json::Value;

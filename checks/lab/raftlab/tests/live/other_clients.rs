@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
-use raftlab_live::directory;
+use raftlab::live::directory;
 use raftlab_runner::report::Check;
 use raftlab_runner::{Report, Verdict};
 use raftlab_workload::operation::Outcome;

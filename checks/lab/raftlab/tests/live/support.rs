@@ -7,8 +7,8 @@ use std::process::{Child, ChildStdout, Command, Output, Stdio};
 use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
+use raftlab::live::directory;
 use raftlab::scenario::library;
-use raftlab_live::directory;
 use raftlab_runner::report::Check;
 use raftlab_runner::{Report, Verdict};
 use raftlab_viewer::stream::Kind;

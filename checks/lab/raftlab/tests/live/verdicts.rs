@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
-use raftlab_live::directory;
+use raftlab::live::directory;
 use raftlab_runner::Verdict;
 use raftlab_runner::report::Check;
 

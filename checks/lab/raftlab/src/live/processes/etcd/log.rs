@@ -6,7 +6,7 @@ use raftlab_replica::role::{Role, RoleReason};
 use serde::Deserialize;
 
 use super::{Etcd, url};
-use crate::processes::Processes;
+use crate::live::processes::Processes;
 
 /// Reads the log of one server, and remembers its role.
 #[derive(Debug)]

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use tokio::net::UnixListener;
 
 pub use self::server::{ControlContext, serve};
-use crate::directory::{PAGE, entries};
+use crate::live::directory::{PAGE, entries};
 use raftlab_runner::{Report, Verdict};
 use raftlab_scenario::Command;
 

@@ -18,7 +18,7 @@ use self::log::LogReader;
 use super::etcd::{last_value, pairs};
 use super::system::System;
 use super::{ManagedServer, Processes, follow, nemesis, parent_death, udp};
-use crate::directory::{JOURNALS, disk_logs};
+use crate::live::directory::{JOURNALS, disk_logs};
 use raftlab_runner::Journals;
 use raftlab_runner::backend::Answer;
 use raftlab_runner::record::Fact;

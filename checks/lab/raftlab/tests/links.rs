@@ -1,7 +1,7 @@
 //! Link faults between server processes.
 
+use raftlab::live::processes::udp::links::Links;
 use raftlab_core::ServerId;
-use raftlab_live::processes::udp::links::Links;
 use raftlab_replica::chaos::{ChaosRequest, Direction, LinkFault};
 
 const CUT: LinkFault = LinkFault {

@@ -20,9 +20,9 @@ use tokio::runtime::Builder;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{mpsc, watch};
 
-use crate::control::{self, ControlContext, Ended, SOCKET};
-use crate::directory::{self, RecordFile};
-use crate::processes::Launcher;
+use crate::live::control::{self, ControlContext, Ended, SOCKET};
+use crate::live::directory::{self, RecordFile};
+use crate::live::processes::Launcher;
 
 /// Time that other commands have to read the result after the end of a run.
 const READS_WITHIN: Duration = Duration::from_secs(1);

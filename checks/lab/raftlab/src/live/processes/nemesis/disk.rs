@@ -17,9 +17,9 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use super::Injector;
-use crate::processes::incarnation::Incarnation;
-use crate::processes::system::System;
-use crate::processes::{LOOKS_EVERY, Processes, parent_death};
+use crate::live::processes::incarnation::Incarnation;
+use crate::live::processes::system::System;
+use crate::live::processes::{LOOKS_EVERY, Processes, parent_death};
 
 /// Delay of a sync that stalls: longer than any run. It ends when `strace` does.
 const STALLS_FOR: Duration = Duration::from_secs(24 * 3600);

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use raftlab_live::processes::disks::{heal, move_log};
+use raftlab::live::processes::disks::{heal, move_log};
 use raftlab_replica::disk::{LOCK, PROFILE};
 
 #[test]

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::UdpSocket;
 
-use raftlab_live::processes::ports::{Ports, is_free};
+use raftlab::live::processes::ports::{Ports, is_free};
 
 #[test]
 fn a_port_is_free_and_is_assigned_once() {

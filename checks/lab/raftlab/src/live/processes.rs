@@ -56,8 +56,8 @@ use self::incarnation::Incarnation;
 use self::nemesis::Nemesis;
 use self::ports::Ports;
 use self::system::System;
-use crate::clock::Moment;
-use crate::directory::{JOURNALS, entries};
+use crate::live::clock::Moment;
+use crate::live::directory::{JOURNALS, entries};
 
 /// Timeout of a request that this process sends to a server.
 const ANSWERS_WITHIN: Duration = Duration::from_secs(1);

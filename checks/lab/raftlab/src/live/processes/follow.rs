@@ -18,8 +18,8 @@ use raftlab_runner::recording::SAMPLES_EVERY_US;
 use super::Processes;
 use super::incarnation::{self, Incarnation};
 use super::system::System;
-use crate::clock::Moment;
-use crate::directory::SCRAPES;
+use crate::live::clock::Moment;
+use crate::live::directory::SCRAPES;
 
 /// Interval at which logs are read.
 const READS_EVERY: Duration = Duration::from_millis(50);

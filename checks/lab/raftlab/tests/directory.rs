@@ -2,9 +2,9 @@
 
 use std::fs;
 
+use raftlab::live::directory::{self, PAGE, RECORD, REPORT};
+use raftlab::live::supervise;
 use raftlab_common::exit;
-use raftlab_live::directory::{self, PAGE, RECORD, REPORT};
-use raftlab_live::supervise;
 use raftlab_runner::{Report, Setup, Verdict};
 use raftlab_scenario::Scenario;
 use tempfile::TempDir;

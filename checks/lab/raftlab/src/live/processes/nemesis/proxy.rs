@@ -17,9 +17,9 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 
 use super::Nemesis;
-use crate::directory::entries;
-use crate::processes::Processes;
-use crate::processes::system::System;
+use crate::live::directory::entries;
+use crate::live::processes::Processes;
+use crate::live::processes::system::System;
 
 /// Maximum number of bytes that are forwarded as one segment.
 const SEGMENT_BYTES: usize = 16 << 10;

@@ -45,7 +45,7 @@ Examples:
   check run election           Run one check
   check weaken persist-vote    Disable a rule of Raft and see what breaks
   check replay counterexamples/commit-own-term.trace
-  check node -- python3 checks/check/examples/raft.py
+  check node -- python3 checks/others/any-language/raft.py
 
 Exit codes:
    0  VERIFIED, or the command succeeded

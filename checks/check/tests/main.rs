@@ -1,7 +1,6 @@
 //! The integration tests of `check`.
 
 mod command;
-mod node;
 mod prove;
 mod readme;
 mod report;

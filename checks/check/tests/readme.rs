@@ -21,7 +21,7 @@ const DOCUMENTS: [&str; 16] = [
     "checks/lab/README.md",
     "checks/PROPERTIES.md",
     "checks/bench/README.md",
-    "checks/check/NODE.md",
+    "checks/others/any-language/README.md",
     "checks/others/etcd-raft/README.md",
 ];
 

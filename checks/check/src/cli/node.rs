@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use clap::Args;
+use raftlab_any_language::Options;
 use raftlab_common::duration_or_seconds;
 use raftlab_engine::Network;
+use raftlab_worlds::search::INTERRUPTED;
 
 use super::{Choices, SWITCH, one_of};
 
@@ -28,7 +30,9 @@ const NETWORKS: Choices<Network> = &[
 
 /// Arguments of `check node`.
 #[derive(Clone, Debug, Args)]
-#[command(after_help = "checks/check/NODE.md specifies what the program reads and writes.")]
+#[command(
+    after_help = "checks/others/any-language/README.md specifies what the program reads and writes."
+)]
 pub struct NodeArgs {
     /// Program that runs a node, and its arguments
     #[arg(last = true, required = true)]
@@ -65,6 +69,26 @@ pub struct NodeArgs {
     /// Do not open a counterexample in the browser
     #[arg(long)]
     pub no_open: bool,
+}
+
+impl NodeArgs {
+    /// Returns the options of a check whose random walks have this seed.
+    pub fn options(&self, seed: u64) -> Options {
+        Options {
+            program: self.program.clone(),
+            servers: self.servers,
+            max: self.max.clone(),
+            network: self.network,
+            term_order: self.term_order,
+            audit: self.audit,
+            timeout: self.timeout,
+            keep_going: self.keep_going,
+            skip: self.skip.clone(),
+            answer_timeout: self.answer_timeout,
+            seed,
+            interrupted: &INTERRUPTED,
+        }
+    }
 }
 
 fn limit(text: &str) -> Result<(String, u32), &'static str> {

@@ -1,33 +1,9 @@
-//! `check node`: explores a Raft that runs in another process. `NODE.md` specifies what that process reads and writes.
-//!
-//! | modules | purpose |
-//! |---|---|
-//! | `protocol`, `process`, `program` | talk to the process, and remember its answers |
-//! | `properties`, `rules`, `recovery` | what must hold, and what should be reached |
-//! | `remote`, `search` | exhaustive searches by the engine |
-//! | `execution`, `archive`, `swarm`, `walks` | guided random walks |
-//! | `findings`, `counterexample`, `summary` | the results of both |
-
-mod archive;
-mod counterexample;
-mod execution;
-mod findings;
-mod process;
-mod program;
-mod properties;
-mod protocol;
-mod recovery;
-mod remote;
-mod rules;
-mod search;
-mod summary;
-mod swarm;
-mod walks;
+//! `check node`: checks a Raft that runs in another process, with [`raftlab_any_language`].
 
 use std::io::IsTerminal;
 use std::path::Path;
-use std::sync::{Arc, mpsc};
 
+use raftlab_any_language::{Checked, Confirmed, Listener};
 use raftlab_common::{Failure, Verdict};
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::{fit, open_in_browser};
@@ -35,38 +11,22 @@ use raftlab_terminal::rundir::RunDir;
 use raftlab_viewer::stream::Stream;
 use serde_json::{Value, json};
 
-use self::counterexample::Confirmed;
-use self::findings::{Finding, Findings};
-use self::process::Fault;
-use self::program::{Identity, Program};
-use self::protocol::Input;
-use self::remote::Setup;
-use self::search::{Bounds, Searcher};
-use self::summary::Summary;
 use super::Context;
 use crate::cli::NodeArgs;
 use crate::report::{mark, paint};
 
-/// Number of servers without `--servers`.
-const SERVERS: u64 = 3;
-/// Share of the walks in the cluster that is also searched.
-const USUAL_SHARE: usize = 36;
-/// Sizes of the other clusters without `--servers`, and their shares of the walks. Three servers hide some mistakes in
-/// counting: their number is odd, and a single answer makes a majority.
-const LARGER_CLUSTERS: [(u64, usize); 2] = [(4, 1), (5, 3)];
-
 /// Explores the program, and prints the result.
 pub(super) fn node(args: &NodeArgs, context: &Context) -> Result<u8, Failure> {
-    check_skipped(args)?;
     let dir = RunDir::create(context.common.out.as_deref(), "node")?;
-    let program = Program::new(args, args.servers.unwrap_or(SERVERS), Identity::View);
-    search::audit(&program).map_err(Failure::data)?;
-    let findings = Arc::new(Findings::new(args));
-    let summary = explore(args, &program, &findings, context);
+    let options = args.options(context.seed);
+    let Checked {
+        summary,
+        violations,
+        failure,
+    } = raftlab_any_language::check(&options, context)?;
 
     // An error may well follow from a violation, so it does not hide one.
-    let violations = show_all(&findings, &dir, args, context)?;
-    let failure = findings.failure.get();
+    let violations = show_all(violations, &dir, args, context)?;
     let mut lines = summary.lines();
     let mut json = summary.json();
     let (verdict, sentences) = match violations.first() {
@@ -77,7 +37,7 @@ pub(super) fn node(args: &NodeArgs, context: &Context) -> Result<u8, Failure> {
             lines.extend(summary.caveats());
             summary.conclude()
         }
-        Some(crash) if crash.discovery.message.is_some() => {
+        Some(crash) if crash.is_crash() => {
             return Err(Failure::data(crash.describe()));
         }
         Some(gravest) => {
@@ -102,68 +62,25 @@ pub(super) fn node(args: &NodeArgs, context: &Context) -> Result<u8, Failure> {
     context.finish(&dir, json, verdict)
 }
 
-/// Fails if a text of `--skip` is in the name of no property.
-fn check_skipped(args: &NodeArgs) -> Result<(), Failure> {
-    for text in &args.skip {
-        if properties::named(std::slice::from_ref(text)).is_empty() {
-            return Err(Failure::usage(format!(
-                "--skip: no property has `{text}` in its name. checks/check/NODE.md lists the properties"
-            )));
-        }
+impl Listener for Context {
+    fn note(&self, text: &str) {
+        self.console.note(text);
     }
-    Ok(())
-}
 
-/// Searches the bounds of `--max`. Without them, searches in stages, and takes random walks at the same time.
-fn explore<'a>(
-    args: &'a NodeArgs,
-    program: &Arc<Program>,
-    findings: &Arc<Findings>,
-    context: &Context,
-) -> Summary<'a> {
-    let console = &context.console;
-    let mut searcher = Searcher::new(program, findings, console);
-    let (search, walked) = if args.max.is_empty() {
-        let mut clusters = vec![(Arc::clone(program), USUAL_SHARE)];
-        if args.servers.is_none() {
-            for (servers, share) in LARGER_CLUSTERS {
-                clusters.push((Program::new(args, servers, Identity::View), share));
-            }
-        }
-
-        // The walks have a thread of their own, so that neither they nor the stages can starve the other.
-        let seed = context.seed;
-        let (enough, has_enough_walks) = mpsc::channel();
-        std::thread::scope(|scope| {
-            let walker = scope.spawn(|| walks::run(&clusters, seed, enough, findings, console));
-            let search = searcher.stages(&has_enough_walks);
-            (search, Some(walker.join().expect("walks do not panic")))
-        })
-    } else {
-        (searcher.exhaust(Bounds::with(&args.max), None), None)
-    };
-
-    Summary {
-        args,
-        servers: program.servers,
-        search,
-        walked,
-        offered: program.inputs(),
-        has_unusual_inputs: program.has_view(|view| !view.inputs.iter().all(Input::is_usual)),
-        shows_votes: program.has_view(|view| view.raft.vote.is_some()),
+    fn progress(&self, describe: &dyn Fn() -> String) {
+        self.console.progress(describe);
     }
 }
 
-/// Confirms and prints all findings, the gravest first, and opens the page of that one.
+/// Prints the violations, writes a page for each, and opens the first page.
 fn show_all(
-    findings: &Findings,
+    found: Vec<(Confirmed, Stream)>,
     dir: &RunDir,
     args: &NodeArgs,
     context: &Context,
 ) -> Result<Vec<Confirmed>, Failure> {
     let mut violations = Vec::new();
-    for (number, finding) in (1..).zip(findings.gravest_first()) {
-        let (violation, stream) = confirm(&finding, args)?;
+    for (number, (violation, stream)) in (1..).zip(found) {
         let file = match number {
             1 => "counterexample.html".to_string(),
             _ => format!("counterexample-{number}.html"),
@@ -177,25 +94,6 @@ fn show_all(
         violations.push(violation);
     }
     Ok(violations)
-}
-
-/// Repeats a finding in new processes, without relying on views. Returns the violation, and its events.
-fn confirm(finding: &Finding, args: &NodeArgs) -> Result<(Confirmed, Stream), Failure> {
-    let program = Program::new(args, finding.servers, Identity::Past);
-    match counterexample::confirm(finding, &program) {
-        Ok(Some(violation)) => {
-            let stream = violation
-                .discovery
-                .stream(&Setup::new(&program).cluster().restarts(1));
-            Ok((violation, stream))
-        }
-        Ok(None) => Err(Failure::data(format!(
-            "a violation of “{}” did not happen again when its steps were repeated. Either the view lacks a variable \
-             that matters, or the program is not deterministic. Raise --audit to find out where",
-            finding.property
-        ))),
-        Err(Fault::Exit(why) | Fault::Fatal(why)) => Err(Failure::data(why)),
-    }
 }
 
 /// Prints the steps to a violation, and the path of the page that plays them.
@@ -233,5 +131,5 @@ fn show(violation: &Confirmed, stream: &Stream, page: &Path, context: &Context) 
 }
 
 fn violation_json(violation: &Confirmed) -> Value {
-    json!({"property": violation.discovery.property, "steps": violation.step})
+    json!({"property": violation.property(), "steps": violation.step})
 }

@@ -1,4 +1,4 @@
-//! The requests and answers that `NODE.md` specifies.
+//! The requests and answers that `README.md` specifies.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug, Formatter, Write as _};

@@ -5,10 +5,10 @@
 
 use raftlab_engine::raft::{RaftState, Role};
 
-use super::execution::Execution;
-use super::program::Transition;
-use super::properties::{last_index, logs_conflict};
-use super::protocol::{Input, Message, Request};
+use crate::execution::Execution;
+use crate::program::Transition;
+use crate::properties::{last_index, logs_conflict};
+use crate::protocol::{Input, Message, Request};
 
 pub const APPEND_ONLY: &str = "Leader Append-Only";
 pub const COMMIT_IN_LOG: &str = "commitIndex within the log";

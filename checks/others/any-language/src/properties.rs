@@ -6,7 +6,7 @@ use raftlab_engine::raft::{
     STATE_MACHINE_SAFETY,
 };
 
-use super::rules;
+use crate::rules;
 
 pub const MATCH_IS_TRUE: &str = "the logs match up to matchIndex";
 /// The property that [`recovery`](super::recovery) tests.

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use raftlab_engine::walk::Rng;
 
-use super::archive::hash;
-use super::execution::{Execution, Flight, Step};
-use super::protocol::{Input, Request};
+use crate::archive::hash;
+use crate::execution::{Execution, Flight, Step};
+use crate::protocol::{Input, Request};
 
 /// Average number of steps for which a partition is held.
 const PARTITION_STEPS: usize = 24;

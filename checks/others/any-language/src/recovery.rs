@@ -9,11 +9,11 @@ use std::sync::Arc;
 
 use raftlab_engine::raft::{RaftState, Role};
 
-use super::execution::{Execution, Step};
-use super::process::Fault;
-use super::properties::last_index;
-use super::protocol::{HEARTBEAT, Input, PROPOSE, Request, TIMEOUT};
-use super::rules::log_end;
+use crate::execution::{Execution, Step};
+use crate::process::Fault;
+use crate::properties::last_index;
+use crate::protocol::{HEARTBEAT, Input, PROPOSE, Request, TIMEOUT};
+use crate::rules::log_end;
 
 /// Number of timeouts and heartbeats after which the servers count as stalled, if their logs are empty.
 const ROUNDS: u64 = 30;

@@ -7,30 +7,29 @@ use raftlab_common::Verdict;
 use raftlab_common::format::grouped;
 use raftlab_engine::Limit;
 use raftlab_engine::raft::NEXT_ABOVE_MATCH;
-use raftlab_worlds::search::INTERRUPTED;
 use serde_json::{Value, json};
 
-use super::properties::{self, NEED_PROGRESS, NEED_VOTE, ONLY_IN_WALKS, PROGRESS};
-use super::rules::DURABLE;
-use super::search::{REQUIRED, Search};
-use super::walks::{WALKS_REQUIRED, Walked};
-use crate::cli::NodeArgs;
+use crate::Options;
+use crate::properties::{self, NEED_PROGRESS, NEED_VOTE, ONLY_IN_WALKS, PROGRESS};
+use crate::rules::DURABLE;
+use crate::search::{REQUIRED, Search};
+use crate::walks::{WALKS_REQUIRED, Walked};
 
 /// The searches and walks that a check has carried out.
 pub struct Summary<'a> {
-    pub args: &'a NodeArgs,
+    pub(crate) options: &'a Options,
     /// Number of servers in the search.
-    pub servers: u64,
+    pub(crate) servers: u64,
     /// The search of `--max`, or the last stage that has finished.
-    pub search: Option<Search>,
+    pub(crate) search: Option<Search>,
     /// The walks, unless `--max` rules them out.
-    pub walked: Option<Walked>,
+    pub(crate) walked: Option<Walked>,
     /// Names of the inputs that the program has offered.
-    pub offered: BTreeSet<String>,
+    pub(crate) offered: BTreeSet<String>,
     /// True if the checker does not know the meaning of one of them.
-    pub has_unusual_inputs: bool,
+    pub(crate) has_unusual_inputs: bool,
     /// True if a view has had a `vote`.
-    pub shows_votes: bool,
+    pub(crate) shows_votes: bool,
 }
 
 impl Summary<'_> {
@@ -95,7 +94,7 @@ impl Summary<'_> {
             return growing.map(|field| format!("note    {field}")).collect();
         }
 
-        let skipped = properties::named(&self.args.skip);
+        let skipped = properties::named(&self.options.skip);
         let mut without_data: BTreeSet<_> = report.unchecked.iter().copied().collect();
         if without_data.contains(NEXT_ABOVE_MATCH) {
             without_data.extend(NEED_PROGRESS);
@@ -144,7 +143,7 @@ impl Summary<'_> {
     /// Returns the verdict of a check without a violation, and the sentences that explain it.
     pub fn conclude(&self) -> (Verdict, Vec<String>) {
         let only = |verdict, why: &str| (verdict, vec![why.to_string()]);
-        if INTERRUPTED.load(Relaxed) {
+        if self.options.interrupted.load(Relaxed) {
             return only(Verdict::Incomplete, "no violation before the interrupt");
         }
         let Some(search) = self.finished() else {
@@ -229,7 +228,7 @@ impl Summary<'_> {
     /// Returns the reason why a finished search shows less than it should, if it does.
     fn why_vacuous(&self, search: &Search) -> Option<String> {
         // A limit for an input that the program never offers is probably a typo.
-        for (name, max) in &self.args.max {
+        for (name, max) in &self.options.max {
             if name != "restart" && *max > 0 && !self.offered.contains(name) {
                 return Some(format!("no view offers the input `{name}` of --max"));
             }
@@ -250,6 +249,7 @@ impl Summary<'_> {
         })
     }
 
+    /// Returns the searches and walks for `report.json`.
     pub fn json(&self) -> Value {
         let mut json = json!({"schema": "raftlab-node/1", "walks": self.walked});
         if let Some(search) = &self.search {

@@ -11,19 +11,19 @@ use std::sync::mpsc::Sender;
 use raftlab_common::format::grouped;
 use raftlab_engine::PANIC;
 use raftlab_engine::walk::Rng;
-use raftlab_terminal::console::Console;
 use serde::Serialize;
 
-use super::archive::Archive;
-use super::counterexample;
-use super::execution::{Execution, Server, Step};
-use super::findings::{Finding, Findings};
-use super::process::Fault;
-use super::program::Program;
-use super::properties::{self, CONFLICT, PROGRESS, RESTART, STEP_WITNESSES};
-use super::protocol::Request;
-use super::recovery::{Outcome, Recovery};
-use super::swarm::Swarm;
+use crate::Listener;
+use crate::archive::Archive;
+use crate::counterexample;
+use crate::execution::{Execution, Server, Step};
+use crate::findings::{Finding, Findings};
+use crate::process::Fault;
+use crate::program::Program;
+use crate::properties::{self, CONFLICT, PROGRESS, RESTART, STEP_WITNESSES};
+use crate::protocol::Request;
+use crate::recovery::{Outcome, Recovery};
+use crate::swarm::Swarm;
 
 /// Number of steps that a walk tries.
 const STEPS_PER_WALK: usize = 32;
@@ -54,12 +54,12 @@ pub fn run(
     seed: u64,
     enough: Sender<()>,
     findings: &Findings,
-    console: &Console,
+    listener: &dyn Listener,
 ) -> Walked {
-    let skipped = properties::named(&clusters[0].0.args.skip);
+    let skipped = properties::named(&clusters[0].0.options.skip);
     let mut walker = Walker {
         findings,
-        console,
+        listener,
         enough,
         rng: Rng::for_walk(seed, 0),
         reported: skipped.into_iter().map(|name| (name, 0)).collect(),
@@ -80,7 +80,7 @@ pub fn run(
 
 struct Walker<'a> {
     findings: &'a Findings,
-    console: &'a Console,
+    listener: &'a dyn Listener,
     enough: Sender<()>,
     rng: Rng,
     /// Length of the shortest walk that has violated each property. It is 0 for those of `--skip`.
@@ -107,7 +107,7 @@ impl Walker<'_> {
             if self.walked.walks == WALKS_REQUIRED {
                 let _ = self.enough.send(());
             }
-            self.console.progress(|| {
+            self.listener.progress(&|| {
                 let walks = grouped(self.walked.walks);
                 let seconds = self.findings.remaining().as_secs();
                 format!("searching in stages · {walks} random walks · {seconds} s left")
@@ -206,7 +206,7 @@ impl Walker<'_> {
             is_shortest: false,
         };
         let shrunk = counterexample::shrink(finding, execution.program)?;
-        self.findings.add(shrunk, self.console);
+        self.findings.add(shrunk, self.listener);
         let _ = self.enough.send(());
         Ok(())
     }

@@ -1,17 +1,15 @@
 //! The violations that searches and walks have found, and the time that they have left.
 
 use std::sync::OnceLock;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use raftlab_engine::PANIC;
-use raftlab_terminal::console::Console;
-use raftlab_worlds::search::INTERRUPTED;
 
-use super::execution::Path;
-use super::properties::GRAVEST_FIRST;
-use crate::cli::NodeArgs;
+use crate::execution::Path;
+use crate::properties::GRAVEST_FIRST;
+use crate::{Listener, Options};
 
 /// An execution that violates a property.
 #[derive(Clone)]
@@ -31,6 +29,7 @@ pub struct Findings {
     began: Instant,
     timeout: Duration,
     keep_going: Duration,
+    interrupted: &'static AtomicBool,
     /// Time from the beginning to the end. A violation brings the end forward.
     allowed: Mutex<Duration>,
     list: Mutex<Vec<Finding>>,
@@ -40,19 +39,20 @@ pub struct Findings {
 
 impl Findings {
     /// Starts the clock.
-    pub fn new(args: &NodeArgs) -> Findings {
+    pub fn new(options: &Options) -> Findings {
         Findings {
             began: Instant::now(),
-            timeout: args.timeout,
-            keep_going: args.keep_going,
-            allowed: Mutex::new(args.timeout),
+            timeout: options.timeout,
+            keep_going: options.keep_going,
+            interrupted: options.interrupted,
+            allowed: Mutex::new(options.timeout),
             list: Mutex::default(),
             failure: OnceLock::new(),
         }
     }
 
     /// Adds a finding, unless a shorter one of its property is known. The first one of a property is announced at once.
-    pub fn add(&self, finding: Finding, console: &Console) {
+    pub fn add(&self, finding: Finding, listener: &dyn Listener) {
         let property = finding.property;
         let mut list = self.list.lock();
         if let Some(known) = list.iter_mut().find(|known| known.property == property) {
@@ -70,7 +70,7 @@ impl Findings {
             _ => format!("a violation of “{property}”"),
         };
         let seconds = elapsed.as_secs_f64();
-        console.note(&format!("found   {what} after {seconds:.1} s"));
+        listener.note(&format!("found   {what} after {seconds:.1} s"));
     }
 
     /// Ends the check with an error. Only the first one counts.
@@ -91,7 +91,7 @@ impl Findings {
 
     /// Returns the time that is left. There is none after an error, or after Ctrl-C.
     pub fn remaining(&self) -> Duration {
-        if self.failure.get().is_some() || INTERRUPTED.load(Relaxed) {
+        if self.failure.get().is_some() || self.interrupted.load(Relaxed) {
             return Duration::ZERO;
         }
         self.allowed.lock().saturating_sub(self.elapsed())

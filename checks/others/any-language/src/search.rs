@@ -8,14 +8,14 @@ use std::time::{Duration, Instant};
 
 use raftlab_common::format::grouped;
 use raftlab_engine::{Error, PANIC, Reductions, Report, System, Vacuity, explore};
-use raftlab_terminal::console::Console;
 
-use super::execution::Step;
-use super::findings::{Finding, Findings};
-use super::program::{Identity, Program};
-use super::properties::{self, RESTART};
-use super::protocol::{HEARTBEAT, PROPOSE, TIMEOUT};
-use super::remote::{Cluster, Setup};
+use crate::Listener;
+use crate::execution::Step;
+use crate::findings::{Finding, Findings};
+use crate::program::{Identity, Program};
+use crate::properties::{self, RESTART};
+use crate::protocol::{HEARTBEAT, PROPOSE, TIMEOUT};
+use crate::remote::{Cluster, Setup};
 
 /// Extra time in which an interrupted stage may end by itself, so that it can still report which fields keep growing.
 const GRACE: Duration = Duration::from_millis(500);
@@ -44,7 +44,7 @@ pub struct Search {
 pub struct Searcher<'a> {
     program: &'a Arc<Program>,
     findings: &'a Arc<Findings>,
-    console: &'a Console,
+    listener: &'a dyn Listener,
     /// Properties of `--skip`, and those that a search has violated. Those that only a walk has violated are still
     /// checked, because a search may find a shorter path.
     skipped: Vec<&'static str>,
@@ -105,13 +105,13 @@ impl Search {
 
 /// Tests in random executions that servers with equal views behave alike. All searches and walks rely on that.
 pub fn audit(program: &Program) -> Result<(), String> {
-    let args = &program.args;
-    let distrusted = Program::new(args, program.servers, Identity::Past);
+    let options = &program.options;
+    let distrusted = Program::new(options, program.servers, Identity::Past);
     let cluster = Setup::new(&distrusted).cluster();
-    let cluster = if args.max.is_empty() {
+    let cluster = if options.max.is_empty() {
         Bounds::of([(TIMEOUT, 3), (PROPOSE, 2), ("restart", 1)]).apply(cluster, AUDIT_LIMIT)
     } else {
-        Bounds::with(&args.max).apply(cluster, 0)
+        Bounds::with(&options.max).apply(cluster, 0)
     };
 
     // A server that cannot start makes the audit panic. That fault is fatal, so the program has recorded it.
@@ -127,16 +127,16 @@ impl<'a> Searcher<'a> {
     pub fn new(
         program: &'a Arc<Program>,
         findings: &'a Arc<Findings>,
-        console: &'a Console,
+        listener: &'a dyn Listener,
     ) -> Searcher<'a> {
         // Testing the premises of term order takes many steps of the process, which only a large search makes up for.
-        let args = &program.args;
+        let options = &program.options;
         Searcher {
             program,
             findings,
-            console,
-            skipped: properties::named(&args.skip),
-            term_order: args.term_order.unwrap_or(!args.max.is_empty()),
+            listener,
+            skipped: properties::named(&options.skip),
+            term_order: options.term_order.unwrap_or(!options.max.is_empty()),
         }
     }
 
@@ -214,7 +214,7 @@ impl<'a> Searcher<'a> {
                     stalled: Vec::new(),
                     is_shortest: violation.is_shortest,
                 };
-                self.findings.add(finding, self.console);
+                self.findings.add(finding, self.listener);
             }
 
             // No search gets past a crash of the program.
@@ -237,7 +237,7 @@ impl<'a> Searcher<'a> {
                 if self.term_order =>
             {
                 let summary = why.split(['\n', '(']).next().unwrap_or_default().trim_end();
-                self.console.note(&format!(
+                self.listener.note(&format!(
                     "note    searching again without term order (see NODE.md): {summary}"
                 ));
                 self.term_order = false;
@@ -284,8 +284,8 @@ impl<'a> Searcher<'a> {
                 timer.poll();
                 // During the stages, the walks show the progress.
                 if time.is_none() {
-                    self.console
-                        .progress(|| format!("{} states", grouped(now.states)));
+                    self.listener
+                        .progress(&|| format!("{} states", grouped(now.states)));
                 }
             })
             .run();

@@ -7,12 +7,12 @@ use raftlab_engine::raft::{self, RaftState, Record, Seen};
 use raftlab_engine::{Action, Event, Network, WithText};
 use stateright::actor::{ActorModelAction, Id};
 
-use super::process::Fault;
-use super::program::{Program, Transition, place};
-use super::properties::{self, MATCH_IS_TRUE};
-use super::protocol::Request;
-use super::remote::{Cluster, server_of};
-use super::rules::Change;
+use crate::process::Fault;
+use crate::program::{Program, Transition, place};
+use crate::properties::{self, MATCH_IS_TRUE};
+use crate::protocol::Request;
+use crate::remote::{Cluster, server_of};
+use crate::rules::Change;
 
 /// A request to a server.
 #[derive(PartialEq)]
@@ -157,7 +157,7 @@ impl<'a> Execution<'a> {
             let delivery = Step::new(*to, Request::Deliver { from, message });
 
             // A network that duplicates messages needs only one copy of each.
-            if self.program.args.network == Network::Duplicating {
+            if self.program.options.network == Network::Duplicating {
                 self.flights.retain(|flight| flight.delivery != delivery);
             }
             self.flights.push(Flight {
@@ -173,7 +173,7 @@ impl<'a> Execution<'a> {
         let Some(position) = self.position_of(step) else {
             return;
         };
-        if self.program.args.network == Network::Duplicating {
+        if self.program.options.network == Network::Duplicating {
             self.flights[position].sent_at = None;
             return;
         }
@@ -193,7 +193,7 @@ impl<'a> Execution<'a> {
     /// Returns the positions of the messages that must have been lost if this step is next: in an ordered network, these
     /// are the earlier messages on the same link.
     pub fn overtaken_by(&self, step: &Arc<Step>) -> Vec<usize> {
-        let is_ordered = self.program.args.network == Network::OrderedLossy;
+        let is_ordered = self.program.options.network == Network::OrderedLossy;
         let Some(position) = self.position_of(step).filter(|_| is_ordered) else {
             return Vec::new();
         };

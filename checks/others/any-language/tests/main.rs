@@ -4,7 +4,7 @@ use std::io::Write;
 use std::path::PathBuf;
 use std::process::Command;
 
-const EXAMPLE: &str = include_str!("../examples/raft.py");
+const EXAMPLE: &str = include_str!("../raft.py");
 const FIX: (&str, &str) = (
     r#"and m["granted"]:"#,
     r#"and m["granted"] and m["term"] == self.term:"#,
@@ -13,6 +13,10 @@ const FIX: (&str, &str) = (
 const WINS: &str = r#"self.become("leader")"#;
 const NEWER_TERM: &str = r#"if m["term"] > self.term:"#;
 const SMALL: &str = "--max timeout=2";
+
+fn program() -> Command {
+    Command::new(env!("CARGO_BIN_EXE_check"))
+}
 
 /// Explores the example after replacing text in it, and checks the exit code and the output.
 #[track_caller]
@@ -42,7 +46,7 @@ fn assert_result(edits: &[(&str, &str)], flags: &str, exit: i32, phrases: &[&str
     }
 
     let out = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
-    let mut check = crate::check();
+    let mut check = program();
     let _ = std::fs::remove_dir_all(&out);
     check
         .env("COLUMNS", "80")
@@ -75,7 +79,7 @@ fn assert_result(edits: &[(&str, &str)], flags: &str, exit: i32, phrases: &[&str
 #[test]
 fn the_example_has_the_bug_that_the_specification_shows() {
     let cause = "“stale messages change nothing” is violated in step 4";
-    assert!(EXAMPLE.lines().count() <= 100 && include_str!("../NODE.md").contains(cause));
+    assert!(EXAMPLE.lines().count() <= 100 && include_str!("../README.md").contains(cause));
     assert_result(&[], SMALL, 12, &[cause]);
 
     let verdict = "“Election Safety” is violated in step 7";
@@ -468,7 +472,7 @@ fn finds_a_commit_beyond_the_last_new_entry() {
 #[test]
 fn a_missing_program_is_named() {
     let out = concat!(env!("CARGO_TARGET_TMPDIR"), "/node-missing");
-    let output = crate::check()
+    let output = program()
         .args(["node", "--out", out, "--", "no-such-raft"])
         .output()
         .expect("it runs");

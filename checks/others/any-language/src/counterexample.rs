@@ -7,13 +7,13 @@ use raftlab_engine::walk::{self, Outcome, Walk, Walkable};
 use raftlab_engine::{Discovery, PANIC};
 use stateright::actor::{ActorModelAction, Envelope};
 
-use super::execution::{Execution, Path, Step};
-use super::findings::Finding;
-use super::process::Fault;
-use super::program::Program;
-use super::properties::PROGRESS;
-use super::recovery::{self, Outcome::Stalled};
-use super::remote::{Cluster, or_panic};
+use crate::execution::{Execution, Path, Step};
+use crate::findings::Finding;
+use crate::process::Fault;
+use crate::program::Program;
+use crate::properties::PROGRESS;
+use crate::recovery::{self, Outcome::Stalled};
+use crate::remote::{Cluster, or_panic};
 
 /// Time after which the shrinking of one path stops.
 const SHRINK_TIME_MAX: Duration = Duration::from_secs(3);
@@ -139,13 +139,23 @@ fn repeat(
 
 /// A violation that new processes have repeated.
 pub struct Confirmed {
-    pub discovery: Discovery<Cluster>,
+    pub(crate) discovery: Discovery<Cluster>,
     /// Number of the step that violates the property, or after which the faults end.
     pub step: usize,
     stalled: Vec<u64>,
 }
 
 impl Confirmed {
+    /// Returns the name of the violated property.
+    pub fn property(&self) -> &'static str {
+        self.discovery.property
+    }
+
+    /// Returns whether the program has crashed in the last step.
+    pub fn is_crash(&self) -> bool {
+        self.discovery.message.is_some()
+    }
+
     /// Returns a sentence about the violation. For a crash, the last lines that the program has printed follow it.
     pub fn describe(&self) -> String {
         let step = self.step;

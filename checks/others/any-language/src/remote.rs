@@ -8,11 +8,11 @@ use raftlab_engine::{Node, NodeState, Nodes, Property, Reads};
 use stateright::Expectation;
 use stateright::actor::Id;
 
-use super::process::Fault;
-use super::program::{Program, Transition};
-use super::properties::{self, CONFLICT, MATCH_IS_TRUE, STEP_WITNESSES};
-use super::protocol::{Input, Message, Request, View};
-use super::rules::{self, Change};
+use crate::process::Fault;
+use crate::program::{Program, Transition};
+use crate::properties::{self, CONFLICT, MATCH_IS_TRUE, STEP_WITNESSES};
+use crate::protocol::{Input, Message, Request, View};
+use crate::rules::{self, Change};
 
 pub type Cluster = Nodes<Remote>;
 
@@ -67,8 +67,8 @@ impl Setup {
 
         Nodes::new(program.servers, start)
             .raft()
-            .network(program.args.network)
-            .audit_executions(program.args.audit)
+            .network(program.options.network)
+            .audit_executions(program.options.audit)
             .revise_properties(move |properties| {
                 properties.extend(added_properties());
                 properties.retain(|property| !skipped.contains(&property.name));

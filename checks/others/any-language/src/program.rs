@@ -11,9 +11,9 @@ use std::sync::{Arc, OnceLock};
 use foldhash::fast::FixedState;
 use parking_lot::Mutex;
 
-use super::process::{Fault, Process};
-use super::protocol::{Request, Sent, VIEW_REQUEST, View};
-use crate::cli::NodeArgs;
+use crate::Options;
+use crate::process::{Fault, Process};
+use crate::protocol::{Request, Sent, VIEW_REQUEST, View};
 
 /// Number of requests that are repeated at once. They must fit into a pipe, or a program that hangs would block the sender.
 const BATCH_MAX: usize = 32;
@@ -33,7 +33,7 @@ pub enum Identity {
 
 /// The user's program in a cluster of one size. Each thread that needs a server gets a process of its own.
 pub struct Program {
-    pub args: NodeArgs,
+    pub options: Options,
     pub servers: u64,
     identity: Identity,
     sessions: Vec<Mutex<Session>>,
@@ -79,10 +79,10 @@ struct Arrival {
 }
 
 impl Program {
-    /// Prepares the program of `args`. Processes start when they are needed.
-    pub fn new(args: &NodeArgs, servers: u64, identity: Identity) -> Arc<Program> {
+    /// Prepares the program of `options`. Processes start when they are needed.
+    pub fn new(options: &Options, servers: u64, identity: Identity) -> Arc<Program> {
         Arc::new(Program {
-            args: args.clone(),
+            options: options.clone(),
             servers,
             identity,
             sessions: (0..servers).map(|_| Mutex::default()).collect(),
@@ -230,7 +230,7 @@ impl Exchange<'_> {
         let idle = self.session.lock().take_process(&self.past);
         let (mut process, skipped) = match idle {
             Some(idle) => idle,
-            None => (spawn(&self.program.args.program)?, 0),
+            None => (spawn(&self.program.options.program)?, 0),
         };
 
         self.send(&mut process, skipped)?;
@@ -284,7 +284,7 @@ impl Exchange<'_> {
     /// Fails if the current step sends other messages than the first time.
     fn expect_same_messages(&self, process: &mut Process) -> Result<(), Fault> {
         let first = &self.past[self.current].transition.sent;
-        let text = process.answer(self.program.args.answer_timeout)?;
+        let text = process.answer(self.program.options.answer_timeout)?;
         if text == first.line {
             return Ok(());
         }
@@ -309,12 +309,12 @@ impl Exchange<'_> {
     }
 
     fn read_sent(&self, process: &mut Process) -> Result<Arc<Sent>, Fault> {
-        let text = process.answer(self.program.args.answer_timeout)?;
+        let text = process.answer(self.program.options.answer_timeout)?;
         self.session.lock().sent(text, self.program.servers)
     }
 
     fn read_view(&self, process: &mut Process) -> Result<Arc<View>, Fault> {
-        let text = process.answer(self.program.args.answer_timeout)?;
+        let text = process.answer(self.program.options.answer_timeout)?;
         self.session.lock().view(text)
     }
 
@@ -353,7 +353,7 @@ fn spawn(program: &[String]) -> Result<Process, Fault> {
 
 fn invalid(what: &str, line: &str, why: impl std::fmt::Display) -> Fault {
     Fault::Fatal(format!(
-        "gave an invalid {what}: {why}\n  {line}\nSee checks/check/NODE.md for the format."
+        "gave an invalid {what}: {why}\n  {line}\nSee checks/others/any-language/README.md for the format."
     ))
 }
 

@@ -11,7 +11,7 @@ use foldhash::quality::FixedState;
 use raftlab_engine::raft::Role;
 use raftlab_engine::walk::Rng;
 
-use super::execution::{Execution, Server};
+use crate::execution::{Execution, Server};
 
 /// Share of the walks that start with 0, 1, 2 and more different entries in the logs. There are far more states with many
 /// entries, but most bugs need only a few.

@@ -1,6 +1,6 @@
 //! The commands of `check`. Each returns the exit code of its verdict.
 
-pub mod explore;
+mod explore;
 mod list;
 mod node;
 mod prove;

@@ -11,13 +11,14 @@
 //! | [`gallery`] | the rules of Raft that can be disabled, and what breaks without each of them |
 //! | [`search`], [`walk`], [`mod@shrink`] | exhaustive search, random walks, and how to shorten what they find |
 //! | [`execution`], [`trace`] | one execution, step by step, and the file that records it |
-//! | [`browse`] | executions that a person chooses, step by step |
+//! | [`browse`], [`explorer`] | executions that a person chooses step by step, and stateright's web Explorer for them |
 //! | [`explain`], [`stream`] | a step in plain words, and an execution as the events that the viewer draws |
 
 pub mod browse;
 pub mod catalogue;
 pub mod execution;
 pub mod explain;
+pub mod explorer;
 pub mod gallery;
 pub mod main_properties;
 pub use raftlab_engine::memory;

@@ -1,8 +1,5 @@
 //! `check explore`: stateright's web Explorer, with our step labels and our pictures.
 
-mod page;
-mod server;
-
 use std::net::ToSocketAddrs;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,11 +8,11 @@ use std::time::Duration;
 use raftlab_common::Failure;
 use raftlab_model::{RaftModel, Setup};
 use raftlab_worlds::browse::{model, path};
+use raftlab_worlds::explorer::{Explorer, Limits};
 use raftlab_worlds::search::INTERRUPTED;
 use raftlab_worlds::trace::Trace;
 use raftlab_worlds::{catalogue, gallery, memory};
 
-pub use self::server::{Commands, Explorer, Limits};
 use super::{Context, invalid};
 use crate::cli::ExploreArgs;
 

@@ -27,13 +27,13 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use clap::Args;
 use parking_lot::Mutex;
-use raftlab_check::commands::explore::{Commands, Explorer, Limits};
 use raftlab_common::Failure;
 use raftlab_course::{Call, Cancel, QUESTION_BYTES_MAX, Question, Refused, search};
 use raftlab_judge::journals::{decode_commands, describe_command, readable};
 use raftlab_server::http::guard::{self, Access};
 use raftlab_terminal::console::Console;
 use raftlab_worlds::execution::Execution;
+use raftlab_worlds::explorer::{Commands, Explorer, Limits};
 use tokio::sync::Semaphore;
 
 use crate::live::directory::is_run;

@@ -2,6 +2,8 @@
 //!
 //! stateright's own server answers every web page that can reach it, and its search has no limit and cannot be stopped.
 
+mod page;
+
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,14 +16,13 @@ use raftlab_engine::{Discovery, Limit, Progress, explore};
 use raftlab_model::{Property, RaftModel, label};
 use raftlab_viewer::draw;
 use raftlab_viewer::stream::Stream;
-use raftlab_worlds::browse;
-use raftlab_worlds::execution::Execution;
 use serde::Serialize;
 use serde_json::{Value, json};
 use stateright::{Expectation, Model};
 use tiny_http::{Method, Request, Response, Server};
 
-use super::page;
+use crate::browse;
+use crate::execution::Execution;
 
 /// An Explorer that has its port.
 pub struct Explorer {

@@ -3,10 +3,8 @@
 mod assignment;
 mod clean;
 mod control;
-mod diagnose;
 mod directory;
 mod disks;
-mod golab;
 mod hostile;
 mod journals;
 mod links;

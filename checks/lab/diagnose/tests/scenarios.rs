@@ -1,10 +1,11 @@
 //! Diagnoses of incidents with a known cause.
 //!
-//! They come from scenarios, simulated with several seeds each. The crate `raftlab-diagnose` has the other tests.
+//! They come from scenarios, simulated with several seeds each. That needs the program `raftlab`, so its package builds
+//! these tests: `cargo test --test diagnose`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Output;
+use std::process::{Command, Output};
 
 use raftlab::commands::diagnose::of_run;
 use raftlab::scenario::library::SCENARIOS;
@@ -26,11 +27,14 @@ fn fixtures() -> PathBuf {
 }
 
 /// Runs `raftlab`.
+fn program() -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_raftlab"));
+    command.current_dir(env!("CARGO_TARGET_TMPDIR"));
+    command
+}
+
 fn lab(args: &[&str]) -> Output {
-    crate::lab()
-        .args(args)
-        .output()
-        .expect("the command starts")
+    program().args(args).output().expect("the command starts")
 }
 
 /// Simulates a scenario, and returns its directory.
@@ -330,7 +334,7 @@ fn the_diagnosis_is_available_as_json() {
 #[test]
 fn the_report_fits_into_twenty_rows_and_the_rest_follows_with_v() {
     let printed = |arguments: &[&str]| {
-        let output = crate::lab()
+        let output = program()
             .arg("diagnose")
             .args(arguments)
             .env("COLUMNS", "80")
@@ -361,7 +365,7 @@ fn the_report_fits_into_twenty_rows_and_the_rest_follows_with_v() {
 #[test]
 fn metrics_on_standard_input() {
     let page = fs::File::open(fixtures().join("pages/fsync-histogram/n1.prom")).unwrap();
-    let output = crate::lab()
+    let output = program()
         .args(["diagnose", "-w", "simple", "-"])
         .stdin(page)
         .output();

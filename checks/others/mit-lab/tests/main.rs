@@ -3,11 +3,15 @@
 use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::OnceLock;
 
-use crate::{lab, repository};
-
-const ADAPTER: &str = include_str!("../../../others/mit-lab/tests/lab/raft/raft.go");
+/// The lab's files. The package of the program `raftlab` builds these tests.
+const LAB: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../../others/mit-lab/tests/lab"
+);
+const ADAPTER: &str = include_str!("lab/raft/raft.go");
 
 /// Edits of the library. It gets our import paths and a switch for the bug of Figure 8, and it loses the no-op of a new
 /// leader, for which the lab's interface has no place.
@@ -45,7 +49,7 @@ fn tools() -> Option<PathBuf> {
 
 fn temporary(name: &str) -> PathBuf {
     Path::new(env!("CARGO_TARGET_TMPDIR"))
-        .join("golab")
+        .join("mit-lab")
         .join(name)
 }
 
@@ -70,7 +74,7 @@ fn assemble(name: &str, tools: &Path) -> PathBuf {
     let checkout = temporary(name);
     let root = checkout.join("course/src");
     let _ = fs::remove_dir_all(&checkout);
-    copy(&repository().join("checks/others/mit-lab/tests/lab"), &root);
+    copy(Path::new(LAB), &root);
     copy(&tools.join("etcd-raft"), &root.join("etcd"));
     fs::create_dir(root.join("logs")).unwrap();
     fs::write(
@@ -96,7 +100,8 @@ impl Run {
             "out-{planted}-{}",
             thread.name().unwrap_or_default()
         ));
-        let mut command = lab();
+        let mut command = Command::new(env!("CARGO_BIN_EXE_raftlab"));
+        command.current_dir(env!("CARGO_TARGET_TMPDIR"));
         command.env("PLANTED", planted).env("RAFTLAB_GO", go);
         command.arg("test").arg(checkout).arg("--dir").arg(&out);
         let output = command.args(arguments.split_whitespace()).output().unwrap();
@@ -140,7 +145,7 @@ fn run(planted: &str, arguments: &str) -> Option<Run> {
 fn play(planted: &str, scenario: &str) -> Option<Run> {
     fs::create_dir_all(temporary("")).unwrap();
     fs::write(temporary(&format!("{planted}.scenario")), scenario).unwrap();
-    run(planted, &format!("--run golab/{planted}.scenario"))
+    run(planted, &format!("--run mit-lab/{planted}.scenario"))
 }
 
 /// Returns the place of the line that is marked for a bug.

@@ -27,7 +27,7 @@ pub const STYLE: &str = include_str!("viewer/viewer.css");
 /// A JavaScript module: the name by which other modules import it, and its text.
 pub type Module = (&'static str, &'static str);
 
-/// The viewer's modules. `package.json` gives them the same names, for the tools that check them.
+/// The viewer's modules. `checks/course/package.json` gives them the same names, for the tools that check them.
 const MODULES: &[Module] = &[
     ("#viewer/axis.js", include_str!("viewer/axis.js")),
     ("#viewer/cells.js", include_str!("viewer/cells.js")),

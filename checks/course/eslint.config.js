@@ -1,8 +1,8 @@
 import js from "@eslint/js";
 import globals from "globals";
 
+// The paths below start at the root of the repository, where `.ci/page` runs ESLint.
 export default [
-  { ignores: ["target", "runs"] },
   js.configs.recommended,
   {
     rules: {

@@ -65,7 +65,7 @@ create_network() {
 # resident memory in KiB to NAME.kib.
 search() {
     ip netns exec "$net-$2" time --quiet --format %M --output "$1.kib" \
-        "$check" run "${world[@]}" --fingerprints --quiet --write-out json --out "$1" "${@:3}" >"$1.json" 2>"$1.log"
+        "$check" run "${world[@]}" --fingerprints --quiet --write-out json --dir "$1" "${@:3}" >"$1.json" 2>"$1.log"
 }
 
 # start COUNT FLAG...: starts this many processes in the background.

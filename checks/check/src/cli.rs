@@ -11,7 +11,7 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, CommandFactory, Parser, Subcommand, ValueEnum};
 use raftlab_common::Failure;
 use raftlab_core::Body;
-use raftlab_terminal::Common;
+use raftlab_terminal::{Common, Shard};
 use raftlab_worlds::catalogue::Tier;
 use raftlab_worlds::search::{Engine, Plan};
 
@@ -28,7 +28,7 @@ use self::search::{ENGINES, EngineArgs, SearchArgs};
 /// takes under a minute on two cores. A check covers one topic, such as elections or crashes. A world is a small cluster
 /// with bounds, such as 3 servers, 2 terms and 1 crash.
 #[derive(Debug, Parser)]
-#[command(name = "check", version, after_help = EXAMPLES, max_term_width = 100)]
+#[command(name = "check", version, after_help = EXAMPLES, after_long_help = format!("{EXAMPLES}\n\n{EXIT_CODES}"), max_term_width = 100)]
 pub struct Cli {
     /// Command to run.
     #[command(subcommand)]
@@ -45,45 +45,54 @@ Examples:
   check run election           Run one check
   check weaken persist-vote    Disable a rule of Raft and see what breaks
   check replay counterexamples/commit-own-term.trace
-  check node -- python3 checks/others/any-language/raft.py
+  check node -- python3 checks/others/any-language/raft.py";
 
+const EXIT_CODES: &str = "\
 Exit codes:
    0  VERIFIED, or the command succeeded
    2  The arguments are wrong
    3  INCOMPLETE: no violation was found, but a limit stopped the search
   12  VIOLATED: a property does not hold
-  15  VACUOUS: no violation was found, but the search missed a situation that it must reach
+  15  VACUOUS: the search missed a situation that it must reach
   65  An input file is invalid, or the program given to `check node` failed
   69  `check prove` found no solver
   70  This program has a bug
   74  A file or network operation failed";
 
+const RUN_EXAMPLES: &str = "\
+Examples:
+  check run election --servers 5 --max-term 2   Search with other bounds
+  check run membership --walks 20000            Sample a larger cluster
+  check run one-server                          Test a server under any input
+  check run all --tier deep                     Search everything more deeply";
+
 /// The commands of `check`.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// List the checks, the rules that can be disabled, the properties, and more
+    /// List the checks, the rules of Raft, or the properties
     List {
         /// Kind of list
         #[arg(value_enum, default_value_t)]
         what: Listed,
     },
     /// Run one check or all of them, optionally with other bounds
+    ///
+    /// A check searches every state of a few small clusters. With --walks, it takes random walks through a cluster that is
+    /// too large for that.
+    ///
+    /// The check `one-server` tests a single server under any input, against its properties and the obligations of `check
+    /// prove`. With all features on, it tries a sample of the inputs. With few features, it tries every input within small
+    /// bounds.
+    #[command(after_help = RUN_EXAMPLES)]
     Run(RunArgs),
-    /// Disable a rule of Raft, and print the shortest execution that goes wrong without it
+    /// Disable a rule of Raft, and show the shortest way to go wrong
     Weaken(WeakenArgs),
-    /// Test random executions of a cluster that is too large to explore completely
-    Random(RandomArgs),
     /// Prove with an SMT solver that a cluster of any size is safe
     ///
     /// Model checking only covers small clusters. For larger ones, model/proof/OBLIGATIONS.md lists the conditions that a server must
-    /// follow in each step. This command proves that any cluster that follows them is safe, and `check steps` tests our
+    /// follow in each step. This command proves that any cluster that follows them is safe, and `check run one-server` tests our
     /// implementation against the same conditions. It needs z3 or cvc5.
     Prove(ProveArgs),
-    /// Test one server under any input, against its properties and the obligations of `check prove`
-    ///
-    /// With all features on, this command tries a sample of the inputs, guided by what it has not seen yet. With few
-    /// features, it tries every input within small bounds. It also lets a leader repair long logs.
-    Steps(StepsArgs),
     /// Check your own Raft implementation, written in any language
     ///
     /// Your program runs one node, and exchanges lines of JSON with `check`, which explores every state that a small
@@ -119,14 +128,23 @@ pub enum Listed {
 /// Arguments of `check run`.
 #[derive(Clone, Debug, Default, Args)]
 pub struct RunArgs {
-    /// Name of a check, or `all`
+    /// Name of a check (see `check list`), or `all`
     pub check: String,
     /// Size of the clusters and bounds to explore
     #[arg(long, value_parser = one_of(TIERS), default_value = "quick")]
     pub tier: Tier,
-    /// Explore only world N of the check, counted from 1; `check list -v` lists the worlds
+    /// Explore only world N; `check list -v` lists them
     #[arg(long, value_name = "N")]
     pub world: Option<usize>,
+    /// Disable this rule, in `one-server` or with --walks. For a search, use `check weaken`
+    #[arg(long, value_name = "RULE", hide_short_help = true)]
+    pub without: Option<String>,
+    /// Exit with 0 instead of 3 if the check is incomplete and finds no violation
+    #[arg(long, hide_short_help = true)]
+    pub allow_incomplete: bool,
+    /// Random walks.
+    #[command(flatten)]
+    pub walks: WalkArgs,
     /// Bounds.
     #[command(flatten)]
     pub bounds: BoundsArgs,
@@ -135,22 +153,50 @@ pub struct RunArgs {
     pub search: SearchArgs,
 }
 
+/// Options of random walks.
+#[derive(Clone, Debug, Default, Args)]
+pub struct WalkArgs {
+    /// Take N random walks instead of searching all states
+    ///
+    /// They go through the largest world of the check, or with --without, through the small one in which that causes a
+    /// violation.
+    #[arg(long, value_name = "N")]
+    pub walks: Option<u64>,
+    /// Maximum number of steps in one walk
+    #[arg(
+        long,
+        value_name = "N",
+        default_value_t = 200,
+        requires = "walks",
+        hide_short_help = true
+    )]
+    pub max_steps: usize,
+    /// Take only part I of the walks, to divide them among N machines
+    #[arg(long, value_name = "I/N", requires = "walks", hide_short_help = true)]
+    pub shard: Option<Shard>,
+}
+
 /// Arguments of `check weaken`.
 #[derive(Clone, Debug, Args)]
 pub struct WeakenArgs {
     /// Name of a rule or of a known bug, or `all`
     pub rule: String,
-    /// Save the counterexample in the --gallery directory, and update the README.md there
+    /// Save the counterexample in counterexamples/, and update the README.md there
     #[arg(long)]
     pub write: bool,
     /// Directory of the saved counterexamples, one for each rule
-    #[arg(long, value_name = "DIR", default_value = "counterexamples")]
+    #[arg(
+        long,
+        value_name = "DIR",
+        default_value = "counterexamples",
+        hide = true
+    )]
     pub gallery: PathBuf,
     /// Search engine
     #[arg(long, value_parser = one_of(ENGINES), default_value = "raftlab", conflicts_with = "write")]
     pub engine: Engine,
     /// Turn off all reductions. stateright's engines then use no result of ours
-    #[arg(long, conflicts_with = "write")]
+    #[arg(long, conflicts_with = "write", hide_short_help = true)]
     pub unreduced: bool,
     /// Search options. Each world is searched by one thread.
     #[command(flatten)]
@@ -185,57 +231,6 @@ pub struct ProveArgs {
     pub solver: Option<PathBuf>,
 }
 
-/// Arguments of `check steps`.
-#[derive(Clone, Debug, Args)]
-pub struct StepsArgs {
-    /// Size of the bounds
-    #[arg(long, value_parser = one_of(TIERS), default_value = "quick")]
-    pub tier: Tier,
-    /// Disable this rule of the core (see `check list rules`), and print an execution that reveals the change
-    #[arg(long, value_name = "RULE")]
-    pub without: Option<String>,
-}
-
-/// Arguments of `check random`.
-#[derive(Clone, Debug, Args)]
-pub struct RandomArgs {
-    /// Name of a check; its largest world is used unless you set other bounds
-    pub check: String,
-    /// Disable this rule, and use the small cluster in which that causes a violation
-    #[arg(long, value_name = "RULE")]
-    pub without: Option<String>,
-    /// Number of random walks; with --shard, the total of all machines
-    #[arg(long, value_name = "N", default_value_t = 2_000)]
-    pub runs: u64,
-    /// Maximum number of steps in one walk
-    #[arg(long, value_name = "N", default_value_t = 200)]
-    pub max_steps: usize,
-    /// Take only part I of the walks, to divide them among N machines. For four machines, use 1/4 to 4/4
-    #[arg(long, value_name = "I/N", value_parser = shard, default_value = "1/1")]
-    pub shard: Shard,
-    /// Exit with 0 if no violation is found. The default is 3 (incomplete), because random walks can miss states
-    #[arg(long)]
-    pub allow_incomplete: bool,
-    /// Bounds.
-    #[command(flatten)]
-    pub bounds: BoundsArgs,
-}
-
-/// One of several equal parts of the random walks.
-#[derive(Clone, Copy, Debug)]
-pub struct Shard {
-    /// Number of this part, counted from 1.
-    part: u64,
-    parts: u64,
-}
-
-impl Shard {
-    /// Returns whether the walk with this number belongs to the part.
-    pub fn contains(self, walk: u64) -> bool {
-        walk % self.parts == self.part - 1
-    }
-}
-
 /// Arguments of `check replay`.
 #[derive(Clone, Debug, Args)]
 pub struct ReplayArgs {
@@ -244,9 +239,6 @@ pub struct ReplayArgs {
     /// Draw only the first N steps
     #[arg(long, value_name = "N")]
     pub to: Option<usize>,
-    /// After the last step, take up to N more steps at random (see --seed)
-    #[arg(long = "continue", value_name = "N", num_args = 0..=1, default_missing_value = "20")]
-    pub continue_for: Option<usize>,
     /// Hide this server, such as n3; can be repeated
     #[arg(long, value_name = "SERVER")]
     pub hide: Vec<String>,
@@ -281,7 +273,7 @@ pub struct FormatArgs {
     pub mermaid: bool,
     /// Write the events that the web page plays, as JSON
     #[arg(long)]
-    pub json: bool,
+    pub events: bool,
 }
 
 /// Arguments of `check explore`.
@@ -325,6 +317,14 @@ pub fn typed_flags(matches: &ArgMatches) -> String {
         .filter(|flag| flag.get_long() != Some("world"))
         .filter_map(|flag| as_typed(flag, matches))
         .collect()
+}
+
+/// Returns whether an option of `check run`, such as `--threads`, has a meaning only in a search of all states.
+pub fn is_for_searches(option: &str) -> bool {
+    let name = option.trim_start_matches('-');
+    let search = SearchArgs::augment_args(clap::Command::new("search"));
+    let mut of_search = search.get_arguments().filter_map(Arg::get_long);
+    ["tier", "world"].contains(&name) || of_search.any(|other| other == name)
 }
 
 /// Returns a flag with its value, after a space. `None` if it was not on the command line.
@@ -378,17 +378,4 @@ fn one_of<T: Copy + Send + Sync>(choices: Choices<T>) -> impl TypedValueParser<V
             .map(|(_, value, _)| *value)
     };
     PossibleValuesParser::new(names).try_map(move |typed| value(typed).ok_or("unknown value"))
-}
-
-/// Parses `I/N`, with I from 1 to N.
-fn shard(text: &str) -> Result<Shard, String> {
-    if let Some((part, parts)) = text.split_once('/')
-        && let (Ok(part), Ok(parts)) = (part.parse(), parts.parse())
-        && (1..=parts).contains(&part)
-    {
-        return Ok(Shard { part, parts });
-    }
-    Err(format!(
-        "`{text}` is not a part such as 1/4; the parts are 1/4, 2/4, 3/4 and 4/4"
-    ))
 }

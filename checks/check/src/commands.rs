@@ -4,10 +4,8 @@ mod explore;
 mod list;
 mod node;
 mod prove;
-mod random;
 mod replay;
 mod run;
-mod steps;
 mod weaken;
 
 use std::hash::{BuildHasher, RandomState};
@@ -18,7 +16,7 @@ use raftlab_common::{Failure, Verdict, exit};
 use raftlab_model::Bounds;
 use raftlab_terminal::console::Console;
 use raftlab_terminal::rundir::RunDir;
-use raftlab_terminal::{Common, WriteOut};
+use raftlab_terminal::{Common, WriteOut, help};
 use serde_json::Value;
 
 use crate::cli::{Cli, Command};
@@ -50,9 +48,7 @@ pub(crate) fn dispatch(Cli { command, common }: Cli, flags: String) -> Result<u8
         None => return run::suite(context),
         Some(Command::Run(args)) => return run::run(&args, context),
         Some(Command::Weaken(args)) => return weaken::weaken(&args, context),
-        Some(Command::Random(args)) => return random::random(&args, context),
         Some(Command::Prove(args)) => return prove::prove(&args, context),
-        Some(Command::Steps(args)) => return steps::steps(&args, context),
         Some(Command::Node(args)) => return node::node(&args, context),
         Some(Command::Replay(args)) => return replay::replay(&args, context),
         Some(Command::Explore(args)) => explore::explore(&args, context)?,
@@ -60,11 +56,7 @@ pub(crate) fn dispatch(Cli { command, common }: Cli, flags: String) -> Result<u8
         Some(Command::Completions { shell }) => {
             clap_complete::generate(shell, &mut Cli::command(), "check", &mut std::io::stdout());
         }
-        Some(Command::Man) => {
-            let page = clap_mangen::Man::new(Cli::command());
-            page.render(&mut std::io::stdout())
-                .map_err(|error| Failure::io(error.to_string()))?;
-        }
+        Some(Command::Man) => help::manual(&Cli::command(), &mut std::io::stdout())?,
     }
     Ok(exit::OK)
 }

@@ -13,14 +13,14 @@ use std::sync::atomic::Ordering;
 
 use clap::{CommandFactory, FromArgMatches};
 use raftlab_common::exit;
-use raftlab_terminal::console;
+use raftlab_terminal::{console, help};
 use raftlab_worlds::search::INTERRUPTED;
 
 use crate::cli::Cli;
 
 /// Runs the program, and returns its exit code. The first argument is the program's name.
 pub fn main(arguments: Vec<OsString>) -> ExitCode {
-    let matches = Cli::command().get_matches_from(arguments);
+    let matches = help::brief(Cli::command()).get_matches_from(arguments);
     let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     console::log_to_stderr(&cli.common);
 

@@ -294,7 +294,7 @@ fn check_part(worlds: &[WorldReport]) -> Part {
     }
 }
 
-/// Returns the part of the page about `check steps`.
+/// Returns the part of the page about `check run one-server`.
 fn steps_part(results: &[ServerResult]) -> Part {
     let summary = |result: &ServerResult| {
         let effort = one_server::effort(result);

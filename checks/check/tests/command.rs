@@ -135,8 +135,10 @@ fn a_search_that_misses_a_witness_is_vacuous() {
 #[test]
 fn a_random_walk_with_a_violation_writes_a_trace_that_replays() {
     let args = [
-        "random",
+        "run",
         "replication",
+        "--walks",
+        "2000",
         "--without",
         "one-vote-per-term",
         "--seed",
@@ -170,7 +172,7 @@ fn random_walks_with_all_rules_find_no_violation() {
     let output = check(
         "walks",
         &[
-            "random", "crash", "--runs", "200", "--seed", "1", "-w", "json",
+            "run", "crash", "--walks", "200", "--seed", "1", "-w", "json",
         ],
     );
     assert_eq!(
@@ -207,7 +209,7 @@ fn all_engines_count_the_same_states() {
         "engines",
         &[
             &SMALL[..],
-            &["--engine", "stateright-simulation", "--timeout", "1s"],
+            &["--engine", "stateright-simulation", "--for", "1s"],
         ]
         .concat(),
     );
@@ -517,7 +519,7 @@ fn two_processes_can_share_a_search() {
                 "hosts",
                 "--process",
                 process,
-                "-o",
+                "--dir",
                 process,
             ],
         ];
@@ -699,7 +701,7 @@ fn mistyped_names_get_suggestions() {
         (&["run", "replicaton"][..], "`replication`"),
         (&["weaken", "persist-vot"], "`persist-vote`"),
         (&["list", "rulez"], "rules"),
-        (&["random", "crsh"], "`crash`"),
+        (&["run", "crsh", "--walks", "1"], "`crash`"),
         (&["explore", "elektion"], "`election`"),
         (&["replay", TRACE, "--only", "PreVotes"], "'PreVote'"),
     ] {
@@ -729,7 +731,7 @@ fn a_trivial_search_prints_a_warning() {
 /// All commands with these flags reject invalid bounds.
 #[test]
 fn invalid_bounds_are_rejected() {
-    for verb in ["run", "random", "explore"] {
+    for verb in ["run", "explore"] {
         for (flag, value) in [
             ("--max-entries", "0"),
             ("--servers", "0"),
@@ -798,8 +800,10 @@ fn counterexamples_of_random_walks_can_be_replayed() {
         let output = check(
             "walked",
             &[
-                "random",
+                "run",
                 "crash",
+                "--walks",
+                "2000",
                 "--without",
                 rule,
                 "--seed",
@@ -903,7 +907,7 @@ fn an_invalid_trace_is_rejected_with_a_line_number() {
 
 #[test]
 fn unusable_paths_are_reported_at_once() {
-    let output = check("paths", &["run", "all", "--out", "/proc/nowhere"]);
+    let output = check("paths", &["run", "all", "--dir", "/proc/nowhere"]);
     assert_eq!(exit(&output), 74);
     assert!(
         stderr(&output).contains("/proc/nowhere"),
@@ -966,7 +970,7 @@ fn replay_knows_every_kind_of_message() {
 fn random_walks_can_be_divided() {
     let walks = |part: &str| {
         let args = [
-            "random", "election", "--runs", "10", "--seed", "1", "--shard", part, "-w", "json",
+            "run", "election", "--walks", "10", "--seed", "1", "--shard", part, "-w", "json",
         ];
         json(&check("parts", &args))["walks"].as_u64()
     };
@@ -976,7 +980,10 @@ fn random_walks_can_be_divided() {
     );
     for part in ["0/3", "4/3", "1"] {
         assert_eq!(
-            exit(&check("parts", &["random", "election", "--shard", part])),
+            exit(&check(
+                "parts",
+                &["run", "election", "--walks", "10", "--shard", part]
+            )),
             2,
             "{part}"
         );
@@ -989,7 +996,7 @@ fn replay_supports_all_formats() {
         ("--svg", "<svg"),
         ("--html", "<!doctype html>"),
         ("--mermaid", "sequenceDiagram"),
-        ("--json", "raftlab-events/2"),
+        ("--events", "raftlab-events/2"),
     ] {
         let output = check("formats", &["replay", TRACE, flag]);
         let text = stdout(&output).to_lowercase();
@@ -1060,8 +1067,10 @@ fn random_walks_and_errors_fit_into_a_narrow_terminal() {
     fs::create_dir_all(&dir).expect("a directory");
     for rule in ["persist-vote", "retry-sends-entries"] {
         let args = [
-            "random",
+            "run",
             "crash",
+            "--walks",
+            "2000",
             "--without",
             rule,
             "--seed",
@@ -1170,7 +1179,7 @@ fn only_verified_worlds_count_as_covered() {
 #[ignore = "takes a minute on two cores, so `.ci/run` runs it by itself"]
 fn the_default_check_ends_with_one_screen() {
     let mut command = crate::check();
-    command.args(["-o", "report"]).env("COLUMNS", "80");
+    command.args(["--dir", "report"]).env("COLUMNS", "80");
     let output = command.current_dir(scratch("default")).output();
     let output = output.expect("check runs");
     assert_eq!(exit(&output), 0);
@@ -1197,4 +1206,32 @@ fn the_default_check_ends_with_one_screen() {
 
     let page = fs::read_to_string(scratch("default").join("report/index.html")).expect("a report");
     assert!(page.contains("The four main properties"));
+}
+
+#[test]
+fn help_fits_on_two_screens_and_the_manual_has_the_rest() {
+    let program = env!("CARGO_BIN_EXE_check");
+    raftlab_testing::assert_brief_help(program, &[]);
+    for command in [
+        "list", "run", "weaken", "prove", "node", "replay", "explore",
+    ] {
+        raftlab_testing::assert_brief_help(program, &[command]);
+    }
+}
+
+/// An option that would be ignored must not lead to a verdict.
+#[test]
+fn options_of_another_kind_of_check_are_rejected() {
+    for line in [
+        "run one-server --servers 5",
+        "run one-server --world 1",
+        "run one-server --walks 10",
+        "run election --walks 10 --for 1s",
+        "run election --walks 10 --max-states 10",
+        "run election --max-steps 10",
+        "run election --without persist-vote",
+    ] {
+        let arguments: Vec<_> = line.split(' ').collect();
+        assert_eq!(exit(&check("kinds", &arguments)), 2, "{line}");
+    }
 }

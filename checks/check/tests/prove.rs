@@ -1,4 +1,4 @@
-//! `check prove` and `check steps`. The tests that need a solver are ignored by default.
+//! `check prove` and `check run one-server`. The tests that need a solver are ignored by default.
 
 use std::os::unix::fs::PermissionsExt;
 
@@ -11,7 +11,7 @@ fn run(arguments: &[&str]) -> (i32, Value) {
     let out = concat!(env!("CARGO_TARGET_TMPDIR"), "/prove");
     let output = crate::check()
         .args(arguments)
-        .args(["-w", "json", "--out", out])
+        .args(["-w", "json", "--dir", out])
         .output()
         .unwrap();
     (
@@ -38,7 +38,7 @@ fn an_interrupted_proof_does_not_blame_the_solver() {
     );
     let out = concat!(env!("CARGO_TARGET_TMPDIR"), "/interrupted-proof");
     let output = crate::check()
-        .args(["prove", "--solver", &solver, "--out", out])
+        .args(["prove", "--solver", &solver, "--dir", out])
         .output()
         .unwrap();
 
@@ -68,7 +68,7 @@ fn only_a_real_answer_of_the_solver_counts() {
 
 #[test]
 fn a_broken_obligation_is_named() {
-    let (exit, report) = run(&["steps", "--without", "commit-own-term"]);
+    let (exit, report) = run(&["run", "one-server", "--without", "commit-own-term"]);
     assert_eq!(
         (exit, report["rows"][0]["broken"][0].as_str()),
         (12, Some("commit-own-term"))

@@ -81,7 +81,7 @@ fn console_blocks_match_the_output() {
         let mut run = crate::check();
         run.args(args).arg("--color=never");
         if !command.starts_with("check replay") {
-            run.arg("--out").arg(&out);
+            run.arg("--dir").arg(&out);
         }
 
         let output = run.output().expect("check runs");

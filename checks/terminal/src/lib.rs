@@ -1,38 +1,95 @@
-//! What the programs `check` and `raftlab` share: their [`Common`] options, the [`console`], and the
+//! What the programs `check` and `raftlab` share: their [`Common`] options, the [`console`], their [`help`], and the
 //! directory of a run ([`rundir`]).
 //!
 //! Only programs use this crate. Libraries return values.
 
 pub mod console;
+pub mod help;
 pub mod rundir;
 
+use std::fmt::{self, Display};
 use std::path::PathBuf;
+use std::str::FromStr;
 
 use clap::{Args, ValueEnum};
 
 /// Options of all commands.
 #[derive(Clone, Debug, Args)]
+#[command(next_help_heading = "Options of all commands")]
 pub struct Common {
-    /// Directory for reports and traces [default: a new directory in runs/]
-    #[arg(short, long, global = true, value_name = "DIR")]
-    pub out: Option<PathBuf>,
-    /// Output format
-    #[arg(short, long, global = true, value_enum, default_value_t)]
+    /// Directory of the run [default: a new one in runs/]
+    #[arg(long, global = true, value_name = "DIR")]
+    pub dir: Option<PathBuf>,
+    /// Print a `table`, `simple` lines, or `json`
+    #[arg(
+        short,
+        long,
+        global = true,
+        value_enum,
+        default_value_t,
+        value_name = "FORMAT"
+    )]
+    #[arg(hide_default_value = true, hide_possible_values = true)]
     pub write_out: WriteOut,
-    /// When to use colors. The default respects `NO_COLOR`
-    #[arg(long, global = true, value_enum, default_value_t)]
-    pub color: Color,
-    /// Print no progress on stderr
-    #[arg(short, long, global = true)]
-    pub quiet: bool,
-    /// Print more details, such as the whole diagnosis or tables about a search, and write a log to stderr. `RUST_LOG`
-    /// selects what is logged
-    #[arg(short, long, global = true, action = clap::ArgAction::Count)]
-    pub verbose: u8,
-    /// Seed for random choices. The same seed repeats them [default: 1 for simulated scenarios; otherwise a random seed,
-    /// which is printed]
+    /// Seed that repeats all random choices
+    ///
+    /// A simulated scenario has the seed 1 by default. Anything else gets a random seed, which is printed.
     #[arg(long, global = true, value_name = "N")]
     pub seed: Option<u64>,
+    /// Print no progress
+    #[arg(short, long, global = true)]
+    pub quiet: bool,
+    /// Print more details
+    ///
+    /// This also writes a log to stderr. `RUST_LOG` selects what is logged.
+    #[arg(short, long, global = true, action = clap::ArgAction::Count)]
+    pub verbose: u8,
+    /// When to use colors. The default respects `NO_COLOR`
+    #[arg(
+        long,
+        global = true,
+        value_enum,
+        default_value_t,
+        hide_short_help = true
+    )]
+    pub color: Color,
+}
+
+/// One of several equal parts of a search at random, as in `--shard 2/4`.
+#[derive(Clone, Copy, Debug)]
+pub struct Shard {
+    /// Number of this part, counted from 1.
+    part: u64,
+    parts: u64,
+}
+
+impl Shard {
+    /// Returns whether the walk or seed with this number belongs to the part. The first one has the number 0.
+    pub fn contains(self, number: u64) -> bool {
+        number % self.parts == self.part - 1
+    }
+}
+
+impl FromStr for Shard {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Shard, String> {
+        if let Some((part, parts)) = text.split_once('/')
+            && let (Ok(part), Ok(parts)) = (part.parse(), parts.parse())
+            && (1..=parts).contains(&part)
+        {
+            return Ok(Shard { part, parts });
+        }
+        Err(format!(
+            "`{text}` is not a part: write 2/4 for the second of four"
+        ))
+    }
+}
+
+impl Display for Shard {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.part, self.parts)
+    }
 }
 
 /// Output format on stdout.

@@ -12,21 +12,21 @@ use raftlab_common::Failure;
 pub struct RunDir(PathBuf);
 
 impl RunDir {
-    /// Creates the directory `out`. If that is `None`, creates `runs/<utc>-<command>-<process id>`, and links
+    /// Creates the directory `given`. If that is `None`, creates `runs/<utc>-<command>-<process id>`, and links
     /// `runs/latest` to it.
     ///
     /// # Errors
     ///
     /// Fails if the directory cannot be created or written.
-    pub fn create(out: Option<&Path>, command: &str) -> Result<RunDir, Failure> {
-        let dir = out.map_or_else(|| fresh(command), Path::to_path_buf);
+    pub fn create(given: Option<&Path>, command: &str) -> Result<RunDir, Failure> {
+        let dir = given.map_or_else(|| fresh(command), Path::to_path_buf);
         let probe = dir.join(format!(".probe-{}", std::process::id()));
         let written = fs::create_dir_all(&dir)
             .and_then(|()| fs::write(&probe, ""))
             .and_then(|()| fs::remove_file(&probe));
         written.map_err(|error| Failure::at(&dir, &error))?;
 
-        if out.is_none()
+        if given.is_none()
             && let Some(name) = dir.file_name()
         {
             link_latest(Path::new(name));

@@ -5,8 +5,10 @@
 //! - [`fuzz`] is the harness of the fuzz tests.
 
 pub mod fuzz;
+mod help;
 mod share;
 mod wording;
 
+pub use self::help::assert_brief_help;
 pub use crate::share::Share;
 pub use crate::wording::wording;

@@ -37,7 +37,7 @@ pub enum Engine {
     StaterightBfs,
     /// stateright's depth-first search.
     StaterightDfs,
-    /// stateright's random walks. Never complete; prefer `check random`, which gives the same result on every machine.
+    /// stateright's random walks. Never complete; prefer `--walks`, which gives the same result on every machine.
     StaterightSimulation,
 }
 
@@ -328,7 +328,7 @@ impl SearchResult {
             Some(_) if self.is_endless => "stopped because it would never end",
             Some(Limit::States | Limit::Walks) => "stopped at --max-states",
             Some(Limit::Depth) => "stopped at --max-depth",
-            Some(Limit::Time) => "stopped at --timeout",
+            Some(Limit::Time) => "stopped at the time limit",
             Some(Limit::Memory) => "stopped at the memory limit (see --max-memory)",
             Some(Limit::Interrupt) => "stopped by Ctrl-C",
         }

@@ -50,23 +50,6 @@ pub fn walk(model: &RaftModel, seed: u64, number: u64, max_steps: usize) -> Walk
     }
 }
 
-/// Continues an execution with up to `steps` random steps. Returns false if it ends earlier, because no step is possible.
-pub fn extend(model: &RaftModel, execution: &mut Execution, seed: u64, steps: usize) -> bool {
-    let mut rng = Rng::for_walk(seed, 0);
-    for _ in 0..steps {
-        let mut possible = model.successors(execution.last());
-        if possible.is_empty() {
-            return false;
-        }
-
-        let (action, _) = possible.swap_remove(rng.below(possible.len()));
-        if execution.push(model, action).is_none() {
-            return false;
-        }
-    }
-    true
-}
-
 /// Removes all steps that are not needed to violate `property`. Returns `None` if `actions` do not violate it.
 ///
 /// There may be a shorter execution, but every step of this one is necessary.

@@ -175,7 +175,7 @@ impl Checker {
     fn search(&self, check: &str, world: usize, dir: &Path) -> Command {
         let mut search = with_memory_limit(&self.program);
         search.args(["run", check, "--world", &world.to_string()]);
-        search.args(["--threads", "1", "--quiet", "--out"]).arg(dir);
+        search.args(["--threads", "1", "--quiet", "--dir"]).arg(dir);
         search
     }
 }

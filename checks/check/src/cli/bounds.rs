@@ -16,12 +16,14 @@ pub struct BoundsArgs {
     #[arg(long, value_name = "N", value_parser = RangedU64ValueParser::<usize>::from(1..=9))]
     pub servers: Option<usize>,
     /// Number of servers that are voters at the start; the others can join later
-    #[arg(long, value_name = "N", value_parser = RangedU64ValueParser::<usize>::from(1..=9))]
+    #[arg(long, value_name = "N", value_parser = RangedU64ValueParser::<usize>::from(1..=9), hide_short_help = true)]
     pub initial_voters: Option<usize>,
     /// Start where n1 leads term 1 and has committed its no-op, and not with empty servers
-    #[arg(long, value_parser = one_of(SWITCH), value_name = "WHEN", num_args = 0..=1, require_equals = true, default_missing_value = "on")]
+    #[arg(long, value_parser = one_of(SWITCH), value_name = "WHEN", num_args = 0..=1, require_equals = true, default_missing_value = "on", hide_short_help = true)]
     pub stable_leader: Option<bool>,
-    /// Highest term. A server that has reached it starts no further election
+    /// Highest term
+    ///
+    /// A server that has reached it starts no further election.
     #[arg(long, value_name = "N")]
     pub max_term: Option<u64>,
     /// Maximum number of election timeouts
@@ -31,52 +33,54 @@ pub struct BoundsArgs {
     #[arg(long, value_name = "N")]
     pub max_proposals: Option<u32>,
     /// Maximum number of client commands that are sent again
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", hide_short_help = true)]
     pub max_resends: Option<u32>,
     /// Maximum number of heartbeat rounds
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", hide_short_help = true)]
     pub max_heartbeats: Option<u32>,
     /// Maximum number of retry rounds, in which a leader resends entries to lagging followers
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", hide_short_help = true)]
     pub max_retries: Option<u32>,
     /// Maximum number of times that a leader tells its followers of a commit without waiting for a heartbeat
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", hide_short_help = true)]
     pub max_announcements: Option<u32>,
     /// Maximum number of times that a server handles two inputs together, and may join its messages
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", hide_short_help = true)]
     pub max_groups: Option<u32>,
-    /// Maximum number of crashes; a crashed server restarts at once
+    /// Maximum number of crashes
+    ///
+    /// A crashed server restarts at once.
     #[arg(long, value_name = "N")]
     pub max_crashes: Option<u32>,
     /// Maximum number of leadership transfers
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", hide_short_help = true)]
     pub max_transfers: Option<u32>,
     /// Maximum number of membership changes
     #[arg(long, value_name = "N")]
     pub max_changes: Option<u32>,
     /// Maximum number of log compactions
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", hide_short_help = true)]
     pub max_compactions: Option<u32>,
     /// Maximum number of log entries that one snapshot chunk covers
-    #[arg(long, value_name = "N", value_parser = RangedU64ValueParser::<usize>::from(1..))]
+    #[arg(long, value_name = "N", value_parser = RangedU64ValueParser::<usize>::from(1..), hide_short_help = true)]
     pub max_chunk: Option<usize>,
     /// Maximum number of log entries in one message
-    #[arg(long, value_name = "N", value_parser = RangedU64ValueParser::<usize>::from(1..))]
+    #[arg(long, value_name = "N", value_parser = RangedU64ValueParser::<usize>::from(1..), hide_short_help = true)]
     pub max_entries: Option<usize>,
     /// Maximum number of unacknowledged entries for each follower (pipelining)
-    #[arg(long, value_name = "N", value_parser = RangedU64ValueParser::<usize>::from(1..=16))]
+    #[arg(long, value_name = "N", value_parser = RangedU64ValueParser::<usize>::from(1..=16), hide_short_help = true)]
     pub max_window: Option<usize>,
     /// Maximum number of entries that a leader keeps behind its snapshot for a follower
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", hide_short_help = true)]
     pub max_kept: Option<u32>,
     /// When writes to the disk become durable
-    #[arg(long, value_parser = one_of(DISKS), value_name = "KIND")]
+    #[arg(long, value_parser = one_of(DISKS), value_name = "KIND", hide_short_help = true)]
     pub disk: Option<Disk>,
     /// What the network can do to messages
-    #[arg(long, value_parser = one_of(NETWORKS), value_name = "KIND")]
+    #[arg(long, value_parser = one_of(NETWORKS), value_name = "KIND", hide_short_help = true)]
     pub network: Option<NetworkKind>,
     /// Turn off all reductions, including symmetry, and let removed servers rejoin. The search visits many more states
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     pub unreduced: bool,
     /// Optional features of Raft.
     #[command(flatten)]
@@ -91,13 +95,13 @@ pub struct BoundsArgs {
 #[command(next_help_heading = "Features")]
 pub struct FeatureArgs {
     /// Ask for pre-votes before an election (dissertation 9.6)
-    #[arg(long, value_parser = one_of(SWITCH), value_name = "WHEN", num_args = 0..=1, require_equals = true, default_missing_value = "on")]
+    #[arg(long, value_parser = one_of(SWITCH), value_name = "WHEN", num_args = 0..=1, require_equals = true, default_missing_value = "on", hide_short_help = true)]
     pub pre_vote: Option<bool>,
     /// Leaders that do not hear from a majority step down (dissertation 6.2)
-    #[arg(long, value_parser = one_of(SWITCH), value_name = "WHEN", num_args = 0..=1, require_equals = true, default_missing_value = "on")]
+    #[arg(long, value_parser = one_of(SWITCH), value_name = "WHEN", num_args = 0..=1, require_equals = true, default_missing_value = "on", hide_short_help = true)]
     pub check_quorum: Option<bool>,
     /// Servers that hear from a leader ignore vote requests (dissertation 4.2.3)
-    #[arg(long, value_parser = one_of(SWITCH), value_name = "WHEN", num_args = 0..=1, require_equals = true, default_missing_value = "on")]
+    #[arg(long, value_parser = one_of(SWITCH), value_name = "WHEN", num_args = 0..=1, require_equals = true, default_missing_value = "on", hide_short_help = true)]
     pub disregard_votes: Option<bool>,
 }
 
@@ -106,22 +110,22 @@ pub struct FeatureArgs {
 #[command(next_help_heading = "Reads")]
 pub struct ReadArgs {
     /// Method that leaders use to avoid stale reads (dissertation 6.4)
-    #[arg(long, value_parser = one_of(READS), value_name = "HOW")]
+    #[arg(long, value_parser = one_of(READS), value_name = "HOW", hide_short_help = true)]
     pub reads: Option<ReadMode>,
     /// Maximum number of reads
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", hide_short_help = true)]
     pub max_reads: Option<u32>,
     /// Maximum number of ticks of each clock; clocks run only with --reads=lease
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", hide_short_help = true)]
     pub max_ticks: Option<u32>,
     /// Maximum difference between two clocks, in ticks
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", hide_short_help = true)]
     pub max_skew: Option<u32>,
     /// Minimum election timeout, in ticks: after a heartbeat, a server votes for no other candidate for this long
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", hide_short_help = true)]
     pub lease_promise: Option<u64>,
     /// Safety margin for clock drift: a lease lasts --lease-promise minus this many ticks; use 2 * --max-skew
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", hide_short_help = true)]
     pub lease_drift: Option<u64>,
 }
 

@@ -40,31 +40,35 @@ pub struct NodeArgs {
     /// Number of servers [default: 3, and also 4 and 5 in random walks]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=15))]
     pub servers: Option<u64>,
-    /// Search exactly these bounds, such as restart=1,heartbeat=2, and take no random walks. NAME is `restart`, or the
+    /// Search exactly these bounds, such as restart=1,heartbeat=2, and take no random walks
+    ///
+    /// NAME is `restart`, or the
     /// first word of an input, and N counts it in the whole cluster. Bounds that you leave out are timeout=3, propose=1,
-    /// and 0 for all others [default: raise the bounds in stages]
+    /// and 0 for all others. Without this option, the bounds grow in stages.
     #[arg(long, value_name = "NAME=N", value_delimiter = ',', value_parser = limit)]
     pub max: Vec<(String, u32)>,
     /// What the network can do to messages
     #[arg(long, value_name = "KIND", value_parser = one_of(NETWORKS), default_value = "set")]
     pub network: Network,
     /// Visit fewer states by searching one term after another, if the program allows it [default: on with --max and --network set]
-    #[arg(long, value_name = "WHEN", value_parser = one_of(SWITCH))]
+    #[arg(long, value_name = "WHEN", value_parser = one_of(SWITCH), hide_short_help = true)]
     pub term_order: Option<bool>,
     /// Number of random executions that test, before the search, whether the view that the program reports covers its whole state
-    #[arg(long, value_name = "N", default_value_t = 200)]
+    #[arg(long, value_name = "N", default_value_t = 200, hide_short_help = true)]
     pub audit: u64,
-    /// Stop after this time, such as 90s or 10m. The audit takes extra time, and with --max, so do the tests after the search
-    #[arg(long, value_name = "TIME", value_parser = duration_or_seconds, default_value = "2m")]
+    /// Stop after this time, such as 90s or 10m
+    ///
+    /// The audit takes extra time, and with --max, so do the tests after the search.
+    #[arg(long = "for", value_name = "TIME", value_parser = duration_or_seconds, default_value = "2m")]
     pub timeout: Duration,
     /// After a violation, go on until no other property has been violated for this long
-    #[arg(long, value_name = "TIME", value_parser = duration_or_seconds, default_value = "15s")]
+    #[arg(long, value_name = "TIME", value_parser = duration_or_seconds, default_value = "15s", hide_short_help = true)]
     pub keep_going: Duration,
     /// Do not check the properties whose names contain this text, such as a rule that your Raft changes on purpose
     #[arg(long, value_name = "TEXT")]
     pub skip: Vec<String>,
     /// Time within which the program must answer each request
-    #[arg(long, value_name = "TIME", value_parser = duration_or_seconds, default_value = "10s")]
+    #[arg(long, value_name = "TIME", value_parser = duration_or_seconds, default_value = "10s", hide_short_help = true)]
     pub answer_timeout: Duration,
     /// Do not open a counterexample in the browser
     #[arg(long)]

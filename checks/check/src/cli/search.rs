@@ -27,7 +27,7 @@ pub(super) const ENGINES: Choices<Engine> = &[
     (
         "stateright-simulation",
         Engine::StaterightSimulation,
-        "Random walks; prefer `check random`",
+        "Random walks; prefer --walks",
     ),
 ];
 
@@ -62,48 +62,46 @@ const REDUCTIONS: Choices<Reductions> = &[
 #[command(next_help_heading = "Search")]
 pub struct SearchArgs {
     /// Search engine
-    #[arg(long, value_parser = one_of(ENGINES), default_value = "raftlab")]
+    #[arg(long, value_parser = one_of(ENGINES), default_value = "raftlab", hide_short_help = true)]
     pub engine: Engine,
     /// Number of threads [default: all cores, or 1 for stateright's engines, which may miss the shortest counterexample
     /// with more]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024), hide_short_help = true)]
     pub threads: Option<u16>,
     /// Shortcuts that let the search visit fewer states. To use none at all, pass --unreduced [default: all, or dead with
     /// --max-depth]
-    #[arg(long, value_parser = one_of(REDUCTIONS), value_name = "WHICH", conflicts_with_all = ["unreduced"])]
+    #[arg(long, value_parser = one_of(REDUCTIONS), value_name = "WHICH", conflicts_with_all = ["unreduced"], hide_short_help = true)]
     pub reduce: Option<Reductions>,
     /// Stop at this many steps from the initial state
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", hide_short_help = true)]
     pub max_depth: Option<u32>,
     /// Stop after this many distinct states
     #[arg(long, value_name = "N")]
     pub max_states: Option<u64>,
     /// Save the search in this directory, at intervals and when a limit stops it
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", hide_short_help = true)]
     pub checkpoint: Option<PathBuf>,
     /// Time between two checkpoints, such as 90s or 1h [default: 5m]
-    #[arg(long, value_name = "TIME", requires = "checkpoint", value_parser = raftlab_common::duration_or_seconds)]
+    #[arg(long, value_name = "TIME", requires = "checkpoint", value_parser = raftlab_common::duration_or_seconds, hide_short_help = true)]
     pub checkpoint_every: Option<Duration>,
     /// Continue the search that was saved in this directory
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", hide_short_help = true)]
     pub resume: Option<PathBuf>,
     /// Continue on disk, in this directory, when --max-memory is reached. Implies --fingerprints
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["exact", "hosts", "checkpoint", "resume"])]
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["exact", "hosts", "checkpoint", "resume"], hide_short_help = true)]
     pub spill: Option<PathBuf>,
-    /// Exit with 0 instead of 3 if the search is incomplete and finds no violation
-    #[arg(long)]
-    pub allow_incomplete: bool,
     /// Divide the search among several processes. FILE has one `host:port` per line. Start each process with the same
     /// check, bounds and file. Implies --fingerprints
     #[arg(
         long,
         value_name = "FILE",
         requires = "process",
-        conflicts_with = "exact"
+        conflicts_with = "exact",
+        hide_short_help = true
     )]
     pub hosts: Option<PathBuf>,
     /// Position of this process in the list of --hosts, counted from 0
-    #[arg(long, value_name = "I", requires = "hosts")]
+    #[arg(long, value_name = "I", requires = "hosts", hide_short_help = true)]
     pub process: Option<usize>,
     /// Options of every search.
     #[command(flatten)]
@@ -116,24 +114,25 @@ pub struct SearchArgs {
 pub struct EngineArgs {
     /// Search only one of several states that differ only in the names of the servers [default: on; always off with
     /// more than six servers, and in unreduced worlds]
-    #[arg(long, value_parser = one_of(SWITCH), value_name = "WHEN")]
+    #[arg(long, value_parser = one_of(SWITCH), value_name = "WHEN", hide_short_help = true)]
     pub symmetry: Option<bool>,
     /// Recognize visited states by comparing whole states, or 108-bit fingerprints if symmetry is on. This is the default
     /// in the quick tier
-    #[arg(long, conflicts_with = "fingerprints")]
+    #[arg(long, conflicts_with = "fingerprints", hide_short_help = true)]
     pub exact: bool,
     /// Recognize visited states by 64-bit fingerprints. This takes less memory, but can miss a state, so the report gives
     /// the probability of that. This is the default in the deep tier
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     pub fingerprints: bool,
     /// Seed of the fingerprints: searches with different seeds miss different states. Implies --fingerprints
-    #[arg(long, value_name = "N", conflicts_with = "exact")]
+    #[arg(long, value_name = "N", conflicts_with = "exact", hide = true)]
     pub fingerprint_seed: Option<u64>,
     /// Stop after this time, such as 90s or 10m
-    #[arg(long, value_name = "TIME", value_parser = raftlab_common::duration_or_seconds)]
+    #[arg(long = "for", value_name = "TIME", value_parser = raftlab_common::duration_or_seconds)]
     pub timeout: Option<Duration>,
-    /// Memory limit, such as 8GiB. When it is reached, the search stops, or continues on disk with --spill [default: three
-    /// quarters of the free memory]
+    /// Stop at this much memory, such as 8GiB
+    ///
+    /// The default is three quarters of the free memory. With --spill, the search continues on disk.
     #[arg(long, value_name = "SIZE", value_parser = raftlab_common::size)]
     pub max_memory: Option<u64>,
 }

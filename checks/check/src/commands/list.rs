@@ -9,6 +9,7 @@ use raftlab_worlds::gallery;
 use serde_json::{Value, json};
 
 use super::Context;
+use super::run::one_server;
 use crate::cli::Listed;
 
 /// Minimum width for all columns of a list. In a narrower terminal, the last one is left out.
@@ -110,6 +111,11 @@ impl List {
 
 fn checks() -> List {
     let mut list = List::new(&["check", "what happens", "what could go wrong"]);
+    list.push(&[
+        one_server::NAME,
+        "a single server gets any input, with all features on",
+        "a step breaks a rule on which the proof relies",
+    ]);
     for check in CHECKS.iter() {
         list.push(&[check.name, check.explores, check.why]);
     }

@@ -17,7 +17,7 @@ use crate::report::{mark, paint};
 
 /// Explores the program, and prints the result.
 pub(super) fn node(args: &NodeArgs, context: &Context) -> Result<u8, Failure> {
-    let dir = RunDir::create(context.common.out.as_deref(), "node")?;
+    let dir = RunDir::create(context.common.dir.as_deref(), "node")?;
     let options = args.options(context.seed);
     let Checked {
         summary,

@@ -25,7 +25,7 @@ use crate::cli::ProveArgs;
 use crate::report::paint;
 
 const MEANING: &str = "the obligations are proved to suffice for any number of servers, terms and entries
-code    meets the obligations within the local bounds of `check steps`, and is not itself proved
+code    meets the obligations within the local bounds of `check run one-server`, and is not itself proved
 trusts  the solver, the assumptions in model/proof/PROOF.md, the translation of the obligations and of the core's state, and that \
 a state machine can read back the bytes that it has saved
 clocks  reads from a lease are safe only if clocks run through pauses, and drift apart by no more than is configured
@@ -41,7 +41,7 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
     let without = args.without.as_deref().map(obligation_named).transpose()?;
     let solver = Solver::find(args.solver.as_deref(), context.seed)?;
     let began = Instant::now();
-    let dir = RunDir::create(context.common.out.as_deref(), "prove")?;
+    let dir = RunDir::create(context.common.dir.as_deref(), "prove")?;
     let proof =
         Proof::new(without.map(|obligation| obligation.name)).map_err(|error| mistake(&error))?;
 

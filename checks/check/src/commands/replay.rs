@@ -4,7 +4,6 @@ use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 use raftlab_common::{Failure, exit};
-use raftlab_model::RaftModel;
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::text_width;
 use raftlab_viewer::draw::{self, Selection};
@@ -12,7 +11,6 @@ use raftlab_viewer::stream::Stream;
 use raftlab_viewer::{BYTES_MAX, page_within};
 use raftlab_worlds::execution::Execution;
 use raftlab_worlds::trace::{Trace, TraceError};
-use raftlab_worlds::walk;
 use serde_json::json;
 
 use super::{Context, invalid};
@@ -39,17 +37,14 @@ pub(super) fn replay(args: &ReplayArgs, context: &Context) -> Result<u8, Failure
         )));
     }
 
-    let mut stream = match args.continue_for {
-        Some(more) => continued(&trace, execution, more, args, context)?,
-        None => trace.stream(&execution),
-    };
+    let mut stream = trace.stream(&execution);
     select(&mut stream, args)?;
 
     let (drawn, extension) = match args.format {
         FormatArgs { svg: true, .. } => (draw::svg(&stream), Some("svg")),
         FormatArgs { html: true, .. } => (page_within(stream, BYTES_MAX), Some("html")),
         FormatArgs { mermaid: true, .. } => (draw::mermaid(&stream), None),
-        FormatArgs { json: true, .. } => (format!("{:#}\n", json!(stream)), None),
+        FormatArgs { events: true, .. } => (format!("{:#}\n", json!(stream)), None),
         _ => (draw::text(&stream, text_width()), None),
     };
     match output(args, extension) {
@@ -89,24 +84,6 @@ fn report_json(replayed: Result<Trace, TraceError>, context: &Context) -> u8 {
 
     context.console.print(&format!("{report:#}\n"));
     if is_reproduced { exit::OK } else { exit::DATA }
-}
-
-/// Returns the execution of a trace, followed by up to `more` random steps.
-fn continued(
-    trace: &Trace,
-    mut execution: Execution,
-    more: usize,
-    args: &ReplayArgs,
-    context: &Context,
-) -> Result<Stream, Failure> {
-    let Context { console, seed, .. } = context;
-    console.note(&format!("continues at random with --seed {seed}"));
-
-    let setup = trace.setup().map_err(|error| invalid(&args.file, error))?;
-    if !walk::extend(&RaftModel::new(setup), &mut execution, *seed, more) {
-        console.note("no further step is possible within these bounds");
-    }
-    Ok(execution.stream(&trace.title, None))
 }
 
 /// Removes from the stream what `--to`, `--hide` and `--only` leave out.

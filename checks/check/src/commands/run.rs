@@ -1,10 +1,14 @@
 //! `check` and `check run`: explores the worlds of the catalogue. A run of all checks also tests one server, and finds
 //! a counterexample of each main property.
 
+pub(super) mod one_server;
+mod walks;
+
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
+use raftlab_common::suggest::unknown;
 use raftlab_common::{Failure, Verdict, exit};
 use raftlab_engine::{Mode, Progress};
 use raftlab_model::Setup;
@@ -21,7 +25,7 @@ use rayon::prelude::*;
 
 use super::Context;
 use crate::cli::{BoundsArgs, RunArgs};
-use crate::report::{Refutation, Suite, WorldReport, describe, one_server};
+use crate::report::{self, Refutation, Suite, WorldReport, describe};
 
 /// One world to explore.
 struct Task {
@@ -46,7 +50,7 @@ enum Done {
 }
 
 /// The result of a check that can end a run.
-pub(super) trait Outcome {
+trait Outcome {
     fn verdict(&self) -> Verdict;
 
     /// Returns whether a field has grown without end.
@@ -81,6 +85,43 @@ pub(super) fn suite(context: &Context) -> Result<u8, Failure> {
 
 /// Runs one check or all of them, optionally with other bounds.
 pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
+    if args.check == one_server::NAME {
+        return one_server::run(args, context);
+    }
+    if let Some(count) = args.walks.walks {
+        return walks::run(count, args, context);
+    }
+    if let Some(rule) = &args.without {
+        return Err(Failure::usage(format!(
+            "--without needs --walks, or the check `one-server`. To search without a rule, run `check weaken {rule}`"
+        )));
+    }
+    search_worlds(args, context)
+}
+
+/// Fails if the command line has an option that this `kind` of check would ignore, because that would make its verdict
+/// misleading. `is_used` gets each option, such as `--tier`.
+fn refuse_options(
+    args: &RunArgs,
+    context: &Context,
+    kind: &str,
+    is_used: impl Fn(&str) -> bool,
+) -> Result<(), Failure> {
+    let typed = context
+        .flags
+        .split([' ', '='])
+        .filter(|word| word.starts_with("--"));
+    let mut options = typed.chain(args.world.map(|_| "--world"));
+    match options.find(|option| !is_used(option)) {
+        Some(option) => Err(Failure::usage(format!(
+            "{option} has no effect with {kind}: remove it"
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// Searches all states of the worlds of one check, or of all checks.
+fn search_worlds(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
     let tasks = tasks(args)?;
     for task in &tasks {
         context.warn_if_trivial(&task.setup.bounds);
@@ -116,7 +157,7 @@ pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
         context,
         tier: args.tier,
         plan,
-        dir: RunDir::create(context.common.out.as_deref(), "run")?,
+        dir: RunDir::create(context.common.dir.as_deref(), "run")?,
         is_brief,
         started: AtomicUsize::new(0),
         jobs: jobs.len(),
@@ -132,7 +173,7 @@ pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
         &run.dir,
         suite.json(&run.plan),
         suite.verdict(),
-        args.search.allow_incomplete,
+        args.allow_incomplete,
     )
 }
 
@@ -140,7 +181,7 @@ pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
 ///
 /// The first violation, or field without a bound, stops all other jobs. Only its own result and those of the jobs that had
 /// ended are returned. After Ctrl-C, the jobs that have not started are left out.
-pub(super) fn run_until_decided<J: Sync, R: Outcome + Send>(
+fn run_until_decided<J: Sync, R: Outcome + Send>(
     jobs: &[J],
     may_overlap: bool,
     run: impl Fn(&J) -> Result<R, Failure> + Sync,
@@ -227,12 +268,25 @@ fn plan(args: &RunArgs, seed: u64, worlds: usize) -> Result<Plan, Failure> {
     Ok(plan)
 }
 
+/// Returns the check of clusters with this name. For a mistyped name, the error also suggests the other names that
+/// `check run` takes.
+fn named(name: &str) -> Result<&'static Check, Failure> {
+    catalogue::named(name).map_err(|_| {
+        let checks = CHECKS.iter().map(|check| check.name);
+        Failure::usage(unknown(
+            "check",
+            name,
+            checks.chain([one_server::NAME, "all"]),
+        ))
+    })
+}
+
 /// Returns the worlds to explore, with the given bounds applied. Worlds that become equal are explored only once.
 fn tasks(args: &RunArgs) -> Result<Vec<Task>, Failure> {
     let checks = if args.check == "all" {
         &CHECKS[..]
     } else {
-        std::slice::from_ref(catalogue::named(&args.check)?)
+        std::slice::from_ref(named(&args.check)?)
     };
 
     let mut tasks = Vec::new();
@@ -384,9 +438,9 @@ impl Run<'_> {
 
         for result in &suite.servers {
             if !self.is_brief || is_problem(result.verdict()) || result.is_endless() {
-                show(&one_server::text(result, console));
+                show(&report::one_server::text(result, console));
             }
-            context.print(WriteOut::Simple, &one_server::line(result));
+            context.print(WriteOut::Simple, &report::one_server::line(result));
         }
 
         for report in &suite.worlds {

@@ -70,7 +70,7 @@ pub(super) fn weaken(args: &WeakenArgs, context: &Context) -> Result<u8, Failure
             args.gallery.display()
         )));
     }
-    let dir = RunDir::create(common.out.as_deref(), "weaken")?;
+    let dir = RunDir::create(common.dir.as_deref(), "weaken")?;
 
     let results = run_experiments(&entries, args, &dir, context)?;
     let mut verdict = Verdict::Verified;

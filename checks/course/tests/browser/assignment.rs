@@ -237,16 +237,10 @@ fn rewritten(saved: &str, change: impl FnOnce(&mut HandIn)) -> String {
     file::write(&Review::of(&hand_in, &Cancel::default()).expect("a valid hand-in"))
 }
 
-/// Grades a hand-in with `raftlab assignment`, and checks its exit code and that it prints each of the `findings`.
+/// Grades a hand-in with `raftlab grade`, and checks its exit code and that it prints each of the `findings`.
 fn check_grade(lab: &Lab, text: &str, required: &str, exit: u8, findings: &[&str]) {
     fs::write(lab.dir.path().join("graded.html"), text).expect("a file");
-    let (code, output) = lab.run(&[
-        "assignment",
-        "graded.html",
-        "--check",
-        "--require",
-        required,
-    ]);
+    let (code, output) = lab.run(&["grade", "graded.html", "--require", required]);
 
     assert_eq!(code, Some(exit.into()), "{findings:?}\n{output}");
     let unwrapped = output.split_whitespace().collect::<Vec<_>>().join(" ");

@@ -38,13 +38,13 @@ fn lab(args: &[&str]) -> Output {
 }
 
 /// Simulates a scenario, and returns its directory.
-fn run(scenario: &str, seed: u64, set: &[&str]) -> PathBuf {
-    let dir = fresh(&format!("{scenario}-{seed}-{}", set.join("-")));
+fn run(scenario: &str, seed: u64, options: &[&str]) -> PathBuf {
+    let dir = fresh(&format!("{scenario}-{seed}-{}", options.join("-")));
     fs::remove_dir_all(&dir).expect("it is there");
     let seed = seed.to_string();
     let path = dir.to_str().expect("UTF-8");
     let mut args = vec!["run", scenario, "--dir", path, "--seed", &seed, "-q"];
-    args.extend(set.iter().flat_map(|set| ["--set", set]));
+    args.extend(options);
     lab(&args);
     assert!(
         dir.join("record.jsonl").exists(),
@@ -68,13 +68,13 @@ fn named(diagnosis: &Diagnosis) -> Vec<&'static str> {
 
 /// Checks that `cause` is named first for a scenario, and that the causes in `not` are ruled out.
 fn check(scenario: &str, cause: &str, server: Option<&str>, not: &[&str]) {
-    for (seed, set) in [(1, &[][..]), (2, &[]), (3, &["servers=5"])] {
-        if !set.is_empty() && ["membership-bypassed", "slow-shared-storage"].contains(&cause) {
+    for (seed, options) in [(1, &[][..]), (2, &[]), (3, &["--servers=5"])] {
+        if !options.is_empty() && ["membership-bypassed", "slow-shared-storage"].contains(&cause) {
             // These name all their servers.
             continue;
         }
 
-        let diagnosis = diagnose(&run(scenario, seed, set));
+        let diagnosis = diagnose(&run(scenario, seed, options));
         let text = diagnosis.to_string();
         assert_eq!(
             named(&diagnosis).first(),

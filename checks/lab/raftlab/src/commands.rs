@@ -3,6 +3,7 @@
 //! | module | contents |
 //! |---|---|
 //! | [`start`] | starts a run on any backend, and prints it as it happens |
+//! | [`settings`] | the options that change a cluster |
 //! | [`live`] | `up`, and the commands that control a running cluster |
 //! | `help` | the help text, and suggestions for words that are not commands |
 
@@ -11,10 +12,12 @@ pub(crate) mod clean;
 mod compare;
 pub mod diagnose;
 mod drill;
+mod grade;
 mod help;
 pub mod live;
 mod report;
 mod run;
+pub mod settings;
 pub mod start;
 mod test;
 
@@ -26,8 +29,7 @@ use raftlab_common::{Failure, exit};
 use raftlab_terminal::Common;
 use raftlab_terminal::console::{self, Console};
 
-use self::run::Variant;
-use self::start::{BackendKind, RunOptions};
+use self::start::BackendKind;
 use crate::random::{self, RandomArgs};
 use crate::serve::{self, ServeArgs};
 
@@ -39,16 +41,12 @@ use crate::serve::{self, ServeArgs};
     max_term_width = 100,
     arg_required_else_help = true
 )]
-#[command(mut_arg("out", |out| out.short(None).long("dir").help(DIR_HELP)))]
 struct Cli {
     #[command(subcommand)]
     command: Command,
     #[command(flatten)]
     common: Common,
 }
-
-const DIR_HELP: &str =
-    "Directory of the run [default: a new one in runs/, or that of the running cluster]";
 
 #[derive(Debug, Subcommand)]
 enum Command {
@@ -57,19 +55,22 @@ enum Command {
     /// Run a scenario, or list the built-in ones
     Run(run::RunArgs),
     /// Watch a cluster of real processes survive a minute of faults
-    Demo(RunOptions),
+    Demo(live::ClusterArgs),
     /// Compare the runs of two scenarios, or of two settings
     Compare(compare::CompareArgs),
-    /// Check hand-ins, import a run into one, or write a complete example
+    /// Write an example of a hand-in, or add a run to yours
     #[command(after_help = assignment::EXAMPLES)]
     Assignment(assignment::AssignmentArgs),
+    /// Grade one hand-in of the course, or those of a class
+    #[command(after_help = grade::EXAMPLES)]
+    Grade(grade::GradeArgs),
     /// Test your solution of MIT's Raft lab in Go, in virtual time
     #[command(after_help = test::EXAMPLES)]
     Test(test::TestArgs),
     /// Start a cluster of real processes
-    Up(live::UpArgs),
+    Up(live::ClusterArgs),
     /// Inject a fault, start a load, or add or remove a server
-    #[command(after_help = help::lines())]
+    #[command(after_help = help::DO_EXAMPLES, after_long_help = help::lines())]
     Do {
         /// One line of the scenario language. You can leave out `do`, as in `raftlab kill leader`
         #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true)]
@@ -85,11 +86,9 @@ enum Command {
     Diagnose(diagnose::DiagnoseArgs),
     /// Practise diagnosing an incident from its metrics
     Drill(drill::DrillArgs),
-    /// Model-check Raft: explore every state of a small cluster
-    Check,
     /// Inject random faults under load, and check that Raft recovers
     Random(RandomArgs),
-    /// Check a recorded run again, and rewrite its report
+    /// Judge a recorded run again, and rewrite its report
     Report(report::ReportArgs),
     /// Delete old runs
     Clean(clean::CleanArgs),
@@ -124,12 +123,10 @@ pub fn main() -> Result<u8, Failure> {
     match command {
         Command::Serve(args) => serve::serve(&args, console),
         Command::Run(args) => run::run(&args, common, console),
-        Command::Demo(options) => {
-            let start = Variant::plain(BackendKind::Udp).named("demo", common.seed)?;
-            start.with(&options).run(common, console)
-        }
+        Command::Demo(args) => live::demo(args, common, console),
         Command::Compare(args) => compare::compare(&args, common, console),
         Command::Assignment(args) => assignment::assignment(&args, common, console),
+        Command::Grade(args) => grade::grade(&args, common, console),
         Command::Test(args) => test::test(&args, common, console),
         Command::Up(args) => live::up(&args, common, console),
         Command::Do { line } | Command::Other(line) => live::execute(&line, common, console),
@@ -141,11 +138,9 @@ pub fn main() -> Result<u8, Failure> {
         Command::Random(args) => random::random(&args, common, console),
         Command::Report(args) => report::report(args, console),
         Command::Clean(args) => clean::clean(&args, console),
-        // If `check` or `client` is the first argument, the program has handled it before calling this function. So
-        // this arm is reached only if an option came first.
-        Command::Check | Command::Client => Err(Failure::usage(
-            "write `check` or `client` before all options",
-        )),
+        // If `client` is the first argument, the program has handled it before calling this function. So this arm is
+        // reached only if an option came first.
+        Command::Client => Err(Failure::usage("write `client` before all options")),
         Command::Completions { shell } => {
             clap_complete::generate(shell, &mut Cli::command(), "raftlab", &mut stdout());
             Ok(exit::OK)
@@ -155,7 +150,7 @@ pub fn main() -> Result<u8, Failure> {
             Ok(exit::OK)
         }
         Command::Man => {
-            clap_mangen::Man::new(Cli::command()).render(&mut stdout())?;
+            raftlab_terminal::help::manual(&help::whole(Cli::command()), &mut stdout())?;
             Ok(exit::OK)
         }
     }

@@ -21,14 +21,15 @@ use raftlab_runner::simulated::spec;
 use raftlab_scenario::Scenario;
 use raftlab_scenario::Time;
 use raftlab_scenario::plan::Plan;
-use raftlab_terminal::Common;
 use raftlab_terminal::console::{Console, fit, rerun, wrap_list, wrap_words};
 use raftlab_terminal::rundir::RunDir;
+use raftlab_terminal::{Common, Shard};
 use raftlab_worlds::gallery::{self, Counterexample};
 use rayon::prelude::*;
 
 use self::trial::{Problem, Trial, shrink};
 use crate::commands::random_seed;
+use crate::commands::settings::Settings;
 use crate::commands::start::{BackendKind, RunOptions};
 
 /// Meaning of `VERIFIED` for random runs.
@@ -53,38 +54,30 @@ pub struct RandomArgs {
     #[arg(long = "for", value_name = "TIME", default_value = "20s", value_parser = raftlab_common::duration)]
     pub duration: Duration,
     /// Split the seeds into N parts, and run only part I
-    #[arg(long, value_name = "I/N", value_parser = Shard::parse)]
+    #[arg(long, value_name = "I/N", hide_short_help = true)]
     pub shard: Option<Shard>,
     /// Do not shrink a failing run: keep all of its faults, even those that the failure does not depend on
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     pub no_shrink: bool,
-    /// Disable this rule of Raft, or inject this bug, in all servers, and count how many seeds it takes to find a
-    /// violation. `all` tries each rule and bug in turn, and `procedures` tries each bug in the operator's procedures. If
-    /// you name only one, the failing scenario is saved
+    /// Disable this rule of Raft, and count the seeds until a violation
+    ///
+    /// This also takes the name of a bug. `all` tries each rule and bug in turn, and `procedures` tries each bug in the
+    /// operator's procedures. If you name only one, the failing scenario is saved.
     #[arg(long, value_name = "RULE", num_args = 1..)]
     pub without: Option<Vec<String>>,
     /// Simulate an operator in every run, who takes and restores backups, moves and adds servers, and brings back old
     /// machines. By default, only every fourth seed has such a run, in addition to its ordinary one
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     pub procedures: bool,
     /// Run a soak test instead: a single cluster of real processes, in real time
     #[arg(long, value_enum, default_value_t, value_name = "WHERE", conflicts_with_all = ["seeds", "shard", "no_shrink", "without", "procedures"])]
     pub on: BackendKind,
-    /// With --on, the number of servers to start with
-    #[arg(long, value_name = "N", default_value_t = 3, requires = "on", value_parser = clap::value_parser!(u64).range(3..=7))]
-    pub nodes: u64,
+    /// Changes to the clusters.
+    #[command(flatten)]
+    pub settings: Settings,
     /// With --on: options of the run.
     #[command(flatten)]
     pub run: RunOptions,
-}
-
-/// One of several equal parts of the seeds.
-#[derive(Clone, Copy, Debug)]
-pub struct Shard {
-    /// Number of this part, from 1.
-    number: u64,
-    /// Number of parts.
-    count: u64,
 }
 
 /// A plan that has failed, with its problem.
@@ -131,7 +124,7 @@ struct Tally {
 ///
 /// If a rule is not known, or the scenario of a failure cannot be written.
 pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
-    check_flags(&args.run)?;
+    check_flags(args)?;
     if let Some(rules) = &args.without {
         return table(rules, args, common, console);
     }
@@ -176,16 +169,23 @@ pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u
 }
 
 /// Checks the options and the servers' flags, so that a mistake is reported before any seed is played.
-fn check_flags(options: &RunOptions) -> Result<(), Failure> {
+fn check_flags(args: &RandomArgs) -> Result<(), Failure> {
+    let options = &args.run;
     if options.no_record || options.keep_data {
         return Err(Failure::usage(
             "simulated clusters have no files: add --on udp",
         ));
     }
+    if args.settings.servers.is_some() {
+        return Err(Failure::usage(
+            "in the simulator, the seed chooses the number of servers: remove --servers, or add --on udp",
+        ));
+    }
 
-    let (_, settings) = spec::without(&options.flags)?;
+    let flags = args.settings.flags();
+    let (_, settings) = spec::without(&flags)?;
     spec::settings(&settings)?;
-    Scenario::parse("flags", &format!("up 3{}", spaced(&options.flags)))
+    Scenario::parse("flags", &format!("up 3{}", spaced(&flags)))
         .map_err(|error| Failure::usage(error.to_string()))?;
     Ok(())
 }
@@ -215,17 +215,13 @@ impl RandomArgs {
         let duration = Time(self.duration);
         let mut command =
             format!("raftlab random --seeds {seeds} --for {duration} --seed {first_seed}");
-        if let Some(Shard { number, count }) = shard {
-            command.extend([format!(" --shard {number}/{count}")]);
+        if let Some(shard) = shard {
+            command.extend([format!(" --shard {shard}")]);
         }
         if self.procedures {
             command += " --procedures";
         }
-        if !self.run.flags.is_empty() {
-            command += " --";
-            command += &spaced(&self.run.flags);
-        }
-        command
+        command + &self.settings.to_string()
     }
 }
 
@@ -319,7 +315,7 @@ fn plans(args: &RandomArgs, seed: u64, without: Option<Planted>) -> Vec<Plan> {
     }
 
     for plan in &mut plans {
-        plan.flags += &spaced(&args.run.flags);
+        plan.flags += &spaced(&args.settings.flags());
         if let Some(planted) = without {
             plan.flags.extend([" --without ", planted.name()]);
         }
@@ -361,7 +357,7 @@ fn save(
     if !args.no_shrink {
         (plan, problem) = shrink(plan, problem);
     }
-    let dir = RunDir::create(common.out.as_deref(), "random")?;
+    let dir = RunDir::create(common.dir.as_deref(), "random")?;
     let file = dir.write(&format!("seed-{}.scenario", plan.seed), &plan.text())?;
 
     let headline = format!("{}: {}", problem.property, problem.message);
@@ -544,24 +540,4 @@ fn counts(counts: &BTreeMap<String, u64>) -> String {
         .map(|(name, count)| format!("{name} {}", grouped(*count)))
         .collect();
     wrap_list(&counts.join(" · "), 8)
-}
-
-impl Shard {
-    fn parse(text: &str) -> Result<Shard, String> {
-        if let Some((number, count)) = text.split_once('/')
-            && let Ok(number) = number.parse()
-            && let Ok(count) = count.parse()
-            && (1..=count).contains(&number)
-        {
-            return Ok(Shard { number, count });
-        }
-        Err(format!(
-            "`{text}` is not a part of the seeds: write 2/4 for the second of four"
-        ))
-    }
-
-    /// Returns whether the seed at this offset from the first one belongs to the shard.
-    fn contains(self, offset: u64) -> bool {
-        offset % self.count == self.number - 1
-    }
 }

@@ -70,7 +70,7 @@ pub struct ServeArgs {
     #[arg(default_value = RUNS)]
     pub dir: PathBuf,
     /// Address or port to listen on
-    #[arg(long, visible_alias = "port", value_name = "ADDRESS", default_value = "127.0.0.1:8000", value_parser = address)]
+    #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:8000", value_parser = address)]
     pub addr: SocketAddr,
     /// Additional host names under which browsers may reach the page
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]

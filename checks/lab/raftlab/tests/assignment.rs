@@ -1,4 +1,4 @@
-//! `raftlab assignment`. The tests of `raftlab-course` try more forgeries, and a browser test does the whole assignment.
+//! `raftlab assignment` and `raftlab grade`. The tests of `raftlab-course` try more forgeries, and a browser test does the whole assignment.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -43,18 +43,18 @@ fn the_example_is_a_hand_in_that_solves_every_task() {
     expect(dir, "assignment example.html", 0, "example.html");
     expect(
         dir,
-        "assignment example.html --check --require all",
+        "grade example.html --require all",
         0,
         "15 of 15 required",
     );
     expect(
         dir,
-        "assignment example.html --check --require elections",
+        "grade example.html --require elections",
         2,
         "did you mean `election`",
     );
 
-    // A forgotten --check must not overwrite a hand-in.
+    // The example must not overwrite a hand-in.
     let (exit, text) = lab(dir, "assignment example.html");
     assert_eq!(exit, Some(65));
     wording(&text);
@@ -65,12 +65,7 @@ fn the_built_in_scenarios_solve_their_tasks_with_the_seed_that_the_guide_names()
     let dir = TempDir::new().unwrap();
     let dir = dir.path();
     expect(dir, "assignment example.html --on sim", 0, "example.html");
-    expect(
-        dir,
-        "assignment example.html --check",
-        0,
-        "6 recorded and not replayed",
-    );
+    expect(dir, "grade example.html", 0, "6 recorded and not replayed");
 
     let guide = fs::read_to_string(crate::repository().join("checks/course/README.md")).unwrap();
     assert!(guide.contains(&format!("--seed {}", hand_in::seed(example::NAME))));
@@ -105,7 +100,7 @@ fn a_run_is_imported_and_its_evidence_is_recomputed_from_the_record() {
     );
     expect(
         dir,
-        "assignment mine.html --check",
+        "grade mine.html",
         3,
         "recorded on the simulator, not replayed",
     );
@@ -119,7 +114,7 @@ fn a_run_is_imported_and_its_evidence_is_recomputed_from_the_record() {
         };
         change(recording);
         fs::write(dir.join("changed.html"), file(&hand_in)).unwrap();
-        expect(dir, "assignment changed.html --check", exit, said);
+        expect(dir, "grade changed.html", exit, said);
     };
     check_changed(
         |recording| recording.observed.crashes.clear(),
@@ -232,12 +227,7 @@ fn each_file_of_a_class_gets_its_own_row() {
     for _ in 0..2 {
         let summary =
             "8 files: 3 complete, 2 with false claims, 3 unreadable. With identical parts: 2.";
-        expect(
-            dir,
-            "assignment class --check --require write,election",
-            0,
-            summary,
-        );
+        expect(dir, "grade class --require write,election", 0, summary);
     }
     assert!(class.join("grades.csv").exists());
     let csv = fs::read_to_string(class.join("grades-2.csv")).unwrap();
@@ -257,10 +247,5 @@ fn each_file_of_a_class_gets_its_own_row() {
     );
 
     fs::write(dir.join("marks.csv"), "a teacher's own file").unwrap();
-    expect(
-        dir,
-        "assignment class --check --csv marks.csv",
-        65,
-        "exists already",
-    );
+    expect(dir, "grade class --csv marks.csv", 65, "exists already");
 }

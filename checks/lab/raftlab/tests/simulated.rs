@@ -250,14 +250,7 @@ fn compare_prints_two_runs_in_one_table() {
 
     for same in [
         &["compare", "rejoin"][..],
-        &[
-            "compare",
-            "rejoin",
-            "--set",
-            "servers=3",
-            "--vs",
-            "servers=3",
-        ],
+        &["compare", "rejoin", "--servers", "3", "--vs", "servers=3"],
     ] {
         let output = lab(same);
         assert_eq!(output.status.code(), Some(2), "{}", all_output(&output));
@@ -607,4 +600,14 @@ fn shards_share_all_seeds() {
     let output = lab(&["random", "--shard", "3/2"]);
     assert_eq!(output.status.code(), Some(2));
     wording(all_output(&output));
+}
+
+#[test]
+fn help_fits_on_two_screens_and_the_manual_has_the_rest() {
+    let program = env!("CARGO_BIN_EXE_raftlab");
+    let commands = "serve assignment grade test run compare random demo up do status down client diagnose drill report clean";
+    raftlab_testing::assert_brief_help(program, &[]);
+    for command in commands.split(' ') {
+        raftlab_testing::assert_brief_help(program, &[command]);
+    }
 }

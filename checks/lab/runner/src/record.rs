@@ -260,11 +260,9 @@ impl Setup {
 
     /// Returns the command that repeats the run, with its seed.
     pub fn rerun(&self) -> String {
-        // Replace line breaks, which would start a second command in a shell. The seed has to go before `--`, because
-        // the arguments after it are passed to the servers.
+        // A line break would start a second command in a shell.
         let command = self.command.replace(char::is_control, " ");
-        let (ours, for_servers) = command.split_at(command.find(" -- ").unwrap_or(command.len()));
-        format!("{ours} --seed {}{for_servers}", self.seed)
+        format!("{command} --seed {}", self.seed)
     }
 }
 

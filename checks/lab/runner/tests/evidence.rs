@@ -53,7 +53,7 @@ fn setups() -> Vec<(String, Setup)> {
             && let Command::Up { servers, .. } = &mut scenario.statements[0].command
         {
             *servers = 5;
-            let command = format!("raftlab run {name} --set servers=5");
+            let command = format!("raftlab run {name} --servers 5");
             all.push((
                 format!("{name}-5"),
                 Setup {

@@ -289,8 +289,8 @@ fn the_command_that_repeats_a_run_is_one_command_with_its_seed() {
         .rerun()
     };
     assert_eq!(
-        rerun("raftlab up -- --pre-vote=false"),
-        "raftlab up --seed 7 -- --pre-vote=false"
+        rerun("raftlab up --set pre-vote=off"),
+        "raftlab up --set pre-vote=off --seed 7"
     );
     assert_eq!(
         rerun("raftlab up\necho evil"),

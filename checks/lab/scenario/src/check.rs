@@ -101,9 +101,7 @@ fn harmless_flags(words: &[String]) -> Result<(), String> {
             ));
         }
         if value.is_empty() || value.starts_with('-') {
-            return Err(format!(
-                "`{flag}` needs a value: see `raftlab server --help`"
-            ));
+            return Err(format!("`{flag}` needs a value: see `raftlab man`"));
         }
     }
     Ok(())

@@ -187,9 +187,9 @@ impl Summary<'_> {
         let limit = self.search.as_ref().and_then(|search| search.report.limit);
         if self.walked.is_some() {
             "no violation, but not even the smallest search has finished. Keep counters and message ids out of views \
-             and messages (see NODE.md), or raise --timeout"
+             and messages (see checks/others/any-language/README.md), or raise --for"
         } else if limit == Some(Limit::Interrupt) {
-            "no violation before the time was up. Lower --max, or raise --timeout"
+            "no violation before the time was up. Lower --max, or raise --for"
         } else {
             "no violation before the memory was full. Lower --max"
         }
@@ -219,7 +219,7 @@ impl Summary<'_> {
 
         (!missing.is_empty()).then(|| {
             format!(
-                "no violation, but the time was up before the least that a verdict needs: {}. Raise --timeout",
+                "no violation, but the time was up before the least that a verdict needs: {}. Raise --for",
                 missing.join(", and ")
             )
         })
@@ -243,7 +243,7 @@ impl Summary<'_> {
         unreached.retain(|witness| walked.unreached.contains(witness));
         (!unreached.is_empty()).then(|| {
             format!(
-                "never reached, not even by a walk: {}. Look for the part of Raft that is missing, or raise --timeout",
+                "never reached, not even by a walk: {}. Look for the part of Raft that is missing, or raise --for",
                 unreached.join("; ")
             )
         })

@@ -52,7 +52,7 @@ fn assert_result(edits: &[(&str, &str)], flags: &str, exit: i32, phrases: &[&str
         .env("COLUMNS", "80")
         .arg("node")
         .args(flags.split_whitespace())
-        .arg("--out")
+        .arg("--dir")
         .arg(&out);
     let output = check
         .args(["--", "python3", "-c", &source])
@@ -164,7 +164,7 @@ fn a_counter_in_the_view_is_named() {
     ];
     assert_result(
         &edits,
-        "--servers 2 --max timeout=1,propose=0 --timeout 3s --audit 5",
+        "--servers 2 --max timeout=1,propose=0 --for 3s --audit 5",
         3,
         &["received"],
     );
@@ -291,7 +291,7 @@ fn too_little_work_is_not_verified() {
         "    is_view =",
         "    __import__('time').sleep(0.001)\n    is_view =",
     );
-    assert_result(&[FIX, slow], "--timeout 8s --audit 1", 3, &phrases);
+    assert_result(&[FIX, slow], "--for 8s --audit 1", 3, &phrases);
 }
 
 #[test]
@@ -473,7 +473,7 @@ fn finds_a_commit_beyond_the_last_new_entry() {
 fn a_missing_program_is_named() {
     let out = concat!(env!("CARGO_TARGET_TMPDIR"), "/node-missing");
     let output = program()
-        .args(["node", "--out", out, "--", "no-such-raft"])
+        .args(["node", "--dir", out, "--", "no-such-raft"])
         .output()
         .expect("it runs");
     assert_eq!(output.status.code(), Some(65));

@@ -11,7 +11,7 @@ GO111MODULE=off GOPATH=/usr/share/gocode go build -o "$out/server" main.go debia
 # Arguments: a pattern that the output must match, the limits, and the flags of the server.
 expect() {
     local text
-    text=$("$check" node --quiet --out "$out" --network bag --max "$2" -- "$out/server" "${@:3}") || true
+    text=$("$check" node --quiet --dir "$out" --network bag --max "$2" -- "$out/server" "${@:3}") || true
     tail -n 3 <<<"$text"
     [[ $text =~ $1 ]] || { echo "expected: $1"; exit 1; }
 }

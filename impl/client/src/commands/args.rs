@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{ArgGroup, Args, Parser, Subcommand, ValueEnum};
+use clap::{ArgAction, ArgGroup, Args, Parser, Subcommand, ValueEnum};
 use raftlab_common::duration;
 use raftlab_core::ServerId;
 use raftlab_replica::api::Consistency;
@@ -12,6 +12,7 @@ use raftlab_replica::peers::{HostPort, Peers, PeersError, server_name};
 /// Read, write and administer a raftlab cluster
 #[derive(Debug, Parser)]
 #[command(name = "raftlab client", version, after_help = EXITS, max_term_width = 120)]
+#[command(disable_help_flag = true)]
 pub struct Cli {
     /// Command to run.
     #[command(subcommand)]
@@ -19,6 +20,9 @@ pub struct Cli {
     /// Flags of every command.
     #[command(flatten)]
     pub(super) common: Common,
+    /// Print this; `raftlab client help COMMAND` prints more
+    #[arg(short, long, global = true, action = ArgAction::HelpShort)]
+    help: Option<bool>,
 }
 
 const EXITS: &str = "Exit codes: 0 success · 2 invalid flags · 65 invalid data or damaged log · 69 no leader, or a \
@@ -41,14 +45,14 @@ pub struct Common {
     #[arg(long, global = true)]
     pub cluster: bool,
     /// For writes: do not open a session. A write is then not retried if it may have taken effect
-    #[arg(long, global = true)]
+    #[arg(long, global = true, hide_short_help = true)]
     pub no_session: bool,
     /// Look for the leader only among the endpoints. Use this if the leader advertises an address that the client cannot
     /// use, such as that of a proxy
-    #[arg(long, global = true)]
+    #[arg(long, global = true, hide_short_help = true)]
     pub no_redirect: bool,
     /// For `member`: do nothing if an endpoint belongs to a cluster with another --initial-cluster-token
-    #[arg(long, global = true, value_name = "TOKEN")]
+    #[arg(long, global = true, value_name = "TOKEN", hide_short_help = true)]
     pub expect_token: Option<String>,
     /// Output format
     #[arg(
@@ -57,7 +61,7 @@ pub struct Common {
         global = true,
         value_enum,
         default_value_t,
-        value_name = "HOW"
+        value_name = "FORMAT"
     )]
     pub write_out: WriteOut,
     /// Time after which a request fails, including retries

@@ -6,7 +6,9 @@ use std::path::PathBuf;
 use std::thread;
 
 use clap::error::ErrorKind;
-use clap::{Arg, ArgMatches, Args, Command, CommandFactory, FromArgMatches, Parser, ValueEnum};
+use clap::{
+    Arg, ArgAction, ArgMatches, Args, Command, CommandFactory, FromArgMatches, Parser, ValueEnum,
+};
 use raftlab_common::Failure;
 use raftlab_core::{Config, ServerId, Voters};
 use raftlab_replica::peers::{Address, HostPort, Peers, server_name};
@@ -28,8 +30,8 @@ const HTTP_THREADS_MAX: usize = 4;
     clippy::struct_excessive_bools,
     reason = "each flag is independent of the others"
 )]
-#[command(name = "raftlab-server", version, max_term_width = 120, override_usage = USAGE, after_help = EXITS)]
-#[command(args_override_self = true)]
+#[command(name = "raftlab-server", version, max_term_width = 120, override_usage = USAGE, after_long_help = EXITS)]
+#[command(args_override_self = true, disable_help_flag = true)]
 pub struct Flags {
     /// Name of this server: n1, n2, … A server that has lost its disk must come back under a new name
     #[arg(long, value_name = "NAME", value_parser = server_name)]
@@ -38,13 +40,13 @@ pub struct Flags {
     #[arg(long, value_name = "DIR")]
     pub data_dir: PathBuf,
     /// Directory of the write-ahead log [default: `log` in the data directory]
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", hide_short_help = true)]
     pub wal_dir: Option<PathBuf>,
     /// UDP address on which to listen for other servers; use 0.0.0.0:PORT for all interfaces
     #[arg(long, value_name = "ADDRESS")]
     pub listen_peer: SocketAddr,
     /// Address at which other servers reach this one [default: its entry in --initial-cluster, else --listen-peer]
-    #[arg(long, value_name = "HOST:PORT", value_parser = advertised)]
+    #[arg(long, value_name = "HOST:PORT", value_parser = advertised, hide_short_help = true)]
     pub advertise_peer: Option<HostPort>,
     /// HTTP address on which to listen for clients. It must be a loopback address, unless --reverse-proxy or --insecure
     /// is given
@@ -52,16 +54,21 @@ pub struct Flags {
     pub listen_http: SocketAddr,
     /// Client address to advertise to the cluster, such as that of a reverse proxy [default: --listen-http, with the
     /// host of --advertise-peer in place of 0.0.0.0]
-    #[arg(long, value_name = "HOST:PORT", value_parser = advertised)]
+    #[arg(long, value_name = "HOST:PORT", value_parser = advertised, hide_short_help = true)]
     pub advertise_http: Option<HostPort>,
     /// Address of a reverse proxy that authenticates clients; connections from other addresses are refused
-    #[arg(long, value_name = "IP")]
+    #[arg(long, value_name = "IP", hide_short_help = true)]
     pub reverse_proxy: Option<IpAddr>,
     /// Let every machine that reaches --listen-http read and write, without authentication
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     pub insecure: bool,
     /// Host names accepted in HTTP requests, besides localhost, IP addresses and the advertised name
-    #[arg(long, value_name = "NAME,…", value_delimiter = ',')]
+    #[arg(
+        long,
+        value_name = "NAME,…",
+        value_delimiter = ',',
+        hide_short_help = true
+    )]
     pub host_whitelist: Vec<String>,
     /// Initial members of the cluster, each with its peer address (HOST:PORT). To join an existing cluster, list some
     /// of its current members instead
@@ -71,7 +78,12 @@ pub struct Flags {
     #[arg(long, value_enum, default_value_t, value_name = "STATE")]
     pub initial_cluster_state: ClusterState,
     /// Name of the cluster; servers with different tokens ignore each other
-    #[arg(long, default_value = "raftlab", value_name = "TEXT")]
+    #[arg(
+        long,
+        default_value = "raftlab",
+        value_name = "TEXT",
+        hide_short_help = true
+    )]
     pub initial_cluster_token: String,
     /// File with the cluster's secret key, the same on all servers [default: ~/.local/state/raftlab/CLUSTER.key].
     /// The file is created if it is missing and --listen-peer is a loopback address
@@ -82,40 +94,63 @@ pub struct Flags {
     pub raft: RaftFlags,
     /// Limit on the total size of keys and values; puts that would exceed it are refused. The disk needs six times this
     /// size, plus 40 MiB [default: 2GiB, or as much as the disk has room for]
-    #[arg(long, value_name = "SIZE", value_parser = quota)]
+    #[arg(long, value_name = "SIZE", value_parser = quota, hide_short_help = true)]
     pub quota_backend_bytes: Option<Quota>,
     /// Whether writes to the write-ahead log are synced to disk
-    #[arg(long, value_enum, default_value_t, value_name = "WHEN")]
+    #[arg(
+        long,
+        value_enum,
+        default_value_t,
+        value_name = "WHEN",
+        hide_short_help = true
+    )]
     pub fsync: Fsync,
     /// Record every input of the Raft core in this directory, for `raftlab report`
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", hide_short_help = true)]
     pub record: Option<PathBuf>,
     /// Format of log messages on stderr
-    #[arg(long, value_enum, default_value_t, value_name = "FORMAT")]
+    #[arg(
+        long,
+        value_enum,
+        default_value_t,
+        value_name = "FORMAT",
+        hide_short_help = true
+    )]
     pub log_format: LogFormat,
     /// Log messages to print, such as `info` or `warn,raftlab_server=debug`; the variable `RUST_LOG` overrides this
-    #[arg(long, default_value = "info", value_name = "FILTER")]
+    #[arg(
+        long,
+        default_value = "info",
+        value_name = "FILTER",
+        hide_short_help = true
+    )]
     pub log_level: Targets,
     /// Number of HTTP threads [default: half of the processors, at most 4]
-    #[arg(long, default_value_t = http_threads(), hide_default_value = true, value_name = "N", value_parser = threads)]
+    #[arg(long, default_value_t = http_threads(), hide_default_value = true, value_name = "N", value_parser = threads, hide_short_help = true)]
     pub http_threads: usize,
     /// Maximum number of client connections; reduced if the limit on open files does not allow that many
-    #[arg(long, default_value_t = CONNECTIONS_MAX, value_name = "N", value_parser = connections)]
+    #[arg(long, default_value_t = CONNECTIONS_MAX, value_name = "N", value_parser = connections, hide_short_help = true)]
     pub max_connections: usize,
     /// Allow faults to be injected into the links, the disk and the clock. The server must listen on loopback addresses
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     pub chaos: bool,
     /// Stop when stdin closes: for a supervisor that holds the other end of the pipe
     #[arg(long, hide = true)]
     pub until_stdin_closes: bool,
     /// Start even if --initial-cluster differs from the first start. Unsafe: two leaders may be elected in one term
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     pub unsafe_initial_cluster: bool,
+    /// Print the usual flags; `raftlab man` has all of them
+    #[arg(short, long, action = ArgAction::HelpShort)]
+    help: Option<bool>,
 }
 
 /// Flags that set how the protocol works. Simulated servers have them, too.
 #[derive(Clone, Debug, Default)]
 pub struct RaftFlags(pub Protocol);
+
+/// The flags of the protocol that `--help` shows. The manual page has all.
+const USUAL_FLAGS: [&str; 3] = ["heartbeat-interval", "election-timeout", "pre-vote"];
 
 /// Required flags. The usage line that is generated from them does not fit into 80 columns.
 const USAGE: &str = "raftlab-server [OPTIONS] --name <NAME> --data-dir <DIR> --listen-peer <ADDRESS>\n            \
@@ -317,6 +352,7 @@ impl Args for RaftFlags {
                 .long(name)
                 .value_name(value_name)
                 .help(help)
+                .hide_short_help(!USUAL_FLAGS.contains(&name))
                 .value_parser(check)
         }))
     }

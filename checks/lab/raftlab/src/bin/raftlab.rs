@@ -18,8 +18,7 @@ fn main() -> ExitCode {
         // needs no second binary.
         Some(parent_death::VERB) => parent_death::exec(&arguments),
         Some("server") => raftlab_server::program::main(renamed(arguments)),
-        // `check` and `client` parse their own command lines.
-        Some("check") => raftlab_check::main(renamed(arguments)),
+        // `client` parses its own command line.
         Some("client") => {
             raftlab_client::commands::run(renamed(arguments), commands::live::endpoints)
         }

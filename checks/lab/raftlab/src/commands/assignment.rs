@@ -1,7 +1,4 @@
-//! `raftlab assignment`: checks hand-ins, imports a run into one, or writes a complete example.
-
-mod check;
-mod class;
+//! `raftlab assignment`: writes a complete example of a hand-in, or imports a run into one.
 
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -16,6 +13,7 @@ use raftlab_course::{Cancel, Refused, example};
 use raftlab_terminal::Common;
 use raftlab_terminal::console::{Console, fit};
 
+use super::grade;
 use super::run::Variant;
 use super::start::{self, BackendKind};
 use crate::live::directory;
@@ -23,26 +21,14 @@ use crate::live::directory;
 /// Examples for the help text.
 pub const EXAMPLES: &str = "\
 Examples:
-  raftlab assignment example.html              write a complete example
-  raftlab assignment hand-in.html --check      check one hand-in
-  raftlab assignment class/ --check            check a folder of them, and write a CSV file
+  raftlab assignment example.html
   raftlab assignment hand-in.html --import runs/latest --task minority";
 
 /// Arguments of `raftlab assignment`.
 #[derive(Clone, Debug, Args)]
 pub struct AssignmentArgs {
-    /// A hand-in, as “Save the hand-in” in the web lab makes it, or a folder of them. Without --check or --import, the
-    /// name of a new file for the example
+    /// A new file for the example, or with --import, your hand-in
     path: PathBuf,
-    /// Recompute all evidence, and report what differs and what is missing. Explanations are shown, but not judged
-    #[arg(long, group = "mode")]
-    check: bool,
-    /// Tasks that must be solved, such as write,election,lease, or `all` [default: the seven of the assignment]
-    #[arg(long, value_name = "TASKS", value_delimiter = ',', requires = "check")]
-    require: Vec<String>,
-    /// New file for the results of a folder [default: grades.csv in that folder, or grades-2.csv if that exists]
-    #[arg(long, value_name = "FILE", requires = "check")]
-    csv: Option<PathBuf>,
     /// Add the run in this directory to the hand-in. Its seed must be the one that the hand-in in the web lab names
     #[arg(long, value_name = "RUN", group = "mode", requires = "task")]
     import: Option<PathBuf>,
@@ -66,34 +52,7 @@ pub fn assignment(
     if let (Some(run), Some(task)) = (&args.import, &args.task) {
         return import(args, run, task, console);
     }
-    if !args.check {
-        return write_example(args, common, console);
-    }
-
-    let required = required_tasks(&args.require)?;
-    if args.path.is_dir() {
-        class::check(&args.path, &required, args.csv.as_deref(), common, console)
-    } else if args.csv.is_some() {
-        Err(Failure::usage(
-            "--csv needs a folder of hand-ins, not a single file",
-        ))
-    } else {
-        check::check(&args.path, &required, common, console)
-    }
-}
-
-/// Returns the names of the tasks that `--require` stands for.
-fn required_tasks(names: &[String]) -> Result<Vec<String>, Failure> {
-    match names {
-        [] => Ok(hand_in::REQUIRED.map(String::from).to_vec()),
-        [all] if all == "all" => Ok(hand_in::tasks().map(|(name, _)| name.into()).collect()),
-        _ => {
-            for name in names {
-                hand_in::task(name).map_err(|refused| Failure::usage(refused.error))?;
-            }
-            Ok(names.to_vec())
-        }
-    }
+    write_example(args, common, console)
 }
 
 /// Writes a complete hand-in.
@@ -101,14 +60,13 @@ fn write_example(args: &AssignmentArgs, common: &Common, console: &Console) -> R
     let path = &args.path;
     if path.exists() {
         return Err(Failure::data(format!(
-            "{} exists already: to check it, add --check; to write the example, choose another name",
+            "{} exists already: to grade it, use `raftlab grade`; to write the example, choose another name",
             path.display()
         )));
     }
     if path.extension().is_none_or(|extension| extension != "html") {
         return Err(Failure::usage(format!(
-            "{} does not exist: to check a hand-in, correct the name and add --check; to write the example, end the name \
-             with .html",
+            "{}: end the name of the example with .html",
             path.display()
         )));
     }
@@ -237,13 +195,13 @@ fn save(hand_in: &HandIn, path: &Path, console: &Console) -> Result<u8, Failure>
     fs::rename(&partial, path)?;
 
     let checklist = Checklist::of(&review, &hand_in.required);
-    console.print(&check::gaps(&checklist));
+    console.print(&grade::one::gaps(&checklist));
     console.print(&format!("page    {}\n", path.display()));
     Ok(raftlab_common::exit::OK)
 }
 
 /// Reads a file that another person has made. It stops one byte beyond the size that a hand-in may have.
-fn read(path: &Path) -> Result<String, Failure> {
+pub(super) fn read(path: &Path) -> Result<String, Failure> {
     // Opening a named pipe would block.
     if !fs::metadata(path)?.is_file() {
         return Err(Failure::data(format!(
@@ -258,10 +216,10 @@ fn read(path: &Path) -> Result<String, Failure> {
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
-fn data_error(refused: Refused) -> Failure {
+pub(super) fn data_error(refused: Refused) -> Failure {
     Failure::data(refused.error)
 }
 
-fn at(path: &Path, refused: &Refused) -> Failure {
+pub(super) fn at(path: &Path, refused: &Refused) -> Failure {
     Failure::data(format!("{}: {}", path.display(), refused.error))
 }

@@ -12,7 +12,8 @@ use raftlab_terminal::console::{Console, columns, rerun, wrap_words};
 use raftlab_viewer::overview::{self, Part, Row};
 
 use self::figures::{capitalized, figures};
-use super::run::{Variant, options};
+use super::run::Variant;
+use super::settings::{SERVERS_MAX, Setting, Settings};
 use super::start::{self, Start, is_good};
 use crate::live::directory::PAGE;
 use crate::live::supervise;
@@ -31,9 +32,9 @@ pub struct CompareArgs {
     other: Option<String>,
     #[command(flatten)]
     variant: Variant,
-    /// Change a setting of the second run, as --set does for the first
+    /// Change a setting of the second run, as --set does for the first. `servers=N` changes its size
     #[arg(long, value_name = "KEY=VALUE")]
-    vs: Vec<String>,
+    vs: Vec<Setting>,
 }
 
 /// One of the two runs.
@@ -50,7 +51,8 @@ pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result
     let first = &args.scenario;
     let second = args.other.as_ref().unwrap_or(first);
     let seed = common.seed.unwrap_or(1);
-    if second == first && args.variant.set == args.vs {
+    let second_settings = args.second_settings()?;
+    if second == first && args.variant.settings == second_settings {
         return Err(Failure::usage(
             "the two runs would be the same: give another scenario, or a difference, as in \
              `raftlab compare rejoin --set pre-vote=off --vs pre-vote=on`",
@@ -60,14 +62,14 @@ pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result
     // Prepare both runs first, so that a mistake in the arguments is reported before a directory is created.
     let second_variant = Variant {
         on: args.variant.on,
-        set: args.vs.clone(),
+        settings: second_settings,
     };
     let first_run = args.variant.named(first, Some(seed))?;
     let second_run = second_variant.named(second, Some(seed))?;
     let dir = start::directory(common, "compare")?;
 
     let interrupted = supervise::interrupted()?;
-    let run = |start: Start, set: &[String], name: &str| {
+    let run = |start: Start, settings: &Settings, name: &str| {
         let report = start.run_in(&dir.join(name))?;
         if interrupted.load(Ordering::Relaxed) {
             return Err(Failure {
@@ -77,10 +79,10 @@ pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result
         }
         start.trim(&dir.join(name), &report);
         let is_same_scenario = second == first;
-        Ok(Side::new(report, set, is_same_scenario))
+        Ok(Side::new(report, settings, is_same_scenario))
     };
-    let a = run(first_run, &args.variant.set, "a")?;
-    let b = run(second_run, &args.vs, "b")?;
+    let a = run(first_run, &args.variant.settings, "a")?;
+    let b = run(second_run, &second_variant.settings, "b")?;
 
     let conclusion = conclusion(&a, &b);
     let table = rows(&a, &b);
@@ -109,24 +111,54 @@ pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result
 }
 
 impl CompareArgs {
+    /// Returns the settings of the second run. It has as many servers as the first, unless `--vs` says otherwise.
+    fn second_settings(&self) -> Result<Settings, Failure> {
+        let mut settings = Settings {
+            servers: self.variant.settings.servers,
+            set: Vec::new(),
+        };
+        for setting in &self.vs {
+            if setting.key != "servers" {
+                settings.set.push(setting.clone());
+            } else if let Ok(servers @ 1..=SERVERS_MAX) = setting.value.parse() {
+                settings.servers = Some(servers);
+            } else {
+                return Err(Failure::usage(format!(
+                    "--vs {setting}: a cluster has 1 to {SERVERS_MAX} servers"
+                )));
+            }
+        }
+        Ok(settings)
+    }
+
     /// Returns the command that repeats this comparison.
     fn command_line(&self, seed: u64) -> String {
         let scenarios = match &self.other {
             Some(other) => format!("{} {other}", self.scenario),
             None => self.scenario.clone(),
         };
-        let set = options("--set", &self.variant.set);
-        let vs = options("--vs", &self.vs);
+        let set = &self.variant.settings;
+        let vs: String = self
+            .vs
+            .iter()
+            .flat_map(|setting| [" --vs ".to_string(), setting.to_string()])
+            .collect();
         let on = self.variant.on.option();
         format!("raftlab compare {scenarios}{set}{vs}{on} --seed {seed}")
     }
 }
 
 impl Side {
-    fn new(report: Report, set: &[String], is_same_scenario: bool) -> Side {
+    fn new(report: Report, settings: &Settings, is_same_scenario: bool) -> Side {
         let scenario = report.record.setup.scenario.as_ref();
         let scenario = scenario.map_or("", |scenario| &scenario.name);
-        let set = set.join(" ");
+        let servers = settings.servers.map(|servers| format!("servers={servers}"));
+        let flags = settings.set.iter().map(Setting::to_string);
+        let set = servers
+            .into_iter()
+            .chain(flags)
+            .collect::<Vec<_>>()
+            .join(" ");
         let named = format!("{scenario} {set}").trim_end().to_string();
 
         let (place, label) = match (is_same_scenario, set.is_empty()) {

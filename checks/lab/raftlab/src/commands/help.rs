@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use clap::CommandFactory;
 use raftlab_common::Failure;
 use raftlab_common::suggest::similar;
 use raftlab_terminal::console::{fit, wrap_words};
@@ -9,26 +10,26 @@ use raftlab_terminal::console::{fit, wrap_words};
 use crate::scenario::{Syntax, library, syntax};
 
 /// Headings of the help text with their commands, the most used first.
-const GROUPS: [(&str, &[&str]); 4] = [
+const GROUPS: [(&str, &[&str]); 5] = [
+    ("Learn and teach", &["serve", "assignment", "grade", "test"]),
+    ("Scenarios", &["run", "compare", "random"]),
     (
-        "Learn",
-        &["serve", "run", "demo", "compare", "assignment", "test"],
+        "Live cluster",
+        &["demo", "up", "do", "status", "down", "client"],
     ),
-    ("Live cluster", &["up", "do", "status", "down", "client"]),
     ("Incidents", &["diagnose", "drill"]),
-    ("Check", &["check", "random", "report", "clean"]),
+    ("Old runs", &["report", "clean"]),
 ];
 
 const EXAMPLES: &str = "\
 Examples:
-  raftlab serve                        Break a cluster in your browser
-  raftlab run truncated                See a leader lose an uncommitted entry
-  raftlab up                           Start three servers. In another terminal:
-  raftlab put greeting hello             write a value
-  raftlab kill leader                    crash the leader (`do` is optional)
-  raftlab diagnose 10.0.0.1:2379       Find out what is wrong with your etcd
-  raftlab check weaken persist-vote    Disable a rule of Raft to see what breaks
+  raftlab serve                    Break a cluster in your browser
+  raftlab run truncated            See a leader lose an uncommitted entry
+  raftlab diagnose 10.0.0.1:2379   Find out what is wrong with your etcd
 
+The model checker is the program `check`. `raftlab man` prints the manual.";
+
+const EXIT_CODES: &str = "\
 Exit codes:
    0  VERIFIED, or success            20  UNEXPECTED: an `expect` line failed
    2  Wrong arguments                 65  Invalid input
@@ -36,23 +37,35 @@ Exit codes:
   12  VIOLATED: a property is broken  70  ERROR: the run could not continue
   15  VACUOUS: too little happened    74  File or network error
 
-`raftlab completions bash` prints a completion script for your shell, and
-`raftlab man` prints the manual page.";
+`raftlab completions bash` prints a completion script for your shell.";
+
+/// Examples for the short help of `raftlab do`.
+pub const DO_EXAMPLES: &str = "\
+Examples, for a cluster that `raftlab up` has started:
+  raftlab put greeting hello         Write a value
+  raftlab load 8 clients for 10s     Keep the cluster busy
+  raftlab kill leader                Crash a server
+  raftlab start all                  Start the stopped servers again
+  raftlab isolate n2                 Cut a server off
+  raftlab heal                       Repair all links, disks and clocks
+  raftlab add n4                     Add a server
+
+`raftlab help do` lists all lines.";
 
 /// Words that people try, and the command that does what they mean.
 const HINTS: [(&[&str], &str); 9] = [
     (
         &["del", "endpoint", "member", "snapshot", "wal", "watch"],
-        "client WORD",
+        "raftlab client WORD",
     ),
     (&["explore", "replay", "weaken"], "check WORD"),
-    (&["members"], "client member list"),
-    (&["list", "ls", "scenarios"], "run"),
-    (&["chaos", "fault", "inject"], "do --help"),
-    (&["shrink"], "remove SERVER"),
-    (&["crash"], "kill SERVER"),
-    (&["soak"], "random --on udp"),
-    (&["web", "ui"], "serve"),
+    (&["members"], "raftlab client member list"),
+    (&["list", "ls", "scenarios"], "raftlab run"),
+    (&["chaos", "fault", "inject"], "raftlab do --help"),
+    (&["shrink"], "raftlab remove SERVER"),
+    (&["crash"], "raftlab kill SERVER"),
+    (&["soak"], "raftlab random --on udp"),
+    (&["web", "ui"], "raftlab serve"),
 ];
 
 /// Gives the program a help text that lists its commands under the headings of [`GROUPS`]. By itself, clap would put
@@ -69,9 +82,26 @@ pub fn grouped(program: clap::Command) -> clap::Command {
             let _ = writeln!(groups, "  {:12}{about}", command.get_name());
         }
     }
-    program.help_template(format!(
-        "{{about}}\n\n{{usage-heading}} {{usage}}\n{groups}\nOptions:\n{{options}}\n\n{EXAMPLES}"
-    ))
+
+    let template = format!(
+        "{{about}}\n\n{{usage-heading}} {{usage}}\n{groups}\nOptions:\n{{options}}{{after-help}}"
+    );
+    raftlab_terminal::help::brief(with_closing_text(program)).help_template(template)
+}
+
+/// Returns the program for its manual page, with the commands that parse their own command lines.
+pub fn whole(program: clap::Command) -> clap::Command {
+    let client = raftlab_client::commands::Cli::command().name("client");
+    let server = raftlab_server::program::Flags::command().name("server");
+    with_closing_text(program)
+        .mut_subcommand("client", |_| client)
+        .subcommand(server)
+}
+
+fn with_closing_text(program: clap::Command) -> clap::Command {
+    program
+        .after_help(EXAMPLES)
+        .after_long_help(format!("{EXAMPLES}\n\n{EXIT_CODES}"))
 }
 
 /// Returns the help text of the language, with a line for each form.
@@ -129,8 +159,11 @@ pub fn of_line(line: &[String]) -> Result<Option<String>, Failure> {
 
 /// Returns the end of the error message for an unknown command.
 fn suggestion(word: &str) -> String {
+    if word == "check" {
+        return ": the model checker is the program `check`".into();
+    }
     if let Some((_, hint)) = HINTS.iter().find(|(words, _)| words.contains(&word)) {
-        return format!("; try `raftlab {}`", hint.replace("WORD", word));
+        return format!("; try `{}`", hint.replace("WORD", word));
     }
     if library::SCENARIOS.iter().any(|(name, _)| *name == word) {
         return format!("; try `raftlab run {word}`");

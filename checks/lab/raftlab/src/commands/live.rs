@@ -1,6 +1,7 @@
 //! The commands that start a cluster of processes, and those that control one that is running.
 
 use std::fmt::Write as _;
+use std::ops::RangeInclusive;
 use std::path::Path;
 
 use clap::Args;
@@ -14,27 +15,45 @@ use raftlab_scenario::{Command, Fault, Member, Time};
 use raftlab_terminal::console::{Console, fit};
 use raftlab_terminal::{Common, WriteOut};
 
+use super::run::Variant;
+use super::settings::Settings;
 use super::start::{BackendKind, RunOptions, Start};
 use crate::live::control::{Connection, Reply, RunStatus, STATUS, ServerStatus};
 use crate::random::RandomArgs;
 
-/// Arguments of `raftlab up`.
+/// Number of servers without `--servers`.
+const SERVERS: u64 = 3;
+
+/// Numbers of servers for which random faults can be planned.
+const SOAK_SERVERS: RangeInclusive<u64> = 3..=7;
+
+/// Arguments of `raftlab up` and `raftlab demo`.
 #[derive(Clone, Debug, Args)]
-pub(super) struct UpArgs {
-    /// Number of servers to start with
-    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=9))]
-    nodes: u64,
+pub(super) struct ClusterArgs {
+    #[command(flatten)]
+    settings: Settings,
     #[command(flatten)]
     options: RunOptions,
 }
 
-/// `raftlab up`: starts a cluster that runs until `raftlab down`.
-pub(super) fn up(
-    UpArgs { nodes, options }: &UpArgs,
+/// `raftlab demo`: plays the scenario of that name on real processes.
+pub(super) fn demo(
+    ClusterArgs { settings, options }: ClusterArgs,
     common: &Common,
     console: &Console,
 ) -> Result<u8, Failure> {
-    if common.out.is_none()
+    let on = BackendKind::Udp;
+    let start = Variant { on, settings }.named("demo", common.seed)?;
+    start.with(&options).run(common, console)
+}
+
+/// `raftlab up`: starts a cluster that runs until `raftlab down`.
+pub(super) fn up(
+    ClusterArgs { settings, options }: &ClusterArgs,
+    common: &Common,
+    console: &Console,
+) -> Result<u8, Failure> {
+    if common.dir.is_none()
         && let Ok(Connection { dir, .. }) = Connection::open(None)
     {
         return Err(Failure::data(format!(
@@ -44,8 +63,9 @@ pub(super) fn up(
     }
 
     let setup = Setup {
-        command: format!("raftlab up --nodes {nodes}"),
-        ..Setup::by_hand(*nodes)
+        command: format!("raftlab up{settings}"),
+        flags: settings.flags(),
+        ..Setup::by_hand(settings.servers.unwrap_or(SERVERS))
     };
     Start::new(BackendKind::Udp, setup, common.seed)
         .with(options)
@@ -88,24 +108,30 @@ pub(super) fn soak(args: &RandomArgs, common: &Common, console: &Console) -> Res
     let RandomArgs {
         on,
         duration,
-        nodes,
+        settings,
         run,
         ..
     } = args;
     let seed = common.seed.unwrap_or_else(super::random_seed);
+    let servers = settings.servers.unwrap_or(SERVERS);
+    if !SOAK_SERVERS.contains(&servers) {
+        let (min, max) = SOAK_SERVERS.into_inner();
+        return Err(Failure::usage(format!(
+            "--servers {servers}: random faults need {min} to {max} servers"
+        )));
+    }
 
     let command = format!(
-        "raftlab random --on {on} --for {} --nodes {nodes}",
+        "raftlab random --on {on} --for {}{settings}",
         Time(*duration)
     );
-    let plan = Plan::real(seed, *duration, *nodes);
-    let setup = Setup {
-        command,
-        ..Setup::new(plan.scenario())
+    let scenario = Plan::real(seed, *duration, servers).scenario();
+    let variant = Variant {
+        on: *on,
+        settings: settings.clone(),
     };
-    Start::new(*on, setup, Some(seed))
-        .with(run)
-        .run(common, console)
+    let start = variant.start(scenario, command, Some(seed))?;
+    start.with(run).run(common, console)
 }
 
 /// `raftlab do`: carries out a line of a scenario on the running cluster.
@@ -133,7 +159,7 @@ pub(super) fn execute(words: &[String], common: &Common, console: &Console) -> R
 
 /// Sends a request to the running cluster, and prints the replies.
 pub(super) fn send(line: &str, common: &Common, console: &Console) -> Result<u8, Failure> {
-    let mut connection = Connection::open(common.out.as_deref())?;
+    let mut connection = Connection::open(common.dir.as_deref())?;
     let mut reply = connection.send(line)?;
     loop {
         let is_silent = common.quiet && matches!(reply, Reply::Done { .. });

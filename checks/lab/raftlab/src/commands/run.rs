@@ -3,25 +3,21 @@
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use clap::{Args, CommandFactory};
-use raftlab_common::suggest::unknown;
+use clap::Args;
 use raftlab_common::{Failure, exit};
 use raftlab_runner::{Setup, Verdict};
 use raftlab_scenario::{Command, Scenario};
-use raftlab_server::program::Flags;
 use raftlab_terminal::Common;
 use raftlab_terminal::console::{Console, fit, wrap_words};
 use raftlab_viewer::overview::{self, Part};
 use rayon::prelude::*;
 
+use super::settings::Settings;
 use super::start::{self, BackendKind, RunOptions, Start};
 use crate::live::directory::PAGE;
-use crate::live::processes::{Launcher, etcd, hashicorp};
+use crate::live::processes::Launcher;
 use crate::live::supervise;
 use crate::scenario::library::{self, SCENARIOS};
-
-/// Highest number of servers that `--set servers=N` accepts.
-const SERVERS_MAX: u64 = 9;
 
 /// Scenarios that measure latencies. No other scenario runs at the same time.
 const MEASURING: [&str; 2] = ["failover", "reads"];
@@ -36,7 +32,7 @@ pub struct RunArgs {
     variant: Variant,
     /// With `all`, the number of scenarios to run at the same time [default: one per processor in the simulator, 4 on
     /// udp, 1 on etcd and hashicorp]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=16))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=16), hide_short_help = true)]
     jobs: Option<u8>,
     #[command(flatten)]
     options: RunOptions,
@@ -48,9 +44,9 @@ pub struct Variant {
     /// Where the servers run
     #[arg(long, value_enum, default_value_t, value_name = "WHERE")]
     pub on: BackendKind,
-    /// Change a setting of the scenario: servers=5, etcd=PATH, or any flag of `raftlab server`, such as pre-vote=off
-    #[arg(long, value_name = "KEY=VALUE")]
-    pub set: Vec<String>,
+    /// Changes to the scenario's cluster.
+    #[command(flatten)]
+    pub settings: Settings,
 }
 
 /// Runs a scenario or all built-in ones, or lists them.
@@ -181,17 +177,13 @@ impl Variant {
     pub fn plain(on: BackendKind) -> Variant {
         Variant {
             on,
-            set: Vec::new(),
+            settings: Settings::default(),
         }
     }
 
     /// Prepares the run of a built-in scenario, or of a file.
     pub fn named(&self, name: &str, seed: Option<u64>) -> Result<Start, Failure> {
-        let command = format!(
-            "raftlab run {name}{}{}",
-            self.on.option(),
-            options("--set", &self.set)
-        );
+        let command = format!("raftlab run {name}{}{}", self.on.option(), self.settings);
         self.start(library::find(name)?, command, seed)
     }
 
@@ -205,9 +197,8 @@ impl Variant {
         if let Some(first) = scenario.statements.first_mut()
             && let Command::Up { servers, flags } = &mut first.command
         {
-            for setting in &self.set {
-                apply(setting, servers, flags)?;
-            }
+            *servers = self.settings.servers.unwrap_or(*servers);
+            flags.extend(self.settings.flags());
         }
 
         let setup = Setup {
@@ -216,53 +207,4 @@ impl Variant {
         };
         Ok(Start::new(self.on, setup, seed))
     }
-}
-
-/// Returns an option once for each of its values, for a command line.
-pub fn options(option: &str, values: &[String]) -> String {
-    values
-        .iter()
-        .flat_map(|value| [" ", option, " ", value])
-        .collect()
-}
-
-/// Applies one `--set KEY=VALUE` to a scenario. `servers` and `flags` are the two parts of the scenario's `up` line.
-fn apply(setting: &str, servers: &mut u64, flags: &mut Vec<String>) -> Result<(), Failure> {
-    let Some((key, value)) = setting.split_once('=') else {
-        return Err(Failure::usage(format!(
-            "`--set {setting}` has no value: write KEY=VALUE"
-        )));
-    };
-
-    if key == "servers" {
-        let Ok(number @ 1..=SERVERS_MAX) = value.parse() else {
-            return Err(Failure::usage(format!(
-                "`{value}` is not a number of servers from 1 to {SERVERS_MAX}"
-            )));
-        };
-        *servers = number;
-        return Ok(());
-    }
-
-    // Any other key is a flag of the server, or chooses the program of another system.
-    let key = key.replace('_', "-");
-    let server = Flags::command();
-    let mut known: Vec<_> = server
-        .get_arguments()
-        .filter_map(clap::Arg::get_long)
-        .collect();
-    known.extend(
-        ["servers", etcd::PROGRAM, hashicorp::PROGRAM].map(|flag| flag.trim_start_matches('-')),
-    );
-    if !known.contains(&key.as_str()) {
-        return Err(Failure::usage(unknown("key of --set", &key, known)));
-    }
-
-    let value = match value {
-        "on" => "true",
-        "off" => "false",
-        other => other,
-    };
-    flags.extend([format!("--{key}"), value.to_string()]);
-    Ok(())
 }

@@ -9,6 +9,7 @@ use raftlab_common::Failure;
 use raftlab_runner::cluster::Cluster;
 use raftlab_runner::record::Entry;
 use raftlab_runner::recording::Listener;
+use raftlab_runner::simulated::spec;
 use raftlab_runner::transcript::{INDENT, Narrator};
 use raftlab_runner::{Report, Setup, Verdict};
 use raftlab_terminal::console::{
@@ -46,17 +47,13 @@ pub enum BackendKind {
 #[derive(Clone, Debug, Default, Args)]
 pub struct RunOptions {
     /// Do not record the servers' inputs in journals. This saves disk space, but the run cannot be replayed and checked
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     pub no_record: bool,
-    /// Keep the servers' data directories, and recordings above 20 MB, even if nothing went wrong
+    /// Keep the servers' data, even if nothing went wrong
+    ///
+    /// This also keeps recordings above 20 MB.
     #[arg(long)]
     pub keep_data: bool,
-    /// Additional flags for each server, such as `-- --read-mode lease` (see `raftlab server --help`). The simulator also
-    /// accepts `--link-latency 1ms..5ms`, `--sync-latency 1ms..5ms` and `--buggify 20s`. For the given time, `--buggify`
-    /// makes delays and failures inside the servers frequent that are otherwise rare, so an expectation with a time limit
-    /// may fail
-    #[arg(last = true, value_name = "SERVER FLAGS")]
-    pub flags: Vec<String>,
 }
 
 /// A run that a command has prepared, but not yet started.
@@ -117,10 +114,6 @@ impl Start {
             setup.is_recorded = false;
             setup.command += " --no-record";
         }
-        if !options.flags.is_empty() {
-            setup.flags.extend_from_slice(&options.flags);
-            setup.command = format!("{} -- {}", setup.command, options.flags.join(" "));
-        }
         Start {
             keeps_data: options.keep_data,
             ..self
@@ -147,7 +140,10 @@ impl Start {
             Some(launcher) => {
                 launcher.check_machine(self.setup.scenario.as_ref(), &self.setup.flags)
             }
-            None => Ok(()),
+            None => {
+                let (_, flags) = spec::without(&self.setup.flags)?;
+                spec::settings(&flags).map(drop)
+            }
         }
     }
 
@@ -283,7 +279,7 @@ fn printer(common: &Common) -> fn(&str) {
 ///
 /// If the directory contains a run already, or cannot be created.
 pub fn directory(common: &Common, name: &str) -> Result<PathBuf, Failure> {
-    let given = common.out.as_deref();
+    let given = common.dir.as_deref();
     if let Some(dir) = given
         && (directory::is_run(dir) || dir.join(PAGE).exists())
     {

@@ -90,7 +90,7 @@ pub fn test(args: &TestArgs, common: &Common, console: &Console) -> Result<u8, F
 fn create_dir(args: &TestArgs, common: &Common) -> Result<RunDir, Failure> {
     let is_in_checkout = std::env::current_dir()?.starts_with(args.checkout.canonicalize()?);
     let elsewhere = std::env::temp_dir().join(format!("raftlab-test-{}", std::process::id()));
-    let out = common.out.clone().or(is_in_checkout.then_some(elsewhere));
+    let out = common.dir.clone().or(is_in_checkout.then_some(elsewhere));
     RunDir::create(out.as_deref(), "test")
 }
 

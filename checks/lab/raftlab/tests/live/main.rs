@@ -222,7 +222,7 @@ fn errors_name_the_mistake_and_suggest_a_correction() {
     );
     check(&["stauts"], 2, "did you mean `raftlab status`?");
     check(&["shrink", "3"], 2, "try `raftlab remove SERVER`");
-    check(&["weaken"], 2, "try `raftlab check weaken`");
+    check(&["weaken"], 2, "try `check weaken`");
     check(&["truncated"], 2, "try `raftlab run truncated`");
     check(
         &["kill", "leader", "--dir", "elsewhere"],
@@ -230,7 +230,7 @@ fn errors_name_the_mistake_and_suggest_a_correction() {
         "Options come first",
     );
     check(&["pause", "--help"], 0, "Usage: raftlab pause SERVER 500ms");
-    check(&["check", "list", "rules"], 0, "persist-vote");
+    check(&["check", "list", "rules"], 2, "is the program `check`");
 
     // Things that do not exist, or are in use.
     check(
@@ -264,7 +264,7 @@ fn errors_name_the_mistake_and_suggest_a_correction() {
         65,
         "`dmeo` is not a scenario; did you mean `demo`",
     );
-    check(&["up", "--nodes", "0"], 2, "0 is not in 1..=9");
+    check(&["up", "--servers", "0"], 2, "0 is not in 1..=9");
     check(&["run"], 0, "Many faults in one minute, under load");
     fs::write(home.join("bad.scenario"), "up 3\nkil n1\n").expect("a file");
     check(
@@ -273,12 +273,12 @@ fn errors_name_the_mistake_and_suggest_a_correction() {
         "error: bad.scenario:2:1: `kil` is not a command; did you mean `kill`",
     );
     check(
-        &["up", "--nodes", "1", "--", "--election-timeout", "1ms"],
+        &["up", "--servers", "1", "--set", "election-timeout=1ms"],
         2,
         "error: the election timeout (1 ms) must be longer",
     );
     check(
-        &["up", "--nodes", "1", "--", "--wal-dir", "/dev/null/log"],
+        &["up", "--servers", "1", "--set", "wal-dir=/dev/null/log"],
         74,
         "n1 ended during its start (exit 74): cannot use /dev/null/log",
     );

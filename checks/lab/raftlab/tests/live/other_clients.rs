@@ -55,7 +55,7 @@ fn post(endpoints: &[String], path: &str, body: &str) {
 fn no_writer_makes_a_correct_cluster_violated() {
     let cluster = Lab::up_with(
         "writers",
-        &[&FAST[..], &["--snapshot-count", "100"]].concat(),
+        &[&FAST[..], &["--set", "snapshot-count=100"]].concat(),
     );
     let all = endpoints(&cluster.dir);
     let client = |line: &str| {
@@ -124,7 +124,7 @@ fn a_stale_read_is_found_whoever_wrote_the_newer_value() {
         ("put", r#"{"op":"put","key":"a","value":"2"}"#),
         ("delete", r#"{"op":"delete","key":"a"}"#),
     ] {
-        let cluster = Lab::up_with(&format!("stale-{name}"), &["--", "--read-mode", "lease"]);
+        let cluster = Lab::up_with(&format!("stale-{name}"), &["--set", "read-mode=lease"]);
         let all = endpoints(&cluster.dir);
         cluster.run_ok(&["move-leader", "n1"]);
         cluster.run_ok(&["put", "a", "1"]);

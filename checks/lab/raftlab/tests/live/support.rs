@@ -15,12 +15,11 @@ use raftlab_viewer::stream::Kind;
 use serde_json::Value;
 
 /// Server flags with short timeouts, for short tests.
-pub const FAST: [&str; 5] = [
-    "--",
-    "--heartbeat-interval",
-    "40ms",
-    "--election-timeout",
-    "400ms",
+pub const FAST: [&str; 4] = [
+    "--set",
+    "heartbeat-interval=40ms",
+    "--set",
+    "election-timeout=400ms",
 ];
 
 /// Timeout for a command. It is long, because a command may have to build a program first.
@@ -88,7 +87,7 @@ pub fn run_script(home: &Path, name: &str, script: &str, on: &str) -> Report {
 
     // A race of hashicorp/raft itself can lower a term, and the lab would rightly report that.
     let flags: &[&str] = if on == "hashicorp" {
-        &["--", "--fast-heartbeats=false"]
+        &["--set", "fast-heartbeats=false"]
     } else {
         &[]
     };
@@ -153,7 +152,11 @@ impl Lab {
         let home = fresh_dir(name);
         let dir = home.join("run");
         let path = dir.to_str().expect("a path in UTF-8");
-        let args = [&["up", "--nodes", "3", "--seed", "7", "--dir", path], more].concat();
+        let args = [
+            &["up", "--servers", "3", "--seed", "7", "--dir", path],
+            more,
+        ]
+        .concat();
         let mut child = lab(&home, &args)
             .stdout(Stdio::piped())
             .spawn()

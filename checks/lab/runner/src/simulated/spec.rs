@@ -2,6 +2,7 @@
 
 use std::num::{NonZero, NonZeroUsize};
 
+use raftlab_common::suggest::similar;
 use raftlab_common::{Failure, duration, micros, size};
 use raftlab_core::{Features, Limits, Rule, Span, Time};
 use raftlab_model::Weakening;
@@ -269,10 +270,12 @@ impl FlagValues {
 }
 
 fn unknown_flag(flag: &str) -> Failure {
-    Failure::usage(format!(
-        "unexpected argument '{flag}': simulated servers do not have it. `raftlab run --help` lists the simulator's own \
-         flags, and `raftlab server --help` those for `--on udp`"
-    ))
+    let name = flag.trim_start_matches('-');
+    let advice = match similar(name, FLAGS.map(|(name, ..)| name)).first() {
+        Some(meant) => format!("Did you mean `{meant}`?"),
+        None => "`raftlab help run` lists the simulator's own flags, and `raftlab man` those for `--on udp`".into(),
+    };
+    Failure::usage(format!("simulated servers have no flag `{name}`. {advice}"))
 }
 
 /// Parses the smallest and the largest size of a window, in bytes. A single size is both.

@@ -1,4 +1,4 @@
-//! `check random`: random walks, on all cores.
+//! `check run --walks`: random walks, on all cores.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -19,8 +19,9 @@ use raftlab_worlds::walk::{self, Walk};
 use rayon::prelude::*;
 use serde_json::{Value, json};
 
-use super::Context;
-use crate::cli::RandomArgs;
+use super::refuse_options;
+use crate::cli::{RunArgs, WalkArgs, is_for_searches};
+use crate::commands::Context;
 use crate::report::{BOUNDS_COLUMN, paint};
 
 /// The result of all walks.
@@ -34,25 +35,27 @@ struct Walks {
     witnesses: Vec<(&'static str, bool)>,
 }
 
-/// Takes random walks through the largest world of a check, or through one with the given bounds.
-pub(super) fn random(args: &RandomArgs, context: &Context) -> Result<u8, Failure> {
+/// Takes `count` random walks through the largest world of a check, or through one with the given bounds.
+pub(super) fn run(count: u64, args: &RunArgs, context: &Context) -> Result<u8, Failure> {
     let Context {
         common,
         console,
         flags,
         seed,
     } = context;
+    refuse_options(args, context, "--walks", |option| !is_for_searches(option))?;
+
     let check = &args.check;
     let without = args.without.as_deref().map(gallery::find).transpose()?;
     let model = RaftModel::new(setup(args, without)?);
     let bounds = &model.setup().bounds;
     context.warn_if_trivial(bounds);
-    let dir = RunDir::create(common.out.as_deref(), "random")?;
+    let dir = RunDir::create(common.dir.as_deref(), "random")?;
     console.note(&format!("seed    {seed}"));
 
-    let walks = walk_all(&model, args, context);
+    let walks = walk_all(&model, count, &args.walks, context);
 
-    let rerun = format!("check random {check}{flags} --seed {seed}");
+    let rerun = format!("check run {check}{flags} --seed {seed}");
     let mut report = json!({
         "schema": "raftlab-random/1",
         "check": check,
@@ -158,7 +161,7 @@ impl Walks {
 
 /// Returns the world to walk through. With a disabled rule, this is the world that shows its effect. Messages that can
 /// no longer have an effect stay in the network: removing them only pays off in a search that stores states.
-fn setup(args: &RandomArgs, without: Option<&Counterexample>) -> Result<Setup, Failure> {
+fn setup(args: &RunArgs, without: Option<&Counterexample>) -> Result<Setup, Failure> {
     let scope = catalogue::named(&args.check)?.walked();
     let setup = match without {
         Some(entry @ Counterexample { name, property, .. }) if entry.property().is_liveness() => {
@@ -184,7 +187,7 @@ fn setup(args: &RandomArgs, without: Option<&Counterexample>) -> Result<Setup, F
 }
 
 /// Takes the walks of this shard until one violates a property.
-fn walk_all(model: &RaftModel, args: &RandomArgs, context: &Context) -> Walks {
+fn walk_all(model: &RaftModel, walks: u64, args: &WalkArgs, context: &Context) -> Walks {
     let start = Instant::now();
     let count = AtomicU64::new(0);
     let steps = AtomicU64::new(0);
@@ -202,9 +205,9 @@ fn walk_all(model: &RaftModel, args: &RandomArgs, context: &Context) -> Walks {
         });
         walk
     };
-    let failed = (0..args.runs)
+    let failed = (0..walks)
         .into_par_iter()
-        .filter(|number| args.shard.contains(*number))
+        .filter(|number| args.shard.is_none_or(|shard| shard.contains(*number)))
         .filter(|_| !INTERRUPTED.load(Ordering::Relaxed))
         .map(take_walk)
         .find_first(|walk| walk.violated.is_some());

@@ -1,4 +1,4 @@
-//! `check steps`: tests one real server under any input, without a cluster around it.
+//! `check run one-server`: tests one real server under any input, without a cluster around it.
 
 use raftlab_common::{Failure, Verdict};
 use raftlab_core::Rule;
@@ -9,16 +9,22 @@ use raftlab_worlds::one_server::ServerCheck;
 use raftlab_worlds::search::Plan;
 use serde_json::json;
 
-use super::Context;
-use super::prove::unknown_name;
-use super::run::run_until_decided;
-use crate::cli::StepsArgs;
+use super::{refuse_options, run_until_decided};
+use crate::cli::RunArgs;
+use crate::commands::Context;
+use crate::commands::prove::unknown_name;
 use crate::report::{one_server, paint};
 
+/// Name of this check on the command line.
+pub const NAME: &str = "one-server";
+
 /// Runs the checks of a tier, and prints the verdict.
-pub(super) fn steps(args: &StepsArgs, context: &Context) -> Result<u8, Failure> {
+pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
+    refuse_options(args, context, NAME, |option| {
+        ["--tier", "--without"].contains(&option)
+    })?;
     let without = args.without.as_deref().map(core_rule).transpose()?;
-    let dir = RunDir::create(context.common.out.as_deref(), "steps")?;
+    let dir = RunDir::create(context.common.dir.as_deref(), NAME)?;
     let console = &context.console;
 
     let checks = ServerCheck::all(args.tier);

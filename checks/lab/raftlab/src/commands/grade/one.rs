@@ -1,4 +1,4 @@
-//! Checks one hand-in, and prints the result.
+//! Grades one hand-in, and prints the result.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -13,6 +13,7 @@ use raftlab_terminal::console::{Console, wrap_words};
 use raftlab_terminal::{Common, WriteOut};
 use serde::{Deserialize, Serialize};
 
+use crate::commands::assignment;
 use crate::commands::start::print_verdict;
 
 /// The limits of every verdict about a hand-in.
@@ -29,13 +30,13 @@ pub enum Outcome {
 }
 
 /// Checks the hand-in in `file`, and returns the exit code.
-pub fn check(
+pub fn grade(
     file: &Path,
     required: &[String],
     common: &Common,
     console: &Console,
 ) -> Result<u8, Failure> {
-    let result = Grade::of(&super::read(file)?, required, &Cancel::default());
+    let result = Grade::of(&assignment::read(file)?, required, &Cancel::default());
 
     if common.write_out == WriteOut::Json {
         let (outcome, exit) = match result {
@@ -50,7 +51,7 @@ pub fn check(
         return Ok(exit);
     }
 
-    let grade = result.map_err(|refused| super::at(file, &refused))?;
+    let grade = result.map_err(|refused| assignment::at(file, &refused))?;
     console.print(&describe(&grade));
     Ok(print_verdict(grade.verdict(), &summary(&grade), console))
 }

@@ -1,4 +1,4 @@
-//! Checks a folder of hand-ins, and writes a table and a CSV file.
+//! Grades a folder of hand-ins, and writes a table and a CSV file.
 //!
 //! Each file is checked by a process of its own, with a time limit. So whatever a hostile file does, it affects only its
 //! own row.
@@ -22,7 +22,8 @@ use raftlab_terminal::{Common, WriteOut};
 use rayon::prelude::*;
 use serde::Serialize;
 
-use super::check::{LIMITS, Outcome, Score, describe_choice, lines, list_gaps, one_line};
+use super::one::{LIMITS, Outcome, Score, describe_choice, lines, list_gaps, one_line};
+use crate::commands::assignment;
 
 /// Time for the check of one file. A complete hand-in takes less than a second.
 const DURATION_MAX: Duration = Duration::from_secs(15);
@@ -71,7 +72,7 @@ struct Row {
 }
 
 /// Checks all hand-ins in `folder`, and returns the exit code. Wrong hand-ins are results, and not errors.
-pub fn check(
+pub fn grade(
     folder: &Path,
     required: &[String],
     csv: Option<&Path>,
@@ -179,7 +180,7 @@ fn find_files(folder: &Path, depth: usize, files: &mut Vec<PathBuf>) -> Result<(
     Ok(())
 }
 
-/// Runs `raftlab assignment --check` for one file.
+/// Runs `raftlab grade` for one file.
 fn check_in_process(file: &Path, required: &[String]) -> Result<Outcome, Failure> {
     if !fs::metadata(file)?.is_file() {
         return Err(Failure::data("this is not a regular file"));
@@ -188,7 +189,7 @@ fn check_in_process(file: &Path, required: &[String]) -> Result<Outcome, Failure
     // The output goes to a file, because a full pipe would block the process.
     let mut output = tempfile::tempfile()?;
     let mut child = Command::new(std::env::current_exe()?)
-        .args(["assignment", "--check", "--write-out", "json", "--require"])
+        .args(["grade", "--write-out", "json", "--require"])
         .arg(required.join(","))
         .arg("--")
         .arg(file)
@@ -217,7 +218,7 @@ fn check_in_process(file: &Path, required: &[String]) -> Result<Outcome, Failure
 
 /// Adds a remark to each row that has a part in common with another row, or with the example.
 fn point_out_copies(rows: &mut [Row]) -> Result<(), Failure> {
-    let example = example::hand_in(example::NAME).map_err(super::data_error)?;
+    let example = example::hand_in(example::NAME).map_err(assignment::data_error)?;
 
     // Hand-ins are told apart by their positions, because two names of files can look the same. The example is the last.
     let mut names: Vec<_> = rows.iter().map(|row| row.file.clone()).collect();

@@ -1,0 +1,61 @@
+//! `raftlab grade`: grades one hand-in, or a folder of them.
+
+mod class;
+pub(super) mod one;
+
+use std::path::PathBuf;
+
+use clap::Args;
+use raftlab_common::Failure;
+use raftlab_course::hand_in;
+use raftlab_terminal::Common;
+use raftlab_terminal::console::Console;
+
+/// Examples for the help text.
+pub const EXAMPLES: &str = "\
+All evidence is computed again. Explanations are shown, but not judged.
+
+Examples:
+  raftlab grade hand-in.html   Grade one hand-in, in detail
+  raftlab grade class/         Grade a folder of them, and write a CSV file";
+
+/// Arguments of `raftlab grade`.
+#[derive(Clone, Debug, Args)]
+pub struct GradeArgs {
+    /// A hand-in, as “Save the hand-in” in the web lab makes it, or a folder of them
+    path: PathBuf,
+    /// Tasks that must be solved, such as write,election,lease, or `all` [default: the seven of the assignment]
+    #[arg(long, value_name = "TASKS", value_delimiter = ',')]
+    require: Vec<String>,
+    /// New file for the results of a folder [default: grades.csv in that folder, or grades-2.csv if that exists]
+    #[arg(long, value_name = "FILE")]
+    csv: Option<PathBuf>,
+}
+
+/// Grades the hand-ins, and returns the exit code.
+pub fn grade(args: &GradeArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
+    let required = required_tasks(&args.require)?;
+    if args.path.is_dir() {
+        class::grade(&args.path, &required, args.csv.as_deref(), common, console)
+    } else if args.csv.is_some() {
+        Err(Failure::usage(
+            "--csv needs a folder of hand-ins, not a single file",
+        ))
+    } else {
+        one::grade(&args.path, &required, common, console)
+    }
+}
+
+/// Returns the names of the tasks that `--require` stands for.
+fn required_tasks(names: &[String]) -> Result<Vec<String>, Failure> {
+    match names {
+        [] => Ok(hand_in::REQUIRED.map(String::from).to_vec()),
+        [all] if all == "all" => Ok(hand_in::tasks().map(|(name, _)| name.into()).collect()),
+        _ => {
+            for name in names {
+                hand_in::task(name).map_err(|refused| Failure::usage(refused.error))?;
+            }
+            Ok(names.to_vec())
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! The options that change a cluster. They are the same in all commands that start one.
+
+use std::fmt::{self, Display};
+use std::str::FromStr;
+
+use clap::Args;
+
+/// Highest number of servers that a cluster can start with.
+pub const SERVERS_MAX: u64 = 9;
+
+/// Changes to a cluster. They are displayed as a part of a command line, with a space before each option.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
+pub struct Settings {
+    /// Number of servers to start with
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=SERVERS_MAX))]
+    pub servers: Option<u64>,
+    /// Set a flag of all servers, such as pre-vote=off
+    ///
+    /// The manual page lists the flags, under `raftlab server`. With --on, `etcd=PATH` or `hashicorp=PATH` chooses the program.
+    ///
+    /// The simulator also has `link-latency=1ms..5ms`, `sync-latency=1ms..5ms` and `buggify=20s`. For the given time,
+    /// `buggify` makes delays and failures inside the servers frequent that are otherwise rare, so an expectation with a
+    /// time limit may fail.
+    #[arg(long, value_name = "KEY=VALUE")]
+    pub set: Vec<Setting>,
+}
+
+/// A flag of the servers with its value, such as `pre-vote=off`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Setting {
+    /// Name of the flag, without its leading dashes.
+    pub key: String,
+    /// The value as it was typed.
+    pub value: String,
+}
+
+impl Settings {
+    /// Returns the arguments for each server, such as `--pre-vote false`.
+    pub fn flags(&self) -> Vec<String> {
+        let mut flags = Vec::new();
+        for Setting { key, value } in &self.set {
+            let value = match value.as_str() {
+                "on" => "true",
+                "off" => "false",
+                other => other,
+            };
+            flags.extend([format!("--{key}"), value.to_string()]);
+        }
+        flags
+    }
+}
+
+impl Display for Settings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(servers) = self.servers {
+            write!(f, " --servers {servers}")?;
+        }
+        for setting in &self.set {
+            write!(f, " --set {setting}")?;
+        }
+        Ok(())
+    }
+}
+
+impl FromStr for Setting {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Setting, Self::Err> {
+        let (key, value) = text
+            .split_once('=')
+            .ok_or("write KEY=VALUE, such as pre-vote=off")?;
+        Ok(Setting {
+            key: key.replace('_', "-"),
+            value: value.into(),
+        })
+    }
+}
+
+impl Display for Setting {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}={}", self.key, self.value)
+    }
+}

@@ -1,0 +1,45 @@
+//! What the help of every program must be like.
+
+use std::process::Command;
+
+/// Rows of two screens.
+const ROWS_MAX: usize = 2 * 24;
+
+/// Columns of a screen.
+const COLUMNS: usize = 80;
+
+/// Asserts that the `--help` of a command fits on two screens, and that the manual page has the options of its long help.
+/// `command` is empty for the program itself.
+///
+/// # Panics
+///
+/// If it is not so.
+pub fn assert_brief_help(program: &str, command: &[&str]) {
+    let print = |arguments: &[&[&str]]| {
+        let mut program = Command::new(program);
+        program
+            .args(arguments.concat())
+            .env("COLUMNS", COLUMNS.to_string());
+        let output = program.output().expect("the program starts");
+        assert!(output.status.success(), "{arguments:?}");
+        String::from_utf8(output.stdout).expect("help is text")
+    };
+
+    let brief = print(&[command, &["--help"]]);
+    assert!(brief.lines().count() <= ROWS_MAX, "too long:\n{brief}");
+    let is_too_wide = |line: &str| line.chars().count() > COLUMNS;
+    assert!(!brief.lines().any(is_too_wide), "too wide:\n{brief}");
+
+    let manual = print(&[&["man"]]).replace("\\-", "-");
+    let long = print(&[&["help"], command]);
+    let options = long
+        .lines()
+        .filter_map(|line| line.strip_prefix("      --"));
+    for option in options {
+        let name = option.split([' ', '[']).next().unwrap_or_default();
+        assert!(
+            manual.contains(&format!("\\fB--{name}\\fR")),
+            "the manual lacks --{name}"
+        );
+    }
+}

@@ -7,7 +7,7 @@ usage() {
 Usage: run.sh PATCH [BUG...]
 
   PATCH   round-1, round-2, round-3, planted, missed, or attack-1 to attack-5
-  BUG     number of a bug in that table of README.md; all if absent
+  BUG     number of a bug in its table of README.md; all if absent
 
 The build takes about ten minutes, and each bug that nothing catches three more.
 END

@@ -6,7 +6,10 @@ use std::path::PathBuf;
 use crate::repository;
 
 /// Documents whose console blocks and links are checked.
-const DOCUMENTS: [&str; 16] = [
+const DOCUMENTS: [&str; 19] = [
+    "checks/bench/real-bugs/README.md",
+    "checks/course/README.md",
+    "checks/others/raft-rs/README.md",
     "checks/others/mit-lab/README.md",
     "GLOSSARY.md",
     "RESULTS.md",

@@ -2,6 +2,7 @@
 //!
 //! - [`wording`] compares a message with a golden file.
 //! - [`long_test!`] defines a test that usually runs only a [`Share`] of its cases.
+//! - [`assert_brief_help`] checks the help of a program.
 //! - [`fuzz`] is the harness of the fuzz tests.
 
 pub mod fuzz;
@@ -9,6 +10,6 @@ mod help;
 mod share;
 mod wording;
 
-pub use self::help::assert_brief_help;
+pub use crate::help::assert_brief_help;
 pub use crate::share::Share;
 pub use crate::wording::wording;

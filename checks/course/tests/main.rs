@@ -10,6 +10,9 @@ mod searches;
 mod sessions;
 mod tasks;
 
+// For its allocator.
+use raftlab_testing as _;
+
 use raftlab_course::Cancel;
 use raftlab_course::session::{self, Session};
 use raftlab_runner::Verdict;

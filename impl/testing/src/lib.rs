@@ -13,3 +13,7 @@ mod wording;
 pub use crate::help::assert_brief_help;
 pub use crate::share::Share;
 pub use crate::wording::wording;
+
+/// Every test program that uses this crate gets the allocator of the programs. The system's took a fifth of their time.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

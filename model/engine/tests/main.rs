@@ -24,3 +24,6 @@ mod tables;
 mod term_order;
 mod verdicts;
 mod wrong_engines;
+
+// For its allocator.
+use raftlab_testing as _;

@@ -16,6 +16,9 @@ mod scene;
 mod verdicts;
 mod view;
 
+// For its allocator.
+use raftlab_testing as _;
+
 use raftlab_runner::{Report, Run, Setup, simulate};
 use raftlab_scenario::{Scenario, library};
 

@@ -3,6 +3,7 @@
 use std::io::Write;
 use std::path::PathBuf;
 use std::process::Command;
+use std::sync::LazyLock;
 
 const EXAMPLE: &str = include_str!("../raft.py");
 const FIX: (&str, &str) = (
@@ -14,6 +15,17 @@ const WINS: &str = r#"self.become("leader")"#;
 const NEWER_TERM: &str = r#"if m["term"] > self.term:"#;
 const SMALL: &str = "--max timeout=2";
 
+/// Path of Python's interpreter, if there is one. The tests start it thousands of times, and `python3` may be a slow script
+/// that only looks for it. For the same reason, they leave out Python's site packages with `-S`.
+static PYTHON: LazyLock<Option<String>> = LazyLock::new(|| {
+    let script = "import sys; print(sys.executable, end='')";
+    let output = Command::new("python3").args(["-c", script]).output().ok()?;
+    output
+        .status
+        .success()
+        .then_some(String::from_utf8(output.stdout).ok()?)
+});
+
 fn program() -> Command {
     Command::new(env!("CARGO_BIN_EXE_check"))
 }
@@ -22,11 +34,7 @@ fn program() -> Command {
 #[track_caller]
 fn assert_result(edits: &[(&str, &str)], flags: &str, exit: i32, phrases: &[&str]) {
     let name = format!("node-{}", std::panic::Location::caller().line());
-    if !Command::new("python3")
-        .arg("--version")
-        .output()
-        .is_ok_and(|output| output.status.success())
-    {
+    let Some(python) = &*PYTHON else {
         assert!(
             std::env::var("CI").as_deref() != Ok("true"),
             "this test of `check node` needs python3"
@@ -37,7 +45,7 @@ fn assert_result(edits: &[(&str, &str)], flags: &str, exit: i32, phrases: &[&str
             "skipped: this test of `check node` needs python3"
         )
         .expect("stderr");
-    }
+    };
 
     let mut source = EXAMPLE.to_string();
     for (old, new) in edits {
@@ -55,7 +63,7 @@ fn assert_result(edits: &[(&str, &str)], flags: &str, exit: i32, phrases: &[&str
         .arg("--dir")
         .arg(&out);
     let output = check
-        .args(["--", "python3", "-c", &source])
+        .args(["--", python, "-S", "-c", &source])
         .output()
         .expect("the program runs");
     let text = String::from_utf8([output.stdout, output.stderr].concat()).expect("text");

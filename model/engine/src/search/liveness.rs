@@ -122,8 +122,8 @@ impl<'a> Graph<'a> {
     pub fn decide(
         &self,
         claim: Claim,
-        misses: &impl Fn(u32) -> bool,
-        differ: &impl Fn(u32, u32) -> bool,
+        misses: &dyn Fn(u32) -> bool,
+        differ: &dyn Fn(u32, u32) -> bool,
     ) -> Decision {
         match claim {
             Claim::Eventually => self.eventually(misses),
@@ -163,7 +163,7 @@ impl<'a> Graph<'a> {
     }
 
     /// Looks for a fair execution that never reaches the goal.
-    fn eventually(&self, misses: &impl Fn(u32) -> bool) -> Decision {
+    fn eventually(&self, misses: &dyn Fn(u32) -> bool) -> Decision {
         let initial: Vec<u32> = self
             .all_states()
             .take(self.initial_states)
@@ -255,7 +255,7 @@ impl<'a> Graph<'a> {
 
     /// Returns the first state from which neither the goal nor a bound can be reached. Only the steps for which
     /// `is_followed` holds are considered.
-    fn trap(&self, misses: &impl Fn(u32) -> bool, is_followed: fn(Edge) -> bool) -> Option<u32> {
+    fn trap(&self, misses: &dyn Fn(u32) -> bool, is_followed: fn(Edge) -> bool) -> Option<u32> {
         let mut is_trap = vec![false; self.edges.len()];
         let roots = self.all_states().filter(|&state| misses(state));
 
@@ -283,7 +283,7 @@ impl<'a> Graph<'a> {
     fn components(
         &self,
         roots: impl Iterator<Item = u32>,
-        allowed: &impl Fn(u32) -> bool,
+        allowed: &dyn Fn(u32) -> bool,
         is_followed: fn(Edge) -> bool,
         mut each: impl FnMut(&[u32], &dyn Fn(u32) -> bool),
     ) -> Vec<u32> {

@@ -18,7 +18,7 @@ use raftlab_replica::replica::{Observer, Output, Replica, ReplicaInput, ReplicaL
 use raftlab_replica::snapshots::{self, JobError, Snapshots};
 use raftlab_replica::wal::{Identity, OpenError, Wal, WriteError};
 
-use crate::host_bugs::{HostBugs, NoBugs};
+use crate::host_bugs::{Flaw, HostBugs, NoBugs};
 
 /// Maximum number of files besides those that the entries of a log fill.
 const SPARE_FILES_MAX: u64 = 24;
@@ -359,7 +359,7 @@ impl Host {
     /// If the disk fails.
     pub fn prepare(&mut self) -> Result<(), EndError> {
         match self.wal.prepare() {
-            Err(error) if !self.bugs.ignores_write_errors() => Err(error.into()),
+            Err(error) if !self.bugs.has(Flaw::IgnoresWriteErrors) => Err(error.into()),
             _ => Ok(()),
         }
     }
@@ -437,7 +437,7 @@ impl Host {
         let written = self
             .wal
             .write_with(kept.as_deref().unwrap_or(writes), &known);
-        if !self.bugs.ignores_write_errors() {
+        if !self.bugs.has(Flaw::IgnoresWriteErrors) {
             written?;
         }
         self.amnesia.finish_write(&known);

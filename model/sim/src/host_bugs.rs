@@ -8,8 +8,48 @@ use std::fmt;
 use raftlab_core::{Message, Raft, ServerId, Write};
 use raftlab_replica::replica::Request;
 
+/// A bug that a host either has or does not have, whatever its server is doing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Flaw {
+    /// A failed write counts as durable. The log takes no further writes after a failure, and the
+    /// server does not notice.
+    IgnoresWriteErrors,
+    /// The disk replaces entries in two writes, so that a crash can leave only the first.
+    ReplacesEntriesInTwoWrites,
+    /// Recovery treats a corrupt entry as the end of the log.
+    TruncatesAtCorruption,
+    /// A server whose log is rejected starts with an empty one, under its old name.
+    ErasesRejectedLog,
+    /// The host never checks that it and its peers still have their data
+    /// ([`amnesia`](raftlab_replica::amnesia)).
+    TrustsDisks,
+    /// Servers accept members with whatever data they have, once a majority has lost its disks.
+    ForgetsPeersAfterLostMajority,
+    /// The host never tells its guard the founding id.
+    HidesFoundingId,
+    /// The host tells its guard that the sender of each datagram is a member.
+    TakesSendersForMembers,
+    /// A server that has lost data exits without saving the proof.
+    ForgetsRefusal,
+    /// An initial member of a restored cluster starts although its log lacks the backup.
+    StartsWithoutBackup,
+    /// A restored cluster takes the founding id of its backup, and so the same session ids.
+    ReusesSessionIds,
+    /// Addresses in the log count more than those in flags and greetings.
+    PrefersLoggedAddresses,
+    /// The host reads the clock before it waits for the next event, instead of after.
+    ReadsClockTooEarly,
+    /// The clock stops while the server is paused.
+    StopsClockInPause,
+}
+
 /// The bugs of all hosts in a simulation. Every default method behaves correctly.
 pub trait HostBugs: fmt::Debug + Send + Sync {
+    /// Returns whether the hosts have this flaw.
+    fn has(&self, _flaw: Flaw) -> bool {
+        false
+    }
+
     /// Returns whether the disk reports these writes as durable before it has synced them.
     fn skips_sync(&self, _raft: &Raft, _writes: &[Write]) -> bool {
         false
@@ -18,78 +58,6 @@ pub trait HostBugs: fmt::Debug + Send + Sync {
     /// Returns the writes that reach the disk, or `None` if all do.
     fn writes_kept(&self, _writes: &[Write]) -> Option<Vec<Write>> {
         None
-    }
-
-    /// Returns whether a failed write counts as durable. The log takes no further writes after a failure, and the
-    /// server does not notice.
-    fn ignores_write_errors(&self) -> bool {
-        false
-    }
-
-    /// Returns whether the disk replaces entries in two writes, so that a crash can leave only the first.
-    fn replaces_entries_in_two_writes(&self) -> bool {
-        false
-    }
-
-    /// Returns whether recovery treats a corrupt entry as the end of the log.
-    fn truncates_at_corruption(&self) -> bool {
-        false
-    }
-
-    /// Returns whether a server whose log is rejected starts with an empty one, under its old name.
-    fn erases_rejected_log(&self) -> bool {
-        false
-    }
-
-    /// Returns whether the host never checks that it and its peers still have their data
-    /// ([`amnesia`](raftlab_replica::amnesia)).
-    fn trusts_disks(&self) -> bool {
-        false
-    }
-
-    /// Returns whether servers accept members with whatever data they have, once a majority has lost its disks.
-    fn forgets_peers_after_lost_majority(&self) -> bool {
-        false
-    }
-
-    /// Returns whether the host never tells its guard the founding id.
-    fn hides_founding_id(&self) -> bool {
-        false
-    }
-
-    /// Returns whether the host tells its guard that the sender of each datagram is a member.
-    fn takes_senders_for_members(&self) -> bool {
-        false
-    }
-
-    /// Returns whether a server that has lost data exits without saving the proof.
-    fn forgets_refusal(&self) -> bool {
-        false
-    }
-
-    /// Returns whether an initial member of a restored cluster starts although its log lacks the backup.
-    fn starts_without_backup(&self) -> bool {
-        false
-    }
-
-    /// Returns whether a restored cluster takes the founding id of its backup, and so the same session ids.
-    fn reuses_session_ids(&self) -> bool {
-        false
-    }
-
-    /// Returns whether addresses in the log count more than those in flags and greetings.
-    fn prefers_logged_addresses(&self) -> bool {
-        false
-    }
-
-    /// Returns whether the host reads the clock before it waits for the next event, instead of after.
-    fn reads_clock_too_early(&self) -> bool {
-        false
-    }
-
-    /// Returns whether the clock stops while the server is paused.
-    fn stops_clock_in_pause(&self) -> bool {
-        false
     }
 
     /// Changes a client's request into what the server mistakes it for.

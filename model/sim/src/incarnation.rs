@@ -33,7 +33,7 @@ use crate::buggify::{
 };
 use crate::client::ClientId;
 use crate::host::{EndError, Host, size_of_entries};
-use crate::host_bugs::HostBugs;
+use crate::host_bugs::{Flaw, HostBugs};
 use crate::physics::Durations;
 use crate::routes::Routes;
 use crate::tickets::{Tickets, operation_name};
@@ -275,11 +275,11 @@ impl Incarnation {
         let from = received.from;
         // Only host bugs let a datagram bypass the guard.
         let is_member = || self.host.replica.raft().peers().any(|peer| peer == from);
-        let is_trusted = self.bugs.trusts_disks() || (self.trusts_members && is_member());
+        let is_trusted = self.bugs.has(Flaw::TrustsDisks) || (self.trusts_members && is_member());
         let is_outside = self.is_from_outside(&received);
 
         let guard = &mut self.host.amnesia;
-        if self.bugs.takes_senders_for_members() {
+        if self.bugs.has(Flaw::TakesSendersForMembers) {
             // `greetings` also tells the guard who the members are. Only that effect is wanted here.
             guard.greetings(self.host.replica.raft().peers().chain([from]), local);
         }
@@ -346,7 +346,7 @@ impl Incarnation {
         }
 
         let previous_reading = mem::replace(&mut self.last_clock_reading, local);
-        let believed_time = if self.bugs.reads_clock_too_early() {
+        let believed_time = if self.bugs.has(Flaw::ReadsClockTooEarly) {
             previous_reading
         } else {
             local
@@ -363,12 +363,14 @@ impl Incarnation {
         let store = self.host.replica.store();
         self.routes.note_logged(store.peers());
         if let Some(founding_id) = store.founding_id()
-            && !self.bugs.hides_founding_id()
+            && !self.bugs.has(Flaw::HidesFoundingId)
         {
             self.host.amnesia.set_founding_id(founding_id);
         }
 
-        if self.takes_input() && !self.bugs.trusts_disks() && !self.host.replica.raft().is_removed()
+        if self.takes_input()
+            && !self.bugs.has(Flaw::TrustsDisks)
+            && !self.host.replica.raft().is_removed()
         {
             self.out.greetings = self.greetings(now, local);
         }
@@ -575,7 +577,7 @@ impl Incarnation {
 
         Ok(match input {
             Input::Amnesia(proof) => {
-                if !self.bugs.forgets_refusal() {
+                if !self.bugs.has(Flaw::ForgetsRefusal) {
                     self.host.save_refusal();
                 }
                 return Err(proof);
@@ -588,7 +590,7 @@ impl Incarnation {
                         .push((write_time(), Input::Deferred(from, message)));
                     return Ok(None);
                 }
-                if self.bugs.replaces_entries_in_two_writes() {
+                if self.bugs.has(Flaw::ReplacesEntriesInTwoWrites) {
                     self.torn_window = replaced_after(raft, &message).map(|kept| TornWindow {
                         until: now.after(write_time()),
                         kept,
@@ -849,7 +851,7 @@ impl Incarnation {
 
     /// Returns the index after which a crash loses all entries now, if a host bug is replacing them in two writes.
     fn torn_after(&self, now: Time) -> Option<Index> {
-        if !self.bugs.replaces_entries_in_two_writes() {
+        if !self.bugs.has(Flaw::ReplacesEntriesInTwoWrites) {
             return None;
         }
         if let Some(kept) = self.host.replaces() {

@@ -72,7 +72,7 @@ mod watch;
 
 pub use self::client::{ClientId, ClientOptions, ClientRequest, ClientResponse, FinishedRequest};
 pub use self::host::Host;
-pub use self::host_bugs::{HostBugs, NoBugs};
+pub use self::host_bugs::{Flaw, HostBugs, NoBugs};
 pub use self::physics::{Bandwidth, Durations, Latency};
 pub use self::server::{JoinMode, Refusal, Spec};
 pub use self::simulation::{Backup, Simulation};

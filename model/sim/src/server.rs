@@ -29,7 +29,7 @@ use rand_chacha::rand_core::RngCore;
 
 use crate::buggify::coin_flip;
 use crate::host::{EndError, Host, HostSettings, StartError};
-use crate::host_bugs::HostBugs;
+use crate::host_bugs::{Flaw, HostBugs};
 use crate::incarnation::{DiskCondition, Incarnation, Input, Outgoing};
 use crate::physics::Durations;
 use crate::routes::Routes;
@@ -331,7 +331,7 @@ impl SimulatedServer {
         let peers = self.listed_peers();
         let settings = self.host_settings(spec, &peers, rng);
         let local = self.clock.now(now);
-        if self.bugs.erases_rejected_log()
+        if self.bugs.has(Flaw::ErasesRejectedLog)
             && Wal::open(self.disk.clone(), identity, spec.segment_bytes).is_err()
         {
             self.disk = MemoryDisk::default();
@@ -347,7 +347,7 @@ impl SimulatedServer {
             observer,
         )?;
 
-        let prefers_log = self.bugs.prefers_logged_addresses();
+        let prefers_log = self.bugs.has(Flaw::PrefersLoggedAddresses);
         let routes = Routes::new(self.id, self.address.clone(), peers, prefers_log);
         let bugs = Arc::clone(&self.bugs);
         let mut incarnation = Incarnation::begin(host, routes, spec.compaction, now, local, bugs);
@@ -382,7 +382,7 @@ impl SimulatedServer {
         };
         let random_founding_id = self.has_operator.then(|| FoundingId(rng.next_u64()));
         // Without the token, the host cannot tell that its cluster was restored from a backup.
-        let token = if self.bugs.starts_without_backup() {
+        let token = if self.bugs.has(Flaw::StartsWithoutBackup) {
             None
         } else {
             self.cluster.token.clone()
@@ -498,7 +498,7 @@ impl SimulatedServer {
         segment_bytes: u64,
         rng: &mut ChaCha8Rng,
     ) -> Option<(String, usize)> {
-        if self.bugs.truncates_at_corruption() {
+        if self.bugs.has(Flaw::TruncatesAtCorruption) {
             return self.truncate(segment_bytes, rng);
         }
         // Take the disk as a restart of the machine leaves it if no unsynced write is lost.
@@ -549,7 +549,7 @@ impl SimulatedServer {
 
     /// Stops the clock at the start of a pause, if a host bug does that.
     pub(crate) fn stop_clock(&mut self, now: Time) {
-        if self.bugs.stops_clock_in_pause() && self.rate_before_ppm.is_none() {
+        if self.bugs.has(Flaw::StopsClockInPause) && self.rate_before_ppm.is_none() {
             self.rate_before_ppm = Some(self.clock.rate_ppm());
             self.clock.set_rate(0, now);
         }

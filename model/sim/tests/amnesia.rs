@@ -7,8 +7,8 @@ use raftlab_replica::kv::Operation;
 use raftlab_replica::role::Role;
 use raftlab_replica::wal::Damage;
 use raftlab_sim::{
-    ClientRequest, ClientResponse, Durations, HostBugs, JoinMode, NoBugs, NoObserver, Refusal,
-    Simulation, Spec,
+    ClientRequest, ClientResponse, Durations, Flaw, HostBugs, JoinMode, NoBugs, NoObserver,
+    Refusal, Simulation, Spec,
 };
 
 use crate::clients::{request, run_for};
@@ -19,8 +19,8 @@ use crate::support::{SECOND, elect_leader, servers, spec, start_cluster};
 struct TrustsDisks;
 
 impl HostBugs for TrustsDisks {
-    fn trusts_disks(&self) -> bool {
-        true
+    fn has(&self, flaw: Flaw) -> bool {
+        flaw == Flaw::TrustsDisks
     }
 }
 

@@ -11,7 +11,7 @@ use raftlab_replica::chaos::LinkFault;
 use raftlab_replica::kv::{Command, Operation};
 use raftlab_replica::replica::Request;
 use raftlab_replica::wal::Damage;
-use raftlab_sim::{ClientRequest, ClientResponse, HostBugs, NoBugs, Simulation, Spec};
+use raftlab_sim::{ClientRequest, ClientResponse, Flaw, HostBugs, NoBugs, Simulation, Spec};
 
 use crate::clients::{execute, request, run_for};
 use crate::faults::cut;
@@ -184,8 +184,8 @@ fn dropped_writes_are_lost_even_after_an_orderly_stop() {
 struct IgnoresErrors;
 
 impl HostBugs for IgnoresErrors {
-    fn ignores_write_errors(&self) -> bool {
-        true
+    fn has(&self, flaw: Flaw) -> bool {
+        flaw == Flaw::IgnoresWriteErrors
     }
 }
 
@@ -246,12 +246,12 @@ struct MishandlesCorruption {
 }
 
 impl HostBugs for MishandlesCorruption {
-    fn truncates_at_corruption(&self) -> bool {
-        self.truncates
-    }
-
-    fn erases_rejected_log(&self) -> bool {
-        !self.truncates
+    fn has(&self, flaw: Flaw) -> bool {
+        match flaw {
+            Flaw::TruncatesAtCorruption => self.truncates,
+            Flaw::ErasesRejectedLog => !self.truncates,
+            _ => false,
+        }
     }
 }
 
@@ -298,12 +298,12 @@ struct ClockBug {
 }
 
 impl HostBugs for ClockBug {
-    fn stops_clock_in_pause(&self) -> bool {
-        self.stops
-    }
-
-    fn reads_clock_too_early(&self) -> bool {
-        !self.stops
+    fn has(&self, flaw: Flaw) -> bool {
+        match flaw {
+            Flaw::StopsClockInPause => self.stops,
+            Flaw::ReadsClockTooEarly => !self.stops,
+            _ => false,
+        }
     }
 }
 
@@ -502,8 +502,8 @@ fn a_host_can_change_everything_its_core_sends_and_receives() {
 struct ReplacesInTwoWrites;
 
 impl HostBugs for ReplacesInTwoWrites {
-    fn replaces_entries_in_two_writes(&self) -> bool {
-        true
+    fn has(&self, flaw: Flaw) -> bool {
+        flaw == Flaw::ReplacesEntriesInTwoWrites
     }
 }
 

@@ -11,6 +11,7 @@ use raftlab_replica::replica::Replica;
 
 use super::{Scheduled, Simulation};
 use crate::client::AttemptResult;
+use crate::host_bugs::Flaw;
 use crate::server::{ClusterFlags, JoinMode, SimulatedServer, address_at};
 
 /// A backup, and what the simulation knows about it.
@@ -88,7 +89,7 @@ impl Simulation {
         let token = backup::token(store.applied(), store.summary().checksum, &members);
         let founding_id = store
             .founding_id()
-            .filter(|_| self.bugs.reuses_session_ids());
+            .filter(|_| self.bugs.has(Flaw::ReusesSessionIds));
         self.operator.cluster = ClusterFlags {
             token: Some(token),
             founding_id,
@@ -204,7 +205,7 @@ impl Simulation {
     /// Carries out the host bug that forgets peers, if the servers have it. Once most voters, but not all, have lost
     /// their disks, every running server accepts its members with whatever data they have.
     pub(super) fn forget_peers_if_buggy(&mut self) {
-        if !self.bugs.forgets_peers_after_lost_majority() {
+        if !self.bugs.has(Flaw::ForgetsPeersAfterLostMajority) {
             return;
         }
         let servers = || {

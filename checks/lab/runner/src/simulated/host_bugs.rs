@@ -7,7 +7,7 @@ use raftlab_core::{Body, Message, Raft, Role, Round, ServerId, Span, Write};
 use raftlab_model::{HostBug, Weakening};
 use raftlab_replica::kv::Command;
 use raftlab_replica::replica::Request;
-use raftlab_sim::{HostBugs, Simulation};
+use raftlab_sim::{Flaw, HostBugs, Simulation};
 use raftlab_worlds::gallery::Counterexample;
 
 use super::procedure_bugs::ProcedureBug;
@@ -82,6 +82,20 @@ pub fn weaken(simulation: Simulation, defect: Option<Defect>) -> Simulation {
 }
 
 impl HostBugs for BuggyHost {
+    fn has(&self, flaw: Flaw) -> bool {
+        match flaw {
+            Flaw::IgnoresWriteErrors => self.0 == HostBug::WriteErrorSwallowed,
+            Flaw::ReplacesEntriesInTwoWrites => self.0 == HostBug::TruncateAppendTorn,
+            Flaw::TruncatesAtCorruption => self.0 == HostBug::CorruptTailTruncated,
+            Flaw::ErasesRejectedLog => self.0 == HostBug::WipedServerReturns,
+            // The model's hosts have no guard against lost data. With one, a server would exit before its bug shows.
+            Flaw::TrustsDisks => true,
+            Flaw::ReadsClockTooEarly => self.0 == HostBug::NowSampledBeforeReceive,
+            Flaw::StopsClockInPause => self.0 == HostBug::ClockStopsInPause,
+            _ => false,
+        }
+    }
+
     fn skips_sync(&self, raft: &Raft, writes: &[Write]) -> bool {
         syncs_later(self.0, raft, writes)
     }
@@ -95,35 +109,6 @@ impl HostBugs for BuggyHost {
         }
         let kept = writes.iter().filter_map(|write| self.0.disk_write(write));
         Some(kept.collect())
-    }
-
-    fn ignores_write_errors(&self) -> bool {
-        self.0 == HostBug::WriteErrorSwallowed
-    }
-
-    fn replaces_entries_in_two_writes(&self) -> bool {
-        self.0 == HostBug::TruncateAppendTorn
-    }
-
-    fn truncates_at_corruption(&self) -> bool {
-        self.0 == HostBug::CorruptTailTruncated
-    }
-
-    fn erases_rejected_log(&self) -> bool {
-        self.0 == HostBug::WipedServerReturns
-    }
-
-    /// The model's hosts have no guard against lost data. With one, a server would exit before its bug shows.
-    fn trusts_disks(&self) -> bool {
-        true
-    }
-
-    fn reads_clock_too_early(&self) -> bool {
-        self.0 == HostBug::NowSampledBeforeReceive
-    }
-
-    fn stops_clock_in_pause(&self) -> bool {
-        self.0 == HostBug::ClockStopsInPause
     }
 
     fn corrupt_request(&self, request: &mut Request) {

@@ -1,6 +1,6 @@
 //! Host bugs that show only when an operator works on the cluster. The model has no operator, so they are not in its gallery.
 
-use raftlab_sim::HostBugs;
+use raftlab_sim::{Flaw, HostBugs};
 use strum::VariantArray;
 
 /// A bug, named after the rule that it breaks: `--without durable-refusal`.
@@ -42,31 +42,16 @@ impl ProcedureBug {
 }
 
 impl HostBugs for ProcedureBug {
-    fn forgets_peers_after_lost_majority(&self) -> bool {
-        *self == ProcedureBug::RememberPeers
-    }
-
-    fn hides_founding_id(&self) -> bool {
-        *self == ProcedureBug::FoundingId
-    }
-
-    fn takes_senders_for_members(&self) -> bool {
-        *self == ProcedureBug::OnlyMembersAccuse
-    }
-
-    fn forgets_refusal(&self) -> bool {
-        *self == ProcedureBug::DurableRefusal
-    }
-
-    fn starts_without_backup(&self) -> bool {
-        *self == ProcedureBug::RestoredLogRequired
-    }
-
-    fn reuses_session_ids(&self) -> bool {
-        *self == ProcedureBug::FreshSessionIds
-    }
-
-    fn prefers_logged_addresses(&self) -> bool {
-        *self == ProcedureBug::NewestAddressWins
+    fn has(&self, flaw: Flaw) -> bool {
+        match flaw {
+            Flaw::ForgetsPeersAfterLostMajority => *self == ProcedureBug::RememberPeers,
+            Flaw::HidesFoundingId => *self == ProcedureBug::FoundingId,
+            Flaw::TakesSendersForMembers => *self == ProcedureBug::OnlyMembersAccuse,
+            Flaw::ForgetsRefusal => *self == ProcedureBug::DurableRefusal,
+            Flaw::StartsWithoutBackup => *self == ProcedureBug::RestoredLogRequired,
+            Flaw::ReusesSessionIds => *self == ProcedureBug::FreshSessionIds,
+            Flaw::PrefersLoggedAddresses => *self == ProcedureBug::NewestAddressWins,
+            _ => false,
+        }
     }
 }

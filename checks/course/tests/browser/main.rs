@@ -53,6 +53,16 @@ at_both_widths! {
     #[ignore = "slow"] a_mistake_in_a_scenario_is_shown_with_its_line,
 }
 
+/// This needs no build of the page, so `.ci/run` runs it.
+#[test]
+fn the_committed_page_runs_a_cluster() {
+    in_window(
+        LAPTOP,
+        &Lab::committed(),
+        a_cluster_replaces_a_leader_that_crashes,
+    );
+}
+
 #[test]
 fn a_server_has_the_same_page_and_recorded_runs() {
     in_window(LAPTOP, &Lab::serve(), |lab, page| {

@@ -111,7 +111,16 @@ impl Lab {
     /// Uses the file that `checks/course/build.sh` has built, or the one that `RAFTLAB_PAGE` names.
     pub fn file() -> Lab {
         let built = Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("raftlab.html");
-        let file = std::env::var_os("RAFTLAB_PAGE").map_or(built, Into::into);
+        Lab::at(&std::env::var_os("RAFTLAB_PAGE").map_or(built, Into::into))
+    }
+
+    /// Uses the file in the repository, which is what people download.
+    pub fn committed() -> Lab {
+        let program = Path::new(env!("CARGO_MANIFEST_DIR"));
+        Lab::at(&program.join("../../course/raftlab.html"))
+    }
+
+    fn at(file: &Path) -> Lab {
         let file = file
             .canonicalize()
             .expect("the page is built: run checks/course/build.sh first");

@@ -46,7 +46,11 @@ fn write_commands(name: &str, parent: &Command, out: &mut dyn Write) -> io::Resu
 
 /// Returns the synopsis, the description, the options and the closing text of one command.
 fn sections(command: &Command) -> io::Result<String> {
-    let page = Man::new(command.clone().disable_help_flag(true));
+    // The library would leave out the text of each option that the short help hides.
+    let unhidden = command
+        .clone()
+        .mut_args(|option| option.hide_short_help(false));
+    let page = Man::new(unhidden.disable_help_flag(true));
     let mut roff = Vec::new();
     page.render_synopsis_section(&mut roff)?;
     page.render_description_section(&mut roff)?;

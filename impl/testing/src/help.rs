@@ -8,7 +8,7 @@ const ROWS_MAX: usize = 2 * 24;
 /// Columns of a screen.
 const COLUMNS: usize = 80;
 
-/// Asserts that the `--help` of a command fits on two screens, and that the manual page has the options of its long help.
+/// Asserts that the `--help` of a command fits on two screens, and that the manual page explains the options of its long help.
 /// `command` is empty for the program itself.
 ///
 /// # Panics
@@ -37,9 +37,16 @@ pub fn assert_brief_help(program: &str, command: &[&str]) {
         .filter_map(|line| line.strip_prefix("      --"));
     for option in options {
         let name = option.split([' ', '[']).next().unwrap_or_default();
+
+        // In roff, the line after an option's name is its text.
+        let heading = format!("\\fB--{name}\\fR");
+        let mut entry = manual
+            .lines()
+            .skip_while(|line| !line.starts_with(&heading));
+        let text = entry.nth(1).unwrap_or_default();
         assert!(
-            manual.contains(&format!("\\fB--{name}\\fR")),
-            "the manual lacks --{name}"
+            text.starts_with(char::is_alphabetic),
+            "the manual does not explain --{name}"
         );
     }
 }

@@ -153,8 +153,10 @@ pub struct RaftFlags(pub Protocol);
 const USUAL_FLAGS: [&str; 3] = ["heartbeat-interval", "election-timeout", "pre-vote"];
 
 /// Required flags. The usage line that is generated from them does not fit into 80 columns.
-const USAGE: &str = "raftlab-server [OPTIONS] --name <NAME> --data-dir <DIR> --listen-peer <ADDRESS>\n            \
-                     --listen-http <ADDRESS> --initial-cluster <n1=ADDRESS,…>";
+const USAGE: &str = "\
+raftlab-server [OPTIONS] --name <NAME> --data-dir <DIR>
+           --listen-peer <ADDRESS> --listen-http <ADDRESS>
+           --initial-cluster <n1=ADDRESS,…>";
 
 const EXITS: &str = "Exit codes: 0 stopped by Ctrl-C or SIGTERM · 2 invalid flags · 65 damaged log, lost data or wrong key file \
                      · 70 bug in this program · 74 I/O error, or the server did not stop in time";

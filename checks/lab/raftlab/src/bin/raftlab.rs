@@ -12,7 +12,12 @@ use raftlab_terminal::console;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    let arguments: Vec<OsString> = std::env::args_os().skip(1).collect();
+    let mut arguments: Vec<OsString> = std::env::args_os().skip(1).collect();
+    // Only `client` itself knows its commands.
+    if arguments.starts_with(&["help".into(), "client".into()]) {
+        arguments.swap(0, 1);
+    }
+
     match arguments.first().and_then(|command| command.to_str()) {
         // To start a server or another child process, `raftlab` runs itself with `die-with` or `server`. That way it
         // needs no second binary.

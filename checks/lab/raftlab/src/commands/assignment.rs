@@ -203,7 +203,8 @@ fn save(hand_in: &HandIn, path: &Path, console: &Console) -> Result<u8, Failure>
 /// Reads a file that another person has made. It stops one byte beyond the size that a hand-in may have.
 pub(super) fn read(path: &Path) -> Result<String, Failure> {
     // Opening a named pipe would block.
-    if !fs::metadata(path)?.is_file() {
+    let metadata = std::fs::metadata(path).map_err(|error| Failure::at(path, &error))?;
+    if !metadata.is_file() {
         return Err(Failure::data(format!(
             "{} is not a regular file",
             path.display()

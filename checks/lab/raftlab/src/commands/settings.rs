@@ -21,7 +21,7 @@ pub struct Settings {
     /// The simulator also has `link-latency=1ms..5ms`, `sync-latency=1ms..5ms` and `buggify=20s`. For the given time,
     /// `buggify` makes delays and failures inside the servers frequent that are otherwise rare, so an expectation with a
     /// time limit may fail.
-    #[arg(long, value_name = "KEY=VALUE")]
+    #[arg(long, value_name = "KEY=VALUE", value_parser = flag)]
     pub set: Vec<Setting>,
 }
 
@@ -48,6 +48,15 @@ impl Settings {
         }
         flags
     }
+}
+
+/// Parses the value of `--set`.
+fn flag(text: &str) -> Result<Setting, &'static str> {
+    let setting: Setting = text.parse()?;
+    if setting.key == "servers" {
+        return Err("the number of servers is given with --servers N");
+    }
+    Ok(setting)
 }
 
 impl Display for Settings {

@@ -189,7 +189,7 @@ pub struct WeakenArgs {
         long,
         value_name = "DIR",
         default_value = "counterexamples",
-        hide = true
+        hide_short_help = true
     )]
     pub gallery: PathBuf,
     /// Search engine
@@ -357,7 +357,7 @@ const TIERS: Choices<Tier> = &[
     (
         "quick",
         Tier::Quick,
-        "Small bounds. All checks take about a minute on two cores",
+        "Small bounds. All checks take under a minute on two cores",
     ),
     (
         "deep",

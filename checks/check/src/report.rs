@@ -419,7 +419,7 @@ impl WorldReport {
         head + &picture + &fit(&lines.concat()) + &console::rerun(&self.rerun)
     }
 
-    /// Returns tables of levels and actions, for `--verbose`. Only the engine has levels.
+    /// Returns tables of levels and actions, for `--verbose`. Only our own engine has levels.
     pub fn tables(&self) -> String {
         let Ok(result) = &self.result else {
             return String::new();

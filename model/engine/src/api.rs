@@ -6,7 +6,7 @@
 //!
 //! | modules | purpose |
 //! |---|---|
-//! | `engine`, `settings`, `report`, `error` | configuration, result, errors |
+//! | `exploration`, `settings`, `report`, `error` | configuration, result, errors |
 //! | `system`, `symmetric`, `symmetry`, `reductions`, `fairness` | what a user can declare about a model |
 //! | `notes` | what a verdict assumes, and where it differs from stateright's |
 //! | `trace`, `check`, `growth` | what was found, for the browser and for continuous integration |

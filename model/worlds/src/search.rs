@@ -41,7 +41,7 @@ pub enum Engine {
     StaterightSimulation,
 }
 
-/// Settings of a search. The default is the engine on one thread, with symmetry reduction, whole states and no limits.
+/// Settings of a search. The default is our own engine on one thread, with symmetry reduction, whole states and no limits.
 #[derive(Clone, Debug, Default)]
 pub struct Plan {
     /// Engine.
@@ -50,13 +50,13 @@ pub struct Plan {
     pub threads: usize,
     /// True to search all states that differ only in the names of the servers, and not just one of them.
     pub without_symmetry: bool,
-    /// Reductions that the engine uses where they are sound. With them, depths are not those of real executions.
+    /// Reductions that our own engine uses where they are sound. With them, depths are not those of real executions.
     pub reductions: Reductions,
     /// True to report a violation as a reduced search has found it, and not to search for the shortest one.
     pub takes_any_violation: bool,
-    /// Actions that stateright's engines take before they search. The engine does not support this.
+    /// Actions that stateright's engines take before they search. Our own does not support this.
     pub prefix: Vec<Action>,
-    /// Method by which the engine compares states.
+    /// Method by which our own engine compares states.
     pub mode: Mode,
     /// Maximum number of steps from the initial state. States at this depth are tested but not expanded.
     pub max_depth: Option<u32>,
@@ -64,9 +64,9 @@ pub struct Plan {
     pub max_states: Option<u64>,
     /// Maximum duration of the search.
     pub timeout: Option<Duration>,
-    /// Maximum memory in bytes: of the engine's tables, or of this process with another engine.
+    /// Maximum memory in bytes: of our own engine's tables, or of this process with stateright's.
     pub max_memory: Option<u64>,
-    /// Flag that stops a search of the engine, in place of [`INTERRUPTED`].
+    /// Flag that stops a search of our own engine, in place of [`INTERRUPTED`].
     pub interrupt: Option<Arc<AtomicBool>>,
     /// Directory in which the search is saved, at intervals and when a limit stops it.
     pub checkpoint: Option<PathBuf>,
@@ -93,7 +93,7 @@ impl Plan {
         is_late || self.interrupt_flag().load(Ordering::Relaxed)
     }
 
-    /// Returns the engine with the threads and the limits of this plan.
+    /// Returns the exploration with the threads and the limits of this plan.
     pub(crate) fn limit<'a, S: Explorable>(
         &'a self,
         exploration: Exploration<'a, S>,

@@ -110,12 +110,12 @@ pub struct FeatureArgs {
 #[command(next_help_heading = "Reads")]
 pub struct ReadArgs {
     /// Method that leaders use to avoid stale reads (dissertation 6.4)
-    #[arg(long, value_parser = one_of(READS), value_name = "HOW", hide_short_help = true)]
+    #[arg(long = "read-mode", value_parser = one_of(READS), value_name = "HOW", hide_short_help = true)]
     pub reads: Option<ReadMode>,
     /// Maximum number of reads
     #[arg(long, value_name = "N", hide_short_help = true)]
     pub max_reads: Option<u32>,
-    /// Maximum number of ticks of each clock; clocks run only with --reads=lease
+    /// Maximum number of ticks of each clock; clocks run only with --read-mode lease
     #[arg(long, value_name = "N", hide_short_help = true)]
     pub max_ticks: Option<u32>,
     /// Maximum difference between two clocks, in ticks

@@ -125,7 +125,12 @@ pub struct EngineArgs {
     #[arg(long, hide_short_help = true)]
     pub fingerprints: bool,
     /// Seed of the fingerprints: searches with different seeds miss different states. Implies --fingerprints
-    #[arg(long, value_name = "N", conflicts_with = "exact", hide = true)]
+    #[arg(
+        long,
+        value_name = "N",
+        conflicts_with = "exact",
+        hide_short_help = true
+    )]
     pub fingerprint_seed: Option<u64>,
     /// Stop after this time, such as 90s or 10m
     #[arg(long = "for", value_name = "TIME", value_parser = raftlab_common::duration_or_seconds)]

@@ -41,12 +41,16 @@ use crate::serve::{self, ServeArgs};
     max_term_width = 100,
     arg_required_else_help = true
 )]
+#[command(mut_arg("dir", |dir| dir.help(DIR_HELP)))]
 struct Cli {
     #[command(subcommand)]
     command: Command,
     #[command(flatten)]
     common: Common,
 }
+
+const DIR_HELP: &str =
+    "Directory of the run [default: a new one in runs/, or that of the running cluster]";
 
 #[derive(Debug, Subcommand)]
 enum Command {

@@ -69,7 +69,7 @@ pub struct RandomArgs {
     /// machines. By default, only every fourth seed has such a run, in addition to its ordinary one
     #[arg(long, hide_short_help = true)]
     pub procedures: bool,
-    /// Run a soak test instead: a single cluster of real processes, in real time
+    /// Where the servers run. On real processes, there is a single run, in real time
     #[arg(long, value_enum, default_value_t, value_name = "WHERE", conflicts_with_all = ["seeds", "shard", "no_shrink", "without", "procedures"])]
     pub on: BackendKind,
     /// Changes to the clusters.

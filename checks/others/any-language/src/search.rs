@@ -238,7 +238,7 @@ impl<'a> Searcher<'a> {
             {
                 let summary = why.split(['\n', '(']).next().unwrap_or_default().trim_end();
                 self.listener.note(&format!(
-                    "note    searching again without term order (see README.md): {summary}"
+                    "note    searching again without term order (see checks/others/any-language/README.md): {summary}"
                 ));
                 self.term_order = false;
                 self.search(bounds, time)

@@ -233,7 +233,7 @@ pub enum SnapshotCommand {
         /// File to write; an existing file is replaced once the snapshot is complete
         file: PathBuf,
         /// Read the log of a stopped server instead of asking the leader. Give its data directory, or its --wal-dir if it has one
-        #[arg(long, visible_alias = "wal-dir", value_name = "DIR")]
+        #[arg(long, value_name = "DIR")]
         data_dir: Option<PathBuf>,
     },
     /// Create the data directory of one server of a new cluster from a snapshot, and print the command that starts it

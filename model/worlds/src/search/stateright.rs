@@ -37,7 +37,7 @@ pub(super) fn search(setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchRe
 }
 
 /// Returns a setup that drops only messages which the core really ignores, and the number of cases that were tested.
-/// stateright cannot test that, so the engine searches the world first, in a small part of the time.
+/// stateright cannot test that, so our own engine searches the world first, in a small part of the time.
 fn with_tested_drops(setup: Setup, plan: &Plan) -> Result<(Setup, u64), Failure> {
     if !setup.removes_dead() {
         return Ok((setup, 0));

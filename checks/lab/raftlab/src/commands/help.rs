@@ -37,6 +37,9 @@ Exit codes:
   12  VIOLATED: a property is broken  70  ERROR: the run could not continue
   15  VACUOUS: too little happened    74  File or network error
 
+13 is VIOLATED because the cluster did not recover. `diagnose` exits with 1 if
+it finds a fault.
+
 `raftlab completions bash` prints a completion script for your shell.";
 
 /// Examples for the short help of `raftlab do`.

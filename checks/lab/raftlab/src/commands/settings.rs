@@ -18,9 +18,12 @@ pub struct Settings {
     ///
     /// The manual page lists the flags, under `raftlab server`. With --on, `etcd=PATH` or `hashicorp=PATH` chooses the program.
     ///
-    /// The simulator also has `link-latency=1ms..5ms`, `sync-latency=1ms..5ms` and `buggify=20s`. For the given time,
-    /// `buggify` makes delays and failures inside the servers frequent that are otherwise rare, so an expectation with a
-    /// time limit may fail.
+    /// The simulator also has `link-latency=1ms..5ms`, `sync-latency=1ms..5ms`, `link-bandwidth=125MB`,
+    /// `disk-bandwidth=250MB` and `reorder=on`. With `buggify=20s`, delays and failures inside the servers that are
+    /// otherwise rare are frequent for that long, so an expectation with a time limit may fail.
+    ///
+    /// Its servers have limits that real ones do not let you set: `window-bytes`, `message-entries`, `chunk-bytes`,
+    /// `kept-bytes`, `segment-bytes`, `max-sessions`, `max-uncommitted`, `max-wait` and `applied-at-once`.
     #[arg(long, value_name = "KEY=VALUE", value_parser = flag)]
     pub set: Vec<Setting>,
 }

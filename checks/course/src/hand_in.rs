@@ -161,8 +161,10 @@ impl HandIn {
             .collect();
         let mut explanations = self.solutions.iter().map(|solution| &solution.explanation);
 
-        let is_version = self.version.len() <= 12
-            && self.version.chars().all(|c| c.is_ascii_digit() || c == '.');
+        // A build between two releases has a version such as 0.3.0-dev.
+        let release = self.version.strip_suffix("-dev").unwrap_or(&self.version);
+        let is_version =
+            release.len() <= 12 && release.chars().all(|c| c.is_ascii_digit() || c == '.');
         for solution in &self.solutions {
             if let Source::Recorded(recording) = &solution.run {
                 recording.validate()?;

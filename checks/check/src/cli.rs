@@ -84,7 +84,7 @@ pub enum Command {
     /// prove`. With all features on, it tries a sample of the inputs. With few features, it tries every input within small
     /// bounds.
     #[command(after_help = RUN_EXAMPLES)]
-    Run(RunArgs),
+    Run(Box<RunArgs>),
     /// Disable a rule of Raft, and show the shortest way to go wrong
     Weaken(WeakenArgs),
     /// Prove with an SMT solver that a cluster of any size is safe
@@ -101,7 +101,7 @@ pub enum Command {
     /// Replay a recorded counterexample and draw it
     Replay(ReplayArgs),
     /// Browse the states of a check in stateright's web Explorer
-    Explore(ExploreArgs),
+    Explore(Box<ExploreArgs>),
     /// Print a shell completion script
     Completions {
         /// Shell to print completions for

@@ -190,7 +190,7 @@ fn real_incident(
         Scenario::parse("drill", script).map_err(|error| Failure::internal(error.to_string()))?;
 
     let command = format!("raftlab drill {number}{}", variant.on.option());
-    capture(variant.start(scenario, command, Some(seed))?, dir)?;
+    capture(variant.start(scenario, command, Some(seed)), dir)?;
 
     let page = dir.join(ANSWER).join(PAGE).display().to_string();
     Ok(Incident {

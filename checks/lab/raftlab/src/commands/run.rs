@@ -184,16 +184,11 @@ impl Variant {
     /// Prepares the run of a built-in scenario, or of a file.
     pub fn named(&self, name: &str, seed: Option<u64>) -> Result<Start, Failure> {
         let command = format!("raftlab run {name}{}{}", self.on.option(), self.settings);
-        self.start(library::find(name)?, command, seed)
+        Ok(self.start(library::find(name)?, command, seed))
     }
 
     /// Prepares the run of a scenario with this variant's settings. `command` is the command line that repeats the run.
-    pub fn start(
-        &self,
-        mut scenario: Scenario,
-        command: String,
-        seed: Option<u64>,
-    ) -> Result<Start, Failure> {
+    pub fn start(&self, mut scenario: Scenario, command: String, seed: Option<u64>) -> Start {
         if let Some(first) = scenario.statements.first_mut()
             && let Command::Up { servers, flags } = &mut first.command
         {
@@ -205,6 +200,6 @@ impl Variant {
             command,
             ..Setup::new(scenario)
         };
-        Ok(Start::new(self.on, setup, seed))
+        Start::new(self.on, setup, seed)
     }
 }

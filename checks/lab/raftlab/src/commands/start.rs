@@ -127,7 +127,7 @@ impl Start {
         launcher.why_unsupported(scenario, &self.setup.flags)
     }
 
-    /// Checks that this machine has everything that the run needs.
+    /// Checks that this machine has everything that the run needs, or that the simulator knows all its flags.
     pub(super) fn check(&self) -> Result<(), Failure> {
         if let Some(message) = self.why_unsupported() {
             return Err(Failure {
@@ -136,15 +136,11 @@ impl Start {
             });
         }
 
-        match self.on.launcher() {
-            Some(launcher) => {
-                launcher.check_machine(self.setup.scenario.as_ref(), &self.setup.flags)
-            }
-            None => {
-                let (_, flags) = spec::without(&self.setup.flags)?;
-                spec::settings(&flags).map(drop)
-            }
+        if let Some(launcher) = self.on.launcher() {
+            return launcher.check_machine(self.setup.scenario.as_ref(), &self.setup.flags);
         }
+        let (_, flags) = spec::without(&self.setup.flags)?;
+        spec::settings(&flags).map(drop)
     }
 
     /// Carries out the run, and prints its transcript and its verdict. Returns the exit code.

@@ -205,7 +205,7 @@ impl FlagValues {
             "max-uncommitted" => replica_limits.uncommitted = NonZero::get(parse(value, NUMBER)?),
             "max-wait" => replica_limits.wait = Span(micros(duration(value)?)),
             "applied-at-once" => {
-                replica_limits.applied_at_once = NonZero::get(parse(value, NUMBER)?)
+                replica_limits.applied_at_once = NonZero::get(parse(value, NUMBER)?);
             }
             "max-sessions" => self.sessions_max = parse(value, NUMBER)?,
             "segment-bytes" => self.segment_bytes = NonZero::get(parse(value, NUMBER)?),

@@ -9,6 +9,8 @@ use std::fs;
 
 use page::{END, HOME, LAPTOP, LEFT, Lab, PHONE, PROJECTOR, Page, Window};
 use raftlab_scenario::plan::Plan;
+use raftlab_viewer::stream::Stream;
+use raftlab_worlds::trace::Trace;
 use serde_json::{Value, json};
 
 /// Runs a test in a window of this size, and then checks the browser's console for errors.
@@ -159,16 +161,14 @@ fn open_counterexamples(page: &Page, check: fn(&Page)) {
 #[test]
 fn an_execution_that_ends_in_a_loop_plays_it_again() {
     in_window(LAPTOP, &Lab::file(), |lab, page| {
-        let trace = concat!(
-            env!("CARGO_MANIFEST_DIR"),
-            "/../../../counterexamples/persist-vote.trace"
-        );
-        lab.run(&["check", "replay", trace, "--html", "--output", "loop.html"]);
-        let with_loop = lab
-            .saved(page, "loop.html")
-            .replace(r#"id="data">{"#, r#"id="data">{"loop_start":5,"#);
+        let trace = include_str!("../../../../counterexamples/persist-vote.trace");
+        let trace = Trace::parse(trace).expect("a trace");
+        let stream = Stream {
+            loop_start: Some(5),
+            ..trace.stream(&trace.replay().expect("an execution"))
+        };
         let file = lab.dir.path().join("loop.html");
-        fs::write(&file, with_loop).expect("a file");
+        fs::write(&file, raftlab_viewer::page(&stream)).expect("a file");
 
         page.visit(&format!("file://{}", file.display()));
         page.see("↺ loop");

@@ -1,4 +1,4 @@
-//! What all programs have in common. They parse and [format](mod@format) durations and numbers in the same way.
+//! Code that all programs share. They parse and [format](mod@format) durations and numbers in the same way.
 //! They also share the defences against [`untrusted`] input, suggestions for mistyped names ([`suggest`]), commands
 //! for a [`shell`], and the two ways in which a program ends, each with its exit code: a [`Verdict`] or a [`Failure`].
 

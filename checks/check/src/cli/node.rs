@@ -42,9 +42,8 @@ pub struct NodeArgs {
     pub servers: Option<u64>,
     /// Search exactly these bounds, such as restart=1,heartbeat=2, and take no random walks
     ///
-    /// NAME is `restart`, or the
-    /// first word of an input, and N counts it in the whole cluster. Bounds that you leave out are timeout=3, propose=1,
-    /// and 0 for all others. Without this option, the bounds grow in stages.
+    /// NAME is `restart`, or the first word of an input, and N counts it in the whole cluster. Bounds that you leave out are
+    /// timeout=3, propose=1, and 0 for all others. Without this option, the bounds grow in stages.
     #[arg(long, value_name = "NAME=N", value_delimiter = ',', value_parser = limit)]
     pub max: Vec<(String, u32)>,
     /// What the network can do to messages

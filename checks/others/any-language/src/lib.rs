@@ -50,18 +50,19 @@ const USUAL_SHARE: usize = 36;
 /// counting: their number is odd, and a single answer makes a majority.
 const LARGER_CLUSTERS: [(u64, usize); 2] = [(4, 1), (5, 3)];
 
-/// What to check, and for how long.
+/// The program to check, and the limits of the check.
 #[derive(Clone, Debug)]
 pub struct Options {
     /// The program that runs a node, and its arguments.
     pub program: Vec<String>,
     /// Number of servers. By default, searches have three, and walks also four and five.
     pub servers: Option<u64>,
-    /// Bounds of a single search, by the name of an input. If empty, the bounds grow in stages, beside random walks.
+    /// Maximum count of each input, for a single search. If this is empty, the bounds grow in stages, and random walks
+    /// run at the same time.
     pub max: Vec<(String, u32)>,
-    /// What the network can do to messages.
+    /// The faults of the network.
     pub network: Network,
-    /// Whether to search one term after another. By default, only a single search does.
+    /// True to search one term after another. By default, this is done only if `max` is given.
     pub term_order: Option<bool>,
     /// Number of random executions that test whether the program's view covers its whole state.
     pub audit: u64,
@@ -79,12 +80,12 @@ pub struct Options {
     pub interrupted: &'static AtomicBool,
 }
 
-/// Hears how a check is getting on.
+/// Receives the progress of a check.
 pub trait Listener: Sync {
     /// Receives news, such as a violation that was just found.
     fn note(&self, text: &str);
 
-    /// Is called often, and calls `describe` when it wants to show the progress.
+    /// Offers a line of progress. The check calls this often, so `describe` makes the line only when it is needed.
     fn progress(&self, describe: &dyn Fn() -> String);
 }
 

@@ -100,7 +100,7 @@ pub enum Command {
     Node(NodeArgs),
     /// Replay a recorded counterexample and draw it
     Replay(ReplayArgs),
-    /// Browse the states of a check in stateright's web Explorer
+    /// Browse states and counterexamples in stateright's web Explorer
     Explore(Box<ExploreArgs>),
     /// Print a shell completion script
     Completions {
@@ -279,18 +279,19 @@ pub struct FormatArgs {
 /// Arguments of `check explore`.
 #[derive(Clone, Debug, Args)]
 pub struct ExploreArgs {
-    /// Name of a check
-    pub check: String,
+    /// Name of a check. Leave it out to browse the four main properties, each with its rule on and off
+    #[arg(conflicts_with_all = ["at", "without"])]
+    pub check: Option<String>,
     /// Tier of the world to open
-    #[arg(long, value_parser = one_of(TIERS), default_value = "quick", conflicts_with_all = ["at", "without"])]
+    #[arg(long, value_parser = one_of(TIERS), default_value = "quick", requires = "check")]
     pub tier: Tier,
     /// World to open, counted from 1; `check list -v` lists them
-    #[arg(long, value_name = "N", default_value_t = 1, conflicts_with_all = ["at", "without"])]
+    #[arg(long, value_name = "N", default_value_t = 1, requires = "check")]
     pub world: usize,
     /// Disable this rule, and use the small cluster in which that causes a violation
     #[arg(long, value_name = "RULE", conflicts_with = "at")]
     pub without: Option<String>,
-    /// Address to listen on
+    /// Address or port to listen on
     #[arg(long, default_value = "127.0.0.1:3000")]
     pub addr: String,
     /// Start at the end of this trace

@@ -1160,6 +1160,59 @@ fn the_explorer_refuses_a_foreign_host() {
 }
 
 #[test]
+fn without_an_argument_the_explorer_has_each_main_property_with_its_rule_off_and_on() {
+    use std::io::{BufRead, BufReader, Read, Write};
+    let mut command = crate::check();
+    command
+        .args(["explore", "--addr", "0"])
+        .stdout(Stdio::piped());
+    let mut explorer = command.spawn().expect("check runs");
+    let mut line = String::new();
+    let mut output = BufReader::new(explorer.stdout.take().expect("stdout"));
+    output.read_line(&mut line).expect("an address");
+    let (_, address) = line
+        .trim()
+        .trim_end_matches('/')
+        .split_once("http://")
+        .expect(&line);
+
+    let get = |path: &str| {
+        let mut server = std::net::TcpStream::connect(address).expect("the Explorer");
+        write!(server, "GET {path} HTTP/1.0\r\nHost: localhost\r\n\r\n").expect("a request");
+        let mut response = String::new();
+        server.read_to_string(&mut response).expect("a response");
+        response
+    };
+    // Returns the page of a world, and the steps that lead to the state at which it opens, with their pictures.
+    let open = |world: String| {
+        let page = get(&format!("/{world}/"));
+        let (_, rest) = page.split_once("'#/steps").expect("a start");
+        let (path, _) = rest.split_once('\'').expect("its end");
+        let (before, _) = path.rsplit_once('/').expect("a step");
+        let last_steps = get(&format!("/{world}/.states{before}"));
+        (page, last_steps)
+    };
+    let worlds = MAIN_PROPERTIES.each_ref().map(|property| {
+        let rule = property.rule;
+        (
+            rule,
+            open(format!("without-{rule}")),
+            open(format!("with-{rule}")),
+        )
+    });
+    explorer
+        .kill()
+        .and_then(|()| explorer.wait())
+        .expect("it ends");
+
+    let violation = r#"class=\"violation\""#;
+    for (rule, (page_off, steps_off), (page_on, steps_on)) in worlds {
+        assert!(page_off.contains(&format!("Disabled: {rule}")) && steps_off.contains(violation));
+        assert!(page_on.contains(&format!("Enabled: {rule}")) && !steps_on.contains(violation));
+    }
+}
+
+#[test]
 fn liveness_demands_no_commit_that_needs_a_stalled_disk() {
     let output = check(
         "stalled",

@@ -15,6 +15,10 @@ use raftlab_viewer::stream::Kind;
 
 /// Creates a reason that follows a section. The clause and its cause are format strings.
 macro_rules! cite {
+    // Neither the paper nor the dissertation has this rule.
+    ($clause:literal, because = $cause:literal) => {
+        Reason::plain(format_args!($clause), format_args!($cause))
+    };
     ($section:expr, $clause:literal, because = $cause:literal) => {
         Reason::citing($section, format_args!($clause), format_args!($cause))
     };
@@ -178,8 +182,8 @@ impl Reason {
     /// Returns the reason for the state in which a server starts.
     pub fn of_start() -> Reason {
         Reason {
-            section: Some("§5.1"),
-            ..Reason::remark("a server starts with the term, vote and log on its disk (§5.1)")
+            section: Some("D 3.8"),
+            ..Reason::remark("a server starts with the term, vote and log on its disk (D 3.8)")
         }
     }
 

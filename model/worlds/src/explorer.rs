@@ -3,6 +3,8 @@
 //! stateright's own server answers every web page that can reach it, and its search has no limit and cannot be stopped.
 
 mod page;
+mod words;
+mod world;
 
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener};
@@ -21,8 +23,12 @@ use serde_json::{Value, json};
 use stateright::{Expectation, Model};
 use tiny_http::{Method, Request, Response, Server};
 
+pub use self::world::World;
 use crate::browse;
 use crate::execution::Execution;
+
+/// Maximum duration of a search for a violation that the gallery has already.
+const KNOWN_VIOLATION_TIME: Duration = Duration::from_secs(1);
 
 /// An Explorer that has its port.
 pub struct Explorer {
@@ -51,7 +57,7 @@ pub struct Limits {
     pub time: Duration,
     /// Maximum size of the tables.
     pub bytes: u64,
-    /// Time without a request after which the page counts as closed. It asks for the status every 5 seconds.
+    /// Time without a request after which the page counts as closed. It asks for the status twice a second.
     pub absence: Duration,
 }
 
@@ -73,18 +79,41 @@ struct Status {
 
 impl Status {
     /// Returns the status before any search.
-    fn new(model: &RaftModel) -> Status {
+    fn new(world: &World) -> Status {
+        let model = &world.model;
         // A line for each property would fill the screen, so all share one line until a search finds a violation.
         let properties: Vec<_> = model.setup().judged().collect();
         let name = match properties[..] {
             [only] => only.name.to_string(),
             _ => format!("all {} properties", properties.len()),
         };
+
+        let violation = world.is_violated.then(|| relative(&world.start));
+        let progress = if world.is_violated {
+            "not searched yet; the counterexample is from the gallery"
+        } else {
+            "not searched yet"
+        };
         Status {
             model: model.setup().bounds.to_string(),
-            properties: vec![(Expectation::Always, name, None)],
+            properties: vec![(Expectation::Always, name, violation)],
+            recent_path: progress.into(),
             ..Status::default()
         }
+    }
+}
+
+/// A world, and the search in it.
+struct Tab<'a> {
+    world: &'a World,
+    status: Mutex<Status>,
+    /// True if the search must end, because no page waits for it any more.
+    is_abandoned: AtomicBool,
+}
+
+impl Tab<'_> {
+    fn abandon(&self) {
+        self.is_abandoned.store(true, Ordering::Relaxed);
     }
 }
 
@@ -120,35 +149,45 @@ impl Explorer {
     }
 
     /// Answers requests until `stop` is set. The flag is read when a request arrives, or after [`Limits::absence`]
-    /// without any request.
-    pub fn serve(&self, model: &RaftModel, limits: Limits, stop: &AtomicBool) {
-        let status = &Mutex::new(Status::new(model));
-        let is_closed = &AtomicBool::new(false);
+    /// without any request. Each world is at `/NAME/`, and the first one also at `/`.
+    pub fn serve(&self, worlds: &[World], limits: Limits, stop: &AtomicBool) {
+        let tabs: Vec<_> = worlds
+            .iter()
+            .map(|world| Tab {
+                world,
+                status: Mutex::new(Status::new(world)),
+                is_abandoned: AtomicBool::new(false),
+            })
+            .collect();
 
         std::thread::scope(|scope| {
             while let Ok(request) = self.server.recv_timeout(limits.absence) {
-                // A search that is running ends when no page waits for it any more.
                 let must_stop = stop.load(Ordering::Relaxed);
-                is_closed.store(must_stop || request.is_none(), Ordering::Relaxed);
+                if must_stop || request.is_none() {
+                    tabs.iter().for_each(Tab::abandon);
+                }
                 if must_stop {
                     break;
                 }
                 let Some(request) = request else { continue };
 
-                let (code, body) = match (request.method(), request.url()) {
+                let (tab, file) = route(&tabs, request.url());
+                let (code, body) = match (request.method(), file) {
                     _ if self.is_foreign(&request) => {
                         (403, "use the address that the Explorer printed".to_string())
                     }
-                    (Method::Get, "/.status") => (200, json!(*status.lock()).to_string()),
                     (Method::Post, "/.runtocompletion") => {
                         let was_searching =
-                            std::mem::replace(&mut status.lock().is_searching, true);
+                            std::mem::replace(&mut tab.status.lock().is_searching, true);
                         if !was_searching {
-                            scope.spawn(move || search(model, limits, is_closed, status));
+                            // Only one search runs at a time, because each may use all the memory that is allowed.
+                            tabs.iter().for_each(Tab::abandon);
+                            tab.is_abandoned.store(false, Ordering::Relaxed);
+                            scope.spawn(move || search(tab, limits));
                         }
                         (200, String::new())
                     }
-                    (_, url) => match self.content(model, url, status) {
+                    _ => match self.content(worlds, tab, file) {
                         Some(body) => (200, body),
                         None => (404, String::new()),
                     },
@@ -160,13 +199,18 @@ impl Explorer {
         });
     }
 
-    /// Returns what a URL names: the steps that are possible in a state, or a file of the page.
-    fn content(&self, model: &RaftModel, url: &str, status: &Mutex<Status>) -> Option<String> {
-        let Some(path) = url.strip_prefix("/.states") else {
-            return self.files.get(url).cloned();
-        };
-        let properties = json!(status.lock().properties);
-        steps(model, path, &properties, self.commands).map(|json| json.to_string())
+    /// Returns what a path names in a world: its page, its status, the steps that are possible in a state, or a file.
+    fn content(&self, worlds: &[World], tab: &Tab<'_>, file: &str) -> Option<String> {
+        if let Some(path) = file.strip_prefix("/.states") {
+            let properties = json!(tab.status.lock().properties);
+            let steps = steps(&tab.world.model, path, &properties, self.commands)?;
+            return Some(steps.to_string());
+        }
+        match file {
+            "/" => Some(page::of_world(&self.files[file], worlds, tab.world)),
+            "/.status" => Some(json!(*tab.status.lock()).to_string()),
+            _ => self.files.get(file).cloned(),
+        }
     }
 
     /// Returns whether a request may come from another web site.
@@ -184,6 +228,23 @@ impl Explorer {
         };
         foreign(header, &self.hosts).is_some()
     }
+}
+
+/// Returns the tab that a URL belongs to, and the rest of the URL.
+fn route<'t, 'u>(tabs: &'t [Tab<'t>], url: &'u str) -> (&'t Tab<'t>, &'u str) {
+    for tab in tabs {
+        if let Some(file) = url.strip_prefix(&format!("/{}", tab.world.name))
+            && file.starts_with('/')
+        {
+            return (tab, file);
+        }
+    }
+    (&tabs[0], url)
+}
+
+/// Returns a [path](browse::path) in the form in which the page expects that of a counterexample.
+fn relative(path: &str) -> String {
+    path.trim_start_matches('/').to_string()
 }
 
 /// Returns the steps that are possible after a [path](browse::path), or `None` if the path is not possible.
@@ -204,10 +265,12 @@ fn steps(
     let describe = |index: usize, execution: &Execution| {
         let mut safety = Property::all().filter(|property| !property.is_liveness());
         let violated = safety.find(|property| execution.violation(property).is_some());
+        let stream = stream(execution, violated);
         json!({
             "actionIndex": index,
+            "outcome": text(words::outcome(execution)),
             "state": text(format!("{:#?}", execution.last())),
-            "svg": draw::svg(&stream(execution, violated)),
+            "svg": draw::svg(&stream),
             "properties": properties,
         })
     };
@@ -221,18 +284,24 @@ fn steps(
     for (index, (action, _)) in model.next_steps(execution.last()).into_iter().enumerate() {
         let mut next = execution.clone();
         let label = next.push(model, action)?.label.clone();
-        let outcome = next.record(execution.steps.len()).join("\n");
-
         let mut step = describe(index, &next);
         step["action"] = text(label).into();
-        step["outcome"] = text(outcome).into();
         steps.push(step);
     }
     Some(steps.into())
 }
 
 /// Searches until the first violation or a limit, and keeps `status` up to date.
-fn search(model: &RaftModel, limits: Limits, is_closed: &AtomicBool, status: &Mutex<Status>) {
+fn search(tab: &Tab<'_>, limits: Limits) {
+    let Tab { world, status, .. } = tab;
+    let model = &world.model;
+    let reduced = RaftModel::new(world.setup.clone());
+    let time = if world.is_violated {
+        KNOWN_VIOLATION_TIME
+    } else {
+        limits.time
+    };
+
     let show_progress = |progress: &Progress| {
         let mut status = status.lock();
         status.state_count = progress.generated;
@@ -240,12 +309,12 @@ fn search(model: &RaftModel, limits: Limits, is_closed: &AtomicBool, status: &Mu
         status.max_depth = progress.depth;
         status.recent_path = "searching".into();
     };
-    let result = explore(model)
+    let result = explore(&reduced)
         .threads(1)
-        .symmetry(false)
-        .interrupt(is_closed)
+        .symmetry(world.setup.start.is_empty())
+        .interrupt(&tab.is_abandoned)
         .on_progress(show_progress)
-        .timeout(limits.time)
+        .timeout(time)
         .max_memory(limits.bytes.try_into().unwrap_or(usize::MAX))
         .run();
     if let Ok(report) = &result {
@@ -264,7 +333,7 @@ fn search(model: &RaftModel, limits: Limits, is_closed: &AtomicBool, status: &Mu
 
     let property_status = |violation: &Discovery<RaftModel>| {
         let path = browse::path(model, violation.path.iter().map(label)).ok();
-        let path = path.map(|path| path.trim_start_matches('/').to_string());
+        let path = path.as_deref().map(relative);
         (Expectation::Always, violation.property.to_string(), path)
     };
     let is_violated = report.violations().next().is_some();
@@ -276,7 +345,10 @@ fn search(model: &RaftModel, limits: Limits, is_closed: &AtomicBool, status: &Mu
     status.recent_path = match report.limit {
         _ if is_violated => "stopped at the first violation",
         None => "",
-        Some(Limit::Interrupt) => "incomplete: the page was closed",
+        Some(_) if world.is_violated => {
+            "the search takes longer; the counterexample is from the gallery"
+        }
+        Some(Limit::Interrupt) => "incomplete: the page was closed, or another search began",
         Some(_) => "incomplete: stopped at a limit of time or memory",
     }
     .into();

@@ -6,9 +6,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use raftlab_common::Failure;
-use raftlab_model::{RaftModel, Setup};
-use raftlab_worlds::browse::{model, path};
-use raftlab_worlds::explorer::{Explorer, Limits};
+use raftlab_model::Setup;
+use raftlab_terminal::console::open_for_person;
+use raftlab_worlds::browse::path;
+use raftlab_worlds::explorer::{Explorer, Limits, World};
 use raftlab_worlds::search::INTERRUPTED;
 use raftlab_worlds::trace::Trace;
 use raftlab_worlds::{catalogue, gallery, memory};
@@ -18,11 +19,14 @@ use crate::cli::ExploreArgs;
 
 /// Starts the web server, which runs until the process ends.
 pub(super) fn explore(args: &ExploreArgs, context: &Context) -> Result<(), Failure> {
-    let (model, path) = world(args)?;
-    context.warn_if_trivial(&model.setup().bounds);
-    if args.addr.to_socket_addrs().is_err() {
+    let worlds = worlds(args)?;
+    let address = match args.addr.parse::<u16>() {
+        Ok(port) => format!("127.0.0.1:{port}"),
+        Err(_) => args.addr.clone(),
+    };
+    if address.to_socket_addrs().is_err() {
         return Err(Failure::usage(format!(
-            "--addr {}: this is not an address such as 127.0.0.1:3000",
+            "--addr {}: this is neither a port nor an address such as 127.0.0.1:3000",
             args.addr
         )));
     }
@@ -35,12 +39,15 @@ pub(super) fn explore(args: &ExploreArgs, context: &Context) -> Result<(), Failu
         enter_deleted_directory(&elsewhere).map_err(|error| Failure::at(&elsewhere, &error))?;
     }
 
-    let explorer = Explorer::bind(&args.addr)?;
-    context.console.print(&format!(
-        "{}\nopen    http://{}/#/steps{path}\n",
-        model.setup().bounds,
-        explorer.address()
-    ));
+    let explorer = Explorer::bind(&address)?;
+    if let [only] = &worlds[..] {
+        let bounds = &only.model.setup().bounds;
+        context.warn_if_trivial(bounds);
+        context.console.print(&format!("{bounds}\n"));
+    }
+    let url = format!("http://{}/", explorer.address());
+    context.console.print(&format!("open    {url}\n"));
+    open_for_person(&url);
     context.console.note("Press Ctrl-C to stop");
 
     // The first Ctrl-C normally only sets this flag, but the Explorer never looks at it. If the flag is already set,
@@ -53,7 +60,7 @@ pub(super) fn explore(args: &ExploreArgs, context: &Context) -> Result<(), Failu
         absence: Duration::from_secs(150),
     };
     let never_stop = AtomicBool::new(false);
-    explorer.serve(&model, limits, &never_stop);
+    explorer.serve(&worlds, limits, &never_stop);
     Ok(())
 }
 
@@ -64,39 +71,51 @@ fn enter_deleted_directory(path: &Path) -> std::io::Result<()> {
     std::fs::remove_dir(path)
 }
 
-/// Returns the world to browse, and the URL path at which to start. It is the world of the trace, that of the disabled
-/// rule, or the chosen world of the check. With a disabled rule, only the property that it protects is tested,
-/// because the Explorer stops at the first violation.
-fn world(args: &ExploreArgs) -> Result<(RaftModel, String), Failure> {
-    let check = catalogue::named(&args.check)?;
-    let model_with_bounds = |setup: Setup| {
-        Ok::<_, Failure>(model(Setup {
+/// Returns the worlds to browse: that of the trace, of the disabled rule or of the check, or else those of the four
+/// main properties.
+fn worlds(args: &ExploreArgs) -> Result<Vec<World>, Failure> {
+    let with_bounds = |setup: Setup| {
+        Ok::<_, Failure>(Setup {
             bounds: args.bounds.over(&setup.bounds)?,
             ..setup
-        }))
+        })
     };
 
-    // Without a trace, browsing starts in the initial state, whose path is `/0`.
-    let Some(file) = &args.at else {
-        let without = args.without.as_deref().map(gallery::find).transpose()?;
-        let scope = check.world(args.tier, args.world)?;
-        let setup = match without {
-            Some(entry) => entry.setup(),
-            None => Setup {
-                witnesses: Vec::new(),
-                ..scope.setup()
-            },
+    let world = if let Some(file) = &args.at {
+        let trace = Trace::parse(&super::read(file)?).map_err(|error| invalid(file, error))?;
+        let setup = trace.setup().map_err(|error| invalid(file, error))?;
+        at_end_of(&trace, with_bounds(setup)?).map_err(|why| invalid(file, why))?
+    } else if let Some(rule) = &args.without {
+        let entry = gallery::find(rule)?;
+        World::without(entry, with_bounds(entry.setup())?)
+    } else if let Some(check) = &args.check {
+        let scope = catalogue::named(check)?.world(args.tier, args.world)?;
+        let setup = Setup {
+            witnesses: Vec::new(),
+            ..scope.setup()
         };
-        return Ok((model_with_bounds(setup)?, "/0".to_string()));
+        World::new(with_bounds(setup)?)
+    } else {
+        let worlds = World::of_main_properties()?;
+        for World { model, .. } in &worlds {
+            if args.bounds.over(&model.setup().bounds)? != model.setup().bounds {
+                return Err(Failure::usage(
+                    "bounds change one world: name a check, as in `check explore election --servers 4`",
+                ));
+            }
+        }
+        return Ok(worlds);
     };
+    Ok(vec![world])
+}
 
-    let trace = Trace::parse(&super::read(file)?).map_err(|error| invalid(file, error))?;
-    let model = model_with_bounds(trace.setup().map_err(|error| invalid(file, error))?)?;
+/// Returns a world that opens after the steps of a trace.
+fn at_end_of(trace: &Trace, setup: Setup) -> Result<World, String> {
+    let world = World::new(setup);
     let labels = trace.steps.iter().map(|step| step.label.clone());
-    let path = path(&model, labels).map_err(|index| {
+    let start = path(&world.model, labels).map_err(|index| {
         let step = &trace.steps[index];
-        let why = format!("line {}: `{}` is not possible here", step.line, step.label);
-        invalid(file, why)
+        format!("line {}: `{}` is not possible here", step.line, step.label)
     })?;
-    Ok((model, path))
+    Ok(World { start, ..world })
 }

@@ -86,6 +86,7 @@ impl<S: System + ?Sized> Replay<'_, S> {
             kind,
             term: 0,
             text,
+            fields: Vec::new(),
             is_heartbeat: false,
         };
 

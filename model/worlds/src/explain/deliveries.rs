@@ -377,19 +377,16 @@ impl Delivery<'_> {
         let id = self.id;
         if self.is.is_removed() {
             cite!(
-                "D 4.2.3",
                 "{id} starts no more elections",
                 because = "it is not a member as of the committed entry {at}"
             )
         } else if self.is.is_leader() {
             cite!(
-                "D 4.1",
                 "{id} ignores the notice of its removal",
                 because = "it is the leader"
             )
         } else {
             cite!(
-                "D 4.1",
                 "{id} ignores the notice of its removal",
                 because = "its configuration is newer than entry {at}"
             )

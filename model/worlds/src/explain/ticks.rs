@@ -184,14 +184,14 @@ fn of_sync(was: &Raft, output: &StepOutput) -> Reason {
     match output.sent.first().map(|(_, message)| &message.body) {
         Some(Body::RequestVote { .. }) => {
             cite!(
-                "§5.2",
+                "D 3.8",
                 "{id} asks for votes only now",
                 because = "its own vote had to be on disk first"
             )
         }
         Some(Body::VoteReply { .. } | Body::AppendReply { .. }) => {
             cite!(
-                "§5.1",
+                "D 3.8",
                 "{id} answers only now",
                 because = "what it confirms had to be on disk first"
             )
@@ -227,7 +227,6 @@ fn of_quorum(was: &Raft, is: &Raft) -> Reason {
         && !is.is_leader()
     {
         return cite!(
-            "D 6.2",
             "{id} steps down",
             because = "its own disk has not written index {awaited} for an election timeout"
         );

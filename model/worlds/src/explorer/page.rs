@@ -3,6 +3,7 @@
 //! stateright hands them out only through its own web server. So that server runs for a moment, with an empty model.
 
 use std::collections::BTreeMap;
+use std::fmt::Write as _;
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::panic::resume_unwind;
@@ -10,23 +11,68 @@ use std::thread::{sleep, spawn};
 use std::time::Duration;
 
 use raftlab_model::catch_panic;
+use raftlab_viewer::escape;
 use stateright::{Model, Path};
+
+use super::World;
 
 const FILES: [&str; 4] = ["/", "/app.css", "/app.js", "/knockout-3.5.0.js"];
 
-/// Additions to the style sheet, which keep the diagram, the state and the next steps on the first screen. Long parts
-/// scroll. The diagram starts at its end.
-const STYLE: &str = "
-.hscroll { max-height: 58vh; display: flex; flex-direction: column-reverse; }
-.hscroll svg { flex: none; max-width: 100%; height: auto; }
-.path-list { max-height: 24vh; overflow: auto; margin: 0.3em 0; }
-.main-flex-left, .main-flex-right { min-width: 0; }
-.main-flex-left h3 { display: none; }
-@media (max-width: 860px) {
-    .main-flex-right { order: -1; margin: 0 5px; }
-    .hscroll { width: auto; max-height: 45vh; }
+/// Additions to the style sheet.
+const STYLE: &str = include_str!("additions.css");
+
+/// Explanation of the notation, for the end of the page.
+const LEGEND: &str = include_str!("legend.html");
+
+/// Replacements in the script. It must ask its own world instead of the root, and for the status more often.
+/// Nothing is searched until the user asks for that.
+const SCRIPT_EDITS: [(&str, &str); 4] = [
+    ("🔎 Searching: ", "No violation so far: "),
+    ("'/.", "'."),
+    ("`/.", "`."),
+    ("refreshStatus, 5000", "refreshStatus, 500"),
+];
+
+/// Replacements in the page: keys can scroll the diagram, and the path has the same numbers as the diagram.
+const PAGE_EDITS: [(&str, &str); 3] = [
+    ("en_US", "en"),
+    ("data-bind=\"html:", "tabindex=\"0\" data-bind=\"html:"),
+    ("class=\"path-list\"", "class=\"path-list\" start=\"-1\""),
+];
+
+/// Returns stateright's `page` for one of the worlds, with links to the others, its description, and the legend.
+pub fn of_world(page: &str, worlds: &[World], shown: &World) -> String {
+    let about = escape(&shown.about);
+    let links = if worlds.len() > 1 {
+        links(worlds, shown)
+    } else {
+        String::new()
+    };
+    let start = format!(
+        "<script>if (!location.hash) history.replaceState(null, '', '#/steps{}');</script>",
+        shown.start
+    );
+
+    let top = format!("</header><section class=\"world\">{links}<p>{about}</p></section>{start}");
+    let page = page.replacen("</section>", &format!("{LEGEND}</section>"), 1);
+    page.replacen("</header>", &top, 1)
 }
-";
+
+fn links(worlds: &[World], shown: &World) -> String {
+    let mut html = String::from("<nav aria-label=\"Properties\">");
+    for group in worlds.chunk_by(|one, next| one.group == next.group) {
+        let _ = write!(html, "<div><b>{}</b>", group[0].group);
+        for World { name, label, .. } in group {
+            let is_shown = *name == shown.name;
+            let _ = write!(
+                html,
+                "<a href=\"/{name}/\" aria-current=\"{is_shown}\">{label}</a>"
+            );
+        }
+        html += "</div>";
+    }
+    html + "</nav>"
+}
 
 /// Returns the contents of the files, by their paths.
 pub fn files() -> io::Result<BTreeMap<&'static str, String>> {
@@ -55,6 +101,14 @@ fn download(address: SocketAddr) -> io::Result<BTreeMap<&'static str, String>> {
     let mut files = BTreeMap::new();
     for path in FILES {
         let mut file = get(address, path)?;
+        let edits: &[_] = match path {
+            "/" => &PAGE_EDITS,
+            "/app.js" => &SCRIPT_EDITS,
+            _ => &[],
+        };
+        for (old, new) in edits {
+            file = file.replace(old, new);
+        }
         if path == "/app.css" {
             file += STYLE;
         }

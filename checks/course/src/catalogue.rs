@@ -29,8 +29,8 @@ const GOAL_SECONDS: usize = 60;
 pub struct Catalogue {
     /// The lessons of the course, in order.
     pub course: Vec<CourseEntry>,
-    /// The guarantees from which a learner chooses: each with its name, its meaning and the number of its lesson.
-    guarantees: [(Guarantee, &'static str, &'static str, usize); 5],
+    /// The guarantees from which a learner chooses: each with its name and its meaning.
+    guarantees: [(Guarantee, &'static str, &'static str); 5],
     /// Everything that can be typed, under headings.
     syntax: Vec<(&'static str, Vec<Syntax>)>,
     /// The built-in scenarios.
@@ -105,14 +105,8 @@ pub fn catalogue() -> Catalogue {
 
     Catalogue {
         course,
-        guarantees: Guarantee::ALL.map(|guarantee| {
-            (
-                guarantee,
-                guarantee.name(),
-                guarantee.meaning(),
-                guarantee.lesson_number(),
-            )
-        }),
+        guarantees: Guarantee::ALL
+            .map(|guarantee| (guarantee, guarantee.name(), guarantee.meaning())),
         syntax,
         stories,
         rules: gallery::all().map(gallery_entry).collect(),

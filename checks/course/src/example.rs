@@ -20,8 +20,8 @@ macro_rules! examples {
 /// Names of the lessons, and the texts of their examples.
 #[rustfmt::skip]
 const EXAMPLES: &[(&str, &str)] = examples!(
-    "write", "election", "truncated", "survives", "minority", "commit-index", "figure-8", "membership", "slow-disk",
-    "flapping", "snapshot", "pre-vote", "reads", "lease", "bypassed"
+    "write", "election", "consistency", "truncated", "survives", "minority", "commit-index", "figure-8", "membership",
+    "slow-disk", "flapping", "snapshot", "pre-vote", "reads", "lease", "bypassed"
 );
 
 /// Name of the learner of the complete example.
@@ -63,7 +63,6 @@ pub fn hand_in(name: &str) -> Result<HandIn, Refused> {
             lesson: example.lesson.into(),
             run: Source::Session(example.scenario(hand_in::seed(name))?),
             guarantee: Lesson::open(example.lesson)?.guarantees.first().copied(),
-            rejected: Vec::new(),
             explanation: example.words,
         });
     }

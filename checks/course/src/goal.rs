@@ -39,6 +39,8 @@ pub struct Goal {
 pub struct Advice {
     /// The hint.
     pub text: String,
+    /// True if the learner is on the right way. Such a hint is shown only on request.
+    pub(crate) is_next_step: bool,
     /// Index of the goal that it helps with. `None` if it helps with all.
     goal: Option<usize>,
     /// The situation that it fits.
@@ -52,6 +54,8 @@ pub struct Advised {
     pub position: usize,
     /// The advice from this event on, if any fits.
     pub text: Option<String>,
+    /// True if that advice is shown without a request, because the learner has gone astray.
+    pub is_urgent: bool,
 }
 
 /// Facts and settings that must be true at the same moment.
@@ -111,6 +115,7 @@ impl Advice {
     pub(crate) fn new(text: &str, conditions: &str, goal: Option<usize>) -> Result<Advice, String> {
         Ok(Advice {
             text: text.trim().into(),
+            is_next_step: false,
             goal,
             situation: Conditions::parse(conditions)?,
         })
@@ -188,7 +193,7 @@ pub(crate) fn reached(goals: &[Goal], observed: &Observed, from_us: u64) -> Vec<
     results
 }
 
-/// Returns the events at which the advice for the first open goal changes. If several fit, the first of them is given.
+/// Returns the events at which the advice for the first open goal changes.
 pub(crate) fn advised(
     advice: &[Advice],
     observed: &Observed,
@@ -202,18 +207,32 @@ pub(crate) fn advised(
                 .is_none_or(|goal| goal.position > now.position)
         };
         let open_goal = reached.iter().position(is_open);
-        let fitting =
-            open_goal.and_then(|goal| advice.iter().position(|advice| advice.fits(goal, now)));
+        let fitting = open_goal.and_then(|goal| best_fit(advice, goal, now));
 
         if fitting != current {
             current = fitting;
             changes.push(Advised {
                 position: now.position,
                 text: fitting.map(|index| advice[index].text.clone()),
+                is_urgent: fitting.is_some_and(|index| !advice[index].is_next_step),
             });
         }
     });
     changes
+}
+
+/// Returns the position of the first warning that fits, or else that of the last step that the learner has come to.
+fn best_fit(advice: &[Advice], open_goal: usize, now: &Moment<'_>) -> Option<usize> {
+    let mut last_step = None;
+    for (position, advice) in advice.iter().enumerate() {
+        if advice.fits(open_goal, now) {
+            if !advice.is_next_step {
+                return Some(position);
+            }
+            last_step = Some(position);
+        }
+    }
+    last_step
 }
 
 /// Calls `visit` for each event of a run, in order.

@@ -3,8 +3,6 @@
 use raftlab_common::suggest::unknown;
 use serde::{Deserialize, Serialize};
 
-use crate::lesson::COURSE;
-
 /// An idea that explains a behaviour of Raft.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -47,16 +45,6 @@ impl Guarantee {
             Guarantee::CurrentTermCommit => "the current-term commit rule",
             Guarantee::CpTradeOff => "the CP trade-off",
         }
-    }
-
-    /// Returns the number of the lesson that teaches the guarantee, from 1.
-    pub fn lesson_number(self) -> usize {
-        let is_taught_in = |text: &str| {
-            let mut captions = text.lines().filter(|line| line.starts_with("say "));
-            captions.any(|caption| caption.contains(self.name()))
-        };
-        let earlier = COURSE.iter().take_while(|(_, text)| !is_taught_in(text));
-        earlier.count() + 1
     }
 
     /// Returns the guarantee in one sentence.

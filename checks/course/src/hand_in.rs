@@ -105,9 +105,6 @@ pub struct Solution {
     /// The guarantee that the learner has chosen.
     #[serde(default)]
     pub guarantee: Option<Guarantee>,
-    /// Wrong guarantees that the learner has chosen before.
-    #[serde(default)]
-    pub rejected: Vec<Guarantee>,
     /// The learner's explanation.
     #[serde(default)]
     pub explanation: String,
@@ -208,7 +205,6 @@ impl HandIn {
             lesson: lesson.into(),
             run,
             guarantee: None,
-            rejected: Vec::new(),
             explanation: String::new(),
         });
         false

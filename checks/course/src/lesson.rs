@@ -26,12 +26,12 @@ macro_rules! course {
 /// Names and texts of the lessons of the course, in order.
 #[rustfmt::skip]
 pub const COURSE: &[(&str, &str)] = course!(
-    "why", "write", "election", "truncated", "survives", "minority", "commit-index", "figure-8", "membership",
-    "slow-disk", "flapping", "snapshot", "pre-vote", "reads", "lease", "bypassed"
+    "why", "write", "election", "consistency", "truncated", "survives", "minority", "commit-index", "figure-8",
+    "membership", "slow-disk", "flapping", "snapshot", "pre-vote", "reads", "lease", "bypassed"
 );
 
 /// Number of basic lessons, with which the [`COURSE`] begins. The others are advanced.
-pub const BASIC_LESSONS: usize = 9;
+pub const BASIC_LESSONS: usize = 10;
 
 /// Maximum number of slides. Each has a copy of the commands before it.
 const SLIDES_MAX: usize = 100;
@@ -207,7 +207,13 @@ impl Lesson {
         };
 
         match kind {
-            Line::Sizes | Line::Shows | Line::Guarantee | Line::Goal | Line::Also | Line::Hint
+            Line::Sizes
+            | Line::Shows
+            | Line::Guarantee
+            | Line::Goal
+            | Line::Also
+            | Line::Hint
+            | Line::Then
                 if !is_in_task =>
             {
                 return Err("this line belongs below a `task`".into());
@@ -230,6 +236,7 @@ impl Lesson {
                 self.goals.push(Goal::parse(text, rank)?);
             }
             Line::Hint => self.add_hint(text)?,
+            Line::Then => self.add_next_step(text)?,
             Line::Introduce => self
                 .last_slide()?
                 .introduces
@@ -262,6 +269,20 @@ impl Lesson {
             (None, Some(goal)) => self.goals[goal].hint = line.into(),
             (None, None) => return Err("a hint without facts belongs below a `goal`".into()),
         }
+        Ok(())
+    }
+
+    /// Adds a step of the form `TEXT | CONDITION, CONDITION` to the hint of the last goal.
+    fn add_next_step(&mut self, line: &str) -> Result<(), String> {
+        let goal = self.goals.len().checked_sub(1);
+        let goal = goal.ok_or("this line belongs below a `goal`")?;
+        let (text, conditions) = line
+            .split_once('|')
+            .ok_or("after a `|`, name the facts which show that the step before is done")?;
+
+        let mut step = Advice::new(text, conditions, Some(goal))?;
+        step.is_next_step = true;
+        self.advice.push(step);
         Ok(())
     }
 

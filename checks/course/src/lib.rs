@@ -15,6 +15,7 @@
 //! | `notice` | tells a learner why a click cannot be carried out |
 //! | [`search`] | continues a session in the model checker |
 //! | [`lesson`], [`goal`] | the course, and the check of its tasks |
+//! | [`incident`] | the end of the course: charts from which the learner names a cause |
 //! | [`observed`] | what goals and evidence know of a run, on any backend |
 //! | [`hand_in`], [`guarantee`] | the file with a learner's solutions, and its check |
 //! | [`example`] | a model solution of each task |
@@ -26,6 +27,7 @@ pub mod example;
 pub mod goal;
 pub mod guarantee;
 pub mod hand_in;
+pub mod incident;
 pub mod lesson;
 mod notice;
 pub mod observed;
@@ -63,10 +65,13 @@ const MODULES: &[viewer::Module] = &[
     ("#page/forms.js", include_str!("page/forms.js")),
     ("#page/hand-in.js", include_str!("page/hand-in.js")),
     ("#page/home.js", include_str!("page/home.js")),
+    ("#page/incident.js", include_str!("page/incident.js")),
     ("#page/lab.js", include_str!("page/lab.js")),
     ("#page/latencies.js", include_str!("page/latencies.js")),
     ("#page/learner.js", include_str!("page/learner.js")),
     ("#page/lesson.js", include_str!("page/lesson.js")),
+    ("#page/live.js", include_str!("page/live.js")),
+    ("#page/live-charts.js", include_str!("page/live-charts.js")),
     ("#page/main.js", include_str!("page/main.js")),
     ("#page/menus.js", include_str!("page/menus.js")),
     ("#page/partition.js", include_str!("page/partition.js")),
@@ -95,6 +100,8 @@ pub enum Call {
     Catalogue,
     /// [`lesson::Lesson::open`]
     Lesson,
+    /// [`incident::incident`]
+    Incident,
     /// [`Checklist::of`]
     Checklist,
     /// [`hand_in::page::write`]
@@ -126,6 +133,8 @@ pub struct Question {
     pub path: String,
     /// Name or text of a lesson.
     pub lesson: String,
+    /// Seed of an incident.
+    pub seed: u32,
     /// Name of the learner.
     pub name: String,
     /// The learner's work.
@@ -175,6 +184,7 @@ pub fn answer(
         rule,
         path,
         lesson,
+        seed,
         name,
         hand_in,
         file,
@@ -187,6 +197,7 @@ pub fn answer(
         Call::Lesson => {
             serde_json::to_string(&lesson::Lesson::open(lesson)?.seeded(hand_in::seed(name)))
         }
+        Call::Incident => serde_json::to_string(&incident::incident(*seed, cancel)?),
         Call::Checklist => {
             let review = Review::of(hand_in, cancel)?;
             serde_json::to_string(&Checklist::of(&review, &hand_in.required))

@@ -59,10 +59,10 @@ fn a_complete_hand_in_is_verified_however_its_lines_end() {
 }
 
 #[test]
-fn the_required_tasks_need_all_five_guarantees() {
+fn each_guarantee_is_the_best_answer_to_a_required_task() {
     for guarantee in Guarantee::ALL {
-        let is_needed = |name| hand_in::task(name).expect(name).guarantees == [guarantee];
-        assert!(REQUIRED.into_iter().any(is_needed), "{guarantee:?}");
+        let is_best = |name| hand_in::task(name).expect(name).guarantees[0] == guarantee;
+        assert!(REQUIRED.into_iter().any(is_best), "{guarantee:?}");
     }
 }
 

@@ -2,6 +2,7 @@
 //! The tests in `page/` are JavaScript, and `.ci/page` runs them.
 
 mod hand_in;
+mod incidents;
 mod lessons;
 mod limits;
 mod notices;

@@ -14,6 +14,9 @@ const LEARNERS: usize = 20;
 const SPLIT: &str =
     "partition {first-leader},{follower-1} | {follower-2},{follower-3},{follower-4}";
 
+/// The lines that reach the first goal of Figure 8. In an attempt, `OVERWRITE` stands for them.
+const OVERWRITE: &str = "start n5; start n4; start n3; wait 8s";
+
 /// A button that a hint can quote.
 pub struct Button {
     label: &'static str,
@@ -73,13 +76,21 @@ impl Task {
 
     /// Plays the task with these lines, which may also be separated by semicolons.
     fn attempt(&self, lines: &str) -> Session {
-        play(&example::continued(&self.start, &lines.replace("; ", "\n")).expect(lines))
+        let lines = lines.replace("OVERWRITE", OVERWRITE).replace("; ", "\n");
+        play(&example::continued(&self.start, &lines).expect(&lines))
     }
 
     /// Returns the number of goals that stay open after these lines.
     fn open_goals(&self, lines: &str) -> usize {
         let reached = self.lesson.reached(&self.attempt(lines));
         reached.iter().filter(|goal| goal.is_none()).count()
+    }
+
+    /// Returns the hint that the page shows on request after these lines, or `None` if the task is solved.
+    fn hint(&self, lines: &str) -> Option<String> {
+        let reached = self.lesson.reached(&self.attempt(lines));
+        let open_goal = &self.lesson.goals[reached.iter().position(Option::is_none)?];
+        self.advice(lines).or(Some(open_goal.hint.clone()))
     }
 
     /// Returns the advice that the learner gets after these lines, if any.
@@ -124,30 +135,27 @@ fn the_examples_solve_their_tasks_for_every_learner() {
     }
 }
 
-/// The page shows only the hint of the first open goal, so each hint alone must get its goal ticked.
+/// So a hint never advises what was just done, and following the hints solves the task.
 #[test]
-fn each_step_of_an_example_follows_the_hint_of_its_goal_and_reaches_that_goal() {
+fn at_each_step_of_an_example_the_hint_advises_that_step_and_no_other() {
     for Example { lesson, steps, .. } in solutions() {
         let task = Task::new(lesson, 0);
-        let goals = &task.lesson.goals;
-        assert!(steps.len() <= goals.len(), "{lesson}");
-
-        // The last step may reach several goals at once.
-        for (index, goal) in goals.iter().enumerate().take(steps.len()) {
-            let quoted: Vec<_> = BUTTONS
-                .iter()
-                .filter(|button| button.is_quoted_in(&goal.hint))
-                .collect();
-            for line in steps[index]
-                .lines()
-                .filter(|line| !line.starts_with("wait"))
-            {
-                let is_advised = quoted.iter().any(|button| line.starts_with(button.command));
-                assert!(is_advised, "{lesson}: {line}");
+        let mut done = String::new();
+        for line in steps.iter().flat_map(|step| step.lines()) {
+            if !line.starts_with("wait") {
+                // The learner needs a moment to ask for the hint.
+                done += "wait 100ms\n";
+                let hint = task.hint(&done).expect(line);
+                let quoted = BUTTONS.iter().filter(|button| button.is_quoted_in(&hint));
+                let fits: Vec<_> = quoted
+                    .map(|button| line.starts_with(button.command))
+                    .collect();
+                assert!(
+                    !fits.is_empty() && !fits.contains(&false),
+                    "{lesson}: {line}: {hint}"
+                );
             }
-
-            let open = task.open_goals(&steps[..=index].join("\n"));
-            assert!(open < goals.len() - index, "{lesson}: {}", goal.text);
+            done = format!("{done}{line}\n");
         }
     }
 }
@@ -195,8 +203,8 @@ fn every_task_can_be_solved_with_each_size_that_it_offers() {
 
 #[test]
 fn an_example_solves_no_task_whose_behaviour_it_does_not_show() {
-    // Many sessions apply a write everywhere, or replace a leader, on their way. Near misses test these two tasks.
-    let tasks = || example::all().map(|example| example.lesson).skip(2);
+    // Many sessions apply a write everywhere, replace a leader or repair a log on their way. Near misses test these tasks.
+    let tasks = || example::all().map(|example| example.lesson).skip(3);
 
     let mut also_solved = Vec::new();
     for example in example::all() {
@@ -209,10 +217,14 @@ fn an_example_solves_no_task_whose_behaviour_it_does_not_show() {
         }
     }
 
-    // These two examples really do begin with what the other task demands.
+    // These examples really do contain what the other task demands.
     assert_eq!(
         also_solved,
-        [("figure-8", "commit-index"), ("bypassed", "membership")]
+        [
+            ("figure-8", "truncated"),
+            ("figure-8", "commit-index"),
+            ("bypassed", "membership")
+        ]
     );
 }
 
@@ -232,9 +244,10 @@ const NEAR_MISSES: &[(&str, &str)] = &[
     ("minority", "isolate {first-leader}; put x 1 to {first-leader}; wait 8s; heal; wait 2s; put x 2; wait 2s"),
     ("minority", "isolate {first-leader}; wait 8s; put x 1 to leader; wait 2s"),
     ("commit-index", "kill {follower-1}; kill {follower-2}; put x 1; wait 2s; start all; wait 2s"),
-    // The session stays in its first term.
-    ("figure-8", "kill {follower-1}; kill {follower-2}; kill {follower-3}; put x 1; wait 1s; start all; wait 4s"),
-    ("figure-8", "put x 1; wait 1s; kill {first-leader}; wait 8s; put x 2; wait 1s"),
+    // x=1 is committed instead, or the second write is committed in its own term.
+    ("figure-8", "start n1; start n2; start n3; wait 8s; start all; wait 4s"),
+    ("figure-8", "OVERWRITE; kill n3; put x 2 to n5; wait 1s; start all; wait 4s"),
+    ("consistency", "kill {follower-1}; wait 1s; start all; wait 4s"),
     ("membership", "propose add n4; wait 1s; propose add n5; wait 4s"),
     ("membership", "add n4; remove {follower-1}; add n5; wait 1s"),
     ("slow-disk", "slow-disk {first-leader} 2500ms; isolate {first-leader}; put x 1 to {first-leader}; wait 8s"),
@@ -268,14 +281,19 @@ fn a_near_miss_solves_no_task() {
 }
 
 #[test]
-fn a_write_fails_in_the_minority_only_at_its_leader_or_for_want_of_one() {
+fn a_write_fails_in_the_minority_only_at_its_leader() {
     let without_leader =
         "partition {follower-1},{follower-2} | {first-leader},{follower-3},{follower-4}";
     for (partition, write, counts) in [
         (SPLIT, "wait 4s; put x 1 to {first-leader}", true),
         (SPLIT, "put x 1 to leader", true),
         (SPLIT, "wait 4s; put x 1 to {follower-1}", false),
-        (without_leader, "put x 1 to {follower-1}", true),
+        (without_leader, "put x 1 to {follower-1}", false),
+        (
+            "isolate {follower-1}",
+            "wait 4s; put x 1 to {follower-1}",
+            false,
+        ),
         (without_leader, "put x 1 to {follower-3}", false),
         (
             "partition {follower-1} | {follower-2},{follower-3},{follower-4}",
@@ -316,16 +334,6 @@ fn the_opening_task_is_solved_whichever_server_crashes_and_in_either_order() {
     }
 }
 
-#[test]
-fn figure_8_can_also_be_solved_with_a_partition_that_ends_in_time() {
-    let lines = "put x 1 to {first-leader}; wait 100ms; kill {first-leader}; heal; start {first-leader}; \
-                 timeout {first-leader}; wait 4s";
-    assert_eq!(
-        Task::new("figure-8", 0).open_goals(&format!("{SPLIT}; {lines}")),
-        0
-    );
-}
-
 /// For each lesson, lines after which a learner is stuck, and words of the advice that helps. Without words, the usual
 /// hint fits. `SPLIT` stands for that partition.
 #[rustfmt::skip]
@@ -336,14 +344,12 @@ const DEAD_ENDS: &[(&str, &str, Option<&str>)] = &[
     ("truncated", "isolate {first-leader}; wait 4s; put x 1 to {first-leader}; wait 1s; kill {first-leader}; start all", Some("still cut off")),
     ("truncated", "kill {follower-1}; kill {follower-2}; put x 1 to {first-leader}; wait 1s; kill {first-leader}; start {first-leader}; start {follower-1}; wait 8s", Some("Start over")),
     ("survives", "isolate {follower-1}; put x 1; wait 1s; kill {first-leader}", Some("No majority")),
-    ("minority", "SPLIT; wait 4s; put x 1 to {follower-1}", Some("follower refuses")),
+    ("minority", "SPLIT; wait 4s; put x 1 to {follower-1}", Some("Only a leader")),
     ("minority", "SPLIT; wait 4s; put x 1 to {first-leader}", None),
     ("minority", "SPLIT; put x 1 to {first-leader}; wait 4s; heal", Some("partition is over")),
-    ("figure-8", "SPLIT; wait 4s; put x 1 to {first-leader}", Some("Start over")),
-    ("figure-8", "SPLIT; put x 1 to {first-leader}; wait 4s; heal", Some("Start over")),
-    ("figure-8", "kill {follower-1}; kill {follower-2}; kill {follower-3}; put x 1 to {first-leader}", None),
-    ("figure-8", "kill {follower-1}; kill {follower-2}; kill {follower-3}; put x 1 to {first-leader}; wait 1s; kill {first-leader}", Some("old leader")),
-    ("membership", "propose add n4", None),
+    ("figure-8", "start n1; start n2; start n3; wait 4s", Some("Start over")),
+    ("figure-8", "OVERWRITE; kill n3; put x 2 to n5; wait 1s; start n3", None),
+    ("membership", "propose add n4", Some("“Promote”")),
     ("membership", "propose add n4; wait 1s; propose promote n4", None),
     ("slow-disk", "slow-disk {first-leader} 200ms; put x 1", Some("slow enough")),
 ];

@@ -187,18 +187,27 @@ pub fn fit(text: &str) -> String {
         .join("\n")
 }
 
-/// Opens a file or a URL in the browser. Errors are ignored, because this machine may have none.
-pub fn open_in_browser(target: impl AsRef<std::ffi::OsStr>) {
-    let program = if cfg!(target_os = "macos") {
-        "open"
-    } else {
-        "xdg-open"
-    };
-    let _ = Command::new(program)
+/// Opens a file or a URL in the browser. Returns false if this machine seems to have none.
+pub fn open_in_browser(target: impl AsRef<std::ffi::OsStr>) -> bool {
+    let is_mac = cfg!(target_os = "macos");
+    let mut command = Command::new(if is_mac { "open" } else { "xdg-open" });
+    command
         .arg(target)
+        .stdin(Stdio::null())
         .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .spawn();
+        .stderr(Stdio::null());
+    // Ctrl-C must end this program, and not the browser.
+    #[cfg(unix)]
+    std::os::unix::process::CommandExt::process_group(&mut command, 0);
+
+    let is_set = |name| std::env::var_os(name).is_some_and(|value| !value.is_empty());
+    let has_desktop = is_mac || is_set("DISPLAY") || is_set("WAYLAND_DISPLAY");
+    command.spawn().is_ok() && has_desktop
+}
+
+/// Does the same as [`open_in_browser`], unless a program reads the output instead of a person.
+pub fn open_for_person(target: impl AsRef<std::ffi::OsStr>) -> bool {
+    std::io::stdout().is_terminal() && open_in_browser(target)
 }
 
 /// Prints an error on stderr. In a pipe, it stays on one line.

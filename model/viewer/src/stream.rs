@@ -237,9 +237,20 @@ pub struct Message {
     pub label: String,
     /// Whole content, in the notation of traces.
     pub text: String,
+    /// Names and values of its fields, with the names of the Raft paper. Empty if they are not known.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fields: Vec<(String, String)>,
     /// True for an `AppendEntries` without entries.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_heartbeat: bool,
+}
+
+impl Message {
+    /// Returns the value of one of the [`fields`](Message::fields).
+    pub fn field(&self, name: &str) -> Option<&str> {
+        let (_, value) = self.fields.iter().find(|(field, _)| field == name)?;
+        Some(value)
+    }
 }
 
 impl fmt::Display for Message {

@@ -3,6 +3,7 @@
 //! [`message`] and [`recent_state`] also serve for real servers that run the Raft core.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 
 use raftlab_common::Verdict;
 use raftlab_core::{self as core, AppendResult, Body, Command, Entry, Payload, ServerId};
@@ -309,7 +310,67 @@ pub fn message(id: u64, from: ServerId, to: ServerId, message: &core::Message) -
         term: message.term.0,
         label: label(&message.body),
         text: message.body.to_string(),
+        fields: fields(from, message),
         is_heartbeat: matches!(&message.body, Body::AppendEntries { entries, .. } if entries.is_empty()),
+    }
+}
+
+/// Returns the fields of a message under the names of the paper's Figure 2, or Figure 13 for a snapshot. A field that
+/// the paper lacks is left out, unless it decides where the leader goes on.
+fn fields(from: ServerId, message: &core::Message) -> Vec<(String, String)> {
+    let mut fields = Vec::new();
+    let mut add = |name: &str, value: &dyn Display| fields.push((name.into(), value.to_string()));
+
+    add("term", &message.term);
+    match &message.body {
+        Body::RequestVote { last, .. } | Body::PreVote { last } => {
+            add("candidateId", &from);
+            add("lastLogIndex", &last.index);
+            add("lastLogTerm", &last.term);
+        }
+        Body::VoteReply { granted } | Body::PreVoteReply { granted, .. } => {
+            add("voteGranted", granted);
+        }
+        Body::AppendEntries {
+            prev,
+            entries,
+            commit,
+            ..
+        } => {
+            add("leaderId", &from);
+            add("prevLogIndex", &prev.index);
+            add("prevLogTerm", &prev.term);
+            add("entries[]", &index_range(entries));
+            add("leaderCommit", commit);
+        }
+        Body::AppendReply { answer, .. } => match answer {
+            AppendResult::Accepted { matched } => {
+                add("success", &true);
+                add("matches up to (not in the paper)", matched);
+            }
+            AppendResult::Rejected { hint, .. } => {
+                add("success", &false);
+                add("may match up to (not in the paper)", &hint.index);
+            }
+        },
+        Body::InstallSnapshot(chunk) => {
+            add("leaderId", &from);
+            add("lastIncludedIndex", &chunk.last.index);
+            add("lastIncludedTerm", &chunk.last.term);
+            add("offset", &chunk.offset);
+            add("data[]", &format_args!("{} bytes", chunk.data.len()));
+            add("done", &chunk.is_last());
+        }
+        Body::SnapshotReply { .. } | Body::Removed { .. } | Body::TimeoutNow | Body::NewerTerm => {}
+    }
+    fields
+}
+
+fn index_range(entries: &[Entry]) -> String {
+    match entries {
+        [] => "none".to_string(),
+        [only] => format!("index {}", only.id.index),
+        [first, .., last] => format!("indexes {} to {}", first.id.index, last.id.index),
     }
 }
 

@@ -3,7 +3,6 @@
 //! They must also be recognized in runs on real servers, where fewer states are observed than in the simulator. So they
 //! rely on elections, truncations and the answers to clients wherever they can.
 
-use raftlab_common::{duration, micros};
 use raftlab_viewer::stream::{Event, LogEntry, Mark, Request, Role, ServerState};
 
 use super::milestones::{Election, LeaderCrash};
@@ -12,9 +11,6 @@ use crate::observed::Configuration;
 
 /// The smallest cluster that tolerates a failure.
 const VOTERS_MIN: usize = 3;
-
-/// Election timeout of servers that have no flag for it, in microseconds.
-const USUAL_ELECTION_TIMEOUT_US: u64 = 1_000_000;
 
 // A write is applied identically on all servers
 
@@ -215,25 +211,13 @@ fn failure_in_minority(now: &Moment<'_>, event: &Event) -> Option<String> {
         return None;
     }
 
-    // A follower refuses writes on the majority's side, too. So its refusal counts only if its side cannot get a leader.
-    (now.has_led(name, sent_at) || side_lacks_leader(now, name, event.at)).then(|| {
+    // Any server but a leader refuses writes without a partition, too, so its refusal shows nothing.
+    now.has_led(name, sent_at).then(|| {
         format!(
             "{name}, on the side with {on_its_side} of {voters} servers, cannot confirm “{}”",
             request.text
         )
     })
-}
-
-/// Returns whether the partition has left a server without any leader for the whole election timeout before `at`.
-fn side_lacks_leader(now: &Moment<'_>, name: &String, at: u64) -> bool {
-    let flag = now.observed.flag("--election-timeout", at);
-    let timeout = flag.and_then(|text| duration(text).ok());
-    let since = at.saturating_sub(timeout.map_or(USUAL_ELECTION_TIMEOUT_US, micros));
-
-    let mut elections = now.milestones.elections.iter();
-    let has_had_leader = elections
-        .any(|election| election.leads_during(since, at) && !now.is_cut(name, &election.leader));
-    !has_had_leader && now.partition_start().is_some_and(|start| start <= since)
 }
 
 /// Counts the voters that links connect with a server, directly or through others, whether or not they are running. A

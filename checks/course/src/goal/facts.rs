@@ -3,7 +3,7 @@
 use raftlab_common::format::float;
 use raftlab_viewer::stream::{Kind, LogEntry, Mark, Request, Role, ServerState};
 
-use super::moment::{Actor, Moment, last_index, writes};
+use super::moment::{Actor, Moment, contains, last_index, writes};
 use super::{behaviours, optional, situations};
 
 /// A function that returns the evidence if a fact is true. The evidence for an absence is empty.
@@ -43,6 +43,13 @@ pub const FACTS: &[(&str, Fact)] = &[
     ("the last write went to a follower", situations::last_write_went_to_follower),
     ("no write is uncommitted", situations::no_write_is_uncommitted),
     ("no write can still be committed", situations::no_write_can_be_committed),
+    ("a leader reaches no majority", situations::leader_reaches_no_majority),
+    ("a leader has an uncommitted write", situations::leader_has_uncommitted_write),
+    ("a write was committed since the last fault", situations::write_was_committed_since_fault),
+    ("a fault has just ended", situations::fault_has_just_ended),
+    ("a clock is skewed", situations::clock_is_skewed),
+    ("a follower rejects entries", follower_rejects_entries),
+    ("a write that a majority had is overwritten", write_of_majority_is_overwritten),
     ("a write is confirmed", write_is_confirmed),
     ("a write is not confirmed", write_is_not_confirmed),
     ("a read is answered", read_is_answered),
@@ -157,6 +164,30 @@ fn write_is_truncated(now: &Moment<'_>) -> Option<String> {
     Some(format!(
         "{} truncates {} at index {}",
         lost.server, lost.entry.value, lost.entry.index
+    ))
+}
+
+fn write_of_majority_is_overwritten(now: &Moment<'_>) -> Option<String> {
+    let servers = now.before.len();
+    now.lost_writes().find_map(|lost| {
+        let states = now.before.values();
+        let copies = states.filter(|state| contains(state, &lost.entry)).count();
+        (copies > servers / 2).then(|| {
+            format!(
+                "{} overwrites {} at index {}, although {copies} of {servers} servers had it",
+                lost.server, lost.entry.value, lost.entry.index
+            )
+        })
+    })
+}
+
+/// A rejection in the server's own term is a failed consistency check.
+fn follower_rejects_entries(now: &Moment<'_>) -> Option<String> {
+    let mut replies = now.event.sent.iter();
+    let reply = replies.find(|reply| reply.field("success") == Some("false"))?;
+    Some(format!(
+        "{} rejects a message of {}, because it lacks the entry before the new ones",
+        reply.from, reply.to
     ))
 }
 

@@ -22,6 +22,7 @@ const PATTERNS: &[(&str, Check)] = &[
     ("SERVER has voted for SERVER", |server, words| server.state.vote.as_ref() == Some(&words[0])),
     ("SERVER refuses to vote for SERVER", |server, words| server.refuses_vote(&words[0])),
     ("SERVER receives a heartbeat", |server, _| server.receives_heartbeat()),
+    ("SERVER is sent the entries after index NUMBER", |server, words| server.is_sent_entries_after(&words[0])),
     ("SERVER has ENTRY", |server, words| server.entry(&words[0]).is_some()),
     ("SERVER lacks ENTRY", |server, words| server.entry(&words[0]).is_none()),
     ("SERVER has ENTRY on disk", |server, words| server.entry(&words[0]).is_some_and(|entry| entry.durable)),
@@ -103,6 +104,11 @@ impl Subject<'_> {
     fn knows_match(&self, follower: &str, index: &str) -> bool {
         let progress = self.state.progress.get(follower);
         progress.is_some_and(|progress| is_number(progress.matched, index))
+    }
+
+    fn is_sent_entries_after(&self, index: &str) -> bool {
+        let mut sent = self.now.event.sent.iter();
+        sent.any(|message| message.to == *self.name && message.field("prevLogIndex") == Some(index))
     }
 
     /// An empty message that announces a commit does not count.

@@ -4,6 +4,9 @@ use raftlab_viewer::stream::LogEntry;
 
 use super::moment::{Moment, contains, writes};
 
+/// Time in which the servers of a lesson notice that a fault has ended, in microseconds: a heartbeat, and its answers.
+const JUST_NOW_US: u64 = 600_000;
+
 pub fn no_majority_is_connected(now: &Moment<'_>) -> Option<String> {
     let mut running = now.running();
     let holds = running.all(|(name, state)| now.reachable_voters(name) <= state.voters.len() / 2);
@@ -33,6 +36,38 @@ pub fn last_write_went_to_follower(now: &Moment<'_>) -> Option<String> {
 
     let recipient = now.recipient(write, sent_at)?;
     (!now.has_led(recipient, sent_at)).then(String::new)
+}
+
+pub fn leader_reaches_no_majority(now: &Moment<'_>) -> Option<String> {
+    let mut leaders = now.leaders();
+    let holds = leaders.any(|(name, state)| now.reachable_voters(name) <= state.voters.len() / 2);
+    holds.then(String::new)
+}
+
+pub fn leader_has_uncommitted_write(now: &Moment<'_>) -> Option<String> {
+    let mut leaders = now.leaders();
+    let holds = leaders.any(|(_, state)| writes(state).any(|write| write.index > state.commit));
+    holds.then(String::new)
+}
+
+pub fn write_was_committed_since_fault(now: &Moment<'_>) -> Option<String> {
+    let last_fault_us = now.faults().map(|fault| fault.from).max();
+    let holds = now.leaders().any(|(name, state)| {
+        let committed = writes(state).rfind(|write| write.index <= state.commit);
+        committed.is_some_and(|write| now.append_time(name, write) >= last_fault_us)
+    });
+    holds.then(String::new)
+}
+
+pub fn fault_has_just_ended(now: &Moment<'_>) -> Option<String> {
+    let since = now.event.at.saturating_sub(JUST_NOW_US);
+    let holds = now.ended_faults().any(|fault| fault.to >= Some(since));
+    holds.then(String::new)
+}
+
+pub fn clock_is_skewed(now: &Moment<'_>) -> Option<String> {
+    let holds = now.faults().any(|fault| fault.kind == "clock");
+    holds.then(String::new)
 }
 
 pub fn no_write_is_uncommitted(now: &Moment<'_>) -> Option<String> {

@@ -49,8 +49,6 @@ pub struct TaskItem {
     pub hint: String,
     /// The learner's choice.
     pub guarantee: Option<Guarantee>,
-    /// Wrong choices that the learner has made before.
-    pub rejected: Vec<Guarantee>,
     /// The learner's explanation.
     pub explanation: String,
 }
@@ -138,14 +136,6 @@ impl TaskItem {
             .or(solution.map(|solution| solution.lesson.as_str()));
         let guarantee = solution.and_then(|solution| solution.guarantee);
 
-        // List each wrong choice once, and the present one not at all.
-        let earlier = solution
-            .map(|solution| &solution.rejected[..])
-            .unwrap_or_default();
-        let rejected = Guarantee::ALL
-            .into_iter()
-            .filter(|other| earlier.contains(other) && Some(*other) != guarantee);
-
         TaskItem {
             lesson: source.unwrap_or_default().into(),
             slide: lesson.slides.len(),
@@ -162,7 +152,6 @@ impl TaskItem {
             accepted: lesson.guarantees.clone(),
             hint: lesson.guarantee_hint.clone(),
             guarantee,
-            rejected: rejected.collect(),
             explanation: solution
                 .map(|solution| solution.explanation.clone())
                 .unwrap_or_default(),

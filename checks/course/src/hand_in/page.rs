@@ -3,6 +3,7 @@
 //! The same hand-in always gives the same text, on every platform, because a [check](super::grade) compares it line by
 //! line. Each row of a table is one line, so that a difference can be quoted.
 
+use std::cmp::Reverse;
 use std::fmt::Write as _;
 use std::iter::zip;
 
@@ -32,6 +33,9 @@ const COLUMN_WIDTHS: [f64; 3] = [122.0, 90.0, 278.0];
 
 /// Maximum number of rows in a table of commits or of applied entries. It shows the last ones.
 const TABLE_ROWS_MAX: usize = 10;
+
+/// Number of runs that have charts. More would have to be too small to tell their lines apart.
+const CHARTED_RUNS: usize = 2;
 
 /// A task as it is printed: one that is required or has a solution.
 struct Row<'a> {
@@ -167,7 +171,7 @@ fn type_size(rows: &[Row<'_>]) -> f64 {
         // The heading and the meanings of the guarantees are as high as 16 lines.
         let mut lines = 16.0;
         for row in rows {
-            let choice_length = 30 * (1 + row.item.rejected.len());
+            let choice_length = 30;
             let lengths = [
                 row.title().chars().count() + 15,
                 choice_length,
@@ -199,7 +203,7 @@ fn write_up_row(row: &Row<'_>) -> String {
         title += " <small>(recorded)</small>";
     }
 
-    let mut choice = match item.guarantee {
+    let choice = match item.guarantee {
         None => "<span class=\"missing\">None chosen</span>".into(),
         Some(wrong) if item.has_wrong_choice() => {
             format!(
@@ -209,18 +213,6 @@ fn write_up_row(row: &Row<'_>) -> String {
         }
         Some(right) => right.name().to_string(),
     };
-    if !item.rejected.is_empty() {
-        let names: Vec<_> = item
-            .rejected
-            .iter()
-            .map(|guarantee| guarantee.name())
-            .collect();
-        let _ = write!(
-            choice,
-            " <small>(first tried: {})</small>",
-            names.join(", ")
-        );
-    }
 
     let explanation = if item.is_explained() {
         escape(item.explanation.trim())
@@ -374,15 +366,26 @@ fn findings_table(rows: &[Row<'_>]) -> String {
     html + "\n</table>\n</section>\n"
 }
 
+/// Returns the charts of a few runs. The tables cover all of them.
 fn charts(rows: &[Row<'_>]) -> String {
     let mut html = String::from(
         "<h3>Term, commitIndex and matchIndex over time</h3>\n\
-         <p class=\"origin\">On the left is the term of each server, with a gap while it is down. On the right is what the \
-         leader knows, with a gap while there is no leader: its commitIndex, the last entry that it has committed, and for \
-         each follower matchIndex, the last entry that it knows to be there. The wide line rises only when a majority, \
-         counting the leader, has the entry.</p>\n",
+         <p class=\"origin\">These are the runs with the most terms. The upper chart has the term of each server, with a gap \
+         while it is down. The lower one has what the leader knows, with a gap while there is no leader: its commitIndex, \
+         and for each follower matchIndex, the last entry that it knows to be there. The wide line rises only when a \
+         majority, counting the leader, has the entry. It can start lower after a restart, because commitIndex is not kept \
+         on disk: the entries stay committed, and the new leader learns that again.</p>\n",
     );
-    for (row, evidence) in shown(rows) {
+
+    let highest_term = |evidence: &Evidence| {
+        let events = evidence.observed.stream.events.iter();
+        let states = events.flat_map(|event| event.after.values());
+        states.map(|state| state.term).max()
+    };
+    let mut runs: Vec<_> = shown(rows).collect();
+    runs.sort_by_key(|(_, evidence)| Reverse(highest_term(evidence)));
+
+    for (row, evidence) in runs.into_iter().take(CHARTED_RUNS) {
         let observed = &evidence.observed;
         let indexes = match &evidence.findings[1] {
             Finding::Missing(why) => {

@@ -17,14 +17,14 @@ const COLUMNS_MAX: u64 = 6;
 const COLOURS: u64 = 8;
 
 /// Size of a chart's plot, and of the margins that hold its labels, in the units of its SVG.
-const PLOT_WIDTH: u64 = 300;
-const PLOT_HEIGHT: u64 = 64;
+const PLOT_WIDTH: u64 = 560;
+const PLOT_HEIGHT: u64 = 110;
 const LEFT: u64 = 34;
-const TOP: u64 = 21;
+const TOP: u64 = 24;
 const BOTTOM: u64 = 24;
 
 /// Distance between the lines of two servers that have the same value.
-const LINE_DISTANCE: f64 = 1.5;
+const LINE_DISTANCE: f64 = 2.6;
 
 /// The labels of entries that need an explanation, each with that explanation.
 const GLOSSARY: [(&str, &str); 2] = [
@@ -122,7 +122,7 @@ fn cell(observed: &Observed, committed: &Committed, state: &ServerState, index: 
         "open"
     };
     format!(
-        "<td class=\"{commitment} term-{}\"><b>{}</b> {}",
+        "<td class=\"{commitment} term-{}\"><b>term {}</b> {}",
         entry.term.saturating_sub(1) % COLOURS,
         entry.term,
         escape(&content(observed, entry))

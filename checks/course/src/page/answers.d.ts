@@ -1,6 +1,6 @@
 // The JSON with which the engine answers, for `tsc --checkJs`. The Rust types explain each field.
 
-import { Stream } from "#viewer/stream.js";
+import { Curve, Stream } from "#viewer/stream.js";
 
 /** A scenario that has been simulated: `session::Session`, and the scenario's text. */
 export interface Run {
@@ -12,7 +12,7 @@ export interface Run {
   all_events_from: number;
   refusal: { error: string; line: number } | null;
   reached: ({ at: number; position: number; evidence: string } | null)[];
-  advised: { position: number; text: string | null }[];
+  advised: { position: number; text: string | null; is_urgent: boolean }[];
   scenes: ({ from: number; to: number } | null)[];
   measurements: Measurement[];
 }
@@ -77,7 +77,6 @@ export interface Solution {
   lesson: string;
   run: { session: string } | { recorded: object };
   guarantee: string | null;
-  rejected: string[];
   explanation: string;
 }
 
@@ -104,7 +103,7 @@ export interface TaskItem {
 }
 
 export interface Catalogue {
-  guarantees: [guarantee: string, name: string, meaning: string, lessonNumber: number][];
+  guarantees: [guarantee: string, name: string, meaning: string][];
   course: CourseEntry[];
   syntax: [heading: string, forms: [usage: string, help: string][]][];
   stories: { name: string; title: string; scenario: string }[];
@@ -120,4 +119,22 @@ export interface Rule {
   is_simulated: boolean;
   is_variant: boolean;
   code: { file: string; line: number; text: string } | null;
+}
+
+/** An `incident::Incident`. */
+export interface Incident {
+  curves: Curve[];
+  causes: { name: string; meaning: string; otherwise: string; evidence: [string, string][] }[];
+  cause: number;
+  onset: number;
+  scenario: string;
+  story: string;
+}
+
+/** The `News` of a live cluster, which `raftlab demo` and `raftlab up` send. */
+export interface News {
+  stream: Stream;
+  told: number;
+  captions: [at: number, text: string][];
+  ended: { verdict: string; message: string; results: string[]; report: string } | null;
 }

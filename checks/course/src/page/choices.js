@@ -1,9 +1,7 @@
 // What the user can do to a server, a link or a message. Each choice is a line of the scenario.
 
-/** @import { Run } from "#page/answers.js" */
 /** @import { ActionName, Introduced } from "#viewer/introduced.js" */
 /** @import { Fault, Message, ServerState } from "#viewer/stream.js" */
-import { readLine, writeLine } from "#page/scenario.js";
 import { isRetired } from "#viewer/raft.js";
 
 /** Maximum number of choices in a menu that shows each as a large button with its explanation. */
@@ -16,6 +14,11 @@ const SHORT_MENU_MAX = 4;
  * @property {string} [group] The row of the menu. The choices that are used most have none.
  * @property {string | false} [look] A CSS class of its button.
  * @property {() => string} line Returns the line. For a form, it depends on the fields.
+ */
+
+/**
+ * The lines with which a client would write to a server, and read from it.
+ * @typedef {{ write: string, read: string }} Requests
  */
 
 /** @returns {Choice} */
@@ -41,16 +44,16 @@ export function canHeal(faults) {
  * @param {string} name
  * @param {object} cluster
  * @param {ServerState} cluster.state The state of this server.
- * @param {Run} cluster.run
+ * @param {Requests} cluster.requests
  * @param {Fault[]} cluster.faults
  * @param {Introduced} introduced
  * @returns {Choice[]}
  */
-export function serverChoices(name, { state, run, faults }, introduced) {
+export function serverChoices(name, { state, requests, faults }, introduced) {
   if (isRetired(state)) return [];
 
   const offers =
-    state.status === "down" ? downOffers(name) : runningOffers(name, state, run, faults);
+    state.status === "down" ? downOffers(name) : runningOffers(name, state, requests, faults);
   const choices = offers
     .filter(({ action }) => introduced.has(action))
     .flatMap(({ action, group, choices: offered }) => {
@@ -83,16 +86,16 @@ function downOffers(name) {
 
 /**
  * @param {ServerState} state
- * @param {Run} run
+ * @param {Requests} requests
  * @param {Fault[]} faults
  * @returns {Offer[]}
  */
-function runningOffers(name, state, run, faults) {
+function runningOffers(name, state, requests, faults) {
   const promote = choice("Promote", `propose promote ${name}`, "The learner becomes a voter.");
   const crash = choice("Crash", `kill ${name}`, "The server stops at once.");
   const isolate = choice("Isolate", `isolate ${name}`, "Only clients can still reach it.");
-  const write = choice("Write to it", writeLine(run, name), "Only a leader accepts that.");
-  const read = choice("Read from it", readLine(run, name), "Only a leader answers.");
+  const write = choice("Write to it", requests.write, "Only a leader accepts that.");
+  const read = choice("Read from it", requests.read, "Only a leader answers.");
   const timeout = choice("Election timeout", `timeout ${name}`, "Its election timer fires now.");
   const pause = choice(
     "Pause 2 s",
@@ -176,6 +179,8 @@ export function messageChoices({ id, from, to }, inFlight) {
   // A scenario names a message by its link, and by its number there unless it is the oldest.
   const onLink = inFlight.filter((other) => other.from === from && other.to === to);
   const number = onLink.findIndex((other) => other.id === id) + 1;
+  if (number === 0) return [];
+
   const name = number > 1 ? `${from} ${to} ${number}` : `${from} ${to}`;
   return [
     choice("Deliver now", `deliver ${name}`, "The message arrives before all others."),

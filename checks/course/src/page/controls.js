@@ -11,6 +11,7 @@ import { MEASURE_LINE } from "#page/latencies.js";
 import { closeMenu, openMenu } from "#page/menus.js";
 import { readLine, writeLine } from "#page/scenario.js";
 import { blurAfterMouseClick, download, notify, openPanel } from "#page/widgets.js";
+import { messageFields, messageTitle, serverFields } from "#viewer/fields.js";
 import { roleName, timeText } from "#viewer/words.js";
 
 /** @type {Record<string, (lab: Lab) => string>} The buttons that add a line to the scenario. */
@@ -65,8 +66,8 @@ export function connectButtons(lab) {
 }
 
 /**
- * Returns the viewer's options that open a menu for a server, a link or a message. Links and
- * messages can be clicked only once they have been introduced.
+ * Returns the viewer's options that open a menu for a server, a link or a message. Links can be
+ * clicked only once they have been introduced.
  * @param {Lab} lab
  */
 export function stageHandlers(lab) {
@@ -81,15 +82,16 @@ export function stageHandlers(lab) {
 
   const onMessageClick = (message, event) =>
     offerChoices(lab, event, () => ({
-      title: `${message.kind} from ${message.from} to ${message.to}`,
+      title: messageTitle(message),
+      fields: messageFields(message),
       selection: { message: message.id },
-      choices: messageChoices(message, lab.viewer.messages),
+      choices: lab.introduced.has("messages") ? messageChoices(message, lab.viewer.messages) : [],
     }));
 
   return {
     onServerClick,
     onLinkClick: lab.introduced.has("links") ? onLinkClick : null,
-    onMessageClick: lab.introduced.has("messages") ? onMessageClick : null,
+    onMessageClick,
   };
 }
 
@@ -99,11 +101,8 @@ export function stageHandlers(lab) {
  */
 function serverMenu({ viewer, session, introduced }, name) {
   const state = viewer.state[name];
-  const choices = serverChoices(
-    name,
-    { state, run: session.run, faults: viewer.faults },
-    introduced,
-  );
+  const requests = { write: writeLine(session.run, name), read: readLine(session.run, name) };
+  const choices = serverChoices(name, { state, requests, faults: viewer.faults }, introduced);
   const inspect = { label: "Show its state", group: "Details", action: () => viewer.inspect(name) };
 
   let note;
@@ -114,6 +113,7 @@ function serverMenu({ viewer, session, introduced }, name) {
   }
   return {
     title: introduced.has("role") ? `${name} · ${roleName(state, name)}` : name,
+    fields: introduced.has("role") ? serverFields(state) : null,
     selection: { server: name },
     note,
     choices,
@@ -140,6 +140,7 @@ function offerSettings(lab, event) {
 /**
  * @typedef {object} ChoiceMenu
  * @property {string} title
+ * @property {string[][]} [fields]
  * @property {Choice[]} choices
  * @property {MenuAction[]} [extras] Actions that add no line.
  * @property {Selection} [selection] The part of the stage that the menu is about.

@@ -174,7 +174,7 @@ export class HandInPage {
     const buttons = this.#catalogue.guarantees.map(([guarantee, name]) => {
       const choose = () => {
         task.guarantee = guarantee;
-        this.#learner.choose(task.lesson, guarantee, task.accepted.includes(guarantee));
+        this.#learner.choose(task.lesson, guarantee);
         showChoice();
         this.#drawChecklist();
       };
@@ -190,10 +190,8 @@ export class HandInPage {
         element.className = isChosen ? look : "";
       }
       if (!task.guarantee) return;
-      response.replaceChildren(
-        html("b", { class: look }, isRight ? "Right." : "Not quite."),
-        isRight ? " Now say why, in your own words." : ` ${task.hint}`,
-      );
+      const [verdict, advice] = this.#judge(task);
+      response.replaceChildren(html("b", { class: look }, verdict), ` ${advice}`);
     };
     showChoice();
 
@@ -203,10 +201,15 @@ export class HandInPage {
       role: "group",
       "aria-label": `${task.behaviour}: ${question}`,
     };
-    const meanings = this.#meanings(task);
+    const meanings = this.#catalogue.guarantees.map(([, , meaning]) => html("span", {}, meaning));
     const rows = buttons.flatMap((element, index) => [element, meanings[index]]);
     return [
-      html("p", {}, html("b", {}, question), " Your teacher also sees what you tried first."),
+      html(
+        "p",
+        {},
+        html("b", {}, question),
+        " More than one may fit, and only your last choice counts.",
+      ),
       html("div", group, rows),
       response,
       ...this.#explanationBox(task),
@@ -214,15 +217,15 @@ export class HandInPage {
   }
 
   /**
-   * Returns the meaning of each guarantee. Those that are taught after a task's lesson say so.
+   * Returns a verdict on the chosen guarantee, and what to do next.
    * @param {TaskItem} task
    */
-  #meanings(task) {
-    const number = this.#lessonNumber(task) || Infinity;
-    return this.#catalogue.guarantees.map(([, , meaning, taughtIn]) => {
-      const remark = taughtIn > number && html("small", {}, ` Comes later, in lesson ${taughtIn}.`);
-      return html("span", {}, meaning, remark);
-    });
+  #judge({ guarantee, accepted, hint }) {
+    if (!accepted.includes(guarantee)) return ["Not quite.", hint];
+    if (guarantee === accepted[0]) return ["Right.", "Now say why, in your own words."];
+
+    const [, closest] = this.#catalogue.guarantees.find(([other]) => other === accepted[0]);
+    return ["That counts.", `The closest answer is ${closest}. Explain the one that you keep.`];
   }
 
   /** @param {TaskItem} task */

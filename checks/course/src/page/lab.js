@@ -15,9 +15,11 @@ import { Editor } from "#page/editor.js";
 import { isAbandoned, throwForAuthor } from "#page/engine.js";
 import { HandInPage } from "#page/hand-in.js";
 import { DEMO, drawHome } from "#page/home.js";
+import { openIncident } from "#page/incident.js";
 import { drawLatencies } from "#page/latencies.js";
 import { Learner } from "#page/learner.js";
 import { SlideView } from "#page/lesson.js";
+import { openLivePage } from "#page/live.js";
 import { closeMenu } from "#page/menus.js";
 import { openRecordedRun } from "#page/recorded.js";
 import { openRules } from "#page/rules.js";
@@ -160,6 +162,8 @@ export class Lab {
     if (parts.break) return openSearch(this, parts);
     if (parts.lesson || parts.scenario) return this.openSession(parts);
     if (parts.run) return openRecordedRun(this, parts.run);
+    if (parts.live) return openLivePage(this, parts.live);
+    if ("incident" in parts) return openIncident(this, parts.incident);
     if ("hand-in" in parts) return this.#openHandIn(parts["hand-in"]);
     if (parts.require) return this.#requireTasks(parts.require.split(","));
     if (this.addressBar.isEmpty) return this.#openHome();
@@ -171,7 +175,7 @@ export class Lab {
     const demo = await simulate(this.engine, DEMO);
 
     this.session.close();
-    this.#reset("home");
+    this.reset("home");
     closePanel();
     document.title = "raftlab";
     drawHome(this.catalogue, this.learner, runs);
@@ -182,7 +186,7 @@ export class Lab {
   async #openHandIn(lesson) {
     await this.#handInPage.draw();
     this.session.close();
-    this.#reset("hand-in");
+    this.reset("hand-in");
     closePanel();
     document.title = "Your hand-in · raftlab";
     this.#handInPage.reveal(lesson);
@@ -201,7 +205,7 @@ export class Lab {
     await this.session.open(parts);
     const { run, lesson, scene } = this.session;
 
-    this.#reset("lab");
+    this.reset("lab");
     if (lesson) {
       this.#showSlide(lesson);
     } else {
@@ -237,18 +241,17 @@ export class Lab {
    * @param {object} details
    * @param {Element[]} details.banner
    * @param {ModelOrigin} [details.origin] The origin of an execution of the model checker.
-   * @param {boolean} [details.live] True for a run that has not ended.
    */
-  openRecording(stream, { banner, origin = null, live = false }) {
+  openRecording(stream, { banner, origin = null }) {
     this.session.close(origin);
-    this.#reset("lab");
+    this.reset("lab");
     notify(null);
     this.screen.showBanner(...banner);
     this.screen.showTitle(stream);
 
     const onServerClick = origin?.path ? (name) => offerNextSteps(this, name) : null;
-    this.showStream(stream, { live, onServerClick });
-    if (!live && !this.addressBar.parts.at) {
+    this.showStream(stream, { onServerClick });
+    if (!this.addressBar.parts.at) {
       this.viewer.seek(this.viewer.opening);
       this.viewer.play();
     }
@@ -380,8 +383,11 @@ export class Lab {
 
   // Drawing
 
-  /** @param {"home" | "lab" | "hand-in"} page */
-  #reset(page) {
+  /**
+   * Removes the viewer and the slide, and shows one of the pages.
+   * @param {"home" | "lab" | "hand-in" | "incident"} page
+   */
+  reset(page) {
     this.#slideView?.endReading();
     this.screen.reset(page);
     find("#viewer").inert = this.session.needsName;
@@ -416,7 +422,7 @@ export class Lab {
       learner: this.learner,
       addressBar: this.addressBar,
       required: this.learner.requiredOf(course),
-      nextLesson: isInCourse ? course[index + 1]?.name : undefined,
+      next: isInCourse ? afterLesson(course, index) : null,
       onName: (name) => {
         this.learner.rename(name);
         this.followAddress();
@@ -505,4 +511,11 @@ export class Lab {
     }
     return html("div", { class: "reasons" }, buttons);
   }
+}
+
+/** Returns the label and the address of the button that leaves a lesson of the course. */
+function afterLesson(course, index) {
+  const lesson = course[index + 1]?.name;
+  if (lesson) return { label: "Next lesson", parts: { lesson } };
+  return { label: "Last step", parts: { incident: "" } };
 }

@@ -68,16 +68,14 @@ export class Learner {
    */
   solve({ source }, run) {
     const { solved } = this.#load();
-    const empty = { lesson: source, guarantee: null, rejected: [], explanation: "" };
+    const empty = { lesson: source, guarantee: null, explanation: "" };
     solved[source] = { ...empty, ...solved[source], run: { session: run.text } };
     this.#store();
   }
 
-  /** Sets the guarantee that explains a solved task. Wrong choices are remembered. */
-  choose(source, guarantee, isRight) {
-    const solution = this.#load().solved[source];
-    solution.guarantee = guarantee;
-    if (!isRight && !solution.rejected.includes(guarantee)) solution.rejected.push(guarantee);
+  /** Sets the guarantee that explains a solved task. Earlier choices leave no trace. */
+  choose(source, guarantee) {
+    this.#load().solved[source].guarantee = guarantee;
     this.#store();
   }
 
@@ -101,7 +99,6 @@ export class Learner {
       work.solved[saved.lesson] = {
         ...saved,
         guarantee: present?.guarantee ?? saved.guarantee,
-        rejected: [...new Set([...saved.rejected, ...(present?.rejected ?? [])])],
         explanation: present?.explanation || saved.explanation,
       };
     }

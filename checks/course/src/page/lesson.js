@@ -32,17 +32,19 @@ export class SlideView {
    * @param {Learner} surroundings.learner
    * @param {AddressBar} surroundings.addressBar
    * @param {string[]} surroundings.required The lessons whose tasks the learner must solve.
-   * @param {string | undefined} surroundings.nextLesson The name of the course's next lesson.
+   * @param {{ label: string, parts: object } | null} surroundings.next What follows in the course.
    * @param {(name: string) => void} surroundings.onName Is called with the learner's name.
    */
-  constructor(session, { learner, addressBar, required, nextLesson, onName }) {
+  constructor(session, { learner, addressBar, required, next, onName }) {
     const { lesson } = session;
     this.#session = session;
     this.#lesson = lesson;
     this.#addressBar = addressBar;
-    this.#nextButton = this.#createNextButton(nextLesson);
+    this.#nextButton = this.#createNextButton(next);
     this.#nextButton.id = "next";
     this.#section.className = lesson.slide.kind;
+    // Slide numbers count from 1, so `number` is the index of the next one.
+    this.#section.classList.toggle("before-ask", lesson.slides[lesson.number]?.kind === "ask");
 
     if (session.needsName) {
       this.#drawNameQuestion(onName);
@@ -163,10 +165,10 @@ export class SlideView {
     this.#nextButton.focus({ preventScroll: true });
   }
 
-  #createNextButton(nextLesson) {
+  #createNextButton(next) {
     const { slides, number } = this.#lesson;
     if (number < slides.length) return button("Next", () => this.#visit({ slide: number + 1 }));
-    if (nextLesson) return button("Next lesson", () => this.#visit({ lesson: nextLesson }));
+    if (next) return button(next.label, () => this.#addressBar.visit(next.parts));
     return button("Finish", () => this.#addressBar.visit({}));
   }
 

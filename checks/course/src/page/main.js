@@ -26,4 +26,6 @@ async function start() {
   await lab.followAddress();
 }
 
-start().catch(showError);
+start()
+  .catch(showError)
+  .finally(() => find("#loading").remove());

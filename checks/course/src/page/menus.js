@@ -2,6 +2,7 @@
 
 import { button, find } from "#page/widgets.js";
 import { classes, html } from "#viewer/dom.js";
+import { fieldList } from "#viewer/fields.js";
 
 /** How far each arrow key moves the focus among the buttons. */
 const FOCUS_STEPS = { ArrowDown: 1, ArrowUp: -1, ArrowRight: 1, ArrowLeft: -1 };
@@ -21,6 +22,7 @@ const FOCUS_STEPS = { ArrowDown: 1, ArrowUp: -1, ArrowRight: 1, ArrowLeft: -1 };
  * Opens a menu in place of any other.
  * @param {object} content
  * @param {string} content.title
+ * @param {string[][]} [content.fields] The names and values of the fields of a server or message.
  * @param {string} [content.note] A sentence below the title.
  * @param {Element} [content.form] Fields, above the buttons.
  * @param {MenuAction[]} content.actions
@@ -28,7 +30,7 @@ const FOCUS_STEPS = { ArrowDown: 1, ArrowUp: -1, ArrowRight: 1, ArrowLeft: -1 };
  *   or on the buttons below it.
  * @param {() => void} [content.onClose] Is called whether or not an action was chosen.
  */
-export function openMenu({ title, note, form, actions, usesStage = false, onClose }) {
+export function openMenu({ title, fields, note, form, actions, usesStage = false, onClose }) {
   closeMenu();
   const opener = /** @type {HTMLElement} */ (document.activeElement);
   const menu = html(
@@ -38,6 +40,7 @@ export function openMenu({ title, note, form, actions, usesStage = false, onClos
     note ? html("p", {}, note) : null,
     form,
     actionButtons(actions),
+    fields ? fieldList(fields) : null,
     button("×", closeMenu, { class: "close", "aria-label": "Close the menu" }),
   );
 

@@ -1,11 +1,12 @@
 // The viewer of the lab, and the texts around it.
 
-/** @import { ActionName, Introduced } from "#viewer/introduced.js" */
+/** @import { ActionName } from "#viewer/introduced.js" */
 /** @import { Options, Viewer } from "#viewer/main.js" */
 /** @import { Stream } from "#viewer/stream.js" */
 import { closeMenu } from "#page/menus.js";
 import { button, find, placeNotice } from "#page/widgets.js";
 import { html, withCode } from "#viewer/dom.js";
+import { Introduced } from "#viewer/introduced.js";
 import { mount } from "#viewer/main.js";
 import { plainText } from "#viewer/words.js";
 
@@ -17,11 +18,12 @@ export class Screen {
 
   /**
    * Removes the viewer and everything that belongs to it, and shows one of the pages.
-   * @param {"home" | "lab" | "hand-in"} page
+   * @param {"home" | "lab" | "hand-in" | "incident"} page
    */
   reset(page) {
     this.#closeViewer();
     for (const main of document.querySelectorAll("main")) main.hidden = main.id !== page;
+    find("#lab").classList.remove("live");
     find("#lesson").replaceChildren();
     this.showBanner();
   }
@@ -66,6 +68,8 @@ export class Screen {
       isEmbedded: true,
       isBrief: true,
       hasNoKeys: true,
+      // A visitor knows no terms and no indexes yet.
+      introduced: new Introduced({ introduced: ["role"] }),
       onServerClick: () => onClick(demo.time),
       onMore: () => {
         if (demo.isAtEnd) setTimeout(restart);

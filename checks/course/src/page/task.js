@@ -97,13 +97,13 @@ export class TaskView {
 
     const openGoal = areReached.indexOf(false);
     if (openGoal !== this.#status.openGoal) this.#wantsHint = false;
-    const advice = run.advised.findLast(({ position }) => position < viewer.moment)?.text;
+    const advice = run.advised.findLast(({ position }) => position < viewer.moment);
     const hasActed = run.lines.length > this.#lesson.slide.scenario.split("\n").length;
     const hasClockStopped = hasActed && viewer.isAtEnd && !viewer.isPlaying;
     this.#status = { openGoal, obstacle, advice, hasActed, hasClockStopped };
     this.#size = clusterSize(run.text);
 
-    this.#hintButton.disabled = !advice && !this.#lesson.goals[openGoal]?.hint;
+    this.#hintButton.disabled = !advice?.text && !this.#lesson.goals[openGoal]?.hint;
     this.#drawResponse();
   }
 
@@ -127,9 +127,9 @@ export class TaskView {
       return [html("b", { class: "right" }, this.#solvedText), ...this.#handInLink("main")];
     }
 
-    // Advice for this very situation comes unasked, but only once the cluster has settled.
-    const hint = advice ?? this.#lesson.goals[openGoal].hint;
-    if (this.#wantsHint || (advice && hasClockStopped)) {
+    // A warning comes unasked, but only once the cluster has settled.
+    const hint = advice?.text ?? this.#lesson.goals[openGoal].hint;
+    if (this.#wantsHint || (advice?.is_urgent && hasClockStopped)) {
       return [html("b", {}, "Hint: "), ...withCode(hint)];
     }
     if (hasClockStopped) return [CLOCK_NOTE];

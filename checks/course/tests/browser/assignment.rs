@@ -54,8 +54,8 @@ fn a_learner_does_the_whole_assignment_and_a_teacher_grades_it() {
         // The check writes the file again. So this also shows that WebAssembly and native code write the same.
         let findings = [
             "VERIFIED",
-            "15 of 15 required behaviours are shown",
-            "chose Log Matching (before that: the CP trade-off)",
+            "16 of 16 required behaviours are shown",
+            "chose Log Matching",
         ];
         check_grade(lab, &saved, "all", exit::OK, &findings);
         check_forgeries(lab, &saved);
@@ -220,7 +220,7 @@ fn check_forgeries(lab: &Lab, saved: &str) {
             solution.run = run.clone();
         }
     });
-    check(&same_session, &["14 runs do not count", "1 of 15 required"]);
+    check(&same_session, &["15 runs do not count", "1 of 16 required"]);
 
     // Somebody else hands in the sessions.
     let copied = rewritten(saved, |hand_in| hand_in.name = "Grace Hopper".into());

@@ -321,7 +321,7 @@ fn a_task_is_solved_with_five_servers_and_the_keyboard_alone() {
     in_window(LAPTOP, &Lab::file(), |_, page| {
         let has_focus = |name: &str| {
             let has_name = format!(
-                "((element) => element.tabIndex >= 0 && (element.ariaLabel || element.textContent).includes('{name}'))\
+                "((element) => element.tabIndex >= 0 && (element.ariaDescription || element.ariaLabel || element.textContent).includes('{name}'))\
                  (document.activeElement)"
             );
             page.evaluate(&has_name) == true

@@ -3,6 +3,8 @@
 
 mod assignment;
 mod course;
+mod incident;
+mod live;
 mod page;
 
 use std::fs;
@@ -75,7 +77,7 @@ fn a_server_has_the_same_page_and_recorded_runs() {
             lab.url
         ));
         page.click("lesson");
-        page.see("11. Flapping, and two remedies");
+        page.see("12. Flapping, and two remedies");
         page.click("What else can happen next?");
         page.see("stateright’s Explorer");
         page.visit(&lab.url);

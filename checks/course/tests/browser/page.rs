@@ -108,6 +108,17 @@ impl Lab {
         }
     }
 
+    /// Starts three real servers, whose live page is the first page.
+    pub fn up() -> Lab {
+        let dir = TempDir::new().expect("a temporary directory");
+        let (cluster, address) = Process::start(lab().arg("up").current_dir(&dir), "watch   ");
+        Lab {
+            _server: Some(cluster),
+            url: address,
+            dir,
+        }
+    }
+
     /// Uses the file that `checks/course/build.sh` has built, or the one that `RAFTLAB_PAGE` names.
     pub fn file() -> Lab {
         let built = Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("raftlab.html");
@@ -281,6 +292,28 @@ impl Page {
         assert_eq!(hidden, json!([]), "in {window:?}: {}", self.text());
     }
 
+    /// Checks that axe-core, which `.ci/page` installs, finds no serious flaw in the light or the dark colours.
+    pub fn check_accessibility(&self) {
+        let program = Path::new(env!("CARGO_MANIFEST_DIR"));
+        let file = program.join("../../course/node_modules/axe-core/axe.min.js");
+        let axe = std::fs::read_to_string(file).expect("axe-core is installed: run .ci/page first");
+        self.devtools("Runtime.evaluate", &json!({ "expression": axe }));
+
+        for scheme in ["dark", "light"] {
+            let feature = json!({ "name": "prefers-color-scheme", "value": scheme });
+            self.devtools(
+                "Emulation.setEmulatedMedia",
+                &json!({ "features": [feature] }),
+            );
+            let flaws = self.evaluate(
+                "axe.run().then(({ violations }) => violations
+                    .filter(({ impact }) => impact === 'serious' || impact === 'critical')
+                    .map(({ id, nodes }) => `${id}: ${nodes[0].html}`))",
+            );
+            assert_eq!(flaws, json!([]), "{scheme}");
+        }
+    }
+
     /// Prints the page on paper whose size is given in inches, and returns the PDF file.
     pub fn print(&self, width: f64, height: f64) -> Vec<u8> {
         let paper = json!({ "paperWidth": width, "paperHeight": height });
@@ -353,7 +386,7 @@ impl Page {
         self.wait(text, || self.text().contains(text).then_some(()));
     }
 
-    /// Waits until an element with this text or label can be clicked, and clicks it. A server's label starts with its
+    /// Waits until an element with this text or label can be clicked, and clicks it. A server's description starts with its
     /// name.
     pub fn click(&self, name: &str) {
         self.click_in("", name);
@@ -362,7 +395,7 @@ impl Page {
     /// Like [`Page::click`], but only inside the element that the `XPath` `container` finds.
     pub fn click_in(&self, container: &str, name: &str) {
         let clickable = "self::a or self::button or self::summary or @role='button'";
-        let label = format!("@aria-label={name:?} or starts-with(@aria-label, \"{name}: \")");
+        let label = format!("@aria-label={name:?} or starts-with(@aria-description, \"{name}: \")");
         let text = format!("normalize-space()={name:?} or strong={name:?}");
         self.on(
             &format!("{container}//*[{clickable}][{label} or {text}]"),
@@ -454,7 +487,7 @@ impl Page {
     /// Returns the labels of the servers on the stage, such as `n1: Leader, term 1`.
     pub fn servers(&self) -> Vec<String> {
         let labels = self.evaluate(
-            "[...document.querySelectorAll('.rv-server:not([style*=none])')].map((server) => server.ariaLabel || '')",
+            "[...document.querySelectorAll('.rv-server:not([style*=none])')].map((server) => server.ariaDescription || '')",
         );
         let labels = labels
             .as_array()

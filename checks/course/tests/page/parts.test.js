@@ -82,18 +82,17 @@ test("a saved hand-in adds its runs, and replaces the work of another learner", 
   learner.rename("Ada");
   learner.solve({ source: "write" }, SOLUTION);
   learner.solve({ source: "election" }, SOLUTION);
-  learner.choose("write", "cp-trade-off", false);
-  learner.choose("write", "log-matching", true);
+  learner.choose("write", "cp-trade-off");
+  learner.choose("write", "log-matching");
   learner.explain("write", "My newest words.");
 
   const run = { recorded: {} };
-  const saved = { lesson: "write", run, guarantee: null, rejected: [], explanation: "Old words." };
+  const saved = { lesson: "write", run, guarantee: null, explanation: "Old words." };
   learner.merge({ name: "Ada", solutions: [saved] });
   assert.deepEqual(Object.keys(learner.solved), ["write", "election"]);
   assert.deepEqual(learner.solved.write, {
     ...saved,
     guarantee: "log-matching",
-    rejected: ["cp-trade-off"],
     explanation: "My newest words.",
   });
 

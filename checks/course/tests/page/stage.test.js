@@ -55,7 +55,7 @@ function changesIn(timeline) {
 }
 
 function menuOf(state, slide) {
-  return serverChoices("n2", { state, run: { lines: [] }, faults: [] }, new Introduced(slide));
+  return serverChoices("n2", { state, requests: {}, faults: [] }, new Introduced(slide));
 }
 
 const labelsOf = (choices) => choices.map(({ label }) => label);

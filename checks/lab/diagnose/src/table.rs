@@ -182,7 +182,7 @@ pub const CAUSES: &[Cause] = &[
         advice: "Read the log of each missing server, and bring back enough of them for a majority, each with its \
                  data. Rebuilding the cluster from a minority can lose acknowledged writes, so it is the last resort.",
         source: "https://etcd.io/docs/v3.5/op-guide/failures/#majority-failure",
-        scenario: Some("demo"),
+        scenario: None,
         leads_to: &[],
     },
     Cause {
@@ -235,7 +235,7 @@ pub const CAUSES: &[Cause] = &[
         advice: "Measure latency and packet loss between the servers. The election timeout should be ten round trips \
                  or more.",
         source: "https://etcd.io/docs/v3.5/tuning/#network",
-        scenario: Some("demo"),
+        scenario: None,
         leads_to: &[],
     },
     Cause {

@@ -36,6 +36,7 @@ mod brief;
 mod cluster_checks;
 mod events;
 mod figures;
+mod follow;
 pub mod properties;
 mod read;
 mod recorder;
@@ -61,6 +62,7 @@ pub use self::events::{
     AnsweredChange, Events, Outages, decode_commands, describe_command, is_generated, readable,
 };
 pub use self::figures::{Commit, Figures, ServerFigures};
+pub use self::follow::Follower;
 pub use self::properties::{CheckedProperty, When, when};
 pub use self::read::{IncarnationId, Position};
 pub use self::recorder::Recorder;

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | [`start`] | starts a run on any backend, and prints it as it happens |
 //! | [`settings`] | the options that change a cluster |
-//! | [`live`] | `up`, and the commands that control a running cluster |
+//! | [`live`] | `demo`, `up`, and the commands that control a running cluster |
 //! | `help` | the help text, and suggestions for words that are not commands |
 
 mod assignment;
@@ -58,8 +58,8 @@ enum Command {
     Serve(ServeArgs),
     /// Run a scenario, or list the built-in ones
     Run(run::RunArgs),
-    /// Watch a cluster of real processes survive a minute of faults
-    Demo(live::ClusterArgs),
+    /// Watch real servers survive a crash and a partition, and take over
+    Demo(live::DemoArgs),
     /// Compare the runs of two scenarios, or of two settings
     Compare(compare::CompareArgs),
     /// Write an example of a hand-in, or add a run to yours
@@ -71,8 +71,8 @@ enum Command {
     /// Test your solution of MIT's Raft lab in Go, in virtual time
     #[command(after_help = test::EXAMPLES)]
     Test(test::TestArgs),
-    /// Start a cluster of real processes
-    Up(live::ClusterArgs),
+    /// Start a cluster of real processes, with a live page
+    Up(live::UpArgs),
     /// Inject a fault, start a load, or add or remove a server
     #[command(after_help = help::DO_EXAMPLES, after_long_help = help::lines())]
     Do {
@@ -127,7 +127,7 @@ pub fn main() -> Result<u8, Failure> {
     match command {
         Command::Serve(args) => serve::serve(&args, console),
         Command::Run(args) => run::run(&args, common, console),
-        Command::Demo(args) => live::demo(args, common, console),
+        Command::Demo(args) => live::demo(&args, common, console),
         Command::Compare(args) => compare::compare(&args, common, console),
         Command::Assignment(args) => assignment::assignment(&args, common, console),
         Command::Grade(args) => grade::grade(&args, common, console),

@@ -6,10 +6,12 @@
 //! | [`supervise`] | a run from its start to its report |
 //! | [`processes`] | the [`Backend`](raftlab_runner::backend::Backend) on processes, and each system |
 //! | [`control`] | the socket through which other commands reach a run |
+//! | [`show`] | the live page, the story of the demo, and its screen in the terminal |
 //! | [`directory`] | the files of a run |
 
 pub mod clock;
 pub mod control;
 pub mod directory;
 pub mod processes;
+pub mod show;
 pub mod supervise;

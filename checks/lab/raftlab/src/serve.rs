@@ -33,7 +33,7 @@ use raftlab_judge::journals::{decode_commands, describe_command, readable};
 use raftlab_server::http::guard::{self, Access};
 use raftlab_terminal::console::Console;
 use raftlab_worlds::execution::Execution;
-use raftlab_worlds::explorer::{Commands, Explorer, Limits};
+use raftlab_worlds::explorer::{Commands, Explorer, Limits, World};
 use tokio::sync::Semaphore;
 
 use crate::live::directory::is_run;
@@ -142,20 +142,23 @@ pub fn serve(args: &ServeArgs, console: &Console) -> Result<u8, Failure> {
         hosts: args.host_whitelist.clone(),
         ..Access::default()
     };
-    listen(listener, router(dir, access))?;
+    listen(listener, guarded(course_with_runs(dir), access))?;
     Ok(raftlab_common::exit::OK)
 }
 
-/// Serves the run in `dir` on a free port, until this process ends. Returns the address of its page.
-pub(crate) fn in_background(dir: &Path) -> std::io::Result<String> {
+/// Serves the course on a free port until Ctrl-C, and opens it at an address that ends in `fragment`.
+pub(crate) fn course_at(fragment: &str, console: &Console) -> Result<u8, Failure> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
-    let url = format!("http://{}/#run={}", listener.local_addr()?, runs::THIS);
-    let router = router(dir.into(), Access::default());
-    std::thread::spawn(|| listen(listener, router));
-    Ok(url)
+    let url = format!("http://{}/{fragment}", listener.local_addr()?);
+    console.print(&format!("open    {url}\n"));
+    console.note("Press Ctrl-C to stop");
+    raftlab_terminal::console::open_for_person(url);
+
+    listen(listener, guarded(course(), Access::default()))?;
+    Ok(raftlab_common::exit::OK)
 }
 
-fn listen(listener: TcpListener, router: axum::Router) -> std::io::Result<()> {
+pub(crate) fn listen(listener: TcpListener, router: axum::Router) -> std::io::Result<()> {
     listener.set_nonblocking(true)?;
     let runtime = tokio::runtime::Runtime::new()?;
     runtime.block_on(async {
@@ -172,33 +175,51 @@ fn address(text: &str) -> Result<SocketAddr, AddrParseError> {
     }
 }
 
-fn router(dir: PathBuf, access: Access) -> axum::Router {
+/// Returns the routes of the page and its calls.
+fn page_and_calls() -> axum::Router {
     let page = async || {
         let headers = [(X_FRAME_OPTIONS, "DENY")];
         (headers, text("text/html", raftlab_course::page()))
     };
     let explore =
         async |Json(question)| compute(&SIMULATIONS, |cancel| explorer(question, cancel)).await;
-    let list = async |State(dir): State<PathBuf>| Json(runs::list(&dir));
     let progress = async || Json(STATES.load(Ordering::Relaxed));
+
+    axum::Router::new()
+        .route("/api/{call}", post(call))
+        .route("/api/explorer", post(explore))
+        .route("/api/progress", get(progress))
+        .route("/", get(page))
+}
+
+/// Returns the routes of the course, without any recorded runs.
+pub(crate) fn course() -> axum::Router {
+    page_and_calls().route("/api/runs", get(async || Json([(); 0])))
+}
+
+/// Returns the routes of the course, and of the runs in a directory.
+fn course_with_runs(dir: PathBuf) -> axum::Router {
+    let list = async |State(dir): State<PathBuf>| Json(runs::list(&dir));
     let run = async |State(dir): State<PathBuf>, Segment(name): Segment<String>| {
         compute(&SIMULATIONS, move |_| runs::open(&dir, &name)).await
     };
 
     axum::Router::new()
-        .route("/api/{call}", post(call))
-        .route("/api/explorer", post(explore))
         .route("/api/runs", get(list))
         .route("/api/runs/{name}", get(run))
-        .route("/api/progress", get(progress))
-        .route("/", get(page))
+        .with_state(dir)
+        .merge(page_and_calls())
+}
+
+/// Lets routes refuse the requests of other sites, and those that are too large.
+pub(crate) fn guarded(routes: axum::Router, access: Access) -> axum::Router {
+    routes
         .layer(middleware::from_fn_with_state(
             Arc::new(access),
             guard::check,
         ))
         .layer(middleware::map_request(admit_links))
         .layer(DefaultBodyLimit::max(QUESTION_BYTES_MAX))
-        .with_state(dir)
 }
 
 /// Lets a link on another site open the page, by removing the header that marks the request as cross-site. This is safe
@@ -287,10 +308,11 @@ fn explorer(question: Question, cancel: &Cancel) -> Result<Response, Refused> {
         text: readable,
     });
 
+    let world = World::new(model.setup().clone());
     let port = explorer.address().port();
     let guard = CancelOnDrop::default();
     let stop = guard.0.clone();
-    std::thread::spawn(move || explorer.serve(&model, limits, &stop));
+    std::thread::spawn(move || explorer.serve(&[world], limits, &stop));
 
     // Make room for the new Explorer. Dropping the oldest one stops its thread.
     let mut running = EXPLORERS.lock();

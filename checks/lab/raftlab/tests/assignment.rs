@@ -45,7 +45,7 @@ fn the_example_is_a_hand_in_that_solves_every_task() {
         dir,
         "grade example.html --require all",
         0,
-        "15 of 15 required",
+        "16 of 16 required",
     );
     expect(
         dir,

@@ -234,7 +234,7 @@ fn the_explorer_continues_a_session_and_refuses_other_sites() {
         200,
         "the web lab opens it"
     );
-    assert!(ask("GET /app.js", OWN).1.contains("/.status"));
+    assert!(ask("GET /app.js", OWN).1.contains("'.status'"));
     for request in [
         "GET /",
         "GET /.states/0",

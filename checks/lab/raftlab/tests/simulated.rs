@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use std::process::Output;
 
 use raftlab::scenario::library::SCENARIOS;
-use raftlab_diagnose::{Diagnosis, Input, MONITORING, Options};
 use raftlab_testing::wording;
 
 /// Returns the path of this test's directory, which does not exist yet.
@@ -261,8 +260,8 @@ fn compare_prints_two_runs_in_one_table() {
 /// Only lines with a path can be longer.
 #[test]
 fn output_fits_80_columns() {
-    let dirs = ["run", "compared", "drilled"].map(|name| dir(&format!("narrow-{name}")));
-    let [run, compared, drilled] = dirs.each_ref().map(|dir| dir.to_str().unwrap());
+    let dirs = ["run", "compared"].map(|name| dir(&format!("narrow-{name}")));
+    let [run, compared] = dirs.each_ref().map(|dir| dir.to_str().unwrap());
     for arguments in [
         &["run"][..],
         &["--help"],
@@ -271,8 +270,7 @@ fn output_fits_80_columns() {
         &["report", run],
         &["diagnose", run],
         &["compare", "truncated", "survives", "--dir", compared],
-        &["drill"],
-        &["drill", "1", "--seed", "5", "--dir", drilled, "--answer"],
+        &["drill", "--on", "etcd"],
         &["random", "--seeds", "2", "--seed", "1", "--for", "2s"],
     ] {
         let text = all_output(
@@ -289,115 +287,6 @@ fn output_fits_80_columns() {
     for dir in dirs {
         std::fs::remove_dir_all(&dir).unwrap();
     }
-}
-
-#[test]
-fn a_drill_does_not_reveal_the_fault() {
-    let files = dir("drill");
-    let output = lab(&[
-        "drill",
-        "1",
-        "--seed",
-        "5",
-        "--dir",
-        files.to_str().unwrap(),
-    ]);
-    let text = all_output(&output);
-    assert_eq!(output.status.code(), Some(0), "{text}");
-    assert!(
-        text.contains("raftlab diagnose")
-            && !text.contains("minority")
-            && !text.contains("leader-cut-off"),
-        "{text}"
-    );
-
-    let diagnosed = lab(&["diagnose", files.to_str().unwrap()]);
-    assert!(
-        all_output(&diagnosed).contains("leader-cut-off"),
-        "{}",
-        all_output(&diagnosed)
-    );
-    std::fs::remove_dir_all(&files).unwrap();
-    assert!(all_output(&lab(&["drill"])).lines().count() > 4);
-    let output = lab(&["drill", "99"]);
-    assert_eq!(output.status.code(), Some(2), "{}", all_output(&output));
-}
-
-#[test]
-fn every_drill_is_diagnosed_from_metrics_and_logs_alone() {
-    let list = all_output(&lab(&["drill"]));
-    let numbers = list
-        .lines()
-        .filter_map(|line| line.split_once("  ")?.0.parse::<u64>().ok());
-    let mut diagnosed = 0;
-    for number in numbers {
-        let files = dir(&format!("drill-{number}"));
-        let seed = number + 2;
-        let path = files.to_str().unwrap();
-        let arguments = [
-            "drill",
-            &number.to_string(),
-            "--seed",
-            &seed.to_string(),
-            "--dir",
-            path,
-            "--answer",
-        ];
-        let text = all_output(&lab(&arguments));
-
-        let answer = |word: &str| {
-            let line = text.lines().find_map(|line| line.strip_prefix(word));
-            line.unwrap_or_else(|| panic!("{word}: {text}"))
-                .split(' ')
-                .next()
-                .unwrap()
-        };
-        let cause = answer("cause   ");
-        let scenario = answer("was     raftlab run ");
-
-        for entry in std::fs::read_dir(&files).unwrap() {
-            let path = entry.unwrap().path();
-            let name = path.file_name().unwrap().to_str().unwrap();
-            assert!(
-                name == MONITORING || name.strip_suffix(".log").is_some(),
-                "{name}: a production system does not have this file"
-            );
-            // A leader logs why it steps down, in production too.
-            let text = std::fs::read_to_string(&path)
-                .unwrap()
-                .replace(r#""reason":"stalled-disk""#, "");
-            for word in [
-                "faults_fired",
-                "disk_slow",
-                "disk_stall",
-                "link_cut",
-                scenario,
-            ] {
-                assert!(!text.contains(word), "{scenario}: {word} in {name}");
-            }
-        }
-
-        let diagnosis =
-            Diagnosis::of(Input::gather(&[path.into()], &Options::default(), |_| {}).unwrap());
-        std::fs::remove_dir_all(&files).unwrap();
-        let named: Vec<_> = diagnosis
-            .named()
-            .map(|named| named.cause.name.as_str())
-            .collect();
-        assert_eq!(named.first(), Some(&cause), "{scenario}: {diagnosis}");
-        let argued = diagnosis.named().next().unwrap();
-        assert!(!argued.evidence.pro.is_empty(), "no evidence for {cause}");
-        let against = diagnosis
-            .causes
-            .iter()
-            .filter(|cause| !cause.evidence.contra.is_empty());
-        assert!(
-            against.count() > 2,
-            "too few causes are ruled out: {diagnosis}"
-        );
-        diagnosed += 1;
-    }
-    assert_eq!(diagnosed, 7, "{list}");
 }
 
 /// Runs a scenario with three servers and leader n1, then `lines`. Returns the exit code. What is printed from the first

@@ -12,6 +12,7 @@
 //! | `clusters.rs` | backups, and runs with several clusters |
 //! | `excuses.rs` | failures of servers, and the injected faults that explain them |
 //! | `story.rs`, `text.rs` | the page, as a stream of events for the viewer; the same as text |
+//! | `live.rs` | that stream piece by piece, while real servers are running |
 
 pub mod analysis;
 mod checks;
@@ -20,6 +21,7 @@ pub mod configurations;
 mod excuses;
 pub mod failovers;
 mod followed;
+pub mod live;
 mod observed;
 pub mod replay;
 mod story;

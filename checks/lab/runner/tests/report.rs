@@ -366,10 +366,11 @@ fn a_page_gets_kinds_of_entries_sections_and_violating_servers_as_values() {
         .unwrap();
     assert_eq!(Vec::from_iter(&election.sections), ["§5.2"]);
 
-    for (name, property) in [
-        ("lease", "linearizability"),
-        ("bypassed", "Leader Completeness"),
-        ("bypassed", "State Machine Safety"),
+    // A stale read is the fault of the replaced leader alone.
+    for (name, property, blamed) in [
+        ("lease", "linearizability", 1),
+        ("bypassed", "Leader Completeness", 2),
+        ("bypassed", "State Machine Safety", 2),
     ] {
         let mut violations = events(name).into_iter().filter_map(|event| event.violation);
         let servers = violations
@@ -377,7 +378,7 @@ fn a_page_gets_kinds_of_entries_sections_and_violating_servers_as_values() {
             .unwrap()
             .servers;
         assert!(
-            servers.len() == 2 && servers[0] != servers[1],
+            servers.len() == blamed && servers.get(1) != servers.first(),
             "{name}: {servers:?}"
         );
     }

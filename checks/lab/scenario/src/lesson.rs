@@ -20,10 +20,11 @@ pub enum Line {
     Goal,
     Also,
     Hint,
+    Then,
 }
 
 /// Kind, usage and help text of each line.
-pub const LINES: [(Line, &str, &str); 16] = [
+pub const LINES: [(Line, &str, &str); 17] = [
     (
         Line::Say,
         "say TEXT",
@@ -99,6 +100,11 @@ pub const LINES: [(Line, &str, &str); 16] = [
         Line::Hint,
         "hint TEXT | FACT, FACT",
         "help with the goal above, or with all goals if it comes before them; with facts, it is shown unasked while they are true",
+    ),
+    (
+        Line::Then,
+        "then TEXT | FACT, FACT",
+        "the next step of the hint above, which replaces it while these facts are true",
     ),
 ];
 

@@ -24,6 +24,7 @@ pub mod lesson;
 pub mod library;
 pub mod plan;
 mod procedure;
+pub mod template;
 mod words;
 
 use std::fmt;

@@ -160,6 +160,24 @@ impl Reader {
         })
     }
 
+    /// Makes the records readable that a running server has appended since its file at `path` was opened. This also
+    /// recovers from [`ReadError::Cut`].
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the file cannot be opened.
+    pub fn resume(&mut self, path: &Path) -> Result<(), ReadError> {
+        let reopen = || {
+            let mut file = File::open(path)?;
+            file.seek(SeekFrom::Start(self.offset))?;
+            Ok((file.metadata()?.len(), file))
+        };
+        let (len, file) = reopen().map_err(|error| self.io(error))?;
+        self.len = len.max(self.offset);
+        self.bytes = BufReader::new(Box::new(file));
+        Ok(())
+    }
+
     /// Returns the name of the file.
     pub fn file(&self) -> &str {
         &self.file

@@ -368,8 +368,8 @@ fn slot(corner: Point, entry: &LogEntry, is_committed: bool) -> String {
     let paint = slot_paint(Some(entry.term), border);
     let mut drawn = rect(corner, SLOT_WIDTH, SLOT_HEIGHT, &paint);
 
-    let mut label = format!("{} {}", entry.index, entry.value);
-    let chars_that_fit = 7;
+    let mut label = format!("#{} {}", entry.index, entry.value);
+    let chars_that_fit = 8;
     if label.chars().count() > chars_that_fit {
         label = label
             .chars()

@@ -15,8 +15,14 @@ const LABEL_WIDTH_MAX = 8;
 /** Width of each digit of a term. */
 const DIGIT_WIDTH = 1.3;
 
-/** The entries with which a leader prepares a change of the members. */
-const PREPARATION = /^(address-of|probe|retire)-n\d+$/;
+/**
+ * Returns whether an entry is the servers' own business, such as an address or a client's session.
+ * It is drawn as a narrow bar, so that writes and changes of the members stand out.
+ * @param {LogEntry} entry
+ */
+export function isBookkeeping({ kind, value }) {
+  return kind === "session" || (kind === "routine" && !/=|^delete/.test(value));
+}
 
 /**
  * Returns the lines of an entry's label, and its style, which is also a CSS class.
@@ -26,13 +32,10 @@ const PREPARATION = /^(address-of|probe|retire)-n\d+$/;
 export function entryLabel({ kind, value, change }) {
   if (change) return { lines: [change.text, change.detail], style: "change" };
   if (kind === "no-op") return { lines: ["no-op"], style: "other" };
-  if (kind === "session") return { lines: ["client"], style: "other" };
   if (kind === "command") {
     if (value.length <= SHORT_COMMAND) return { lines: [value], style: "command" };
     return { lines: value.replace("=", "=\n").split("\n"), style: "other" };
   }
-
-  if (PREPARATION.test(value)) return { lines: ["setup"], style: "other" };
 
   // The keys of a measurement mean nothing to the reader.
   if (value.startsWith("measure/")) return { lines: ["write"], style: "other" };

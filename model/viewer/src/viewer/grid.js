@@ -4,7 +4,14 @@
 /** @import { Introduced } from "#viewer/introduced.js" */
 /** @import { ServerState } from "#viewer/stream.js" */
 /** @import { Timeline } from "#viewer/timeline.js" */
-import { entryContent, entryLabel, entryWidth, snapshotBox, termClass } from "#viewer/cells.js";
+import {
+  entryContent,
+  entryLabel,
+  entryWidth,
+  isBookkeeping,
+  snapshotBox,
+  termClass,
+} from "#viewer/cells.js";
 import { classes, html } from "#viewer/dom.js";
 import { legend } from "#viewer/legend.js";
 import { contains, entryAt, isRetired, lastIndex, quorum } from "#viewer/raft.js";
@@ -21,6 +28,8 @@ const HIGH_ROWS_MAX = 5;
 const COMMAND_WIDTH = 4.6;
 /** Minimum width of the last column of a snapshot, in em. */
 const SNAPSHOT_WIDTH = 7.5;
+/** Width of a column that has only bookkeeping, in em. */
+const BOOKKEEPING_WIDTH = 0.8;
 
 /** The states of an entry. Each is also the name of a CSS class. */
 const ENTRY_STATES = {
@@ -42,7 +51,7 @@ export class Grid {
   /**
    * The columns, each with the voters that store its entry. A gap in the indexes has the `index`
    * `null`.
-   * @type {{ index: number | null, holders: string[], isLit: boolean }[]}
+   * @type {{ index: number | null, holders: string[], isLit: boolean, isNarrow: boolean }[]}
    */
   #columns = [];
   /** The heading of the column with the newest entry. */
@@ -93,7 +102,7 @@ export class Grid {
     this.#columns = indexes.map((index) => {
       const holders = holdersOf(index, voters);
       const isLit = this.#introduced.has("commit") && holders.length >= quorum(this.#voters);
-      return { index, holders, isLit };
+      return { index, holders, isLit, isNarrow: hasOnlyBookkeeping(index, states) };
     });
 
     this.#table.style.setProperty("--rows", servers.length);
@@ -109,9 +118,14 @@ export class Grid {
   #drawEntries(servers) {
     const states = servers.map(({ state }) => state);
     const indexes = this.#columns.map(({ index }) => index);
-    const isStacked = indexes.length > WIDE_COLUMNS_MAX && servers.length <= HIGH_ROWS_MAX;
+    const wideColumns = this.#columns.filter(({ isNarrow }) => !isNarrow).length;
+    const isStacked = wideColumns > WIDE_COLUMNS_MAX && servers.length <= HIGH_ROWS_MAX;
     this.#table.classList.toggle("rv-stacked", isStacked);
-    this.#setColumnWidths(indexes.map((index) => columnWidth(index, states, { isStacked })));
+    this.#setTracks(
+      this.#columns.map(({ index, isNarrow }) =>
+        isNarrow ? `${BOOKKEEPING_WIDTH}em` : track(columnWidth(index, states, { isStacked })),
+      ),
+    );
 
     const headings = this.#columns.map((column) => this.#columnHeading(column));
     const rows = servers.map(({ name, state }) => this.#row(name, state, this.#cells(name, state)));
@@ -124,7 +138,7 @@ export class Grid {
     const logs = servers.map(({ name, state }) => this.#commandCells(name, state));
     const longest = Math.max(...logs.map((cells) => cells.length));
     const columns = Array.from({ length: Math.max(longest + 1, COLUMNS_MIN) });
-    this.#setColumnWidths(columns.map(() => COMMAND_WIDTH));
+    this.#setTracks(columns.map(() => track(COMMAND_WIDTH)));
 
     const headings = columns.map(() => html("div", { role: "columnheader" }));
     const rows = servers.map(({ name, state }, row) => {
@@ -135,9 +149,7 @@ export class Grid {
     this.#newestHeading = headings[longest - 1];
   }
 
-  /** Sets the minimum width of each column, in em. The columns share any room that is left. */
-  #setColumnWidths(widths) {
-    const tracks = widths.map((width) => `minmax(${width}em, 1fr)`);
+  #setTracks(tracks) {
     this.#table.style.setProperty("--columns", tracks.join(" "));
   }
 
@@ -157,7 +169,15 @@ export class Grid {
     this.#table.scrollLeft = right - this.#table.clientWidth;
   }
 
-  #columnHeading({ index, holders, isLit }) {
+  #columnHeading({ index, holders, isLit, isNarrow }) {
+    if (isNarrow) {
+      return html("div", {
+        role: "columnheader",
+        class: isLit && "rv-lit",
+        title: `index ${index}`,
+      });
+    }
+
     const title = "Voters that have this entry on disk";
     const showsCopies = this.#introduced.has("commit") && holders.length > 0;
     const copies =
@@ -292,6 +312,8 @@ export class Grid {
 
     const description = `index ${entry.index}, term ${entry.term}${contentText(entry)}`;
     const title = this.#introduced.has("commit") && `${description}, ${ENTRY_STATES[entryState]}`;
+    if (isBookkeeping(entry)) return html("div", { class: `${look} rv-bookkeeping`, title });
+
     const style = `--width: ${entryWidth(entry, { isStacked: false })}`;
     return html("div", { class: look, title, style }, entryContent(entry, { showsTerm }));
   }
@@ -304,13 +326,25 @@ export class Grid {
   }
 }
 
+/** Returns a column of the CSS grid with a minimum width in em. Such columns share what is left. */
+function track(width) {
+  return `minmax(${width}em, 1fr)`;
+}
+
+/** @param {ServerState[]} states */
+function hasOnlyBookkeeping(index, states) {
+  const entries = states.flatMap((state) => entryAt(state.log, index) ?? []);
+  const endsSnapshot = states.some((state) => state.snapshot === index);
+  return entries.length > 0 && entries.every(isBookkeeping) && !endsSnapshot;
+}
+
 function headingRow(corner, headings) {
   return html("div", { role: "row" }, html("div", { role: "rowheader" }, corner), headings);
 }
 
 /** Names a deleted entry. On top of its successor, that is worth it only if it had any content. */
 function remainsOf(entry, { isReplaced }) {
-  if (isReplaced && entry.kind === "no-op") return null;
+  if (isBookkeeping(entry) || (isReplaced && entry.kind === "no-op")) return null;
   const [label] = entryLabel(entry).lines;
   return html("del", { title: "This entry was deleted" }, `${isReplaced ? "was" : "✗"} ${label}`);
 }

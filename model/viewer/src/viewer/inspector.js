@@ -1,8 +1,9 @@
-// The panel with the whole state of one server.
+// The panel with the whole state of one server, or with the fields of a message.
 
-/** @import { ServerState } from "#viewer/stream.js" */
+/** @import { Message, ServerState } from "#viewer/stream.js" */
 /** @import { Timeline } from "#viewer/timeline.js" */
 import { buttonRole, html } from "#viewer/dom.js";
+import { fieldList, messageFields, messageTitle, serverFields } from "#viewer/fields.js";
 import { membersText, roleName, withPlainMembers } from "#viewer/words.js";
 
 export class Inspector {
@@ -30,6 +31,23 @@ export class Inspector {
     if (this.#server) this.element.scrollIntoView({ block: "nearest" });
   }
 
+  /**
+   * Shows the fields of a message, until another moment is drawn.
+   * @param {Message} message
+   */
+  showMessage(message) {
+    this.#server = null;
+    this.#show(messageTitle(message), fieldList(messageFields(message)));
+    this.element.scrollIntoView({ block: "nearest" });
+  }
+
+  #show(title, content) {
+    const onclick = () => this.toggle(null, this.#moment);
+    const close = html("button", { type: "button", "aria-label": "Close", onclick }, "×");
+    this.element.replaceChildren(close, html("h2", {}, title), content);
+    this.element.hidden = false;
+  }
+
   draw(moment) {
     const name = this.#server;
     this.#moment = moment;
@@ -42,9 +60,7 @@ export class Inspector {
       const link = html("span", attributes, withPlainMembers(value));
       return [html("dt", {}, label), html("dd", {}, link)];
     });
-    const onclick = () => this.toggle(name, this.#moment);
-    const close = html("button", { type: "button", "aria-label": "Close", onclick }, "×");
-    this.element.replaceChildren(close, html("h2", {}, name), html("dl", {}, rows));
+    this.#show(name, html("dl", { class: "rv-facts" }, rows));
   }
 
   /** Returns the state of the server as pairs of a label and a value. */
@@ -75,23 +91,17 @@ function fieldFact(field) {
  */
 function raftFacts(state, name) {
   const { disk } = state;
-  const progress = Object.entries(state.progress ?? {}).map(
-    ([peer, { matched, next }]) => `${peer} ${matched}/${next}`,
-  );
   const entries = state.log.map(({ index, term, kind, value, change }) =>
     kind === "no-op" ? `${index}@${term}` : `${index}@${term}=${change?.text ?? value}`,
   );
 
   return [
     ["role", roleName(state, name)],
-    ["term", `${state.term}`],
-    ["vote", state.vote || "none"],
+    ...serverFields(state),
     ["leader", state.leader || "unknown"],
     ["votes", state.votes?.join(", ")],
-    ["match/next index", progress.join(", ")],
-    ["log (index@term)", entries.join(", ") || "empty"],
+    ["entries (index@term)", entries.join(", ") || "empty"],
     ["snapshot", state.snapshot && `up to ${state.snapshot}`],
-    ["commit, applied", state.applied ? `${state.commit}, ${state.applied}` : `${state.commit}`],
     ["configuration", state.members && membersText(state.members)],
     ["on disk", disk.log && `term ${disk.term}, vote ${disk.vote || "none"}, log ${disk.log}`],
     ["not synced", state.unsynced?.join(", ")],

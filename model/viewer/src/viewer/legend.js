@@ -23,8 +23,11 @@ const SAMPLES = [
   },
   { symbol: "commit", look: "rv-lit", text: "2/3", meaning: "on a majority" },
   { symbol: "disk", look: "rv-entry rv-unsynced", meaning: "not on disk" },
+  { symbol: "no-op", look: "rv-entry rv-committed rv-key-bookkeeping", meaning: "bookkeeping" },
   { symbol: "progress", look: "rv-match", meaning: "matchIndex" },
   { symbol: "progress", look: "rv-next-index", meaning: "nextIndex" },
+  { symbol: "no-op", look: "rv-key-message rv-append", text: "copy", meaning: "AppendEntries" },
+  { symbol: "vote", look: "rv-key-message rv-vote", text: "vote?", meaning: "RequestVote" },
 ];
 
 /** What the look of an entry means to a learner who knows nothing of Raft yet. */
@@ -42,7 +45,7 @@ export function legend(introduced) {
     const sample = html("i", { class: `${look} rv-term-0` }, text);
     return html("span", { class: introduced.look(symbol) }, sample, meaning);
   });
-  if (!introduced.has("role")) {
+  if (!introduced.has("no-op")) {
     for (const { look, meaning } of FIRST_SAMPLES) {
       items.push(html("span", {}, html("i", { class: `${look} rv-term-0` }), meaning));
     }

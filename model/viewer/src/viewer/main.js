@@ -19,13 +19,16 @@ import { Timeline } from "#viewer/timeline.js";
  * @property {(name: string, event: Event) => void} [onServerClick] Handles a click on a server,
  *   instead of opening the panel with its state.
  * @property {(from: string, to: string, event: Event) => void} [onLinkClick] Makes links clickable.
- * @property {(message: Message, event: Event) => void} [onMessageClick] Makes messages clickable.
+ * @property {(message: Message, event: Event) => void} [onMessageClick] Handles a click on a
+ *   message, instead of opening the panel with its fields.
  * @property {(moment: number, event?: StreamEvent) => void} [onSeek] Is called after each change of
  *   the moment.
  * @property {boolean} [live] True if more events follow. Messages without an arrival are then still
  *   on their way.
  * @property {() => void} [onMore] Is called when playback nears the last event, to `update` the
  *   stream. With it, playback never ends by itself.
+ * @property {boolean} [keepsUp] True if the events come from real servers as they happen. Playback
+ *   then speeds up whenever it falls behind.
  * @property {() => number} [onResume] Is called if playback starts at the last event. Returns the
  *   moment from which to play.
  * @property {(event?: StreamEvent) => Node[]} [explain] Returns elements to show after the
@@ -93,7 +96,7 @@ export class Viewer {
     this.#stage = new Stage(timeline, introduced, {
       onServerClick: options.onServerClick ?? ((name) => this.inspect(name)),
       onLinkClick: options.onLinkClick,
-      onMessageClick: options.onMessageClick,
+      onMessageClick: options.onMessageClick ?? ((message) => this.#inspectMessage(message)),
     });
     this.#grid = new Grid(timeline, introduced);
     this.#inspector = new Inspector(timeline, seek);
@@ -102,6 +105,7 @@ export class Viewer {
     this.#lanes = new Lanes(timeline, seek, (axis) => this.#curves.resize(axis));
     this.#player = new Player(timeline, {
       hasMarks: !options.isBrief,
+      keepsUp: options.keepsUp,
       show: (moment) => this.#draw(moment),
       travel: (part) => this.#stage.travel(part),
       onMore: options.onMore,
@@ -117,8 +121,7 @@ export class Viewer {
     this.#fitScreen();
     this.#stage.resize();
     this.#layOutLists();
-    const followsLiveRun = options.live && !options.onMore;
-    this.#player.seek(followsLiveRun ? timeline.last : firstMoment(timeline));
+    this.#player.seek(firstMoment(timeline));
   }
 
   /** The moment that is shown: 0 is before the first event, and `length` is after the last. */
@@ -223,6 +226,11 @@ export class Viewer {
     this.#inspector.toggle(name, this.moment);
   }
 
+  #inspectMessage(message) {
+    this.pause();
+    this.#inspector.showMessage(message);
+  }
+
   /**
    * Highlights a server, a link or a message on the stage. `null` ends that.
    * @param {Selection | null} selection
@@ -245,8 +253,7 @@ export class Viewer {
   }
 
   /**
-   * Replaces the stream by one that has the same events up to a moment. A viewer that follows a
-   * live run moves on to the new last event.
+   * Replaces the stream by one that has the same events up to a moment.
    * @param {Stream} stream
    */
   update(stream, moment) {
@@ -254,13 +261,11 @@ export class Viewer {
     for (const part of [this.#player, this.#stage, this.#lanes, this.#curves]) {
       part.moment = Math.min(part.moment, moment);
     }
-    const isFollowing = this.moment === moment && !this.isPlaying && !this.#options.onMore;
 
     // The stage is not drawn again, so that messages keep moving.
     this.#timeline.update(stream, moment);
     this.#player.extend();
     if (this.#listsWidth) this.#layOutLists();
-    if (isFollowing) this.#player.seek(this.length);
   }
 
   /** Removes the viewer from the page. */

@@ -66,7 +66,10 @@ function memberChange(previous, configuration) {
     .map(([verb, names]) => `${verb} ${names.join(" ")}`);
 
   if (steps.length === 0) return { text: "members", detail: after.all.join(" "), added, removed };
-  return { text: steps.join(", "), detail: effectOnVoters(before, after), added, removed };
+
+  const change = { text: steps.join(", "), detail: effectOnVoters(before, after), added, removed };
+  if (String(before.voters) === String(after.voters)) return change;
+  return { ...change, voters: { before: before.voters, after: after.voters } };
 }
 
 /**

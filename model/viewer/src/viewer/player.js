@@ -26,6 +26,8 @@ const LOOKAHEAD_MS = 1500;
 const LOOP_REST_MS = 1200;
 /** Maximum time that one frame plays, so that nothing is skipped after the tab was hidden. */
 const FRAME_MS_MAX = 100;
+/** Remaining playback time for which a player that keeps up is twice as fast, in milliseconds. */
+const BACKLOG_MS = 2500;
 
 export class Player {
   moment = 0;
@@ -35,6 +37,7 @@ export class Player {
 
   #timeline;
   #hooks;
+  #keepsUp;
   #places = [];
   /** Position in the film, in milliseconds. */
   #position = 0;
@@ -55,13 +58,15 @@ export class Player {
    * @param {Timeline} timeline
    * @param {object} options
    * @param {boolean} options.hasMarks True if important events are marked on the slider.
+   * @param {boolean} [options.keepsUp] See the options of the viewer.
    * @param {(moment: number) => void} options.show Draws a moment.
    * @param {(part: number) => void} options.travel Moves the messages towards the next moment.
    * @param {() => void} [options.onMore] See the options of the viewer.
    * @param {() => number} [options.onResume] See the options of the viewer.
    */
-  constructor(timeline, { hasMarks, ...hooks }) {
+  constructor(timeline, { hasMarks, keepsUp, ...hooks }) {
     this.#timeline = timeline;
+    this.#keepsUp = keepsUp;
     this.#hooks = hooks;
 
     this.#marksAbove.hidden = !hasMarks;
@@ -206,7 +211,8 @@ export class Player {
     const { onMore } = this.#hooks;
 
     const elapsed = Math.min(now - (this.#lastFrameTime || now), FRAME_MS_MAX);
-    const played = this.isHeld ? 0 : elapsed * this.speed;
+    const backlog = this.#keepsUp ? times[timeline.last] - this.#position : 0;
+    const played = this.isHeld ? 0 : elapsed * this.speed * (1 + backlog / BACKLOG_MS);
     this.#lastFrameTime = now;
     this.#position = Math.min(this.#position + played, times[timeline.last]);
 

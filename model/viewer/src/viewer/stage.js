@@ -203,7 +203,10 @@ export class Stage {
 
     for (const label of this.#quorumLine.querySelectorAll("span")) label.remove();
     this.#partitionLayer.replaceChildren();
-    if (groups.length < 2) return;
+    if (groups.length < 2) {
+      this.#drawOverlap();
+      return;
+    }
 
     for (const [index, group] of groups.entries()) {
       const { running, hasQuorum, text } = strengths[index];
@@ -211,12 +214,38 @@ export class Stage {
       if (running.length > 0) {
         this.#quorumLine.append(html("span", { class: look }, `${running.join(" ")}: ${text}`));
       }
-
-      // A very thick line through the servers looks like an island around them.
-      const corners = group.map((name) => this.#positions.get(name)).map(({ x, y }) => `${x},${y}`);
-      const outline = { d: `M${corners.join("L")}z`, "stroke-width": 2 * RADIUS + 20 };
-      this.#partitionLayer.append(svg("path", { class: classes("rv-island", look), ...outline }));
+      this.#drawIsland(group, look);
     }
+  }
+
+  /**
+   * While a change of the voters is the leader's last entry, outlines an old and a new majority that
+   * are as far apart as possible.
+   */
+  #drawOverlap() {
+    const [leader] = this.#timeline.leadersAt(this.moment);
+    const voters = leader?.state.log.at(-1)?.change?.voters;
+    if (!voters || !this.#introduced.has("quorum")) return;
+
+    const old = voters.before.slice(0, quorum(voters.before));
+    const next = voters.after.slice(-quorum(voters.after));
+    if (![...old, ...next].every((name) => this.#positions.has(name))) return;
+
+    const shared = old.filter((name) => next.includes(name));
+    this.#quorumLine.append(
+      html("span", { class: "rv-old" }, `an old majority: ${old.join(" ")}`),
+      html("span", { class: "rv-next" }, `a new one: ${next.join(" ")}`),
+      html("span", { class: "rv-shared" }, `in both: ${shared.join(" ") || "none"}`),
+    );
+    this.#drawIsland(old, "rv-old");
+    this.#drawIsland(next, "rv-next");
+  }
+
+  /** A very thick line through some servers looks like an island around them. */
+  #drawIsland(group, look) {
+    const corners = group.map((name) => this.#positions.get(name)).map(({ x, y }) => `${x},${y}`);
+    const outline = { d: `M${corners.join("L")}z`, "stroke-width": 2 * RADIUS + 20 };
+    this.#partitionLayer.append(svg("path", { class: classes("rv-island", look), ...outline }));
   }
 
   /** Draws the links inside each group, and the cuts between the groups. */
@@ -295,7 +324,7 @@ export class Stage {
         isInViolation && "rv-wrong",
       );
       element.setAttribute("class", look);
-      element.setAttribute("aria-label", serverText(name, state));
+      element.setAttribute("aria-description", serverText(name, state));
 
       // A fault may be the cause of the violation, so its name comes first.
       const warning = serverWarning(name, state, event, faults) ?? (isInViolation && "violation");

@@ -74,6 +74,7 @@ export interface Message {
   term: number;
   label: string;
   text: string;
+  fields?: [name: string, value: string][];
   is_heartbeat?: boolean;
 }
 
@@ -122,6 +123,8 @@ export interface MemberChange {
   detail: string;
   added: string[];
   removed: string[];
+  /** The voters before and after it, if they differ and are known. */
+  voters?: { before: string[]; after: string[] };
 }
 
 export interface Fault {

@@ -250,7 +250,9 @@ export class Timeline {
   serversAt(moment) {
     const states = this.statesAt(moment);
     const startsLater = (name) =>
-      states[name].status === "down" && states[name] === this.states[0][name];
+      states[name].status === "down" &&
+      states[name] === this.states[0][name] &&
+      !states[name].voters;
     return this.servers
       .filter((name) => !startsLater(name))
       .map((name) => ({ name, state: states[name] }));

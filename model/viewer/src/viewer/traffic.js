@@ -147,20 +147,14 @@ export class Traffic {
   }
 
   #pill(message, fate, { spot, size, hasLabel }) {
-    const isClickable = Boolean(this.#onClick) && fate !== "arrived";
     const attributes = {
-      class: classes("rv-pill", `rv-${fate}`, messageClass(message.kind), isClickable && "rv-open"),
+      class: classes("rv-pill", `rv-${fate}`, messageClass(message.kind)),
       "data-message": message.id,
       transform: `translate(${spot.x} ${spot.y})`,
+      ...buttonRole((event) => this.#onClick(message, event)),
     };
-    if (isClickable) {
-      Object.assign(
-        attributes,
-        buttonRole((event) => this.#onClick(message, event)),
-      );
-      // A moving message is replaced too soon to keep the focus.
-      if (this.#scene.isPlaying) delete attributes.tabindex;
-    }
+    // A moving message is replaced too soon to keep the focus.
+    if (this.#scene.isPlaying) attributes.tabindex = -1;
 
     const { width, height } = size;
     const title = messageText(message) + (fate === "lost" ? " (never arrives)" : "");

@@ -166,6 +166,11 @@ impl Events {
         let is_commit = server.raft().commit() > self.commit;
         self.commit = self.commit.max(server.raft().commit());
 
+        // A restart has replaced the server's state, so the steps that were left out before its crash cannot be shown.
+        if matches!(cause, Cause::Start) {
+            self.changed.remove(&id);
+        }
+
         // Before a key step, the first step after a fault, or the end of the brief period, add an event that shows what
         // the omitted steps have changed.
         let is_key = is_key(cause, server, done)
@@ -264,6 +269,23 @@ impl Events {
             self.is_brief = false;
         }
         is_over
+    }
+
+    /// Keeps only key steps until a time in microseconds, unless that has passed.
+    pub(super) fn be_brief_until(&mut self, all_from: u64) {
+        self.is_brief |= all_from > self.now;
+        self.all_from = Some(all_from);
+    }
+
+    /// Takes the events so far, which end with the present states of `servers`.
+    pub(super) fn take(&mut self, servers: &BTreeMap<ServerId, ReplayedServer>) -> Vec<Event> {
+        if self.is_brief
+            && let Some(&id) = self.changed.first()
+        {
+            let after = self.changed_states(servers, None);
+            self.catch_up(id, after);
+        }
+        mem::take(&mut self.list)
     }
 
     /// Stores in `end` the final server states that no event shows yet. `servers` are all servers after the last step.

@@ -91,16 +91,7 @@ pub fn open<'a>(
         }
     }
 
-    let start = |(id, sources)| ServerJournals {
-        sources,
-        next: None,
-        real: 0,
-        position: Position {
-            id,
-            incarnation: 1,
-            step: 0,
-        },
-    };
+    let start = |(id, sources)| ServerJournals::new(id, sources);
     Ok((sources.into_iter().map(start).collect(), steps))
 }
 
@@ -171,7 +162,7 @@ fn in_directory(dir: &Path, options: &Options) -> Result<(Sources<'static>, u64)
 }
 
 /// Returns the paths of the journals in a directory. There must be at least one.
-fn list(dir: &Path) -> Result<BTreeMap<IncarnationId, PathBuf>, ReplayFinding> {
+pub fn list(dir: &Path) -> Result<BTreeMap<IncarnationId, PathBuf>, ReplayFinding> {
     let mut files = BTreeMap::new();
     let unreadable = |error| refused(format!("{}: {error}", dir.display()));
     for entry in dir.read_dir().map_err(unreadable)? {
@@ -258,7 +249,21 @@ impl From<ReadError> for ReplayFinding {
     }
 }
 
-impl ServerJournals<'_> {
+impl<'a> ServerJournals<'a> {
+    /// Prepares to read the journals of a server from the start of its first incarnation.
+    pub fn new(id: ServerId, sources: VecDeque<Source<'a>>) -> ServerJournals<'a> {
+        ServerJournals {
+            sources,
+            next: None,
+            real: 0,
+            position: Position {
+                id,
+                incarnation: 1,
+                step: 0,
+            },
+        }
+    }
+
     /// Takes the next record, and reads the one after it. The first call only reads the first record.
     ///
     /// Fails if that record cannot be read or contradicts earlier ones.

@@ -10,6 +10,7 @@ use raftlab_core::{
 };
 use raftlab_model::{self as model, Ghosts};
 use raftlab_replica::journal::{CoreStart, Record, RecordedInput};
+use raftlab_viewer::stream::Event;
 
 use super::applied_log::AppliedLog;
 use super::events::{Cause, Events};
@@ -46,6 +47,8 @@ pub struct Run {
     /// Results of the checks.
     pub checks: PropertyChecks,
     pub(super) totals: Totals,
+    /// Number of steps at which the whole cluster was last checked.
+    steps_at_full_check: u64,
     /// Numbers for reports, and events for the viewer. `None` if only the verdict is needed.
     shown: Option<Shown>,
     /// Highest commitIndex that any server has had.
@@ -139,19 +142,7 @@ impl Run {
             self.shown = Some(Shown::new(&self.options, steps));
         }
 
-        let mut next_full_check = FULL_CHECK_INTERVAL;
-        while let Some(journal) = self.earliest(&mut journals) {
-            self.take(journal)?;
-            // These records have no time of their own: they belong to the step before them.
-            while let Some(Record::Output | Record::End { .. }) = journal.next {
-                self.take(journal)?;
-            }
-
-            if self.totals.steps >= next_full_check {
-                next_full_check = self.totals.steps + FULL_CHECK_INTERVAL;
-                self.run_full_check(journal.position);
-            }
-        }
+        self.replay_until(&mut journals, u64::MAX)?;
 
         // The last check reports at the final position of the first server that has started.
         let mut ends = journals.iter().map(|journal| journal.position);
@@ -159,6 +150,47 @@ impl Run {
             self.run_full_check(end);
         }
         self.check_initial_voters_are_recorded()
+    }
+
+    /// Replays the records up to a time in microseconds.
+    pub(super) fn replay_until(
+        &mut self,
+        journals: &mut [ServerJournals<'_>],
+        until_us: u64,
+    ) -> Replayed {
+        while let Some(journal) = self.earliest(journals)
+            && journal.real <= until_us
+        {
+            self.take(journal)?;
+            // These records have no time of their own: they belong to the step before them.
+            while let Some(Record::Output | Record::End { .. }) = journal.next {
+                self.take(journal)?;
+            }
+
+            if self.totals.steps >= self.steps_at_full_check + FULL_CHECK_INTERVAL {
+                self.steps_at_full_check = self.totals.steps;
+                self.run_full_check(journal.position);
+            }
+        }
+        Ok(())
+    }
+
+    /// Replays the records up to `until_us` of servers that are still running, and returns the events since the last
+    /// call. `options` replace the earlier ones, because more faults may have happened.
+    pub(super) fn follow(
+        &mut self,
+        journals: &mut [ServerJournals<'_>],
+        options: Options,
+        until_us: u64,
+    ) -> Result<Vec<Event>, ReplayFinding> {
+        let events = &mut self.shown.get_or_insert_default().events;
+        events.outages = options.outages.clone();
+        events.be_brief_until(options.all_events_from.unwrap_or(0));
+        self.options = options;
+
+        self.replay_until(journals, until_us)?;
+        let events = &mut self.shown.get_or_insert_default().events;
+        Ok(events.take(&self.servers))
     }
 
     fn check_initial_voters_are_recorded(&self) -> Replayed {

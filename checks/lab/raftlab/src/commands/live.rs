@@ -1,15 +1,21 @@
 //! The commands that start a cluster of processes, and those that control one that is running.
 
+use std::cell::OnceCell;
 use std::fmt::Write as _;
+use std::future::pending;
 use std::ops::RangeInclusive;
 use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
 
 use clap::Args;
 use raftlab_common::{Failure, exit};
 use raftlab_core::ServerId;
 use raftlab_replica::chaos::FaultCount;
-use raftlab_runner::Setup;
 use raftlab_runner::cluster::Cluster;
+use raftlab_runner::record::Fact;
+use raftlab_runner::recording::Listener;
+use raftlab_runner::{Report, Setup};
 use raftlab_scenario::plan::Plan;
 use raftlab_scenario::{Command, Fault, Member, Time};
 use raftlab_terminal::console::{Console, fit};
@@ -17,9 +23,13 @@ use raftlab_terminal::{Common, WriteOut};
 
 use super::run::Variant;
 use super::settings::Settings;
-use super::start::{BackendKind, RunOptions, Start};
-use crate::live::control::{Connection, Reply, RunStatus, STATUS, ServerStatus};
+use super::start::{self, BackendKind, RunOptions, Start};
+use crate::live::control::{
+    Connection, ControlContext, Ended, Reply, RunStatus, STATUS, ServerStatus,
+};
+use crate::live::show::{Show, page, screen};
 use crate::random::RandomArgs;
+use crate::scenario::library::{self, SCENARIOS};
 
 /// Number of servers without `--servers`.
 const SERVERS: u64 = 3;
@@ -27,32 +37,84 @@ const SERVERS: u64 = 3;
 /// Numbers of servers for which random faults can be planned.
 const SOAK_SERVERS: RangeInclusive<u64> = 3..=7;
 
-/// Arguments of `raftlab up` and `raftlab demo`.
+/// The story of the demo.
+const DEMO: &str = "demo";
+
+/// Time that the story waits for a browser to open its page.
+const BROWSER_STARTS_WITHIN: Duration = Duration::from_secs(10);
+
+/// Caption of a cluster that a person controls.
+const YOUR_TURN: &str = "The cluster is yours. Click a server to crash it or to slow its disk, or use the buttons \
+                         below. “Finish” or Ctrl-C stops the servers, and checks what they did.";
+
+/// Arguments of `raftlab demo`.
 #[derive(Clone, Debug, Args)]
-pub(super) struct ClusterArgs {
+pub(super) struct DemoArgs {
+    /// Do not open a browser
+    #[arg(long)]
+    no_open: bool,
+}
+
+/// Arguments of `raftlab up`.
+#[derive(Clone, Debug, Args)]
+pub(super) struct UpArgs {
     #[command(flatten)]
     settings: Settings,
     #[command(flatten)]
     options: RunOptions,
+    /// Do not open a browser
+    #[arg(long)]
+    no_open: bool,
 }
 
-/// `raftlab demo`: plays the scenario of that name on real processes.
-pub(super) fn demo(
-    ClusterArgs { settings, options }: ClusterArgs,
-    common: &Common,
-    console: &Console,
-) -> Result<u8, Failure> {
-    let on = BackendKind::Udp;
-    let start = Variant { on, settings }.named("demo", common.seed)?;
-    start.with(&options).run(common, console)
+/// `raftlab demo`: tells a story on real processes, until a person takes over.
+pub(super) fn demo(args: &DemoArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
+    let (servers, flags) = library::find(DEMO)?.founding();
+    let (_, story) = SCENARIOS
+        .iter()
+        .find(|(name, _)| *name == DEMO)
+        .expect("the scenario was found");
+    let setup = Setup {
+        command: "raftlab demo".into(),
+        flags,
+        ..Setup::by_hand(servers)
+    };
+    let start = Start::new(BackendKind::Udp, setup, common.seed);
+    let dir = start::directory(common, DEMO)?;
+    let print = start::printer(common);
+    let may_redraw = !common.quiet && common.write_out != WriteOut::Json;
+
+    let drawing = OnceCell::new();
+    let tell = async |show: Arc<Show>, page: String| {
+        let has_browser = !args.no_open && page::open(&page, &dir);
+        let heading = format!("watch   {page}\nend     Ctrl-C");
+        let shown = Arc::clone(&show);
+        let draw = move || screen::run(&shown, &heading, print, may_redraw);
+        let _ = drawing.set(std::thread::spawn(draw));
+
+        if has_browser {
+            show.await_page(BROWSER_STARTS_WITHIN).await;
+        }
+        show.play(story).await;
+
+        // Without a page, nobody is there to go on.
+        if show.is_watched() || show.is_taken_over() {
+            show.say(YOUR_TURN);
+            pending::<()>().await;
+        }
+    };
+    let report = run_with_page(&start, &dir, Box::new(|_| {}), tell);
+
+    // The screen must be gone before the result is printed.
+    if let Some(thread) = drawing.into_inner() {
+        let _ = thread.join();
+    }
+    Ok(print_result(&report?, &dir, common, console))
 }
 
 /// `raftlab up`: starts a cluster that runs until `raftlab down`.
-pub(super) fn up(
-    ClusterArgs { settings, options }: &ClusterArgs,
-    common: &Common,
-    console: &Console,
-) -> Result<u8, Failure> {
+pub(super) fn up(args: &UpArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
+    let settings = &args.settings;
     if common.dir.is_none()
         && let Ok(Connection { dir, .. }) = Connection::open(None)
     {
@@ -67,24 +129,76 @@ pub(super) fn up(
         flags: settings.flags(),
         ..Setup::by_hand(settings.servers.unwrap_or(SERVERS))
     };
-    Start::new(BackendKind::Udp, setup, common.seed)
-        .with(options)
-        .run(common, console)
+    let start = Start::new(BackendKind::Udp, setup, common.seed).with(&args.options);
+    start.check()?;
+    let dir = start::directory(common, "up")?;
+    let print = start::printer(common);
+
+    let hand_over = async |show: Arc<Show>, page: String| {
+        show.say(YOUR_TURN);
+        if !args.no_open {
+            page::open(&page, &dir);
+        }
+        print(&first_steps(show.cluster(), &dir, &page));
+        pending::<()>().await;
+    };
+    let report = run_with_page(&start, &dir, start::transcript_printer(print), hand_over)?;
+    Ok(print_result(&report, &dir, common, console))
 }
 
-/// Starts serving the run's web page in the background. Returns a text that says what a person can do with the cluster,
-/// which has just started.
-pub(super) fn first_steps(cluster: &Cluster, dir: &Path) -> String {
+/// Runs a cluster with a live page. `drive` gets its show and the address of the page, and ends the run if it returns.
+fn run_with_page(
+    start: &Start,
+    dir: &Path,
+    listener: Listener,
+    drive: impl AsyncFnOnce(Arc<Show>, String),
+) -> Result<Report, Failure> {
+    let shown = OnceCell::new();
+    let with_page = async |context: ControlContext| {
+        let show = shown.get_or_init(|| Show::new(context));
+        match page::start(show) {
+            Ok(page) => drive(Arc::clone(show), page).await,
+            Err(failure) => show.cluster().run.add(Fact::Stopped(failure)),
+        }
+    };
+    let report = start.carry_out(
+        dir,
+        listener,
+        Box::new(|context| Box::pin(with_page(context))),
+    );
+
+    if let Some(show) = shown.get() {
+        show.let_page_finish();
+    }
+    report.inspect(|report| start.trim(dir, report))
+}
+
+/// Prints the result of a run that a person has watched, and returns its exit code.
+fn print_result(report: &Report, dir: &Path, common: &Common, console: &Console) -> u8 {
+    let ended = Ended::new(Ok(report), dir);
+    let exit = ended.exit;
+    if common.write_out == WriteOut::Json {
+        console.print(&report.json());
+        return exit;
+    }
+
+    for check in &report.verdict.checks {
+        if !check.is_good() {
+            console.print(&fit(&format!("  {check}\n")));
+        }
+    }
+    console.print(&format!("\n{}", text(&Reply::Ended(ended))));
+    exit
+}
+
+/// Returns a text that says what a person can do with a cluster that has just started.
+fn first_steps(cluster: &Cluster, dir: &Path, page: &str) -> String {
     let addresses = cluster.run.record().servers.clone();
     let endpoints: Vec<_> = addresses
         .values()
         .flatten()
         .map(ToString::to_string)
         .collect();
-
-    // Start the web server. The text shows its address, or the reason why it did not start.
-    let page =
-        crate::serve::in_background(dir).unwrap_or_else(|error| format!("no web page: {error}"));
 
     let lines: [&str; _] = [
         &format!("run     {}", dir.display()),
@@ -187,11 +301,12 @@ pub fn text(reply: &Reply) -> String {
         Reply::Total(total) => format!("in all: {total}\n"),
         Reply::Status(status) => fit(&status_text(status)),
         Reply::Refused { .. } => String::new(),
-        Reply::Ended(ended) => fit(&format!(
-            "report  {}\nVERDICT {}\n",
-            ended.report.display(),
-            ended.line()
-        )),
+        Reply::Ended(ended) => {
+            let mut lines = ended.results.clone();
+            lines.push(format!("report  {}", ended.report.display()));
+            lines.push(format!("VERDICT {}\n", ended.line()));
+            fit(&lines.join("\n"))
+        }
     }
 }
 

@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use raftlab_common::Failure;
-use raftlab_runner::cluster::Cluster;
 use raftlab_runner::record::Entry;
 use raftlab_runner::recording::Listener;
 use raftlab_runner::simulated::spec;
@@ -21,7 +20,7 @@ use raftlab_terminal::{Common, WriteOut};
 use super::clean::size;
 use crate::live::directory::{self, PAGE};
 use crate::live::processes::{Launcher, Live, etcd::Etcd, hashicorp::Hashicorp, udp::Udp};
-use crate::live::supervise;
+use crate::live::supervise::{self, Drive};
 
 /// Size in bytes above which the recordings of a verified run are deleted.
 const RUN_BYTES_MAX: u64 = 20_000_000;
@@ -43,7 +42,7 @@ pub enum BackendKind {
     Hashicorp,
 }
 
-/// Options that `up`, `run`, `demo` and `random` share.
+/// Options that `up`, `run` and `random` share.
 #[derive(Clone, Debug, Default, Args)]
 pub struct RunOptions {
     /// Do not record the servers' inputs in journals. This saves disk space, but the run cannot be replayed and checked
@@ -151,22 +150,14 @@ impl Start {
         self.check()?;
 
         let scenario = self.setup.scenario.as_ref();
-        let dir = directory(common, scenario.map_or("up", |scenario| &scenario.name))?;
+        let dir = directory(common, scenario.map_or("run", |scenario| &scenario.name))?;
         let print = printer(common);
-        if let Some(scenario) = scenario {
-            let marks = "» line of the scenario · ✔ as expected · ✗ fault · + other change";
-            let about = wrap_paragraphs(&scenario.about, 0);
-            let heading = format!("{about}\n\nrun     {}\nmarks   {marks}", dir.display());
-            print(fit(&heading).trim_start());
-        }
+        let marks = "» line of the scenario · ✔ as expected · ✗ fault · + other change";
+        let about = wrap_paragraphs(scenario.map_or("", |scenario| &scenario.about), 0);
+        let heading = format!("{about}\n\nrun     {}\nmarks   {marks}", dir.display());
+        print(fit(&heading).trim_start());
 
-        // A cluster without a scenario is controlled by hand, so its user is told how.
-        let greet = |cluster: &Cluster| {
-            if cluster.run.setup.scenario.is_none() {
-                print(&super::live::first_steps(cluster, &dir));
-            }
-        };
-        let report = self.carry_out(&dir, transcript_printer(print), &greet)?;
+        let report = self.carry_out(&dir, transcript_printer(print), supervise::playing())?;
         self.trim(&dir, &report);
 
         if common.write_out == WriteOut::Json {
@@ -192,22 +183,20 @@ impl Start {
     pub(super) fn run_in(&self, dir: &Path) -> Result<Report, Failure> {
         self.check()?;
         fs_err::create_dir_all(dir)?;
-        self.carry_out(dir, Box::new(|_| {}), &|_| {})
+        self.carry_out(dir, Box::new(|_| {}), supervise::playing())
     }
 
     /// Carries out the run in `dir`, and tidies the directory afterwards. `listener` gets each entry of the record as
-    /// it happens. On real processes, `on_leader` is called as soon as the cluster is working.
-    fn carry_out(
+    /// it happens. On real processes, `drive` gets the cluster as soon as it is working.
+    pub(super) fn carry_out(
         &self,
         dir: &Path,
         listener: Listener,
-        on_leader: &dyn Fn(&Cluster),
+        drive: Drive<'_>,
     ) -> Result<Report, Failure> {
         let result = match self.on.launcher() {
             None => supervise::simulate(dir, self.setup.clone(), listener),
-            Some(launcher) => {
-                supervise::run(launcher, dir, self.setup.clone(), listener, on_leader)
-            }
+            Some(launcher) => supervise::run(launcher, dir, self.setup.clone(), listener, drive),
         };
 
         // The servers' data is evidence if anything went wrong.
@@ -243,7 +232,7 @@ pub fn print_verdict(verdict: Verdict, explanation: &str, console: &Console) -> 
 }
 
 /// Returns a listener that prints the transcript of a run as it happens.
-fn transcript_printer(print: fn(&str)) -> Listener {
+pub(super) fn transcript_printer(print: fn(&str)) -> Listener {
     let mut narrator = Narrator::default();
     Box::new(move |entry: &Entry| {
         for mut line in narrator.tell(entry) {
@@ -257,7 +246,7 @@ fn transcript_printer(print: fn(&str)) -> Listener {
 }
 
 /// Returns the function that prints a line of a run in progress. With JSON, stdout is for the report alone.
-fn printer(common: &Common) -> fn(&str) {
+pub(super) fn printer(common: &Common) -> fn(&str) {
     match common.write_out {
         _ if common.quiet => |_| {},
         WriteOut::Json => |text| eprintln!("{}", for_terminal(text)),

@@ -3,12 +3,14 @@
 //! A client sends one line of a [scenario](raftlab_scenario), or [`STATUS`], and reads [`Reply`]s as lines of JSON. A load
 //! has a reply for each second; the last reply ends the conversation.
 
+mod results;
 mod server;
 
-use std::fs::File;
+use std::fs::{File, Permissions};
 use std::io::{self, BufRead, BufReader, ErrorKind, Write};
 use std::net::SocketAddr;
 use std::os::fd::AsRawFd;
+use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
@@ -72,6 +74,8 @@ pub struct Ended {
     pub verdict: Verdict,
     /// Explanation of the verdict, in one sentence.
     pub message: String,
+    /// What the clients have experienced, in a few sentences. Empty unless the run is verified.
+    pub results: Vec<String>,
     /// Path of the report.
     pub report: PathBuf,
 }
@@ -80,16 +84,25 @@ impl Ended {
     /// Returns the result of the run in a directory: its report, or why it failed before it was judged.
     pub fn new(result: Result<&Report, &Failure>, dir: &Path) -> Ended {
         match result {
+            Ok(report) if report.verdict.verdict == Verdict::Verified => Ended {
+                exit: exit::OK,
+                verdict: Verdict::Verified,
+                message: "every guarantee held".into(),
+                results: results::of(report),
+                report: dir.join(PAGE),
+            },
             Ok(Report { verdict, .. }) => Ended {
                 exit: verdict.verdict.exit(),
                 verdict: verdict.verdict,
                 message: verdict.summary(),
+                results: Vec::new(),
                 report: dir.join(PAGE),
             },
             Err(Failure { exit, message }) => Ended {
                 exit: *exit,
                 verdict: Verdict::Error,
                 message: message.clone(),
+                results: Vec::new(),
                 report: dir.into(),
             },
         }
@@ -227,7 +240,12 @@ pub fn listen(dir: &Path) -> Result<UnixListener, Failure> {
 
     // Remove the socket of an earlier run. If that fails, `bind` reports the error.
     let _ = fs_err::remove_file(dir.join(SOCKET));
-    at_socket(dir, UnixListener::bind).map_err(|error| Failure::at(&dir.join(SOCKET), &error))
+    let listener = at_socket(dir, UnixListener::bind)
+        .map_err(|error| Failure::at(&dir.join(SOCKET), &error))?;
+
+    // Whatever the umask, other users of this machine must not control the cluster.
+    fs_err::set_permissions(dir.join(SOCKET), Permissions::from_mode(0o600))?;
+    Ok(listener)
 }
 
 /// Calls `open` with a path to the socket in `dir`. If the direct path is too long for a socket, `open` gets a short

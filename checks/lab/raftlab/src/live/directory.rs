@@ -271,7 +271,7 @@ pub fn save(dir: &Path, run: &Run) -> Result<(), Failure> {
 }
 
 /// Returns the log of a simulated server, in the format of a real one.
-pub fn simulated_log(record: &Record, server: &str) -> String {
+fn simulated_log(record: &Record, server: &str) -> String {
     let line = |event: &Event| {
         let time =
             jiff::Timestamp::from_microsecond(event.unix_us.cast_signed()).unwrap_or_default();

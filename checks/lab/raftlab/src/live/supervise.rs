@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use futures_util::future::LocalBoxFuture;
 use raftlab_common::{Failure, exit};
-use raftlab_runner::cluster::Cluster;
 use raftlab_runner::play::play;
 use raftlab_runner::record::{Entry, Fact};
 use raftlab_runner::recording::Listener;
@@ -30,6 +30,14 @@ const READS_WITHIN: Duration = Duration::from_secs(1);
 /// Exit code of a program that Ctrl-C ended.
 const INTERRUPTED: i32 = 130;
 
+/// A function that does something with a cluster that has just started.
+pub type Drive<'a> = Box<dyn FnOnce(ControlContext) -> LocalBoxFuture<'a, ()> + 'a>;
+
+/// Returns the function that plays the run's scenario.
+pub fn playing() -> Drive<'static> {
+    Box::new(|context| Box::pin(async move { _ = play(&context.cluster).await }))
+}
+
 /// Carries out a run in the simulator, judges it, and saves it in an existing directory.
 ///
 /// # Errors
@@ -40,8 +48,8 @@ pub fn simulate(dir: &Path, setup: Setup, listener: Listener) -> Result<Report, 
     conclude(dir, &file, simulate_with(setup, saving(&file, listener))?)
 }
 
-/// Carries out a run on processes, judges it, and saves it in an existing directory. Calls `on_leader` when the cluster
-/// is working.
+/// Carries out a run on processes, judges it, and saves it in an existing directory. When the cluster is working, `drive`
+/// gets it. The run ends when that returns, or when the user ends it.
 ///
 /// # Errors
 ///
@@ -51,7 +59,7 @@ pub fn run(
     dir: &Path,
     setup: Setup,
     listener: Listener,
-    on_leader: &dyn Fn(&Cluster),
+    drive: Drive<'_>,
 ) -> Result<Report, Failure> {
     let runtime = Builder::new_multi_thread()
         .worker_threads(2)
@@ -70,10 +78,11 @@ pub fn run(
             cluster: Arc::clone(&cluster),
             down,
             ended,
+            is_taken_over: watch::Sender::new(false),
         };
-        let serving = tokio::spawn(control::serve(socket, context));
+        let serving = tokio::spawn(control::serve(socket, context.clone()));
 
-        let operated = operate(&cluster, on_leader, &mut down_requests).await;
+        let operated = operate(context, drive, &mut down_requests).await;
         let run = cluster.shut_down().await;
         let result = match operated {
             Ok(()) => run.and_then(|run| conclude(dir, &file, run)),
@@ -91,21 +100,17 @@ pub fn run(
     })
 }
 
-/// Starts the cluster, and plays its scenario if it has one. Returns when the scenario has ended, or the user ends the run.
+/// Starts the cluster, and calls `drive`. Returns when that has returned, or the user ends the run.
 async fn operate(
-    cluster: &Arc<Cluster>,
-    on_leader: &dyn Fn(&Cluster),
+    context: ControlContext,
+    drive: Drive<'_>,
     down_requests: &mut mpsc::Receiver<()>,
 ) -> Result<(), Failure> {
+    let cluster = Arc::clone(&context.cluster);
     let has_scenario = cluster.run.setup.scenario.is_some();
     let work = async {
         cluster.bootstrap().await?;
-        on_leader(cluster);
-        if has_scenario {
-            play(cluster).await;
-        } else {
-            std::future::pending::<()>().await;
-        }
+        drive(context).await;
         Ok::<_, Failure>(())
     };
     let finished = tokio::select! {

@@ -1,5 +1,6 @@
 //! Faults, membership changes and error messages of clusters of real processes.
 
+mod demo;
 mod etcd;
 mod hashicorp;
 mod language;
@@ -265,7 +266,7 @@ fn errors_name_the_mistake_and_suggest_a_correction() {
         "`dmeo` is not a scenario; did you mean `demo`",
     );
     check(&["up", "--servers", "0"], 2, "0 is not in 1..=9");
-    check(&["run"], 0, "Many faults in one minute, under load");
+    check(&["run"], 0, "A write, a crash of the leader");
     fs::write(home.join("bad.scenario"), "up 3\nkil n1\n").expect("a file");
     check(
         &["run", "bad.scenario"],

@@ -149,22 +149,23 @@ impl Lab {
 
     /// Starts three servers with further arguments of `raftlab up`, and waits until the cluster is up.
     pub fn up_with(name: &str, more: &[&str]) -> Lab {
+        let mut lab = Lab::start(name, &[&["up", "--servers", "3"], more].concat());
+        lab.read_until("raftlab down, or Ctrl-C");
+        lab
+    }
+
+    /// Starts a command that runs a cluster, without waiting for it.
+    pub fn start(name: &str, command: &[&str]) -> Lab {
         let home = fresh_dir(name);
         let dir = home.join("run");
         let path = dir.to_str().expect("a path in UTF-8");
-        let args = [
-            &["up", "--servers", "3", "--seed", "7", "--dir", path],
-            more,
-        ]
-        .concat();
+        let args = [command, &["--seed", "7", "--dir", path]].concat();
         let mut child = lab(&home, &args)
             .stdout(Stdio::piped())
             .spawn()
-            .expect("raftlab up starts");
+            .expect("raftlab starts");
         let out = BufReader::new(child.stdout.take().expect("its stdout"));
-        let mut lab = Lab { child, dir, out };
-        lab.read_until("raftlab down, or Ctrl-C");
-        lab
+        Lab { child, dir, out }
     }
 
     /// Reads the output of `raftlab up` up to the line that contains `expected`.

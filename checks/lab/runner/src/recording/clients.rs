@@ -10,7 +10,7 @@ use raftlab_common::Failure;
 use raftlab_monitoring::Second;
 use raftlab_replica::api::Consistency;
 use raftlab_replica::syncs::percentile;
-use raftlab_scenario::Load;
+use raftlab_scenario::{Load, Target};
 use raftlab_workload::load::{Mix, Plan, Report};
 use raftlab_workload::operation::{Action, Operation, Outcome};
 
@@ -42,22 +42,31 @@ pub(super) struct Clients {
     sent: u64,
     /// Single requests in progress, by their numbers.
     in_progress: BTreeMap<u64, InProgress>,
+    /// All single requests that belong to the history, in order.
+    invocations: Vec<Invocation>,
     /// Answers to single requests, by their names.
     answers: BTreeMap<String, Answer>,
 }
 
 struct InProgress {
     name: String,
-    start_us: u64,
     /// The operation, if the request belongs to the history.
     operation: Option<Invocation>,
 }
 
-/// An operation of the history that has no outcome yet.
-struct Invocation {
-    client: u64,
-    key: String,
-    action: Action,
+/// A single request that belongs to the history, as it was sent.
+#[derive(Clone, Debug)]
+pub struct Invocation {
+    /// Number of the client, which sends no other request.
+    pub client: u64,
+    /// Key.
+    pub key: String,
+    /// Operation.
+    pub action: Action,
+    /// The only server that receives the request. `None` if the client looks for the leader.
+    pub to: Option<Target>,
+    /// Time at which it was sent, in microseconds.
+    pub start_us: u64,
 }
 
 /// Counts and latencies of the operations that ended in the current second.
@@ -166,7 +175,7 @@ impl Recording {
             key,
             action,
             consistency,
-            ..
+            to,
         } = request
             && *consistency != Consistency::Stale
         {
@@ -176,6 +185,8 @@ impl Recording {
                 client,
                 key: key.clone(),
                 action: action.clone(),
+                to: to.map(Target::Server),
+                start_us: self.now(),
             });
         }
 
@@ -190,9 +201,9 @@ impl Recording {
         }
 
         clients.sent += 1;
+        clients.invocations.extend(operation.clone());
         let in_progress = InProgress {
             name: name.into(),
-            start_us: self.now(),
             operation,
         };
         clients.in_progress.insert(clients.sent, in_progress);
@@ -212,14 +223,22 @@ impl Recording {
             client,
             key,
             action,
+            start_us,
+            ..
         }) = request.operation
         {
             let (outcome, reason) = answer;
-            let period_us = (request.start_us, end_us);
+            let period_us = (start_us, end_us);
             let mut operation = Operation::new(client, key, action, period_us, outcome);
             operation.reason = reason;
             self.add_to_history(operation);
         }
+    }
+
+    /// Returns the single requests that belong to the history, without the first `skipped` ones.
+    pub fn invocations(&self, skipped: usize) -> Vec<Invocation> {
+        let clients = self.clients.lock();
+        clients.invocations.iter().skip(skipped).cloned().collect()
     }
 
     /// Returns the answer to the request with this name, if it has ended.

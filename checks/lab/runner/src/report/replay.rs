@@ -137,11 +137,18 @@ pub fn judge(record: &Record, journals: &Journals, options: &Options) -> Vec<jou
 /// Returns what the replay must know besides the journals: the faults, which incarnations were started or killed, and
 /// which servers were started with other initial voters.
 pub fn options(record: &Record) -> Options {
+    Options {
+        keys: shared_keys(record),
+        ..options_without_keys(record)
+    }
+}
+
+/// Returns the [`options`] that do not depend on the clients' history, which can be long.
+pub(super) fn options_without_keys(record: &Record) -> Options {
     let flags = &record.setup.flags;
     let mut options = Options::weakened(spec::weakening(flags));
     options.has_host_bugs |= spec::procedure_bug(flags).is_some();
     options.sessions_max = spec::sessions_max(flags);
-    options.keys = shared_keys(record);
     options.is_running = !record.is_ended();
     options.starts = certain_starts(record);
     options.outages = outages(record);

@@ -21,6 +21,7 @@ use super::text::Section;
 use super::{Replay, Report};
 use crate::record::fault_windows::{FaultKind, FaultWindow};
 use crate::record::{Change, Record};
+use crate::recording::Invocation;
 
 /// Maximum number of events. In a longer list, only elections, faults, truncations and requests stay.
 const EVENTS_MAX: usize = 2000;
@@ -65,7 +66,11 @@ impl Report {
             details: details(self),
             ending: None,
         };
-        mark_crashed_servers(&mut stream);
+        let mut states = stream.initial.clone();
+        let mut crashed = Crashed::default();
+        for event in &mut stream.events {
+            crashed.mark(event, &mut states);
+        }
 
         // Keep the page small, unless the replay was asked for all events.
         let wants_all = self
@@ -142,7 +147,7 @@ impl Heading {
 
 /// Removes the starts at the beginning of `events`, and returns the states after them: the story begins when the first
 /// servers are running. All other servers are down then.
-fn take_initial_states(
+pub(super) fn take_initial_states(
     servers: &[String],
     events: &mut Vec<Event>,
 ) -> BTreeMap<String, ServerState> {
@@ -175,7 +180,12 @@ fn events(report: &Report) -> Vec<Event> {
     let mut events = Vec::new();
     for (index, change) in record.changes.iter().enumerate() {
         if !change.is_start() {
-            events.push((change.fault(), change_event(report, index, change)));
+            let mut event = change_event(change);
+            let consequence = followed(record, &report.analysis, index);
+            if !consequence.is_empty() {
+                event.because.push(consequence);
+            }
+            events.push((change.fault(), event));
         }
     }
     for (_, request) in &report.analysis.requests {
@@ -323,7 +333,7 @@ fn event(at: u64, kind: Kind, server: Option<String>, label: String) -> Event {
     }
 }
 
-fn change_event(report: &Report, index: usize, change: &Change) -> Event {
+pub(super) fn change_event(change: &Change) -> Event {
     let kind = if change.is_down() {
         Kind::Crash
     } else {
@@ -334,10 +344,6 @@ fn change_event(report: &Report, index: usize, change: &Change) -> Event {
 
     if change.fault_kind().is_some() {
         event.mark = Some(Mark::Fault);
-    }
-    let consequence = followed(&report.record, &report.analysis, index);
-    if !consequence.is_empty() {
-        event.because.push(consequence);
     }
     event
 }
@@ -424,36 +430,64 @@ fn label(change: &Change) -> String {
 
 /// Returns the events of a client's request: its start, and its end if it ended.
 fn request_events(report: &Report, request: &Operation) -> Vec<Event> {
-    let key = &request.key;
-    let text = match &request.action {
+    // Find the scenario's line for this request, to learn which server it was sent to. Clients are numbered in the
+    // order of those lines. The request's name cannot identify the line, because names can repeat.
+    let position = report.record.request_names.range(..request.client).count();
+    let line = report.record.setup.requests().nth(position);
+    let sent = Invocation {
+        client: request.client,
+        key: request.key.clone(),
+        action: request.action.clone(),
+        to: line.and_then(|line| line.to),
+        start_us: request.start_us,
+    };
+
+    let mut events = vec![request_start(&sent)];
+    if let Some(mut end) = request_end(&sent, request) {
+        end.violation = stale_read(report, request);
+        if end.violation.is_some() {
+            end.mark = Some(Mark::Violation);
+        }
+        events.push(end);
+    }
+    events
+}
+
+/// Returns the event in which a client sends a request.
+pub(super) fn request_start(sent: &Invocation) -> Event {
+    let request = shown_request(sent);
+    let label = format!("client: {}", request.text);
+    Event {
+        request: Some(request),
+        ..event(sent.start_us, Kind::Client, None, label)
+    }
+}
+
+fn shown_request(sent: &Invocation) -> Request {
+    let key = &sent.key;
+    let text = match &sent.action {
         Action::Put(value) => format!("write {key} = {value}"),
         Action::Get => format!("read {key}"),
         Action::Delete => format!("delete {key}"),
         Action::Cas { .. } => format!("compare-and-swap {key}"),
     };
+    Request {
+        client: sent.client,
+        text,
+        answer: None,
+        server: sent.to.map(|server| server.to_string()),
+        is_write: sent.action != Action::Get,
+        took_us: 0,
+        is_done: false,
+    }
+}
 
-    // Find the scenario's line for this request, to learn which server it was sent to. Clients are numbered in the
-    // order of those lines. The request's name cannot identify the line, because names can repeat.
-    let position = report.record.request_names.range(..request.client).count();
-    let line = report.record.setup.requests().nth(position);
-    let server = line.and_then(|line| line.to);
-
-    let client_event = |at_us: u64, label, answer: Option<String>| Event {
-        request: Some(Request {
-            client: request.client,
-            text: text.clone(),
-            server: server.map(|server| server.to_string()),
-            is_write: request.action != Action::Get,
-            took_us: at_us.saturating_sub(request.start_us),
-            is_done: answer.is_some() && request.is_done(),
-            answer,
-        }),
-        ..event(at_us, Kind::Client, None, label)
-    };
-    let start = client_event(request.start_us, format!("client: {text}"), None);
-    let Some(end_us) = request.end_us.or(request.gave_up_us) else {
-        return vec![start];
-    };
+/// Returns the event in which a request ends, if the client has got an answer or has given up.
+pub(super) fn request_end(sent: &Invocation, request: &Operation) -> Option<Event> {
+    let end_us = request.end_us.or(request.gave_up_us)?;
+    let key = &request.key;
+    let shown = shown_request(sent);
+    let text = &shown.text;
 
     let answer = match &request.outcome {
         Outcome::Read(Some(value)) => format!("{key} is {value}"),
@@ -465,16 +499,19 @@ fn request_events(report: &Report, request: &Operation) -> Vec<Event> {
         (Outcome::Failed, Some(reason)) => format!("client: {text}: failed: {reason}"),
         _ => format!("client: {text}: {answer}"),
     };
-    let mut end = client_event(end_us, label, Some(answer));
-    end.violation = stale_read(report, request);
-    if end.violation.is_some() {
-        end.mark = Some(Mark::Violation);
-    }
-    vec![start, end]
+    Some(Event {
+        request: Some(Request {
+            answer: Some(answer),
+            took_us: end_us.saturating_sub(request.start_us),
+            is_done: request.is_done(),
+            ..shown
+        }),
+        ..event(end_us, Kind::Client, None, label)
+    })
 }
 
-/// Returns the violation if a read returned an old value: a newer one was acknowledged before the read started. All servers
-/// that were leaders then are involved.
+/// Returns the violation if a read returned an old value: a newer one was acknowledged before the read started. It blames
+/// the leader that had been replaced by then.
 fn stale_read(report: &Report, read: &Operation) -> Option<stream::Violation> {
     let Outcome::Read(value) = &read.outcome else {
         return None;
@@ -507,11 +544,10 @@ fn stale_read(report: &Report, read: &Operation) -> Option<stream::Violation> {
     let newer = newer.map_or("nothing", String::as_str);
     let text =
         format!("the client reads {key} = {value}, but {key} = {newer} was confirmed before");
-    let mut servers = report.record.server_names();
-    servers.retain(|server| {
-        let mut leaderships = report.analysis.leaderships.iter();
-        leaderships.any(|led| led.server == *server && led.span.covers(read.start_us))
-    });
+    let leaderships = report.analysis.leaderships.iter();
+    let leaders = leaderships.filter(|led| led.span.covers(read.start_us));
+    let oldest = leaders.min_by_key(|led| led.term);
+    let servers = Vec::from_iter(oldest.map(|led| led.server.clone()));
     Some(stream::Violation {
         property: "linearizability".to_string(),
         text,
@@ -541,7 +577,7 @@ fn writes_to<'a>(report: &'a Report, key: &str) -> Vec<(Option<&'a String>, &'a 
 }
 
 /// Returns a fault window as the viewer shows it.
-fn fault(record: &Record, window: &FaultWindow) -> stream::Fault {
+pub(super) fn fault(record: &Record, window: &FaultWindow) -> stream::Fault {
     let FaultWindow {
         kind, span, change, ..
     } = window;
@@ -600,38 +636,32 @@ fn tag(fault: &Fault) -> Option<String> {
     })
 }
 
-/// Marks crashed servers as down in the states that the events show, until they restart.
-fn mark_crashed_servers(stream: &mut Stream) {
-    let Stream {
-        initial, events, ..
-    } = stream;
-    let mut down = BTreeSet::new();
-    for position in 0..events.len() {
-        let (earlier, later) = events.split_at_mut(position);
-        let event = &mut later[0];
-        let server = event.server.clone().unwrap_or_default();
+/// The servers that have crashed, and have not restarted yet.
+#[derive(Debug, Default)]
+pub(super) struct Crashed(BTreeSet<String>);
 
+impl Crashed {
+    /// Marks these servers as down in the next event, and updates `states` to those after it.
+    pub fn mark(&mut self, event: &mut Event, states: &mut BTreeMap<String, ServerState>) {
+        let server = event.server.clone().unwrap_or_default();
         if event.kind == Kind::Crash {
             // The crash needs a state to mark, so it repeats the last one of its server.
-            let mut newest_first = earlier.iter().rev();
-            let last = newest_first.find_map(|event| event.after.get(&server));
-            if let Some(state) = last.or(initial.get(&server)) {
-                event
-                    .after
-                    .entry(server.clone())
-                    .or_insert_with(|| state.clone());
+            if let Some(state) = states.get(&server) {
+                let after = event.after.entry(server.clone());
+                after.or_insert_with(|| state.clone());
             }
-            down.insert(server);
+            self.0.insert(server);
         } else if event.kind == Kind::Restart {
-            down.remove(&server);
+            self.0.remove(&server);
         }
 
         // A server's last steps may be listed after its crash. They must not show it as running again.
         for (name, state) in &mut event.after {
-            if down.contains(name) {
+            if self.0.contains(name) {
                 state.status = Status::Down;
             }
         }
+        states.extend(event.after.clone());
     }
 }
 

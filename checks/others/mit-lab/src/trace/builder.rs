@@ -184,6 +184,7 @@ impl Builder {
             },
             label: sent.name.chars().filter(char::is_ascii_uppercase).collect(),
             text,
+            fields: Vec::new(),
             is_heartbeat: false,
         };
         self.messages.insert(sent.id, (time, message));

@@ -357,10 +357,6 @@ impl Row {
             ("wrong guarantee", names(TaskItem::has_wrong_choice)),
             ("missing", list_gaps(&omissions)),
             (
-                "right after a hint",
-                names(|task| !task.rejected.is_empty() && !task.has_wrong_choice()),
-            ),
-            (
                 "recorded, not replayed",
                 names(|task| task.status == Status::Shown && task.recorded_on.is_some()),
             ),

@@ -138,9 +138,6 @@ pub fn describe_choice(task: &TaskItem) -> Option<String> {
             names(&task.accepted, " or ")
         );
     }
-    if !task.rejected.is_empty() {
-        let _ = write!(text, " (before that: {})", names(&task.rejected, ", "));
-    }
     Some(text)
 }
 

@@ -34,6 +34,8 @@ pub struct ControlContext {
     pub down: mpsc::Sender<()>,
     /// Result of the run. `None` until the run has ended.
     pub ended: watch::Receiver<Option<Ended>>,
+    /// True once a person has sent a command. A story that is being played stops then.
+    pub is_taken_over: watch::Sender<bool>,
 }
 
 /// Answers requests until the run has ended and every request has a reply.
@@ -82,6 +84,7 @@ async fn reply_to(
 
     let parsed = Command::parse_line(line).map_err(|mistake| Failure::usage(mistake.message))?;
     let mut command = parsed.ok_or_else(|| Failure::usage("the line is empty"))?;
+    context.is_taken_over.send_replace(true);
     let leader = resolve_targets(cluster, &mut command).await?;
 
     // The first three commands have replies of their own. Any other command that succeeds is answered with `Done`.

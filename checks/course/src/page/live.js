@@ -1,0 +1,253 @@
+// The live page of `raftlab demo` and `raftlab up`. It shows real processes, and each click is a
+// line of the scenario language that is carried out on them.
+//
+// A message takes microseconds, so the picture slows down for what matters, and then catches up.
+
+/** @import { News } from "#page/answers.js" */
+/** @import { Choice } from "#page/choices.js" */
+/** @import { Lab } from "#page/lab.js" */
+import { canHeal, serverChoices } from "#page/choices.js";
+import { partitionForm } from "#page/forms.js";
+import { LiveCharts } from "#page/live-charts.js";
+import { closeMenu, openMenu } from "#page/menus.js";
+import { blurAfterMouseClick, button, find, notify, showError } from "#page/widgets.js";
+import { html } from "#viewer/dom.js";
+import { messageFields, messageTitle, serverFields } from "#viewer/fields.js";
+import { Introduced } from "#viewer/introduced.js";
+import { roleName } from "#viewer/words.js";
+
+/** Time between two requests for news, in milliseconds. */
+const POLL_INTERVAL_MS = 250;
+/** Number of events above which the viewer starts again with the newest ones, to stay fast. */
+const EVENTS_MAX = 6000;
+/** Time that is replayed when the page opens, in microseconds. */
+const RECAP_US = 3e6;
+
+/** What a person can do to a real server. */
+const ACTIONS = new Introduced({
+  introduced: ["crash", "isolate", "through", "read", "slow-disk"],
+});
+
+const TITLE = "A live cluster of real processes. Click a server at any time to take over.";
+const GONE = "The cluster is gone. Start a new one with `raftlab demo` or `raftlab up`.";
+
+/**
+ * Opens the live page. `token` is the secret with which the server lets it in.
+ * @param {Lab} lab
+ */
+export async function openLivePage(lab, token) {
+  const page = new LivePage(lab, token);
+  await page.open();
+  page.follow().catch(showError);
+}
+
+class LivePage {
+  #lab;
+  #token;
+  /** @type {News} The last news. Its stream has all events that the viewer has. */
+  #news;
+  #viewer;
+  #charts = new LiveCharts(find("#live-charts"));
+  #caption = html("p", { class: "caption" });
+  /** The highest number that has been written to x. */
+  #lastValue = 0;
+
+  #healButton = this.#tool("Heal", () => this.#do("heal"));
+  #tools = html(
+    "div",
+    { class: "tools", id: "live-tools" },
+    this.#tool("Write", () => this.#do(this.#writeLine("leader"))),
+    this.#tool("Partition", () => this.#offerPartition()),
+    this.#healButton,
+    this.#tool("Add a server", () => this.#do(`add n${this.#news.stream.servers.length + 1}`)),
+    this.#tool("Finish", () => this.#do("down")),
+  );
+
+  /** @param {Lab} lab */
+  constructor(lab, token) {
+    this.#lab = lab;
+    this.#token = token;
+  }
+
+  async open() {
+    // The first events come a moment after the first leader.
+    let news = await this.#request("live/0");
+    while (news.told === 0 && !news.ended) {
+      await pause(POLL_INTERVAL_MS);
+      news = await this.#request("live/0");
+    }
+
+    this.#lab.session.close();
+    this.#lab.reset("lab");
+    this.#lab.screen.showTitle({ summary: [TITLE] });
+    this.#lab.screen.showIntroduced(new Introduced({ introduced: [] }));
+    find("#lab").classList.add("live");
+    find("#lesson").className = "";
+    find("#lesson").replaceChildren(html("div", {}, this.#caption));
+
+    const { initial, events } = news.stream;
+    this.#charts.add(events[0]?.at ?? 0, initial);
+    this.#note(events);
+    this.#mount(news, (events.at(-1)?.at ?? 0) - RECAP_US);
+  }
+
+  /** Fetches the news until the run ends, or the user opens another page. */
+  async follow() {
+    while (!this.#news.ended) {
+      await pause(POLL_INTERVAL_MS);
+      const news = await this.#request(`live/${this.#news.told}`);
+      if (this.#lab.viewer !== this.#viewer) return;
+      await this.#add(news);
+      this.#drawMoment();
+      this.#charts.draw(news.stream.servers, this.#viewer.time);
+    }
+    this.#showResult();
+  }
+
+  /** @param {News} news */
+  async #add(news) {
+    const shown = this.#news.stream;
+    const { servers, events } = news.stream;
+    const hasGap = news.told - events.length !== this.#news.told;
+    const isFull = shown.events.length > EVENTS_MAX && !find(".menu");
+    if (hasGap || isFull || servers.length !== shown.servers.length) {
+      const whole = await this.#request("live/0");
+      this.#note(whole.stream.events);
+      this.#mount(whole, this.#viewer.time);
+      return;
+    }
+
+    this.#note(events);
+    this.#news = { ...news, stream: { ...news.stream, events: [...shown.events, ...events] } };
+    this.#viewer.update(this.#news.stream, this.#viewer.length);
+  }
+
+  /** Adds events to the charts, and notes the values that they write. */
+  #note(events) {
+    for (const { at, after, request } of events) {
+      if (after) this.#charts.add(at, after);
+      const [, value = 0] = /^write x = (\d{1,6})$/.exec(request?.text ?? "") ?? [];
+      this.#lastValue = Math.max(this.#lastValue, Number(value));
+    }
+  }
+
+  /** Shows the stream of some news in a new viewer, from a time on. */
+  #mount(news, time) {
+    const wasPaused = this.#viewer?.isPlaying === false;
+    this.#news = news;
+    this.#lab.screen.showStream(news.stream, {
+      live: true,
+      keepsUp: true,
+      isBrief: true,
+      tools: this.#tools,
+      onMore: () => {},
+      onResume: () => this.#viewer.moment,
+      onServerClick: (name, event) => this.#offerServer(name, event),
+      onMessageClick: (message) => {
+        const menu = { title: messageTitle(message), fields: messageFields(message) };
+        this.#offer(menu, { message: message.id });
+      },
+    });
+    this.#viewer = this.#lab.viewer;
+    this.#viewer.seek(this.#viewer.momentAt(time));
+    if (!wasPaused) this.#viewer.play();
+  }
+
+  #drawMoment() {
+    const { time, faults } = this.#viewer;
+    const { captions } = this.#news;
+    const [, caption = ""] = captions.findLast(([at]) => at <= time) ?? captions[0] ?? [];
+    if (this.#caption.textContent !== caption) this.#caption.textContent = caption;
+    this.#healButton.disabled = !canHeal(faults);
+  }
+
+  #showResult() {
+    const { verdict, message, results, report } = this.#news.ended;
+    closeMenu();
+    this.#viewer.seek(this.#viewer.length);
+    for (const tool of this.#tools.children) tool.toggleAttribute("disabled", true);
+
+    find("#lesson").classList.toggle("solved", results.length > 0);
+    this.#caption.textContent = results.join(" ") || `${verdict}: ${message}`;
+    this.#caption.after(html("p", {}, `The servers have stopped. The report is ${report}`));
+  }
+
+  // Actions of the user
+
+  #tool(label, action) {
+    return button(label, (event) => {
+      blurAfterMouseClick(event);
+      action();
+    });
+  }
+
+  #writeLine(server) {
+    return `put x ${this.#lastValue + 1} to ${server} as write-${this.#lastValue + 1}`;
+  }
+
+  #offerServer(name, event) {
+    blurAfterMouseClick(event);
+    const state = this.#viewer.state[name];
+    const requests = { write: this.#writeLine(name), read: `get x to ${name}` };
+    const cluster = { state, requests, faults: this.#viewer.faults };
+    const menu = {
+      title: `${name} · ${roleName(state, name)}`,
+      fields: serverFields(state),
+      choices: this.#news.ended ? [] : serverChoices(name, cluster, ACTIONS),
+    };
+    this.#offer(menu, { server: name });
+  }
+
+  #offerPartition() {
+    closeMenu();
+    this.#offer({ title: "Partition", ...partitionForm(this.#viewer, "") }, null);
+  }
+
+  /**
+   * Opens a menu about the `selection` on the stage. The cluster does not wait for the choice.
+   * @param {{ title: string, choices?: Choice[] }} content
+   */
+  #offer({ choices = [], ...menu }, selection) {
+    const viewer = this.#viewer;
+    const actions = choices.map(({ line, ...appearance }) => ({
+      ...appearance,
+      action: () => this.#do(line()),
+    }));
+    const onClose = () => {
+      viewer.select(null);
+      viewer.previewPartition(null);
+    };
+    openMenu({ ...menu, actions, onClose });
+    viewer.select(selection);
+  }
+
+  /** Carries out lines of the scenario language, one after the other. */
+  async #do(lines) {
+    notify(null);
+    this.#viewer.play();
+    if (lines.startsWith("put")) this.#lastValue++;
+    try {
+      for (const body of lines.split("\n")) await this.#request("live", { method: "POST", body });
+    } catch (error) {
+      // After "Finish", the process may end before it has replied.
+      if (lines !== "down") showError(error);
+    }
+  }
+
+  /** @returns {Promise<News>} */
+  async #request(path, options = {}) {
+    const headers = { Authorization: `Bearer ${this.#token}` };
+    const response = await fetch(`api/${path}`, { ...options, headers }).catch(() => {
+      throw new Error(GONE);
+    });
+    if (!response.ok) throw new Error((await response.text()) || GONE);
+
+    const answer = await response.json();
+    if (answer.error) throw new Error(answer.error.replace(/^./, (first) => first.toUpperCase()));
+    return answer;
+  }
+}
+
+function pause(milliseconds) {
+  return new Promise((resolve) => setTimeout(resolve, milliseconds));
+}

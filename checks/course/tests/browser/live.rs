@@ -1,0 +1,43 @@
+//! The live page, on real processes.
+
+use std::collections::BTreeSet;
+
+use crate::in_window;
+use crate::page::{Lab, PROJECTOR, Page};
+
+/// Returns the different logs of the servers, each with its commitIndex.
+fn logs(page: &Page) -> BTreeSet<String> {
+    let servers = page.servers().into_iter();
+    let logs = servers.filter_map(|server| Some(server.split_once("log entries")?.1.to_string()));
+    logs.collect()
+}
+
+/// This needs no build of the page, so `.ci/run` runs it.
+#[test]
+fn the_live_page_crashes_the_real_leader_and_the_logs_agree_again() {
+    in_window(PROJECTOR, &Lab::up(), |lab, page| {
+        let leader = page.leader(&[]);
+        page.click(&leader);
+        page.see("matchIndex[]");
+        page.click("Crash");
+        page.leader(&[&leader]);
+
+        let (_, status) = lab.run(&["status"]);
+        let is_down = |line: &str| line.contains(&leader) && line.contains("down");
+        assert!(status.lines().any(is_down), "{status}");
+
+        page.click("Write");
+        assert_eq!(page.outcome("write x = 1"), "done");
+        assert!(logs(page).len() > 1);
+
+        page.click(&leader);
+        page.click("Restart");
+        page.wait("equal logs", || (logs(page).len() == 1).then_some(()));
+        assert_eq!(page.text().matches("x=1").count(), 3, "{}", page.text());
+        page.check_screen();
+        page.check_accessibility();
+
+        page.click("Finish");
+        page.see("1 write was confirmed, and none was lost. The history is linearizable");
+    });
+}

@@ -1,0 +1,154 @@
+//! Shows a running cluster to a person: on a web page, on which they can also act, and in the terminal.
+//!
+//! Everything that is shown comes from a [`LiveStory`], which replays the servers' journals as they are written.
+
+pub mod page;
+pub mod screen;
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::{Mutex, MutexGuard};
+use raftlab_common::{Failure, exit};
+use raftlab_runner::cluster::Cluster;
+use raftlab_runner::play::{act, expect};
+use raftlab_runner::record::Fact;
+use raftlab_runner::report::live::LiveStory;
+use raftlab_scenario::Command;
+use raftlab_scenario::lesson::Line;
+
+use super::control::ControlContext;
+use super::directory::JOURNALS;
+
+/// Time after its last request for which a page counts as open.
+const PAGE_OPEN_FOR: Duration = Duration::from_secs(3);
+
+/// Interval at which the page's state is polled while waiting for it.
+const POLL: Duration = Duration::from_millis(50);
+
+/// A cluster that is being shown.
+#[derive(Debug)]
+pub struct Show {
+    context: ControlContext,
+    story: Mutex<LiveStory>,
+    /// The captions so far, each with its time in microseconds since the start of the run.
+    captions: Mutex<Vec<(u64, String)>>,
+    /// Time at which a page last asked for news. `None` if none has, or if it knows that the run has ended.
+    watched_at: Mutex<Option<Instant>>,
+}
+
+impl Show {
+    /// Prepares to show a cluster that has just started.
+    pub fn new(context: ControlContext) -> Arc<Show> {
+        Arc::new(Show {
+            story: Mutex::new(LiveStory::new(context.dir.join(JOURNALS))),
+            context,
+            captions: Mutex::default(),
+            watched_at: Mutex::default(),
+        })
+    }
+
+    /// Returns the cluster.
+    pub fn cluster(&self) -> &Cluster {
+        &self.context.cluster
+    }
+
+    /// Brings the story up to date, and returns it.
+    fn story(&self) -> Result<MutexGuard<'_, LiveStory>, String> {
+        let run = &self.context.cluster.run;
+        if !run.setup.is_recorded {
+            return Err(
+                "The picture needs the servers' journals: start again without --no-record.".into(),
+            );
+        }
+
+        // The picture stays as it was before the servers were stopped.
+        let mut story = self.story.lock();
+        if !run.is_ending() {
+            let advanced = story.advance(run);
+            advanced.map_err(|finding| format!("The journals cannot be replayed: {finding}"))?;
+        }
+        Ok(story)
+    }
+
+    /// Shows a caption from now on.
+    pub fn say(&self, caption: &str) {
+        let run = &self.context.cluster.run;
+        let now_us = run.now();
+        let at_us = run.record().since_start(now_us);
+        self.captions.lock().push((at_us, caption.into()));
+    }
+
+    /// Returns whether a page shows the cluster.
+    pub fn is_watched(&self) -> bool {
+        let watched_at = *self.watched_at.lock();
+        watched_at.is_some_and(|at| at.elapsed() < PAGE_OPEN_FOR)
+    }
+
+    /// Returns whether a person has acted on the cluster.
+    pub fn is_taken_over(&self) -> bool {
+        *self.context.is_taken_over.borrow()
+    }
+
+    /// Waits until a page shows the cluster, but at most for `timeout`.
+    pub async fn await_page(&self, timeout: Duration) {
+        let start = Instant::now();
+        while !self.is_watched() && start.elapsed() < timeout {
+            tokio::time::sleep(POLL).await;
+        }
+    }
+
+    /// Gives an open page time to fetch the result of the run, which has ended.
+    pub fn let_page_finish(&self) {
+        let start = Instant::now();
+        while self.is_watched() && start.elapsed() < PAGE_OPEN_FOR {
+            std::thread::sleep(POLL);
+        }
+        // The response with the result is still being sent.
+        std::thread::sleep(POLL);
+    }
+
+    /// Plays the captions and commands of a scenario, until it ends or a person takes over. If a line fails, the record
+    /// says so.
+    pub async fn play(&self, scenario: &str) {
+        for line in scenario.lines() {
+            if self.is_taken_over() {
+                return;
+            }
+            if let Some((_, caption)) = Line::parse(line) {
+                self.say(caption);
+            } else if let Ok(Some(command)) = Command::parse_line(line)
+                && let Err(failure) = self.carry_out(&command).await
+                && !self.is_taken_over()
+            {
+                let message = format!("the story ended at `{command}`: {failure}");
+                let run = &self.context.cluster.run;
+                run.add(Fact::Stopped(Failure { message, ..failure }));
+                return;
+            }
+        }
+    }
+
+    async fn carry_out(&self, command: &Command) -> Result<(), Failure> {
+        let cluster = &self.context.cluster;
+        let work = async {
+            match command {
+                Command::Up { .. } | Command::Down => Ok(()),
+                Command::Expect(expected) if expect::check(cluster, expected).await.holds => Ok(()),
+                Command::Expect(_) => Err(Failure {
+                    exit: exit::UNEXPECTED,
+                    message: "that did not happen".into(),
+                }),
+                command => act::carry_out(cluster, command).await,
+            }
+        };
+
+        // Waiting ends as soon as a person takes over, but nothing else is left half done.
+        let is_waiting = matches!(command, Command::Wait(_) | Command::Expect(_));
+        let mut is_taken_over = self.context.is_taken_over.subscribe();
+        tokio::select! {
+            result = work => result,
+            _ = is_taken_over.wait_for(|is| *is), if is_waiting => Ok(()),
+        }
+    }
+}

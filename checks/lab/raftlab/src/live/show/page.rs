@@ -1,0 +1,138 @@
+//! The server of the live page. That is the page of the web lab, with two more requests:
+//!
+//! | request | response |
+//! |---|---|
+//! | `GET /api/live/KNOWN` | the [`News`] after the first `KNOWN` events |
+//! | `POST /api/live` | the reply to a line of the scenario language, which is the body |
+//!
+//! Every user of this machine can reach the port, so both need a secret token, which only the page's address has.
+
+use std::io::Write as _;
+use std::net::{Ipv4Addr, TcpListener};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Instant;
+
+use axum::extract::{Json, Path as Segment, Request, State};
+use axum::http::StatusCode;
+use axum::http::header::AUTHORIZATION;
+use axum::middleware::{self, Next};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use fs_err::os::unix::fs::OpenOptionsExt;
+use raftlab_common::Failure;
+use raftlab_course::Refused;
+use raftlab_server::http::guard::Access;
+use raftlab_terminal::console::open_for_person;
+use raftlab_viewer::stream::Stream;
+use serde::Serialize;
+
+use super::Show;
+use crate::live::control::{Connection, Ended, Reply};
+use crate::serve;
+
+/// File in the run's directory that leads a browser to the page.
+const SHORTCUT: &str = "live.html";
+
+/// What a page needs to stay up to date.
+#[derive(Debug, Serialize)]
+struct News {
+    /// The new events.
+    stream: Stream,
+    /// Number of all events, up to the last of these.
+    told: usize,
+    /// All captions, each with its time.
+    captions: Vec<(u64, String)>,
+    /// Result of the run, once it has ended.
+    ended: Option<Ended>,
+}
+
+/// Serves the page on a free port, until this process ends. Returns its address, with the token.
+///
+/// # Errors
+///
+/// If there is no free port, or no source of random numbers.
+pub fn start(show: &Arc<Show>) -> Result<String, Failure> {
+    let mut secret = [0; 16];
+    getrandom::fill(&mut secret).map_err(|error| Failure::io(error.to_string()))?;
+    let token = format!("{:032x}", u128::from_le_bytes(secret));
+
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+    let url = format!("http://{}/#live={token}", listener.local_addr()?);
+    let live = axum::Router::new()
+        .route("/api/live/{known}", get(news))
+        .route("/api/live", post(command))
+        .route_layer(middleware::from_fn_with_state(token, authorize))
+        .with_state(Arc::clone(show));
+
+    let router = serve::guarded(serve::course().merge(live), Access::default());
+    std::thread::spawn(|| serve::listen(listener, router));
+    Ok(url)
+}
+
+/// Opens the page in the browser. Returns whether one is likely to show it.
+///
+/// The arguments of a process are public, so the browser gets a file that only this user can read, and not the address.
+pub fn open(url: &str, dir: &Path) -> bool {
+    let path = dir.join(SHORTCUT);
+    let mut options = fs_err::OpenOptions::new();
+    let file = options.write(true).create_new(true).mode(0o600).open(&path);
+    let redirection = format!("<meta http-equiv=\"refresh\" content=\"0; url={url}\">\n");
+    let written = file.and_then(|mut file| file.write_all(redirection.as_bytes()));
+    written.is_ok() && open_for_person(path)
+}
+
+async fn authorize(State(token): State<String>, request: Request, next: Next) -> Response {
+    let expected = format!("Bearer {token}");
+    let header = request.headers().get(AUTHORIZATION);
+    let given = header.map_or(&[][..], |value| value.as_bytes());
+
+    // Compare all bytes, so that the time of a refusal does not tell how many were right.
+    let pairs = given.iter().zip(expected.as_bytes());
+    let difference = pairs.fold(0, |difference, (a, b)| difference | (a ^ b));
+    if given.len() != expected.len() || difference != 0 {
+        let message = "Only the address that raftlab has printed may control this cluster.";
+        return (StatusCode::FORBIDDEN, message).into_response();
+    }
+    next.run(request).await
+}
+
+async fn news(State(show): State<Arc<Show>>, Segment(known): Segment<usize>) -> Response {
+    blocking(move || {
+        let ended = show.context.ended.borrow().clone();
+        *show.watched_at.lock() = ended.is_none().then(Instant::now);
+
+        let story = show.story().map_err(Refused::new)?;
+        let captions = show.captions.lock().clone();
+        Ok(News {
+            stream: story.stream(known),
+            told: story.told(),
+            captions,
+            ended,
+        })
+    })
+    .await
+}
+
+/// Carries out a line exactly as `raftlab do` would.
+async fn command(State(show): State<Arc<Show>>, line: String) -> Response {
+    blocking(move || {
+        let connection = Connection::open(Some(&show.context.dir));
+        match connection.and_then(|mut connection| connection.send(&line)) {
+            Ok(Reply::Refused { message, .. }) | Err(Failure { message, .. }) => {
+                Err(Refused::new(message))
+            }
+            Ok(reply) => Ok(reply),
+        }
+    })
+    .await
+}
+
+/// Does slow work on a thread of its own, and responds with its result as JSON.
+async fn blocking<T: Serialize + Send + 'static>(
+    work: impl FnOnce() -> Result<T, Refused> + Send + 'static,
+) -> Response {
+    let joined = tokio::task::spawn_blocking(work).await;
+    let result = joined.unwrap_or_else(|panic| Err(Refused::bug(panic)));
+    result.map(Json).map_err(Json).into_response()
+}

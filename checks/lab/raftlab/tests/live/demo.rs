@@ -1,0 +1,77 @@
+//! `raftlab demo`, and who may control its cluster.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::os::unix::fs::PermissionsExt;
+use std::process::Command;
+
+use crate::support::{Lab, is_running};
+
+/// Sends a line to the server of the live page, with further headers. Returns the whole response.
+fn post(address: &str, headers: &str, line: &str) -> String {
+    let mut server = TcpStream::connect(address).expect("the page's server");
+    let length = line.len();
+    let head = format!("POST /api/live HTTP/1.0\r\nHost: {address}\r\nContent-Length: {length}");
+    write!(server, "{head}\r\n{headers}\r\n{line}").expect("a request");
+
+    let mut response = String::new();
+    server.read_to_string(&mut response).expect("a response");
+    response
+}
+
+#[test]
+fn only_the_page_with_the_token_can_take_over_and_ctrl_c_leaves_no_process() {
+    let mut demo = Lab::start("demo-token", &["demo"]);
+    let heading = demo.read_until("#live=");
+    let (_, url) = heading.trim().rsplit_once("http://").expect("an address");
+    let (address, token) = url.split_once("/#live=").expect("a token");
+
+    let own = format!("Authorization: Bearer {token}\r\n");
+    for headers in [
+        String::new(),
+        format!("Authorization: Bearer {}\r\n", "0".repeat(token.len())),
+        format!("Authorization: Bearer {}\r\n", &token[..8]),
+        format!("{own}Origin: http://other.example\r\n"),
+    ] {
+        let response = post(address, &headers, "kill n1");
+        assert!(response.contains(" 403 "), "{headers}: {response}");
+    }
+    for file in ["live.html", "control.sock"] {
+        let metadata = demo.dir.join(file).metadata().expect(file);
+        assert_eq!(metadata.permissions().mode() & 0o077, 0, "{file}");
+    }
+    let servers = demo.pids();
+    assert_eq!(servers.len(), 3);
+
+    assert!(post(address, &own, "put y 1").contains("OK\"}"));
+    demo.read_until("The cluster is yours");
+
+    let pid = demo.child.id().to_string();
+    let interrupted = Command::new("kill").args(["-INT", &pid]).status();
+    assert!(interrupted.expect("kill runs").success());
+    let end = demo.read_until("VERDICT");
+    assert!(end.contains("confirmed, and none was lost."), "{end}");
+    assert!(demo.child.wait().expect("the demo ends").success(), "{end}");
+    assert!(!servers.into_iter().any(is_running));
+}
+
+#[test]
+#[ignore = "the story takes more than a minute"]
+fn without_a_terminal_the_story_is_told_in_a_few_plain_lines() {
+    let mut demo = Lab::start("demo-story", &["demo"]);
+    let text = demo.read_until("VERDICT");
+    for expected in [
+        "write x = 4: not confirmed",
+        "deletes an uncommitted entry: x=4",
+        "5 writes were confirmed, and none was lost.",
+        "The history is linearizable",
+        "The longest outage was",
+        "VERIFIED",
+    ] {
+        assert!(text.contains(expected), "{expected}: {text}");
+    }
+    assert!(
+        text.lines().count() < 70 && !text.contains('\x1b'),
+        "{text}"
+    );
+}

@@ -1,0 +1,187 @@
+//! The story of a cluster of real servers, told piece by piece while it runs.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::path::PathBuf;
+
+use raftlab_judge::journals::{Follower, Options, ReplayFinding};
+use raftlab_viewer::stream::{self, Event, Fault, ServerState, Stream, Unit};
+
+use super::replay::options_without_keys;
+use super::story::{self, Crashed};
+use crate::record::fault_windows::fault_windows;
+use crate::recording::{Invocation, Recording};
+
+/// Time by which the story stays behind the cluster, in microseconds, so that all sources have reported by then.
+const DELAY_US: u64 = 150_000;
+
+/// Age in microseconds up to which every step is told. Older ones are found only if nobody has watched for a while.
+const DETAILED_US: u64 = 60_000_000;
+
+/// Number of events that are kept for a page that opens later.
+const EVENTS_KEPT: usize = 3000;
+
+/// The newest events of a running cluster. Their times are microseconds since the start of the run.
+#[derive(Debug)]
+pub struct LiveStory {
+    follower: Follower,
+    /// Numbers of the changes, the single requests and the operations that have been read from the run.
+    changes_read: usize,
+    invocations_read: usize,
+    operations_read: usize,
+    /// Single requests that have not ended, by client.
+    open_requests: BTreeMap<u64, Invocation>,
+    /// Events that are not told yet, because they are too new. Their times are on the clock of the run.
+    untold: Vec<Event>,
+
+    events: VecDeque<Event>,
+    /// Number of events that were dropped before `events`.
+    dropped: usize,
+    /// States of the servers before `events`.
+    initial: BTreeMap<String, ServerState>,
+    /// States of the servers after `events`.
+    states: BTreeMap<String, ServerState>,
+    crashed: Crashed,
+    faults: Vec<Fault>,
+}
+
+impl LiveStory {
+    /// Prepares the story of a run whose servers write their journals to this directory.
+    pub fn new(journals: PathBuf) -> LiveStory {
+        LiveStory {
+            follower: Follower::new(journals),
+            changes_read: 0,
+            invocations_read: 0,
+            operations_read: 0,
+            open_requests: BTreeMap::new(),
+            untold: Vec::new(),
+            events: VecDeque::new(),
+            dropped: 0,
+            initial: BTreeMap::new(),
+            states: BTreeMap::new(),
+            crashed: Crashed::default(),
+            faults: Vec::new(),
+        }
+    }
+
+    /// Adds what has happened since the last call.
+    ///
+    /// # Errors
+    ///
+    /// If the journals cannot be replayed.
+    pub fn advance(&mut self, run: &Recording) -> Result<(), ReplayFinding> {
+        let until_us = run.now().saturating_sub(DELAY_US);
+        // Under load, there are too many steps to tell them all.
+        let all_events_from = if run.has_load() {
+            u64::MAX
+        } else {
+            until_us.saturating_sub(DETAILED_US)
+        };
+        let options = Options {
+            all_events_from: Some(all_events_from),
+            ..options_without_keys(&run.record())
+        };
+        let steps = self.follower.advance(options, until_us)?;
+
+        // Faults and requests come first, so that at equal times they precede their effects.
+        self.read_record(run);
+        self.untold.extend(steps);
+        self.untold.sort_by_key(|event| event.at);
+
+        let start_us = run.record().start_us;
+        let due = self.untold.partition_point(|event| event.at <= until_us);
+        let mut events: Vec<_> = self.untold.drain(..due).collect();
+        if self.told() == 0 {
+            self.states
+                .extend(story::take_initial_states(&[], &mut events));
+            self.initial = self.states.clone();
+        }
+        for event in events {
+            let at = event.at.saturating_sub(start_us);
+            self.tell(Event { at, ..event });
+        }
+        Ok(())
+    }
+
+    /// Reads the new faults and requests of a run.
+    fn read_record(&mut self, run: &Recording) {
+        // A request is sent before it ends. So count the ends first, and then each of them has its start.
+        let operations = run.record().history.len();
+        for sent in run.invocations(self.invocations_read) {
+            self.invocations_read += 1;
+            self.untold.push(story::request_start(&sent));
+            self.open_requests.insert(sent.client, sent);
+        }
+
+        let record = run.record();
+        // When the run has ended, its record is empty.
+        let ended = record.history.get(self.operations_read..operations);
+        for operation in ended.unwrap_or_default() {
+            if let Some(sent) = self.open_requests.remove(&operation.client) {
+                self.untold.extend(story::request_end(&sent, operation));
+            }
+        }
+        self.operations_read = operations;
+
+        // The journals have an event for each start already.
+        let changes = record.changes.iter().skip(self.changes_read);
+        let faults = changes.filter(|change| !change.is_start());
+        self.untold.extend(faults.map(story::change_event));
+        self.changes_read = record.changes.len();
+
+        let windows = fault_windows(&record).into_iter();
+        self.faults = windows
+            .map(|window| story::fault(&record, &window))
+            .collect();
+    }
+
+    fn tell(&mut self, mut event: Event) {
+        // An event that was reported late must not turn back the time.
+        if let Some(last) = self.events.back() {
+            event.at = event.at.max(last.at);
+        }
+        self.crashed.mark(&mut event, &mut self.states);
+        self.events.push_back(event);
+
+        if self.events.len() > EVENTS_KEPT
+            && let Some(oldest) = self.events.pop_front()
+        {
+            self.initial.extend(oldest.after);
+            self.dropped += 1;
+        }
+    }
+
+    /// Returns the number of all events so far, including those that are no longer kept.
+    pub fn told(&self) -> usize {
+        self.dropped + self.events.len()
+    }
+
+    /// Returns the present state of each server that has ever run.
+    pub fn states(&self) -> &BTreeMap<String, ServerState> {
+        &self.states
+    }
+
+    /// Returns the events after the first `known` ones, as far as they are kept.
+    pub fn events_after(&self, known: usize) -> impl Iterator<Item = &Event> {
+        self.events.iter().skip(known.saturating_sub(self.dropped))
+    }
+
+    /// Returns a stream with the [events after](LiveStory::events_after) the first `known` ones. Its initial states are
+    /// those before the oldest event that is kept.
+    pub fn stream(&self, known: usize) -> Stream {
+        let mut servers: Vec<_> = self.states.keys().cloned().collect();
+        servers.sort_by_key(|name| (name.len(), name.clone()));
+
+        // Servers that start later are down at first.
+        let mut initial = story::take_initial_states(&servers, &mut Vec::new());
+        initial.extend(self.initial.clone());
+        Stream {
+            schema: stream::SCHEMA.to_string(),
+            unit: Unit::Us,
+            servers,
+            initial,
+            events: self.events_after(known).cloned().collect(),
+            faults: self.faults.clone(),
+            ..Stream::default()
+        }
+    }
+}

@@ -50,7 +50,9 @@ impl Guarantee {
     /// Returns the guarantee in one sentence.
     pub fn meaning(self) -> &'static str {
         match self {
-            Guarantee::QuorumOverlap => "Any two majorities share a server.",
+            Guarantee::QuorumOverlap => {
+                "Any two majorities share a server, if their lists of voters differ by at most one."
+            }
             Guarantee::LogMatching => {
                 "Logs that share an entry (same index and term) also share all earlier ones."
             }

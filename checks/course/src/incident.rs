@@ -75,7 +75,7 @@ const CAUSES: [Cause; 4] = [
         evidence: &[
             (
                 VOTERS,
-                "Some servers count three voters and others five, for good. A change through the log never skips four.",
+                "Some servers count three voters and others five, for good. Here, a change through the log adds one voter at a time.",
             ),
             (
                 LEADER,
@@ -151,8 +151,11 @@ pub fn incident(seed: u32, cancel: &Cancel) -> Result<Incident, Refused> {
 }
 
 fn dashboard(record: &Record) -> Vec<Curve> {
+    // The run ends in the middle of a second, whose count would look like a drop.
+    let load = &record.monitoring.load;
+    let whole_seconds = &load[..load.len().saturating_sub(1)];
     let of_clients = |name: &str, read: fn(&Second) -> u64| {
-        let seconds = record.monitoring.load.iter();
+        let seconds = whole_seconds.iter();
         let points = seconds.map(|second| (second.at_us, Some(float(read(second)))));
         Curve {
             chart: REQUESTS.into(),

@@ -123,7 +123,7 @@ fn write_is_committed(now: &Moment<'_>) -> Option<String> {
     let Actor { name, after, .. } = now.actor()?;
     let entry = newly_committed(now, after).next_back()?;
     Some(format!(
-        "a majority has {}, so {name} advances commitIndex to {}",
+        "{name} commits {}, and advances commitIndex to {}",
         entry.value, after.commit
     ))
 }

@@ -97,7 +97,7 @@ class IncidentView {
 
   #solution() {
     const { story, scenario, onset } = this.#incident;
-    const href = address({ scenario, at: onset - MARGIN_US });
+    const href = address({ scenario, at: onset - MARGIN_US, play: "" });
     const replay = html("a", { class: "main", href }, "Watch the replay");
     return [caption(`This is what happened. ${story}`), html("p", { class: "tools" }, replay)];
   }

@@ -214,8 +214,11 @@ export class Lab {
     this.#showRun();
 
     // If the address has a time, the viewer has gone there by itself.
-    if (parts.at !== undefined) return;
     const { viewer } = this;
+    if (parts.at !== undefined) {
+      if (parts.play !== undefined) viewer.play();
+      return;
+    }
     if (!lesson) {
       viewer.seek(viewer.opening);
       viewer.play();

@@ -74,7 +74,7 @@ pub struct Ended {
     pub verdict: Verdict,
     /// Explanation of the verdict, in one sentence.
     pub message: String,
-    /// What the clients have experienced, in a few sentences. Empty unless the run is verified.
+    /// What the clients have experienced, in a few sentences. Empty unless every guarantee held.
     pub results: Vec<String>,
     /// Path of the report.
     pub report: PathBuf,
@@ -88,6 +88,14 @@ impl Ended {
                 exit: exit::OK,
                 verdict: Verdict::Verified,
                 message: "every guarantee held".into(),
+                results: results::of(report),
+                report: dir.join(PAGE),
+            },
+            // A person may well slow a disk and then write nothing more.
+            Ok(report) if results::has_only_idle_faults(report) => Ended {
+                exit: Verdict::Vacuous.exit(),
+                verdict: Verdict::Vacuous,
+                message: "every guarantee held, but a fault never took effect".into(),
                 results: results::of(report),
                 report: dir.join(PAGE),
             },

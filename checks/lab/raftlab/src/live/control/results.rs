@@ -1,16 +1,27 @@
-//! What the clients of a verified run have experienced, in plain sentences.
+//! What the clients have experienced in a run in which every guarantee held, in plain sentences.
 
 use std::collections::BTreeSet;
 
+use raftlab_common::Verdict;
 use raftlab_monitoring::seconds;
 use raftlab_runner::Report;
 use raftlab_runner::report::failovers::Failover;
+use raftlab_runner::report::{Check, RunVerdict};
 use raftlab_workload::operation::{Action, Outcome};
 
 /// Returns a sentence each about the writes, the history and the longest outage.
 pub fn of(report: &Report) -> Vec<String> {
     let history = "The history is linearizable: clients saw what one server could have shown.";
     vec![writes(report), history.to_string(), outage(report)]
+}
+
+/// Returns whether the run passes every check, except that a fault has had no effect.
+pub fn has_only_idle_faults(report: &Report) -> bool {
+    let RunVerdict {
+        verdict, checks, ..
+    } = &report.verdict;
+    let mut failed = checks.iter().filter(|result| !result.is_good());
+    *verdict == Verdict::Vacuous && failed.all(|result| result.check == Check::Faults)
 }
 
 /// Counts the confirmed writes, and looks for each of them in the log that the servers have committed.

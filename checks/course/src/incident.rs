@@ -75,7 +75,7 @@ const CAUSES: [Cause; 4] = [
         evidence: &[
             (
                 VOTERS,
-                "Some servers count three voters and others five, for good. Here, a change through the log adds one voter at a time.",
+                "Some servers count three voters and others five, for good. Through the log, all would have gone from three to four to five.",
             ),
             (
                 LEADER,
@@ -92,8 +92,10 @@ const CAUSES: [Cause; 4] = [
         meaning: "The cluster is healthy, whatever has changed.",
         otherwise: "Then all disks would stay fast, and the servers would agree about the term and the voters.",
         evidence: &[
-            (REQUESTS, "Requests keep succeeding."),
-            (LEADER, "One server leads at a time, without a long gap."),
+            (
+                LEADER,
+                "One server leads at a time. A gap of one sample only means that it was taken during a handover.",
+            ),
             (
                 TERM,
                 "The servers agree about the term, and no term climbs alone.",

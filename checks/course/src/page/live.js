@@ -28,7 +28,8 @@ const ACTIONS = new Introduced({
   introduced: ["crash", "isolate", "through", "read", "slow-disk"],
 });
 
-const TITLE = "A live cluster of real processes. Click a server at any time to take over.";
+const TITLE =
+  "A live cluster of real processes. Write or break something at any time to take over.";
 const GONE = "The cluster is gone. Start a new one with `raftlab demo` or `raftlab up`.";
 
 /**

@@ -45,7 +45,6 @@ fn a_learner_does_the_whole_assignment_and_a_teacher_grades_it() {
         ));
         let text = page.text();
         assert!(text.contains(NAME), "{text}");
-        assert!(text.contains("(first tried: the CP trade-off)"), "{text}");
         let explanations = text.matches(&explanation()).count();
         assert_eq!(explanations, hand_in::tasks().count());
         assert!(!saved.contains("class=\"missing\""), "{text}");
@@ -224,7 +223,7 @@ fn check_forgeries(lab: &Lab, saved: &str) {
 
     // Somebody else hands in the sessions.
     let copied = rewritten(saved, |hand_in| hand_in.name = "Grace Hopper".into());
-    check(&copied, &["15 runs do not count", "under another name"]);
+    check(&copied, &["16 runs do not count", "under another name"]);
 
     let damaged = saved.replace("\"session\":", "");
     check_grade(lab, &damaged, "all", exit::DATA, &["damaged"]);

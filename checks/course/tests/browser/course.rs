@@ -38,6 +38,11 @@ const ATTEMPTS: [Attempts; COURSE.len()] = [
         solution: "Leader > Crash, Down > Restart",
     },
     Attempts {
+        lesson: "consistency",
+        near_miss: "Follower > Crash, Down > Restart",
+        solution: "Follower > Crash, Write, Down > Restart",
+    },
+    Attempts {
         lesson: "truncated",
         near_miss: "Old > Isolate, Old > Write to it, Heal",
         solution: "Old > Isolate, Old > Write to it, Old > Crash, Old > Restart, Heal",
@@ -59,9 +64,8 @@ const ATTEMPTS: [Attempts; COURSE.len()] = [
     },
     Attempts {
         lesson: "figure-8",
-        near_miss: "Follower > Crash, Follower > Crash, Follower > Crash, Write, Down > Restart",
-        solution: "Follower > Crash, Follower > Crash, Follower > Crash, Write, Old > Crash, Old > Restart, \
-                   Down > Restart",
+        near_miss: "n1 > Restart, n2 > Restart, n3 > Restart",
+        solution: "n5 > Restart, n4 > Restart, n3 > Restart, n3 > Crash, Write, n5 > Crash, n5 > Restart, n3 > Restart",
     },
     Attempts {
         lesson: "membership",
@@ -129,7 +133,13 @@ const IS_PAUSED: &str = "document.querySelector('[aria-label=\"Play (space)\"]')
 
 /// Carries out actions that are written as in [`Attempts`], and skips to the end of each.
 fn attempt(page: &Page, actions: &str) {
-    let old_leader = page.leader(&[]);
+    // Figure 8 begins without a leader.
+    let needs_leader = actions.contains("Old") || actions.contains("New");
+    let old_leader = if needs_leader {
+        page.leader(&[])
+    } else {
+        String::new()
+    };
     for action in actions.split(", ") {
         if let Some((setting, value)) = action.split_once(" = ") {
             page.click("Settings");
@@ -228,7 +238,7 @@ pub fn take_lessons(page: &Page, count: usize, tempo: Pace) {
         tempo.check(page);
 
         let is_last = index + 1 == COURSE.len();
-        page.click(if is_last { "Finish" } else { "Next lesson" });
+        page.click(if is_last { "Last step" } else { "Next lesson" });
     }
 }
 
@@ -312,7 +322,7 @@ fn the_whole_course_works_on_a_phone() {
 fn the_whole_course_fits_into_windows_of_three_sizes() {
     in_window(LAPTOP, &Lab::file(), |_, page| {
         take_lessons(page, COURSE.len(), Pace::Thorough);
-        page.see("You have solved all required tasks.");
+        page.see("You are on call");
     });
 }
 

@@ -393,3 +393,27 @@ fn the_exit_code_is_0_only_without_a_fault() {
         assert_eq!(output.status.code(), Some(exit), "{source}");
     }
 }
+
+#[test]
+fn a_server_is_not_called_isolated_if_the_others_are_down_or_stalled() {
+    let text =
+        "up 3\nmove-leader n2\nwait 5s\nkill n3\nwait 3s\nstall-disk n2\nput x 1 to n2\nwait 20s";
+    let file = fresh("stalled-majority").join("two-faults");
+    fs::write(&file, text).unwrap();
+    let dir = file.with_file_name("run");
+    lab(&[
+        "run",
+        file.to_str().unwrap(),
+        "--dir",
+        dir.to_str().unwrap(),
+    ]);
+
+    let diagnosis = diagnose(&dir);
+    assert!(named(&diagnosis).contains(&"stalled-disk"));
+    for cause in diagnosis.named() {
+        assert!(
+            !cause.evidence.servers.contains(&"n1".to_string()),
+            "{cause:?}"
+        );
+    }
+}

@@ -179,12 +179,13 @@ fn parse_lines(text: &str) -> (Vec<Statement>, Vec<(usize, Mistake)>) {
     let mut statements = Vec::new();
     let mut mistakes = Vec::new();
     let mut statements_at_mark = None;
+    let mut is_in_task = false;
 
     for (line, text) in (1..).zip(text.lines()) {
         match lesson::Line::parse(text) {
             None => match Command::parse_line(text) {
-                Ok(Some(command)) => statements.push(Statement { line, command }),
-                Ok(None) => {}
+                Ok(Some(command)) if !is_in_task => statements.push(Statement { line, command }),
+                Ok(_) => {}
                 Err(mistake) => mistakes.push((line, mistake)),
             },
             // A run of a lesson plays only its last ending.
@@ -193,6 +194,8 @@ fn parse_lines(text: &str) -> (Vec<Statement>, Vec<(usize, Mistake)>) {
                 Some(count) => statements.truncate(count),
                 None => mistakes.push((line, Mistake::new(1, "`rewind` needs a `mark` above it"))),
             },
+            // The commands below a task prepare another cluster.
+            Some((lesson::Line::Task, _)) => is_in_task = !statements.is_empty(),
             Some(_) => {}
         }
     }

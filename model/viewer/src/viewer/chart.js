@@ -68,7 +68,8 @@ export function chart(curves, { axis, height, hasLanes = false, scaleMin = 0 }) 
 
 /** Returns the labels of the vertical axis, and the height of a value in the curve with an index. */
 function valueScale(curves, bottom, scaleMin) {
-  const highest = roundUp(Math.max(highestValue(curves), scaleMin) || 1);
+  // Even factors leave a round label for the middle.
+  const highest = roundUp(Math.max(highestValue(curves), scaleMin) || 1, [1, 2, 4, 6, 10]);
   const top = MARGIN_TOP + 2 * LINE_DISTANCE;
   const heightOf = (value) => bottom - (value / highest) * (bottom - top);
 

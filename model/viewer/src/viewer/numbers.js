@@ -5,10 +5,10 @@ export function clamp(value, lowest, highest) {
   return Math.max(lowest, Math.min(value, highest));
 }
 
-/** Rounds up to 1, 2 or 5 times a power of ten. */
-export function roundUp(value) {
+/** Rounds up to one of the `factors` times a power of ten. */
+export function roundUp(value, factors = [1, 2, 5, 10]) {
   const powerOfTen = 10 ** Math.floor(Math.log10(value));
-  return [1, 2, 5, 10].map((factor) => factor * powerOfTen).find((round) => round >= value);
+  return factors.map((factor) => factor * powerOfTen).find((round) => round >= value);
 }
 
 /**

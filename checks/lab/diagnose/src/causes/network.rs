@@ -187,7 +187,7 @@ pub fn majority_lost(facts: &Facts, evidence: &mut Evidence) {
     evidence.otherwise(DECISIVE, why_not);
 }
 
-/// Adds the periods without a leader in which at least half of the voters were down or isolated.
+/// Adds the periods without a leader in which at least half of the voters were down, stalled or isolated.
 fn absent_voters(facts: &Facts, evidence: &mut Evidence) {
     for gap in &facts.leaderless {
         // Events may start before the first scrape.
@@ -208,7 +208,8 @@ fn absent_voters(facts: &Facts, evidence: &mut Evidence) {
 
         let period = facts.period(*gap);
         let names = listed(&away);
-        let text = format!("no leader {period}; down or isolated, of {total} voters: {names}");
+        let text =
+            format!("no leader {period}; down, stalled or isolated, of {total} voters: {names}");
         evidence.at(away).pro(DECISIVE, text);
         if facts.is_ongoing(*gap) {
             evidence.pro(STRONG, "the majority is still lost");
@@ -266,6 +267,7 @@ fn is_away(facts: &Facts, voter: &str, at_us: u64) -> bool {
     let is_alone =
         |isolation: &Isolation| isolation.span.covers(at_us) && !waits_for_disk(server, isolation);
     server.at(at_us).is_none()
+        || server.disk.is_stalled_at(at_us)
         || flickering(server).is_none() && server.isolations.iter().any(is_alone)
 }
 

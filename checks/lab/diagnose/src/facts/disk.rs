@@ -113,6 +113,11 @@ impl Disk {
         self.stalls.iter().any(|stall| stall.meets(span, 0))
     }
 
+    /// Returns whether the disk was stalled at a time, in microseconds.
+    pub fn is_stalled_at(&self, at_us: u64) -> bool {
+        self.stalls.iter().any(|stall| stall.covers(at_us))
+    }
+
     /// Describes how the disk held up its server in `span`, if it was slow or stalled.
     pub fn blocked_in(&self, span: Span) -> Option<String> {
         match self.slow_in(span) {

@@ -167,7 +167,14 @@ fn apart_from_voters(facts: &Facts, server: &ServerFacts, sample: &Sample) -> Op
     let hears_voter = peers
         .iter()
         .any(|peer| voters.contains(&peer.server) && is_fresh(facts, peer.heard_ms));
-    let is_voter_up = others().any(|other| voters.contains(&other.server));
+    // A voter whose disk has stalled cannot answer, so its silence says nothing about the network.
+    let can_answer = |other: &ServerFacts| {
+        other.at(sample.at_us).is_some() && !other.disk.is_stalled_at(sample.at_us)
+    };
+    let mut other_voters = facts
+        .others(server)
+        .filter(|other| voters.contains(&other.name));
+    let is_voter_up = other_voters.any(can_answer);
     if sample.role? == Role::Follower || hears_voter || !is_voter_up {
         return None;
     }

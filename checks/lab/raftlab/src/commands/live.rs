@@ -44,8 +44,8 @@ const DEMO: &str = "demo";
 const BROWSER_STARTS_WITHIN: Duration = Duration::from_secs(10);
 
 /// Caption of a cluster that a person controls.
-const YOUR_TURN: &str = "The cluster is yours. Click a server to crash it or to slow its disk, or use the buttons \
-                         below. “Finish” or Ctrl-C stops the servers, and checks what they did.";
+const YOUR_TURN: &str = "The cluster is yours. On the page, click a server to crash it or to slow its \
+                         disk. “Finish” or Ctrl-C stops the servers, and checks what they did.";
 
 /// Arguments of `raftlab demo`.
 #[derive(Clone, Debug, Args)]

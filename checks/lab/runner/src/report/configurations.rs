@@ -114,7 +114,9 @@ impl fmt::Display for Members {
 pub fn configurations(record: &Record) -> Vec<Configuration> {
     let mut all: Vec<Configuration> = Vec::new();
     let mut add_if_new = |members: Members, at_us| {
-        if all.iter().all(|known| known.members != members) {
+        // A server that has yet to join knows no voters.
+        let is_new = all.iter().all(|known| known.members != members);
+        if is_new && !members.voters.is_empty() {
             all.push(Configuration { members, at_us });
         }
     };

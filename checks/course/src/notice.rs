@@ -123,7 +123,7 @@ pub fn of_refused_change(actions: &[&PlayedLine], report: &Report) -> Option<Str
         Proposal::Add(server) => (server, "added"),
         Proposal::Promote(server) => (server, "promoted"),
         Proposal::Demote(server) => (server, "demoted"),
-        Proposal::Remove(server) => (server, "removed"),
+        Proposal::Remove(server) | Proposal::ForceRemove(server) => (server, "removed"),
         Proposal::MoveLeader(_) => return None,
     };
     let replay = report
@@ -152,6 +152,11 @@ pub fn of_refused_change(actions: &[&PlayedLine], report: &Report) -> Option<Str
         // A leader does not even ask its core to promote a learner that is silent.
         None if has_leader && matches!(proposal(last), Some(Proposal::Promote(_))) => {
             "it does not answer the leader in time. Make sure that it runs, heal its links and its disk, and try again."
+                .into()
+        }
+        None if has_leader && matches!(proposal(last), Some(Proposal::Remove(_))) => {
+            "no majority of the remaining voters answers the leader in time, so the cluster would stop. To see that \
+             happen, choose “Remove by force”."
                 .into()
         }
         None if has_leader => {
@@ -185,7 +190,9 @@ fn decision<'a>(line: &PlayedLine, answers: &'a [AnsweredChange]) -> Option<&'a 
             proposal == Proposal::Promote(learner)
         }
         Change::Demote(server) => proposal == Proposal::Demote(server),
-        Change::Remove(server) => proposal == Proposal::Remove(server),
+        Change::Remove(server) => {
+            [Proposal::Remove(server), Proposal::ForceRemove(server)].contains(&proposal)
+        }
         Change::To(_) => false,
     };
 

@@ -20,11 +20,11 @@ const STATES: [&str; 11] = [
     "propose add n4\nwait 1us",
     "propose add n4\nisolate n4\nwait 1100ms",
     "propose add n4\nwait 300ms\nkill n4\nwait 1100ms",
-    "kill n2\nkill n3\npropose remove n2\nwait 1100ms",
+    "kill n2\nkill n3\npropose force-remove n2\nwait 1100ms",
 ];
 
 /// Lines that the page adds for a click on a server, which is called `N` here.
-const SERVER_LINES: [&str; 13] = [
+const SERVER_LINES: [&str; 14] = [
     "kill N",
     "start N",
     "pause N 2s",
@@ -38,6 +38,7 @@ const SERVER_LINES: [&str; 13] = [
     "skew N 2%",
     "propose promote N",
     "propose remove N",
+    "propose force-remove N",
 ];
 
 /// Lines that the page adds for any other click.
@@ -101,7 +102,7 @@ fn a_change_is_refused_only_if_no_leader_accepts_it() {
         // The change cannot be committed, but it is in the leader's log.
         ("isolate n1", "propose add n4", false),
         (
-            "kill n2\nkill n3\npropose remove n2\nwait 1100ms",
+            "kill n2\nkill n3\npropose force-remove n2\nwait 1100ms",
             "propose add n4",
             true,
         ),

@@ -402,7 +402,9 @@ impl State {
                 self.set_standing(&server, "voter");
             }
             MemberRequest::Demote { server } => self.set_standing(&server, "learner"),
-            MemberRequest::Remove { server } => self.members.retain(|(name, _)| *name != server),
+            MemberRequest::Remove { server } | MemberRequest::ForceRemove { server } => {
+                self.members.retain(|(name, _)| *name != server);
+            }
             MemberRequest::MoveLeader { .. } if self.is_transfer_lost => {}
             MemberRequest::MoveLeader { to } => {
                 self.leader = self.members.iter().position(|(name, _)| *name == to);

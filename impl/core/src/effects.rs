@@ -305,6 +305,15 @@ impl Effects {
 /// as losing it.
 fn supersedes(later: &Message, earlier: &Message) -> bool {
     let is_useless = match (&later.body, &earlier.body) {
+        // The same answer in a later round of heartbeats. Each read begins a round.
+        (
+            Body::AppendReply { answer, round, .. },
+            Body::AppendReply {
+                answer: earlier_answer,
+                round: earlier_round,
+                ..
+            },
+        ) if answer == earlier_answer => earlier_round < round,
         // An acknowledgement of more entries, in the same round of heartbeats or a later one.
         (
             Body::AppendReply {

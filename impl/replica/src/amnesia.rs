@@ -31,7 +31,7 @@
 //!
 //! Any other server may be left over from an earlier cluster, or may have joined this one. Its founding id contains a hash
 //! of its cluster's initial members. If those differ from the new server's own, it is a stranger. If not, the new server
-//! believes it as soon as it leads, and meanwhile [starts no election](AmnesiaGuard::is_waiting_for_leader).
+//! believes it as soon as it leads, and meanwhile [starts no election](AmnesiaGuard::waits_for_leader).
 //!
 //! # What cannot be detected
 //!
@@ -60,7 +60,7 @@ use serde::{Deserialize, Serialize};
 use crate::disk::Disk;
 use crate::kv::FoundingId;
 use crate::wal::{Wal, WriteError};
-use crate::wire::Received;
+use crate::wire::{Content, Received};
 
 /// Number of election timeouts for which a new server waits after each datagram from a cluster that remembers it.
 const LEADER_WAIT_TIMEOUTS: u64 = 5;
@@ -301,6 +301,11 @@ impl AmnesiaGuard {
         }
     }
 
+    /// Returns the number of this incarnation.
+    pub fn incarnation(&self) -> u64 {
+        self.incarnation
+    }
+
     /// Returns the founding id of the cluster, if this server knows it.
     pub fn founding_id(&self) -> Option<FoundingId> {
         self.known.founding_id
@@ -311,7 +316,7 @@ impl AmnesiaGuard {
         FoundingId(self.initial_members_hash.unwrap_or_default() | random & !INITIAL_MEMBERS_BITS)
     }
 
-    /// Notes the founding id of the cluster. Only the first one counts. A host calls this when its store has one.
+    /// Notes the founding id of the cluster. Only the first one counts. The endpoint calls this when the store has one.
     pub fn set_founding_id(&mut self, founding_id: FoundingId) {
         if self.known.founding_id.is_some() {
             return;
@@ -332,7 +337,7 @@ impl AmnesiaGuard {
     /// Looks in a datagram for signs that this server's cluster is already running, as long as this server has no
     /// founding id. If there are any, it trusts that cluster's leader, or postpones its own election.
     ///
-    /// A host calls this for every datagram, before all other checks. Those checks would drop the datagrams of such a
+    /// The endpoint calls this for every datagram, before all other checks. Those checks would drop the datagrams of such a
     /// cluster, which are addressed to an earlier incarnation of this server.
     pub fn note_sender(&mut self, received: &Received, now: Time) {
         let claims = received.header.claims;
@@ -346,11 +351,7 @@ impl AmnesiaGuard {
             return;
         }
 
-        let body = received.message.as_ref().map(|message| &message.body);
-        let is_leader = matches!(
-            body,
-            Some(Body::AppendEntries { .. } | Body::InstallSnapshot(_))
-        );
+        let is_leader = matches!(received.content, Content::Part(_));
         if is_leader && !self.trusted.contains(&received.from) {
             self.trusted.push(received.from);
         }
@@ -364,10 +365,11 @@ impl AmnesiaGuard {
         }
     }
 
-    /// Returns whether this server should start no election yet. It would found a new, empty cluster, while another one
-    /// remembers it, and may be its own.
-    pub fn is_waiting_for_leader(&self, now: Time) -> bool {
-        self.known.founding_id.is_none() && self.waits_until.is_some_and(|until| now < until)
+    /// Returns the time until which this server should start no election, if that is after `now`. It would found a new,
+    /// empty cluster, while another one remembers it, and may be its own.
+    pub fn waits_for_leader(&self, now: Time) -> Option<Time> {
+        self.waits_until
+            .filter(|until| self.known.founding_id.is_none() && now < *until)
     }
 
     /// Returns the proof that this server has lost data, once a member has given one. The host must then save it
@@ -379,7 +381,10 @@ impl AmnesiaGuard {
     /// Returns whether a datagram comes from another cluster, or from one that this server has no reason to trust. Such
     /// a datagram must have no effect at all.
     pub fn is_from_stranger(&self, received: &Received) -> bool {
-        let body = received.message.as_ref().map(|message| &message.body);
+        let body = match &received.content {
+            Content::Message(message) => Some(&message.body),
+            _ => None,
+        };
         let is_unknown =
             !self.members.contains(&received.from) && !self.trusted.contains(&received.from);
 

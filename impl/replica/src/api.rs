@@ -191,6 +191,11 @@ pub enum MemberRequest {
         /// Name of the server.
         server: String,
     },
+    /// Removes a server, even if that stops the cluster. Only a server with `--chaos` does this.
+    ForceRemove {
+        /// Name of the server.
+        server: String,
+    },
     /// Transfers leadership.
     MoveLeader {
         /// Name of the new leader.

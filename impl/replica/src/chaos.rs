@@ -25,6 +25,8 @@ use rand_chacha::rand_core::{RngCore, SeedableRng};
 use serde::{Deserialize, Serialize};
 use strum::VariantArray;
 
+use crate::wire::PACKET_HEADER_BYTES;
+
 /// Request to inject a fault. It replaces an earlier fault of the same link, disk or clock, and stays until it is
 /// healed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -131,6 +133,9 @@ pub struct LinkFault {
     pub delay_ms: f64,
     /// Maximum additional random delay, in milliseconds. It reorders datagrams.
     pub jitter_ms: f64,
+    /// Size of the largest packet that arrives, in bytes. Longer datagrams vanish, as if their fragments were dropped.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mtu: Option<u16>,
 }
 
 /// Faults of a disk. The default is a disk without faults.
@@ -153,7 +158,7 @@ pub struct DiskFault {
 pub enum Fault {
     /// A datagram was lost on a link that is cut.
     LinkCut,
-    /// A datagram was dropped at random.
+    /// A datagram was dropped at random, or for its length.
     LinkDrop,
     /// A datagram was duplicated.
     LinkDuplicate,
@@ -287,9 +292,15 @@ impl Links {
         self.faults.write().clear();
     }
 
-    /// Decides what happens to one datagram, and counts the injected faults in `fired`. The datagram is on its way to
-    /// `peer` if `goes_out` is true, and otherwise comes from `peer`.
-    pub fn delivery(&self, peer: ServerId, goes_out: bool, fired: &FaultCounters) -> Delivery {
+    /// Decides what happens to one datagram of this many bytes, and counts the injected faults in `fired`. The datagram
+    /// is on its way to `peer` if `goes_out` is true, and otherwise comes from `peer`.
+    pub fn delivery(
+        &self,
+        peer: ServerId,
+        goes_out: bool,
+        bytes: usize,
+        fired: &FaultCounters,
+    ) -> Delivery {
         let link = OneWayLink { peer, goes_out };
         let Some(fault) = self.faults.read().get(&link).copied() else {
             return Delivery::Immediate;
@@ -299,7 +310,8 @@ impl Links {
             fired.increment(Fault::LinkCut);
             return Delivery::Lost;
         }
-        if self.happens(fault.drop) {
+        let is_too_long = |mtu: u16| bytes + PACKET_HEADER_BYTES > mtu.into();
+        if fault.mtu.is_some_and(is_too_long) || self.happens(fault.drop) {
             fired.increment(Fault::LinkDrop);
             return Delivery::Lost;
         }
@@ -338,8 +350,11 @@ impl Links {
                 jitter_ms,
                 ..
             } = fault;
+            let mtu = fault
+                .mtu
+                .map_or(String::new(), |mtu| format!(", MTU {mtu}"));
             format!(
-                "link {preposition} {peer}: drop {drop}, duplicate {duplicate}, delay {delay_ms} ms + {jitter_ms} ms"
+                "link {preposition} {peer}: drop {drop}, duplicate {duplicate}, delay {delay_ms} ms + {jitter_ms} ms{mtu}"
             )
         };
         faults.iter().map(line).collect()

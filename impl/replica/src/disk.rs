@@ -144,3 +144,11 @@ impl<D: Disk> io::Read for Reader<'_, D> {
         Ok(bytes.len())
     }
 }
+
+/// Removes a file, unless it is gone already.
+pub(crate) fn remove_if_present(disk: &impl Disk, name: &str) -> io::Result<()> {
+    match disk.remove(name) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed,
+    }
+}

@@ -58,6 +58,8 @@ pub enum EventKind {
     },
     /// The server gave up a snapshot, its own or its leader's, because its disk is full.
     SnapshotFailed,
+    /// The server found the file of its snapshot damaged, and writes it again from memory.
+    SnapshotDamaged,
     /// The server learned that its removal from the cluster is committed.
     Removed,
     /// The server installed its leader's snapshot.
@@ -155,6 +157,7 @@ impl Event {
             EventKind::Members { members, since } => format!("{members}{}", suffix("since", since)),
             EventKind::Snapshot { through } => format!("took a snapshot up to {through}"),
             EventKind::SnapshotFailed => "gave up a snapshot".into(),
+            EventKind::SnapshotDamaged => "found its snapshot damaged, and writes it again".into(),
             EventKind::Removed => "is no longer a member, and can be stopped".into(),
             EventKind::Restored { through } => {
                 format!(
@@ -187,6 +190,7 @@ impl Event {
                 Some(reason.to_string())
             }
             EventKind::Truncated { .. } => Some("conflict with the leader's log (§5.3)".into()),
+            EventKind::SnapshotDamaged => Some("no data is lost, but check the disk".into()),
             EventKind::SnapshotFailed => {
                 Some("the disk is full; free some space before the log needs it".into())
             }

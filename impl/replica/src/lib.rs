@@ -27,7 +27,8 @@
 //! | [`amnesia`] | detection of a server that has lost synced writes |
 //! | [`backup`] | a backup from a stopped server, and a new cluster from a backup |
 //! | [`kv`] | state machine: keys, values, client sessions |
-//! | [`wire`] | datagrams between servers |
+//! | [`endpoint`] | the exchange with peers: admission, greetings, addresses, lost and overtaken datagrams |
+//! | [`wire`] | format of the datagrams |
 //! | [`peers`] | names and addresses of the servers |
 //! | [`protocol`] | flags that set how the protocol works |
 //! | [`quota`] | the bound on what clients can put on the disk |
@@ -43,8 +44,8 @@
 //! # Invariants
 //!
 //! - The crate does not depend on the model checker or the simulator, and it cannot disable a rule of the core.
-//! - The real process and the simulator run the same [`Replica`](replica::Replica) on the same [`Wal`](wal::Wal). Only
-//!   disk, clock and network differ.
+//! - The real process and the simulator run the same [`Replica`](replica::Replica), [`Wal`](wal::Wal) and
+//!   [`Endpoint`](endpoint::Endpoint). Only threads, disk, clock and sockets differ.
 //! - Invalid input from a disk or the network is rejected with a reason. It never causes a panic.
 //!
 //! Threads, UDP and HTTP are in `raftlab-server`. Its documentation also lists the
@@ -56,6 +57,7 @@ pub mod backup;
 pub mod chaos;
 pub mod clock;
 pub mod disk;
+pub mod endpoint;
 pub mod event;
 pub mod journal;
 pub mod kv;

@@ -6,11 +6,10 @@ use raftlab_common::{duration, micros, size};
 use raftlab_core::{Compaction, DiskIo, Features, Lease, ReadMode, Span, Timing, TimingError};
 
 use crate::replica::Settings;
-use crate::wire::MTU_MIN;
 
 /// Flags that [`Protocol::set`] accepts: name, placeholder of the value, and help. A flag that means the same as in
 /// etcd has etcd's name.
-pub const FLAGS: [(&str, &str, &str); 10] = [
+pub const FLAGS: [(&str, &str, &str); 9] = [
     (
         "heartbeat-interval",
         "TIME",
@@ -56,12 +55,6 @@ pub const FLAGS: [(&str, &str, &str); 10] = [
          when the quota demands one",
     ),
     (
-        "mtu",
-        "BYTES",
-        "Size of the largest packet between servers. Batches of entries are cut to fit it [default: that of the \
-         routes to the peers, at most 1500; 65535 on loopback]",
-    ),
-    (
         "disk-io",
         "HOW",
         "When a leader sends new entries: with `parallel`, while its disk writes them (dissertation 10.2.1); with \
@@ -80,8 +73,6 @@ pub struct Protocol {
     /// Maximum clock drift between servers, as a share of the elapsed time.
     drift: f64,
     compaction: Option<Compaction>,
-    /// Size of the largest packet between servers, in bytes; `None` if the host chooses.
-    pub mtu: Option<u16>,
     disk_io: DiskIo,
 }
 
@@ -104,7 +95,6 @@ impl Default for Protocol {
             reads: Reads::Index,
             drift: 0.1,
             compaction: Some(Compaction::Bytes(64 << 20)),
-            mtu: None,
             disk_io: DiskIo::Parallel,
         }
     }
@@ -129,7 +119,6 @@ impl Protocol {
                 let count = parse(value, "a whole number")?;
                 self.compaction = (count > 0).then_some(Compaction::Entries(count));
             }
-            "mtu" => self.mtu = Some(mtu(value)?),
             "disk-io" => self.disk_io = disk_io(value)?,
             _ => return Err(format!("--{flag} is not a flag of the protocol")),
         }
@@ -184,13 +173,6 @@ impl Protocol {
 /// Returns a message that says that the value must be as `expected`.
 pub fn parse<T: FromStr>(value: &str, expected: &str) -> Result<T, String> {
     value.parse().map_err(|_| format!("it must be {expected}"))
-}
-
-fn mtu(text: &str) -> Result<u16, String> {
-    match text.parse() {
-        Ok(mtu) if mtu >= MTU_MIN => Ok(mtu),
-        _ => Err(format!("it must be {MTU_MIN} to {}", u16::MAX)),
-    }
 }
 
 fn disk_io(text: &str) -> Result<DiskIo, String> {

@@ -5,16 +5,14 @@
 //! | keys and values, in each snapshot | the quota | puts are refused |
 //! | responses that sessions keep, in each snapshot | one for each session, and an eighth of the quota | a session must send one command at a time |
 //! | names and addresses of all past members, in each snapshot | 1,000, and one more per 64 KiB of the quota | no server is added |
-//! | the log | the quota; a snapshot begins at half of it | new entries wait for the snapshot |
+//! | the log | the quota; a snapshot begins at half of it, or at seven eighths while a follower catches up | new entries wait for the snapshot |
 //! | segments that are prepared or partly used | an eighth of the quota each | |
 //!
 //! Only the leader refuses requests, and it does so *before* it appends them. So a refused request takes no space, and
 //! the state machine knows nothing of the quota: servers with different quotas apply the same entries in the same way.
-//! Every member must store what the leader admits, so the smallest quota of the members counts.
+//! Every member stores what its leader admits, whatever its own quota is. So all should have the same.
 
 use std::fmt;
-
-use serde::{Deserialize, Serialize};
 
 use crate::kv::SESSIONS_MAX;
 use crate::wal::SEGMENT_BYTES;
@@ -32,17 +30,8 @@ const DISK_BASE_BYTES: u64 = 40 * MIB;
 const RESPONSE_BYTES_MAX: u64 = 160;
 
 /// Limit on the [size of the store](crate::kv::Store::bytes).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Quota(u64);
-
-/// Identity of a file system. Servers that announce the same one compete for its space.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DiskId {
-    /// Random number that the machine's kernel chose when it booted; 0 if it has none.
-    pub boot: u128,
-    /// Number of the device on that machine.
-    pub device: u64,
-}
 
 /// Bound that a refused request would have exceeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,8 +50,8 @@ impl Quota {
     /// Smallest quota: 1 MiB.
     pub const MIN: Quota = Quota(MIB);
 
-    /// Quota on a large disk, as in etcd: 2 GiB.
-    pub const DEFAULT: Quota = Quota(2 << 30);
+    /// Default quota: 256 MiB, which needs a disk of 1.6 GB.
+    pub const DEFAULT: Quota = Quota(256 * MIB);
 
     /// Returns a quota of this many bytes, or `None` if that is less than [`Quota::MIN`].
     pub fn new(bytes: u64) -> Option<Quota> {

@@ -17,7 +17,8 @@
 //! | both | over quota | the request needs more space than the [quota](crate::quota) allows |
 //! | both | unknown | [`WAIT_MAX`] has passed, or a snapshot covers the command |
 //!
-//! A promotion first waits up to an election timeout for its learner: see `replica/catch_up.rs`.
+//! A promotion, a demotion or a removal first waits up to an election timeout for the servers that it relies on: see
+//! `replica/catch_up.rs`.
 //!
 //! If an entry is truncated, its client gets no reply yet, because a later leader may still commit the entry. A client
 //! that does not know the outcome of its command sends it again, in the same session and with the same number.
@@ -26,6 +27,7 @@ mod catch_up;
 mod health;
 mod pending;
 mod space;
+mod upkeep;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::mem;
@@ -34,7 +36,7 @@ use std::sync::Arc;
 use raftlab_core::{
     Answer, Apply, Batch, Body, Change, Chunk, Compaction, Config, DiskIo, Driver, Durable,
     Effects, Entry, Ignored, Index, Input, LogId, Membership, Message, Options, Raft, ReadAt,
-    ReadId, Refusal, ServerId, Snapshot, Span, Standing, Term, Time, Timing, Write,
+    ReadId, Refusal, ServerId, Snapshot, Span, Standing, Stored, Term, Time, Timing, Write,
 };
 
 use self::catch_up::Round;
@@ -42,6 +44,7 @@ pub use self::health::Blockage;
 use self::health::Health;
 pub use self::pending::PendingWork;
 use self::space::Space;
+use self::upkeep::Upkeep;
 use crate::kv::{Applied, Bytes, Command, FoundingId, MemberChange, Pair, Store};
 use crate::lag::Lag;
 use crate::peers::{Address, Peers};
@@ -75,6 +78,8 @@ pub struct ReplicaLimits {
     pub uncommitted: u64,
     /// Maximum number of entries that are applied for one [`Output`]. The default is [`APPLIED_AT_ONCE`].
     pub applied_at_once: usize,
+    /// Maximum size of the log in bytes, if that is less than the quota. By default it is not.
+    pub log_bytes: u64,
 }
 
 impl Default for ReplicaLimits {
@@ -83,6 +88,7 @@ impl Default for ReplicaLimits {
             wait: WAIT_MAX,
             uncommitted: UNCOMMITTED_MAX,
             applied_at_once: APPLIED_AT_ONCE,
+            log_bytes: u64::MAX,
         }
     }
 }
@@ -94,9 +100,10 @@ pub struct Replica {
     timing: Timing,
     limits: ReplicaLimits,
     store: Store,
-    /// Promotions that wait for their learners.
+    /// Membership changes that wait for the servers that they rely on.
     rounds: Vec<Round>,
     space: Space,
+    upkeep: Upkeep,
     health: Health,
     /// Work that the driver has released for `store`, and that did not fit into the last output.
     unapplied: VecDeque<Apply>,
@@ -199,6 +206,8 @@ pub enum Request {
     Export,
     /// Changes the membership.
     Change(Change),
+    /// Removes a server, even if no majority of the remaining voters works. The cluster may then stop for good.
+    ForceRemoval(ServerId),
     /// Adds a server with these addresses as a learner.
     Add(ServerId, Address),
     /// Transfers leadership to the named server.
@@ -225,6 +234,9 @@ pub enum Reply {
     WasRemoved(ServerId),
     /// The learner was not promoted, because it has not acknowledged a new entry within an election timeout.
     Silent(ServerId),
+    /// The server was not removed or demoted, because no majority of the remaining voters has acknowledged a new entry
+    /// within an election timeout. Contains those that have not.
+    NoMajority(Vec<ServerId>),
     /// The transfer had no effect, because its target is not a voter.
     NoPeer(ServerId),
     /// The command was not executed, and never will be: another entry was committed instead.
@@ -272,6 +284,8 @@ pub struct Counters {
     pub snapshots_installed: u64,
     /// Snapshots that were given up because the disk was full.
     pub snapshots_failed: u64,
+    /// Snapshots of this server whose file was found damaged.
+    pub snapshots_damaged: u64,
     /// Received snapshot chunks that this server did not use.
     pub chunks_ignored: u64,
     /// Uncommitted entries removed because they conflicted with a leader's log (§5.3).
@@ -322,6 +336,7 @@ impl Replica {
             store,
             rounds: Vec::new(),
             space: Space::default(),
+            upkeep: Upkeep::default(),
             health: Health::default(),
             unapplied: VecDeque::new(),
             received: VecDeque::new(),
@@ -346,14 +361,19 @@ impl Replica {
         Replica { limits, ..self }
     }
 
-    /// Lets this server give the cluster a founding id, if it becomes leader and the cluster has none. `candidate` must be
-    /// random.
+    /// Lets this server give the cluster a founding id, if it becomes leader and the cluster has none, and lets it
+    /// [record addresses](Replica::record_addresses). `candidate` must be random.
     #[must_use]
     pub fn with_founding_id(self, candidate: FoundingId) -> Replica {
         Replica {
             founding_id: Some(candidate),
             ..self
         }
+    }
+
+    /// Takes back the limit on the log, so that only the quota counts.
+    pub fn lift_log_limit(&mut self) {
+        self.limits.log_bytes = u64::MAX;
     }
 
     /// Returns the limits.
@@ -438,6 +458,9 @@ impl Replica {
                 self.counters.chunks_ignored += 1;
                 self.step_core(now, chunk.failed());
             }
+            ReplicaInput::Snapshot(SnapshotInput::Rotten(last)) => {
+                self.replace_rotten_snapshot(now, last);
+            }
             ReplicaInput::Snapshot(SnapshotInput::DiskFull(chunk)) => {
                 self.give_up_snapshot(now, chunk.as_ref());
             }
@@ -447,6 +470,11 @@ impl Replica {
     /// Tells the core that a snapshot is taken, or that a chunk is stored. `store` comes with the last chunk.
     fn finish_snapshot_job(&mut self, now: Time, input: Input, store: Option<Box<Store>>) {
         let old_snapshot = self.raft().snapshot().cloned();
+        let written_through = match &input {
+            Input::Compact { through, .. } => Some(*through),
+            Input::Stored(Stored::Whole(snapshot)) => Some(snapshot.last.index),
+            _ => None,
+        };
         let answer = self.step_core(now, input);
         let is_taken = matches!(answer, Some(Answer::Compacted(_)));
         let is_installed =
@@ -460,6 +488,17 @@ impl Replica {
         }
         if is_installed && let Some(store) = store {
             self.received.push_back(*store);
+        }
+
+        if let Some(through) = written_through {
+            let base = self.raft().log().base().index;
+            let needed = &mut self.upkeep.needs_snapshot;
+            if through > base {
+                // The core has no use for this file. It goes with the older ones after the next snapshot.
+                *needed = Some(through).max(*needed);
+            } else if through == base {
+                needed.take_if(|index| *index <= through);
+            }
         }
     }
 
@@ -478,7 +517,7 @@ impl Replica {
         }
     }
 
-    /// Fires all due timers, promotes learners that have finished a round, and replies to clients that have waited for [`WAIT_MAX`].
+    /// Fires all due timers, makes the membership changes that have waited, and replies to clients that have waited for [`WAIT_MAX`].
     pub fn wake(&mut self, now: Time) {
         while let Some(timer) = self.driver.due(now) {
             self.step_core(now, Input::Timeout(timer));
@@ -486,6 +525,7 @@ impl Replica {
         self.propose_founding_id(now);
         self.end_rounds(now);
         self.compact_long_log(now);
+        self.keep_up_files(now);
         self.check_health(now);
         self.answer_timed_out(now);
     }
@@ -493,7 +533,7 @@ impl Replica {
     /// Lets a leader put addresses into the log: its own, so that every server can redirect clients to it, and those of
     /// members that have moved. `announced` is what this server and the others say of themselves.
     pub fn record_addresses(&mut self, now: Time, announced: &Peers) {
-        if !self.raft().is_leader() {
+        if !self.raft().is_leader() || self.founding_id.is_none() {
             return;
         }
 
@@ -609,8 +649,8 @@ impl Replica {
             }
             Request::Get(key) => self.read(now, id, key),
             Request::Execute(command) => self.ask(now, id, Input::Propose(command.encode())),
-            Request::Change(Change::Promote(learner)) => self.promote(now, id, learner),
-            Request::Change(change) => self.change(now, id, change, None),
+            Request::Change(change) => self.begin_change(now, id, change),
+            Request::ForceRemoval(server) => self.change(now, id, Change::Remove(server), None),
             Request::Add(server, address) => {
                 self.change(now, id, Change::AddLearner(server), Some(address));
             }

@@ -8,17 +8,18 @@
 //! If the disk is full, only the snapshot is given up: its file is removed, and the log goes on. A large snapshot from
 //! the leader is given up at its first chunk if it will not fit.
 //!
-//! A file can rot while it is being sent. The follower then drops what it has received, and the leader starts again. In
-//! the new transfer the leader checks its file, and ends. So the damage never stops a healthy server.
+//! A file can rot. Its server notices that at a regular [check](Job::Check), or when it sends the file, and writes a new
+//! one from its store. A follower that has received damaged bytes drops them, and the leader starts again.
 
 use std::io::{self, BufReader, ErrorKind};
 use std::ops::ControlFlow;
+use std::sync::Arc;
 
 use raftlab_core::{Chunk, ChunkToSend, Index, Input, LogId, Message, ServerId, Snapshot};
 
-use crate::disk::{Disk, File, Reader};
+use crate::disk::{Disk, File, Reader, remove_if_present};
 use crate::kv::{RestoreError, Store, Summary};
-use crate::wal::{OpenError, WriteError, snapshot_index, snapshot_name, verify};
+use crate::wal::{WriteError, is_reusable, snapshot_index, snapshot_name, verify};
 
 /// Number of bytes after which a snapshot file is synced. The log's syncs wait for the same disk, and would otherwise
 /// wait for the whole file.
@@ -49,6 +50,10 @@ pub enum Job {
     Receive(Chunk, Option<Store>),
     /// Remove the files of snapshots before this index.
     Remove(Index),
+    /// Check the file of this snapshot.
+    Check(Arc<Snapshot>),
+    /// Remove the files that only a busy server needs: an unfinished transfer, and old segments that wait for reuse.
+    Tidy,
 }
 
 /// Result of a [`Job`].
@@ -71,6 +76,8 @@ pub enum SnapshotInput {
     DiskFull(Option<Chunk>),
     /// The snapshot that this chunk completes does not match its checksum, and is given up.
     Damaged(Chunk),
+    /// The file of this server's own snapshot up to this entry is damaged, or cannot be read.
+    Rotten(LogId),
 }
 
 /// Reason why a job failed, and the process must end.
@@ -79,9 +86,6 @@ pub enum JobError {
     /// The disk failed, other than by being full.
     #[error("the disk failed: {0}. Check the disk, and restart the server")]
     Disk(#[from] WriteError),
-    /// This server's own snapshot is damaged. Another leader must send its own.
-    #[error("a follower needs this server's snapshot, but {0}")]
-    Damaged(#[from] OpenError),
     /// The leader's snapshot matches its checksum, but does not contain a valid store.
     #[error("the leader has sent a snapshot that this server cannot use: {0}")]
     Invalid(#[from] RestoreError),
@@ -158,37 +162,44 @@ impl<D: Disk> Snapshots<D> {
                     None => FULL,
                 }
             }
-            Job::Send(chunk) => {
-                let data = self.read_chunk(&chunk)?;
-                Done::Message(chunk.to, chunk.message(data.into()))
-            }
+            Job::Send(chunk) => match self.read_chunk(&chunk) {
+                Some(data) => Done::Message(chunk.to, chunk.message(data.into())),
+                None => Done::Input(SnapshotInput::Rotten(chunk.snapshot.last)),
+            },
             Job::Receive(chunk, present) => self.receive(chunk, present.as_ref())?,
             Job::Remove(index) => {
-                self.remove_before(index)?;
+                self.remove(|name| snapshot_index(name).is_some_and(|other| other < index))?;
+                Done::Nothing
+            }
+            Job::Check(snapshot) => match verify(&self.disk, &snapshot) {
+                Ok(()) => Done::Nothing,
+                Err(_) => Done::Input(SnapshotInput::Rotten(snapshot.last)),
+            },
+            Job::Tidy => {
+                self.receiving = None;
+                self.remove(|name| name == RECEIVING || is_reusable(name))?;
                 Done::Nothing
             }
         };
         Ok(ControlFlow::Break(done))
     }
 
-    /// Removes the files of the snapshots that end before `first_kept`.
-    fn remove_before(&self, first_kept: Index) -> Result<(), WriteError> {
+    /// Removes the files with these names.
+    fn remove(&self, is_obsolete: impl Fn(&str) -> bool) -> Result<(), WriteError> {
         let names = self
             .disk
             .names()
             .map_err(WriteError::of("listing the directory"))?;
-        for name in names {
-            if snapshot_index(&name).is_some_and(|index| index < first_kept) {
-                self.disk
-                    .remove(&name)
-                    .map_err(WriteError::of("removing a snapshot"))?;
-            }
+        for name in names.iter().filter(|name| is_obsolete(name)) {
+            remove_if_present(&self.disk, name)
+                .map_err(WriteError::of(format!("removing {name}")))?;
         }
         Ok(())
     }
 
-    /// Reads a chunk. Before the last one, checks the whole file: a follower must not complete a damaged snapshot.
-    fn read_chunk(&mut self, chunk: &ChunkToSend) -> Result<Vec<u8>, JobError> {
+    /// Reads a chunk, or returns `None` if the file is damaged. Before the last chunk, checks the whole file: a follower
+    /// must not complete a damaged snapshot.
+    fn read_chunk(&mut self, chunk: &ChunkToSend) -> Option<Vec<u8>> {
         let ChunkToSend {
             snapshot,
             offset,
@@ -196,10 +207,7 @@ impl<D: Disk> Snapshots<D> {
             ..
         } = chunk;
         let name = snapshot_name(snapshot.last);
-        let data = self
-            .disk
-            .read_at(&name, *offset, *length)
-            .map_err(WriteError::of(format!("reading {name}")))?;
+        let data = self.disk.read_at(&name, *offset, *length).ok()?;
 
         // An earlier check counts only for the same snapshot, and only until a new transfer begins.
         if *offset == 0 || self.checked != Some(snapshot.last) {
@@ -209,10 +217,10 @@ impl<D: Disk> Snapshots<D> {
         let is_last = *length > 0 && offset + length == snapshot.length;
         let is_cut_short = data.len() as u64 != *length;
         if is_cut_short || (is_last && self.checked.is_none()) {
-            verify(&self.disk, snapshot)?;
+            verify(&self.disk, snapshot).ok()?;
             self.checked = Some(snapshot.last);
         }
-        Ok(data)
+        Some(data)
     }
 
     /// Stores a chunk of the leader's snapshot. After the last chunk, it also loads the new store from the file.
@@ -347,12 +355,7 @@ fn publish(disk: &impl Disk, name: &str, last: LogId) -> io::Result<()> {
 impl<D: Disk> Writer<D> {
     /// Creates a file, in place of an unfinished one.
     fn create(disk: &D, name: &str) -> io::Result<Writer<D>> {
-        if let Err(error) = disk.remove(name)
-            && error.kind() != ErrorKind::NotFound
-        {
-            return Err(error);
-        }
-
+        remove_if_present(disk, name)?;
         Ok(Writer {
             file: disk.create(name)?,
             length: 0,

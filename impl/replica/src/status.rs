@@ -51,12 +51,8 @@ pub struct Status {
     pub keys: usize,
     /// Size of the store in bytes, as the quota counts it.
     pub store_bytes: u64,
-    /// Limit on that size: the smallest quota of the members.
+    /// Limit on that size.
     pub quota: Quota,
-    /// Quota that this server announces.
-    pub own_quota: Quota,
-    /// Member with the smallest quota, if that is less than this server's own.
-    pub strictest_member: Option<ServerId>,
     /// Reason why writes do not get through this server, if any.
     pub blockage: Option<Blockage>,
     /// True if the server has not applied what its leader had committed an election timeout ago.
@@ -106,8 +102,6 @@ impl Status {
             keys: replica.store().len(),
             store_bytes: replica.store().bytes(),
             quota: replica.quota(),
-            own_quota: replica.own_quota(),
-            strictest_member: replica.strictest_member(),
             blockage: replica.blockage(),
             is_behind: replica.is_behind(),
             is_removed: raft.is_removed(),
@@ -125,6 +119,7 @@ impl Status {
                 count.snapshots_taken,
                 count.snapshots_installed,
                 count.snapshots_failed,
+                count.snapshots_damaged,
                 count.truncated,
             ]
         };
@@ -173,6 +168,9 @@ impl Status {
         }
         if self.counters.snapshots_failed != after.counters.snapshots_failed {
             changes.push(EventKind::SnapshotFailed);
+        }
+        if self.counters.snapshots_damaged != after.counters.snapshots_damaged {
+            changes.push(EventKind::SnapshotDamaged);
         }
         if self.counters.snapshots_installed != after.counters.snapshots_installed {
             changes.push(EventKind::Restored {

@@ -8,7 +8,7 @@ use raftlab_core::{Body, ServerId};
 use strum::VariantArray;
 
 use crate::amnesia::Claims;
-use crate::wire::{Arrival, Arrivals, Dropped, Header, Received, RoundTrip};
+use crate::wire::{Arrival, Arrivals, Content, Dropped, Header, Received, RoundTrip};
 
 /// Maximum time by which a datagram may arrive after a newer one from the same peer, in microseconds. Later ones are
 /// dropped.
@@ -125,9 +125,6 @@ impl Traffic {
     /// Counts a datagram with a valid authentication tag. Returns whether to accept the datagram, which is the case if
     /// it arrives for the first time and is not too late.
     pub fn received(&self, received: &Received, bytes: usize, now: u64) -> bool {
-        if let Some(message) = &received.message {
-            self.received[Kind::of(&message.body) as usize].fetch_add(1, Ordering::Relaxed);
-        }
         self.received_bytes
             .fetch_add(bytes as u64, Ordering::Relaxed);
 
@@ -154,10 +151,24 @@ impl Traffic {
             peer.newest_at = now;
         }
         // Only messages count here, not greetings: a server that only greets is silent as far as Raft is concerned.
-        if received.message.is_some() {
+        if matches!(received.content, Content::Message(_) | Content::Part(_)) {
             peer.round_trip.receive(now, received.header.stamps);
         }
         true
+    }
+
+    /// Counts a message that has arrived completely.
+    pub fn delivered(&self, kind: Kind) {
+        self.received[kind as usize].fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Returns what is known of the round trip to `peer`.
+    pub fn round_trip(&self, peer: ServerId) -> RoundTrip {
+        let peers = self.peers.lock();
+        peers
+            .get(&peer)
+            .map(|peer| peer.round_trip)
+            .unwrap_or_default()
     }
 
     /// Returns whether to log now why a datagram of `peer` was dropped: at most once a minute for each peer.

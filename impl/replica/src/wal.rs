@@ -78,6 +78,7 @@ mod segment;
 mod spare;
 
 use std::collections::BTreeMap;
+use std::io::ErrorKind;
 
 use raftlab_core::{Durable, Entry, LogId, Write};
 
@@ -91,7 +92,7 @@ use self::segment::{HEADER_BYTES, Header, UNFINISHED, marker_name, marker_number
 pub use self::segment::{segment_number, snapshot_index, snapshot_name};
 use self::spare::Spare;
 use crate::amnesia::KnownWrites;
-use crate::disk::{Disk, File};
+use crate::disk::{Disk, File, remove_if_present};
 
 /// Length of a segment that is prepared in the background.
 pub const SEGMENT_BYTES: u64 = 32 << 20;
@@ -110,6 +111,9 @@ const AMPLE_BYTES: u64 = 1 << 30;
 ///
 /// Linux caches a file in units as large as the writes that created it, and a later sync handles whole units.
 const FILL_BYTES: usize = 16 << 10;
+
+/// End of the name of an old segment that waits for reuse. An idle server [removes](crate::snapshots::Job::Tidy) those.
+const REUSABLE: &str = ".old.tmp";
 
 /// Log that is open for writing.
 #[derive(Debug)]
@@ -294,7 +298,12 @@ impl<D: Disk> Wal<D> {
             return spare.clean_some();
         }
         let spare = match self.reusable.pop() {
-            Some(old) => Spare::recycle(&self.disk, &old.name, self.segment_bytes, old.written)?,
+            Some(old) => {
+                match Spare::recycle(&self.disk, &old.name, self.segment_bytes, old.written) {
+                    Err(error) if error.kind() == ErrorKind::NotFound => return Ok(true),
+                    recycled => recycled?,
+                }
+            }
             None => Spare::create(&self.disk, self.segment_bytes)?,
         };
         self.spare.insert(spare).clean_some()
@@ -310,7 +319,7 @@ impl<D: Disk> Wal<D> {
 
     fn remove_reusable(&mut self) -> std::io::Result<()> {
         for old in self.reusable.drain(..) {
-            self.disk.remove(&old.name)?;
+            remove_if_present(&self.disk, &old.name)?;
         }
         Ok(())
     }
@@ -331,6 +340,24 @@ impl<D: Disk> Wal<D> {
     /// Returns the free space of the last segment, in bytes.
     pub fn room(&self) -> u64 {
         self.header.len - self.offset
+    }
+
+    /// Returns the files on the disk that are neither a part of the log, nor its snapshot, nor the spare segment.
+    pub fn unneeded_files(&self) -> Vec<String> {
+        let snapshot = self.durable.snapshot.as_ref();
+        let snapshot = snapshot.map(|snapshot| snapshot_name(snapshot.last));
+        let others = [
+            Some(spare::name()),
+            Some(marker_name(self.header.number)),
+            snapshot,
+        ];
+
+        let mut names = self.disk.names().unwrap_or_default();
+        names.retain(|name| match segment_number(name) {
+            Some(number) => number < self.header.entries_from,
+            None => !others.iter().flatten().any(|needed| needed == name),
+        });
+        names
     }
 
     /// Returns the contents of the log.
@@ -461,7 +488,7 @@ impl<D: Disk> Wal<D> {
                 continue;
             };
             if let Some(written) = self.finished.remove(&number) {
-                let temporary = format!("{name}{UNFINISHED}");
+                let temporary = format!("{name}{REUSABLE}");
                 self.disk.rename(&name, &temporary)?;
                 self.reusable.push(Reusable {
                     name: temporary,
@@ -523,6 +550,11 @@ impl<D: Disk> Wal<D> {
 /// Returns the disk's error.
 pub fn is_new(disk: &impl Disk) -> std::io::Result<bool> {
     Ok(disk.names()?.iter().all(|name| name.ends_with(UNFINISHED)))
+}
+
+/// Returns whether a file is an old segment that waits for reuse.
+pub(crate) fn is_reusable(name: &str) -> bool {
+    name.ends_with(REUSABLE)
 }
 
 /// Appends the payload of a record to `bytes`.

@@ -1,18 +1,17 @@
 //! Datagrams between servers.
 //!
-//! A datagram carries one Raft message. A datagram without a message is a **greeting**, and may carry an
-//! [`Announcement`] instead.
+//! A datagram carries one [`Content`]: a message, a part of one, a request for lost parts, or a greeting. This module only
+//! encodes and decodes. The [`endpoint`](crate::endpoint) decides what is sent, and what is accepted.
 //!
 //! | offset | bytes | field |
 //! |---|---|---|
 //! | 0 | 4 | `raft` |
 //! | 4 | 1 | version |
-//! | 5 | 1 | 1 if the datagram carries an announcement, else zero |
-//! | 6 | 2 | zero |
+//! | 5 | 3 | zero |
 //! | 8 | 16 | cluster |
 //! | 24 | 8 | sender |
 //! | 32 | 8 | receiver |
-//! | 40 | | in postcard: the incarnation of the sender, the [`Header`], and the message or the announcement, if any |
+//! | 40 | | in postcard: the incarnation of the sender, the [`Header`], and the [`Content`] |
 //! | end | 16 | authentication tag: first half of the BLAKE3 hash of all bytes before it, with the cluster's key |
 //!
 //! Integers before offset 40 are little-endian. The first 40 bytes are the same in every version, so that a server can log which
@@ -33,34 +32,27 @@
 //!
 //! A replayed greeting has no effect, because the highest incarnation wins. Replays cannot amplify traffic either: only
 //! a datagram that arrives for the first time gets a reply, and the reply is a greeting.
-//!
-//! # Size limits
-//!
-//! The core fills a message up to the [limits] for the path's MTU. A single larger entry is sent as one datagram all the
-//! same, in fragments or [`Pieces`]: if one of them is lost, all are. No command may be longer than
-//! [`COMMAND_BYTES_MAX`]. Code that accepts commands from clients must check this.
 
 mod arrivals;
 mod key;
-mod pieces;
 mod round_trip;
 
 use std::net::SocketAddr;
+use std::ops::Range;
 
+use bytes::Bytes;
 use postcard::ser_flavors::Size;
-use raftlab_core::{Limits, LogId, Message, ServerId};
+use raftlab_core::{Limits, LogId, Message, ServerId, Span};
 use serde::{Deserialize, Serialize};
 
 pub use self::arrivals::{Arrival, Arrivals, WINDOW};
 pub use self::key::{Key, KeyError};
-pub use self::pieces::{Pieces, split};
 pub use self::round_trip::{RoundTrip, Stamps};
 use crate::amnesia::Claims;
 use crate::peers::Address;
-use crate::quota::{DiskId, Quota};
 
 /// Version of the wire format.
-pub const VERSION: u8 = 6;
+pub const VERSION: u8 = 7;
 
 /// Maximum length of a UDP datagram's payload over IPv4.
 pub const DATAGRAM_BYTES_MAX: usize = 65_507;
@@ -68,35 +60,28 @@ pub const DATAGRAM_BYTES_MAX: usize = 65_507;
 const MAGIC: &[u8; 4] = b"raft";
 /// Length of the first part of the header, which is the same in every version.
 const COMMON_BYTES: usize = 40;
-/// Upper limit for the length of the whole header. It is usually below 100.
-const HEADER_BYTES_MAX: usize = 156;
 const TAG_BYTES: usize = 16;
-/// Offset of the byte that marks a datagram with an announcement.
-const ANNOUNCES_AT: usize = 5;
 
-/// Maximum overhead of an AppendEntries or `InstallSnapshot` datagram: all bytes but entries, server ids and chunk.
-const FRAME_BYTES_MAX: usize = HEADER_BYTES_MAX + TAG_BYTES + 72;
+/// Size of a packet that every path must carry, with the headers of IP and UDP: the minimum of IPv6 (RFC 8200).
+pub const PACKET_BYTES: usize = 1280;
 
-/// Upper limit for the encoded length of an entry without its command or configuration.
-const ENTRY_BYTES_MAX: usize = 32;
+/// Length of the headers of IPv6 and UDP. Those of IPv4 are shorter.
+pub const PACKET_HEADER_BYTES: usize = 48;
 
-/// Upper limit for the encoded length of a server's id.
-const SERVER_BYTES_MAX: usize = 10;
+/// Upper limit for all bytes of a datagram besides the [`bytes`](Part::bytes) of its part.
+const OVERHEAD_BYTES_MAX: usize = 208;
+
+/// Length of a part whose datagram fits into [`PACKET_BYTES`].
+pub const PIECE_BYTES: usize = PACKET_BYTES - PACKET_HEADER_BYTES - OVERHEAD_BYTES_MAX;
+
+/// Length of the longest part that fits into a datagram.
+pub const PART_BYTES_MAX: usize = DATAGRAM_BYTES_MAX - OVERHEAD_BYTES_MAX;
 
 /// Maximum number of servers in a cluster.
 pub const SERVERS_MAX: usize = 100;
 
-/// Maximum length of a command: one entry must fit into a datagram.
-pub const COMMAND_BYTES_MAX: usize = DATAGRAM_BYTES_MAX - FRAME_BYTES_MAX - ENTRY_BYTES_MAX;
-
-/// MTU of Ethernet, in bytes.
-pub const ETHERNET_MTU: u16 = 1500;
-
-/// Lowest MTU, in bytes: that of IPv4 (RFC 791).
-pub const MTU_MIN: u16 = 576;
-
-/// Length of the headers of IPv6 and UDP. Those of IPv4 are shorter.
-const PACKET_HEADER_BYTES: usize = 48;
+/// Maximum length of a command. Code that accepts commands from clients must check it.
+pub const COMMAND_BYTES_MAX: usize = 65_231;
 
 /// Encoder and decoder for the datagrams of one server.
 #[derive(Debug)]
@@ -129,10 +114,37 @@ pub struct Received {
     pub incarnation: u64,
     /// Other header fields.
     pub header: Header,
-    /// Raft message; `None` in a greeting.
-    pub message: Option<Message>,
-    /// Information about the sender, which a greeting may carry.
-    pub announcement: Option<Announcement>,
+    /// Content.
+    pub content: Content,
+}
+
+/// What a datagram carries.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Content {
+    /// Information about the sender.
+    Greeting(Announcement),
+    /// A message other than `AppendEntries` and `InstallSnapshot`.
+    Message(Message),
+    /// All or some of the bytes of one of those two.
+    Part(Part),
+    /// Positions in the receiver's stream that have not arrived.
+    Missing(Vec<Range<u64>>),
+}
+
+/// Bytes of a message in a leader's *stream* to one follower. That is the sequence of its `AppendEntries` and
+/// `InstallSnapshot` messages, in postcard. Positions in it count bytes, from 0.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Part {
+    /// Position of the message.
+    pub start: u64,
+    /// Length of the message.
+    pub length: u32,
+    /// Offset of these bytes within the message.
+    pub offset: u32,
+    /// Position before which the receiver should wait for nothing.
+    pub waits_from: u64,
+    /// The bytes.
+    pub bytes: Bytes,
 }
 
 /// Information that a server gives about itself in a greeting.
@@ -142,10 +154,8 @@ pub struct Announcement {
     pub address: Address,
     /// Last entry of its log. After a majority is lost, this shows which survivor has the latest data.
     pub last: LogId,
-    /// Its own quota. The smallest one of all members counts.
-    pub quota: Quota,
-    /// File system of its log.
-    pub disk: DiskId,
+    /// Its election timeout. A server with a much longer one holds up every election.
+    pub election: Span,
     /// Leader that it follows, and where it reaches that leader. A receiver without a leader greets it there.
     ///
     /// Otherwise a server that has moved could be left out for good: the leader knows only its old address, and it may
@@ -190,22 +200,14 @@ pub fn cluster_id(token: &str) -> u128 {
     u128::from_le_bytes(std::array::from_fn(|index| hash[index]))
 }
 
-/// Returns the core's limits for a path on which a packet has at most `mtu` bytes.
-pub fn limits(mtu: u16) -> Limits {
-    let bytes = usize::from(mtu.max(MTU_MIN)) - PACKET_HEADER_BYTES - FRAME_BYTES_MAX;
-    // A chunk also names the members. Only the longest datagram has no room for more than a few dozen.
-    let members = (bytes / 16).min(SERVERS_MAX * SERVER_BYTES_MAX);
+/// Returns the core's limits, with which a batch of entries or a chunk fits into one datagram. Longer batches would
+/// overflow the queues of slow links more often.
+pub fn limits() -> Limits {
     Limits {
-        message_bytes: bytes as u64,
-        chunk_bytes: (bytes - members) as u64,
+        message_bytes: 32_000,
+        chunk_bytes: 64_000,
         ..Limits::default()
     }
-}
-
-/// Returns the length of the datagram that carries a message, in bytes.
-pub fn length(incarnation: u64, header: &Header, message: &Message) -> usize {
-    let counted = postcard::serialize_with_flavor(&(incarnation, header, message), Size::default());
-    COMMON_BYTES + counted.unwrap_or(0) + TAG_BYTES
 }
 
 impl Codec {
@@ -235,54 +237,22 @@ impl Codec {
         Some(ServerId(u64::from_le_bytes(from)))
     }
 
-    /// Replaces `bytes` with a datagram that carries `message`, or with a greeting if there is none.
-    ///
-    /// Returns `None` if the datagram is too long. This cannot happen to a message within the [limits].
-    pub fn encode(
-        &self,
-        to: ServerId,
-        header: Header,
-        message: Option<&Message>,
-        bytes: &mut Vec<u8>,
-    ) -> Option<()> {
-        self.begin(to, header, bytes)?;
-        if let Some(message) = message {
-            *bytes = postcard::to_extend(message, std::mem::take(bytes)).ok()?;
-        }
-        self.seal(bytes)
-    }
-
-    /// Returns a greeting with an announcement, or `None` if it cannot be encoded.
-    pub fn encode_announcement(
-        &self,
-        to: ServerId,
-        header: Header,
-        announcement: &Announcement,
-    ) -> Option<Vec<u8>> {
-        let mut bytes = Vec::new();
-        self.begin(to, header, &mut bytes)?;
-        bytes[ANNOUNCES_AT] = 1;
-        bytes = postcard::to_extend(announcement, bytes).ok()?;
-        self.seal(&mut bytes)?;
-        Some(bytes)
-    }
-
-    /// Replaces `bytes` with the header of a datagram.
-    fn begin(&self, to: ServerId, header: Header, bytes: &mut Vec<u8>) -> Option<()> {
-        bytes.clear();
+    /// Returns the sealed datagram with this content.
+    pub fn encode(&self, to: ServerId, header: Header, content: &Content) -> Vec<u8> {
+        let part_bytes = match content {
+            Content::Part(part) => part.bytes.len(),
+            _ => 0,
+        };
+        let mut bytes = Vec::with_capacity(OVERHEAD_BYTES_MAX + part_bytes);
         bytes.extend_from_slice(MAGIC);
         bytes.extend_from_slice(&[VERSION, 0, 0, 0]);
         bytes.extend_from_slice(&self.cluster.to_le_bytes());
         bytes.extend_from_slice(&self.own.0.to_le_bytes());
         bytes.extend_from_slice(&to.0.to_le_bytes());
-        *bytes = postcard::to_extend(&(self.incarnation, header), std::mem::take(bytes)).ok()?;
-        Some(())
-    }
 
-    /// Appends the authentication tag. Returns `None` if the datagram is too long.
-    fn seal(&self, bytes: &mut Vec<u8>) -> Option<()> {
-        bytes.extend_from_slice(&self.key.tag(bytes));
-        (bytes.len() <= DATAGRAM_BYTES_MAX).then_some(())
+        let mut bytes = append(bytes, &(self.incarnation, header, content));
+        bytes.extend_from_slice(&self.key.tag(&bytes));
+        bytes
     }
 
     /// Decodes and checks a datagram. No input causes a panic, or uses more memory than a small multiple of its length.
@@ -321,27 +291,29 @@ impl Codec {
 
         let from = server_at(SENDER_AT);
         require(from != self.own, Dropped::OwnName)?;
-        let ((incarnation, header), body) =
-            postcard::take_from_bytes(&sealed[COMMON_BYTES..]).map_err(|_| Dropped::Malformed)?;
-
-        let mut received = Received {
+        let (incarnation, header, content) = decode_whole(&sealed[COMMON_BYTES..])?;
+        Ok(Received {
             from,
             incarnation,
             header,
-            message: None,
-            announcement: None,
-        };
-        if bytes[ANNOUNCES_AT] == 1 {
-            received.announcement = Some(decode_whole(body)?);
-        } else if !body.is_empty() {
-            received.message = Some(decode_whole(body)?);
-        }
-        Ok(received)
+            content,
+        })
     }
 }
 
+/// Returns the bytes of a message in a stream.
+pub(crate) fn encode_message(message: &Message) -> Bytes {
+    let length = postcard::serialize_with_flavor(message, Size::default()).unwrap_or_default();
+    append(Vec::with_capacity(length), message).into()
+}
+
+/// Appends a value in postcard.
+fn append(bytes: Vec<u8>, value: &impl Serialize) -> Vec<u8> {
+    postcard::to_extend(value, bytes).expect("messages can be encoded")
+}
+
 /// Decodes a value that takes up all of `bytes`.
-fn decode_whole<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Dropped> {
+pub(crate) fn decode_whole<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Dropped> {
     match postcard::take_from_bytes(bytes) {
         Ok((value, [])) => Ok(value),
         _ => Err(Dropped::Malformed),

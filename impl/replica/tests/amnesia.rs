@@ -1,15 +1,12 @@
 //! Who may accuse a server of having lost data, and whom a new server believes.
 
-use raftlab_core::{
-    Body, Index, LogId, Membership, Message, Round, ServerId, Span, Term, Time, Timing, Voters,
-};
+use raftlab_core::{LogId, Membership, ServerId, Span, Time, Timing, Voters};
 use raftlab_replica::amnesia::{AmnesiaGuard, Claims, GuardError, WriteId};
 use raftlab_replica::disk::MemoryDisk;
 use raftlab_replica::kv::FoundingId;
 use raftlab_replica::peers::Address;
-use raftlab_replica::quota::{DiskId, Quota};
 use raftlab_replica::wal::{Identity, Wal};
-use raftlab_replica::wire::{Announcement, Codec, Header, Key, Received};
+use raftlab_replica::wire::{Announcement, Codec, Content, Header, Key, Part, Received};
 
 const OURS: FoundingId = FoundingId(1);
 const THEIRS: FoundingId = FoundingId(2);
@@ -66,22 +63,32 @@ fn greeting(from: ServerId, founding_id: Option<FoundingId>, of_receiver: WriteI
             claims,
             ..Header::default()
         },
-        message: None,
-        announcement: None,
+        content: Content::Greeting(announcement()),
     }
 }
 
-fn heartbeat() -> Message {
-    let body = Body::AppendEntries {
-        prev: LogId::ZERO,
-        entries: Vec::new(),
-        commit: Index(0),
-        round: Round::default(),
+fn announcement() -> Announcement {
+    let address = Address {
+        peer: "raft-2:7001".parse().unwrap(),
+        http: Some("10.0.0.2:9001".parse().unwrap()),
     };
-    Message {
-        term: Term(1),
-        body,
+    Announcement {
+        address,
+        last: LogId::ZERO,
+        election: Span(1000),
+        leader: None,
     }
+}
+
+/// Returns a content that only a leader sends.
+fn heartbeat() -> Content {
+    Content::Part(Part {
+        start: 0,
+        length: 0,
+        offset: 0,
+        waits_from: 0,
+        bytes: Vec::new().into(),
+    })
 }
 
 #[test]
@@ -127,7 +134,7 @@ fn a_new_server_believes_an_unknown_server_only_if_it_leads() {
     assert_eq!(guard.receive(&received, Time(0)), Ok(false));
     assert_eq!(guard.founding_id(), None);
 
-    received.message = Some(heartbeat());
+    received.content = heartbeat();
     guard.note_sender(&received, Time(0));
     assert_eq!(guard.receive(&received, Time(0)), Ok(true));
     assert_eq!(guard.founding_id(), Some(THEIRS));
@@ -147,13 +154,13 @@ fn an_empty_server_waits_for_the_leader_of_a_cluster_with_the_same_initial_membe
     for now in [Time(100), Time(5000), Time(9000)] {
         guard.note_sender(&accusation, now);
     }
-    assert!(guard.is_waiting_for_leader(Time(13_999)));
-    assert!(!guard.is_waiting_for_leader(Time(14_000)));
+    assert_eq!(guard.waits_for_leader(Time(13_999)), Some(Time(14_000)));
+    assert_eq!(guard.waits_for_leader(Time(14_000)), None);
     assert_eq!(guard.receive(&accusation, Time(14_000)), Ok(false));
 
     guard.note_sender(
         &Received {
-            message: Some(heartbeat()),
+            content: heartbeat(),
             ..accusation.clone()
         },
         Time(14_000),
@@ -165,13 +172,13 @@ fn an_empty_server_waits_for_the_leader_of_a_cluster_with_the_same_initial_membe
 fn an_empty_server_ignores_the_leader_of_a_cluster_with_other_initial_members() {
     let theirs = initial_member(&[1, 2, 3, 4, 5]).new_founding_id(7);
     let from_leader = Received {
-        message: Some(heartbeat()),
+        content: heartbeat(),
         ..greeting(UNKNOWN, Some(theirs), LOST)
     };
 
     let mut guard = initial_member(&[1, 2, 3]);
     guard.note_sender(&from_leader, Time(0));
-    assert!(!guard.is_waiting_for_leader(Time(0)));
+    assert_eq!(guard.waits_for_leader(Time(0)), None);
     assert!(guard.is_from_stranger(&from_leader));
 }
 
@@ -225,26 +232,7 @@ fn a_refusal_survives_a_power_failure() {
 fn an_announcement_survives_the_wire() {
     let [sender, receiver] =
         [MEMBER, ServerId(1)].map(|server| Codec::new(7, server, 1, Key::new([0; 32])));
-    let address = Address {
-        peer: "raft-2:7001".parse().unwrap(),
-        http: Some("10.0.0.2:9001".parse().unwrap()),
-    };
-    let announcement = Announcement {
-        address,
-        last: LogId::ZERO,
-        leader: None,
-        quota: Quota::MIN,
-        disk: DiskId {
-            boot: u128::MAX,
-            device: 7,
-        },
-    };
-
-    let datagram = sender
-        .encode_announcement(ServerId(1), Header::default(), &announcement)
-        .unwrap();
-    assert_eq!(
-        receiver.decode(&datagram).unwrap().announcement,
-        Some(announcement)
-    );
+    let greeting = Content::Greeting(announcement());
+    let datagram = sender.encode(ServerId(1), Header::default(), &greeting);
+    assert_eq!(receiver.decode(&datagram).unwrap().content, greeting);
 }

@@ -19,15 +19,18 @@ fn a_cut_link_blocks_one_direction_and_is_counted() {
             ..LinkFault::default()
         },
     );
-    assert_eq!(links.delivery(PEER, true, &fired), Delivery::Lost);
-    assert_eq!(links.delivery(PEER, false, &fired), Delivery::Immediate);
+    assert_eq!(links.delivery(PEER, true, 100, &fired), Delivery::Lost);
     assert_eq!(
-        links.delivery(ServerId(3), true, &fired),
+        links.delivery(PEER, false, 100, &fired),
+        Delivery::Immediate
+    );
+    assert_eq!(
+        links.delivery(ServerId(3), true, 100, &fired),
         Delivery::Immediate
     );
     assert_eq!(fired.count(Fault::LinkCut), 1);
     links.heal();
-    assert_eq!(links.delivery(PEER, true, &fired), Delivery::Immediate);
+    assert_eq!(links.delivery(PEER, true, 100, &fired), Delivery::Immediate);
 }
 
 #[test]
@@ -44,7 +47,7 @@ fn datagrams_are_lost_and_duplicated_with_the_given_probability() {
         },
     );
     let fates: Vec<_> = (0..4000)
-        .map(|_| links.delivery(PEER, true, &fired))
+        .map(|_| links.delivery(PEER, true, 100, &fired))
         .collect();
     let lost = fates.iter().filter(|fate| **fate == Delivery::Lost).count() as u64;
     assert!((850..1150).contains(&lost), "{lost}");

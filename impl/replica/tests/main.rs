@@ -3,6 +3,7 @@
 mod amnesia;
 mod chaos;
 mod clock;
+mod endpoint;
 mod fuzz;
 mod inspect;
 mod journal;

@@ -2,7 +2,7 @@
 
 use raftlab_core::ServerId;
 use raftlab_replica::traffic::Traffic;
-use raftlab_replica::wire::{Header, Received};
+use raftlab_replica::wire::{Content, Header, Received};
 
 /// Time for which an overtaken datagram is accepted, in microseconds.
 const LATE_MAX: u64 = 2_000_000;
@@ -19,8 +19,7 @@ fn an_overtaken_datagram_is_accepted_for_two_seconds() {
             from: ServerId(2),
             incarnation: 1,
             header,
-            message: None,
-            announcement: None,
+            content: Content::Missing(Vec::new()),
         };
         traffic.received(&received, 64, now)
     };

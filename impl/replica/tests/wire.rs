@@ -7,14 +7,14 @@ use std::sync::Arc;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use raftlab_core::{
-    AppendResult, Body, Chunk, Command, Entry, Index, Limits, LogId, Membership, Message, Payload,
-    Round, ServerId, Span, Term, Voters,
+    AppendResult, Body, Chunk, Command, Entry, Index, LogId, Membership, Message, Payload, Round,
+    ServerId, Span, Term, Voters,
 };
 use raftlab_replica::amnesia::{Claims, WriteId};
 use raftlab_replica::kv::FoundingId;
 use raftlab_replica::wire::{
-    Arrival, Arrivals, COMMAND_BYTES_MAX, Codec, DATAGRAM_BYTES_MAX, Dropped, Header, Key, MTU_MIN,
-    Received, RoundTrip, SERVERS_MAX, Stamps, WINDOW, length, limits,
+    Arrival, Arrivals, Codec, Content, DATAGRAM_BYTES_MAX, Dropped, Header, Key, PACKET_BYTES,
+    PACKET_HEADER_BYTES, PART_BYTES_MAX, PIECE_BYTES, Part, Received, RoundTrip, Stamps, WINDOW,
 };
 use raftlab_testing::wording;
 use strum::VariantArray;
@@ -33,10 +33,7 @@ fn codec(own: ServerId, key: [u8; 32]) -> Codec {
 }
 
 fn encoded(from: &Codec, message: &Message) -> Vec<u8> {
-    let mut bytes = vec![9; 3];
-    from.encode(N2, HEADER, Some(message), &mut bytes)
-        .expect("it fits");
-    bytes
+    from.encode(N2, HEADER, &Content::Message(message.clone()))
 }
 
 const STAMPS: Stamps = Stamps {
@@ -174,7 +171,7 @@ proptest! {
     fn a_message_is_decoded_as_it_was_encoded(message in message(), key in any::<[u8; 32]>()) {
         let bytes = encoded(&codec(N1, key), &message);
         let read = decode(&codec(N2, key), &bytes);
-        prop_assert_eq!(read, Ok(Received { from: N1, incarnation: 77, header: HEADER, message: Some(message), announcement: None }));
+        prop_assert_eq!(read, Ok(Received { from: N1, incarnation: 77, header: HEADER, content: Content::Message(message) }));
     }
 
     #[test]
@@ -200,9 +197,9 @@ proptest! {
         let mut bytes = encoded(&codec(N1, KEY), &Message { term: Term(1), body: Body::NewerTerm });
         bytes.truncate(bytes.len() - 18);
         bytes.extend(noise);
-        if let Ok(Received { message: Some(message), .. }) = decode(&codec(N2, KEY), &sealed(bytes)) {
+        if let Ok(Received { content: Content::Message(message), .. }) = decode(&codec(N2, KEY), &sealed(bytes)) {
             let again = encoded(&codec(N1, KEY), &message);
-            prop_assert_eq!(decode(&codec(N2, KEY), &again).map(|read| read.message), Ok(Some(message)));
+            prop_assert_eq!(decode(&codec(N2, KEY), &again).map(|read| read.content), Ok(Content::Message(message)));
         }
     }
 
@@ -244,10 +241,7 @@ fn every_reason_for_dropping_occurs() {
         bytes
     };
     let longer = sealed([&good[..good.len() - 16], &[0]].concat());
-    let mut own = Vec::new();
-    codec(N2, KEY)
-        .encode(N2, HEADER, Some(&hello), &mut own)
-        .unwrap();
+    let own = encoded(&codec(N2, KEY), &hello);
 
     let dropped = [
         (good[..39].to_vec(), Dropped::Short),
@@ -290,28 +284,6 @@ fn a_datagram_with_another_key_is_dropped() {
     assert_eq!(decode(&codec(N2, [2; 32]), &bytes), Err(Dropped::WrongSeal));
 }
 
-/// A reply to a replayed datagram is never longer than the datagram.
-#[test]
-fn a_greeting_is_the_shortest_datagram() {
-    let mut greeting = Vec::new();
-    codec(N1, KEY)
-        .encode(N2, HEADER, None, &mut greeting)
-        .unwrap();
-    let received = decode(&codec(N2, KEY), &greeting).unwrap();
-    assert_eq!((received.message, received.header), (None, HEADER));
-    assert_eq!(
-        decode(&codec(N2, KEY), &greeting[1..]),
-        Err(Dropped::NotOurs)
-    );
-    assert_eq!(
-        decode(
-            &codec(N2, KEY),
-            &sealed(greeting[..greeting.len() - 17].to_vec())
-        ),
-        Err(Dropped::Malformed)
-    );
-}
-
 fn append(entries: Vec<Entry>) -> Message {
     let highest = LogId::new(Term(u64::MAX), Index(u64::MAX));
     let body = Body::AppendEntries {
@@ -334,8 +306,8 @@ fn command(bytes: usize) -> Entry {
     }
 }
 
-/// Returns the length of the packet that carries a message, if every number in its headers is as long as it can be.
-fn packet_bytes(message: &Message) -> Option<usize> {
+/// Returns the length of a datagram with this content, if every number in its header is as long as it can be.
+fn datagram_bytes(content: &Content) -> usize {
     let write = WriteId {
         incarnation: u64::MAX,
         number: u64::MAX,
@@ -356,70 +328,23 @@ fn packet_bytes(message: &Message) -> Option<usize> {
         },
     };
 
-    let mut bytes = Vec::new();
-    Codec::new(u128::MAX, N1, u64::MAX, Key::new(KEY)).encode(
-        N2,
-        header,
-        Some(message),
-        &mut bytes,
-    )?;
-    assert_eq!(bytes.len(), length(u64::MAX, &header, message));
-    // The headers of IPv6 and UDP.
-    Some(bytes.len() + 48)
+    let codec = Codec::new(u128::MAX, N1, u64::MAX, Key::new(KEY));
+    codec.encode(N2, header, content).len()
 }
 
 #[test]
-fn everything_within_the_limits_fits() {
-    for (mtu, servers) in [
-        (MTU_MIN, 1),
-        (1400, 7),
-        (1500, 7),
-        (9000, 50),
-        (u16::MAX, SERVERS_MAX as u64),
-    ] {
-        let Limits {
-            message_bytes,
-            chunk_bytes,
-            ..
-        } = limits(mtu);
-        let fits =
-            |message: &Message| packet_bytes(message).is_some_and(|bytes| bytes <= mtu.into());
-
-        for count in [1, 2, message_bytes / Entry::OVERHEAD_BYTES] {
-            let entry =
-                command(usize::try_from(message_bytes / count - Entry::OVERHEAD_BYTES).unwrap());
-            assert!(
-                fits(&append((0..count).map(|_| entry.clone()).collect())),
-                "{count} entries in {mtu}"
-            );
-        }
-
-        let body = Body::InstallSnapshot(Chunk {
-            last: LogId::new(Term(u64::MAX), Index(u64::MAX)),
-            membership: Arc::new(Membership::of(Voters::new(
-                (0..servers).map(|at| ServerId(u64::MAX - at)),
-            ))),
-            offset: u64::MAX,
-            length: u64::MAX,
-            data: (0..chunk_bytes).map(|_| 7).collect(),
-        });
-        assert!(
-            fits(&Message {
-                term: Term(u64::MAX),
-                body
-            }),
-            "a chunk in {mtu}"
-        );
-    }
-
-    assert!(
-        packet_bytes(&append(vec![command(COMMAND_BYTES_MAX)])).is_some(),
-        "the longest command fits"
-    );
-    assert_eq!(
-        packet_bytes(&append(vec![command(DATAGRAM_BYTES_MAX)])),
-        None
-    );
+fn a_piece_fits_into_the_smallest_packet_and_a_whole_part_into_a_datagram() {
+    let part = |bytes| {
+        Content::Part(Part {
+            start: u64::MAX,
+            length: u32::MAX,
+            offset: u32::MAX,
+            waits_from: u64::MAX,
+            bytes: vec![7; bytes].into(),
+        })
+    };
+    assert!(datagram_bytes(&part(PIECE_BYTES)) + PACKET_HEADER_BYTES <= PACKET_BYTES);
+    assert!(datagram_bytes(&part(PART_BYTES_MAX)) <= DATAGRAM_BYTES_MAX);
 }
 
 #[test]
@@ -478,25 +403,25 @@ fn datagram_format_is_stable() {
         .collect();
 
     let golden = [
-        "7261667406000000",
+        "7261667407000000",
         "edfe000000000000",
         "0000000000000000",
         "0100000000000000",
         "0200000000000000",
         "4d0605ffffffff0f",
         "03044d0946080604",
-        "0109ffffffffffff",
-        "ffffff0104ffffff",
-        "ffffffffffff01ff",
+        "010901ffffffffff",
+        "ffffffff0104ffff",
+        "ffffffffffffff01",
         "ffffffffffffffff",
-        "0101ffffffffffff",
-        "ffffff01ffffffff",
-        "ffffffffff010102",
-        "0707ffffffffffff",
-        "ffffff01ffffffff",
-        "ffffffffff01bce8",
-        "b06a1350efa187a3",
-        "03f0b75da883",
+        "ff0101ffffffffff",
+        "ffffffff01ffffff",
+        "ffffffffffff0101",
+        "020707ffffffffff",
+        "ffffffff01ffffff",
+        "ffffffffffff010f",
+        "17cc7f64f871c744",
+        "e367451c8e5785",
     ];
     assert_eq!(lines, golden, "{lines:#?}");
 }
@@ -548,42 +473,4 @@ fn timestamps_wrap_around() {
     peer.receive(10, own.stamps(start));
     let measured = own.receive(start + 200, peer.stamps(110)).unwrap();
     assert!(measured.as_micros().abs_diff(100) <= 2, "{measured:?}");
-}
-
-#[test]
-fn pieces_fit_a_packet_and_lost_ones_block_nothing() {
-    use raftlab_replica::wire::{Pieces, split};
-    let datagram = |number: u32| number.to_le_bytes().repeat(4000);
-    let pieces_of = |number| split(&datagram(number), 1500).unwrap().collect::<Vec<_>>();
-    let mut pieces = Pieces::default();
-    assert!(split(&[1; 1452], 1500).is_none());
-    assert_eq!(pieces.add(b"raft").as_deref(), Some(&b"raft"[..]));
-
-    for number in 0..1000 {
-        assert!(
-            pieces_of(number)[1..]
-                .iter()
-                .all(|piece| piece.len() <= 1452 && pieces.add(piece).is_none())
-        );
-    }
-
-    let last = pieces_of(1000);
-    let whole: Vec<_> = last
-        .iter()
-        .rev()
-        .filter_map(|piece| pieces.add(piece))
-        .collect();
-    assert_eq!(
-        whole,
-        [datagram(1000)],
-        "the order of pieces does not matter"
-    );
-
-    for invalid in [
-        &b"rafp"[..],
-        b"rafp12345678\x00\x00",
-        b"rafp12345678\x02\x02x",
-    ] {
-        assert_eq!(pieces.add(invalid), None);
-    }
 }

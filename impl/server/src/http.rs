@@ -47,6 +47,8 @@ const WAS_REMOVED: &str =
     "was removed from this cluster, and a name is never used twice: choose a new one";
 const SILENT: &str = "does not acknowledge new entries within an election timeout: check that it runs, is \
                       reachable, and can write to its disk, then promote it";
+const NO_MAJORITY: &str = "the cluster would stop, because no majority of the remaining voters stores new entries in \
+                           time. First repair or remove";
 const REPLACED: &str =
     "another leader overwrote the entry, so it never takes effect: send the request again";
 const BUSY: &str = "the leader has too many uncommitted entries: check that it reaches a majority, or try again later";
@@ -228,6 +230,13 @@ impl App {
             ),
             Ok(Reply::WasRemoved(server)) => (Code::Refused, format!("{server} {WAS_REMOVED}")),
             Ok(Reply::Silent(learner)) => (Code::Refused, format!("{learner} {SILENT}")),
+            Ok(Reply::NoMajority(silent)) => {
+                let names: Vec<_> = silent.iter().map(ToString::to_string).collect();
+                (
+                    Code::Refused,
+                    format!("{NO_MAJORITY} {}", names.join(" and ")),
+                )
+            }
             Ok(Reply::Replaced) => (Code::Replaced, REPLACED.into()),
             Ok(Reply::Busy) => (Code::Busy, BUSY.into()),
             Ok(Reply::OverQuota(exceeded)) => return Err(self.over_quota(exceeded)),
@@ -253,22 +262,18 @@ impl App {
     fn over_quota(&self, exceeded: Exceeded) -> ErrorResponse {
         let status = self.handle.status();
         let quota = status.quota;
-        let limit = match status.strictest_member {
-            Some(member) => format!("{member}'s quota of {quota}"),
-            None => format!("the quota of {quota}"),
-        };
         let problem = match exceeded {
             Exceeded::Log => return error_response(Code::Busy, LOG_FULL),
             Exceeded::Store => format!(
-                "the store is full: this value does not fit into {limit}. Reads and deletes still work. \
+                "the store is full: this value does not fit into the quota of {quota}. Reads and deletes still work. \
                  Delete keys that you no longer need"
             ),
             Exceeded::Responses => format!(
-                "the sessions keep as many responses as {limit} allows. Send one command at a time, with \
+                "the sessions keep as many responses as the quota of {quota} allows. Send one command at a time, with \
                  `unanswered` equal to `sequence`"
             ),
             Exceeded::Servers => format!(
-                "the cluster remembers as many servers, removed ones included, as {limit} allows. Keep \
+                "the cluster remembers as many servers, removed ones included, as the quota of {quota} allows. Keep \
                  the present members"
             ),
         };

@@ -39,13 +39,14 @@
 //! | time that a request waits for the cluster | 5 s, or its `timeout_ms` up to 60 s | | the response says that the outcome is unknown |
 //! | uncommitted entries, or unconfirmed reads, of a leader | 16,384 | | refused |
 //! | sessions | 10,000 | | the least recently used one expires; unused ones go first if they fill half of the table |
-//! | keys and values in the store | 2 GiB, or less on a small disk | `--quota-backend-bytes` | puts are refused; the [quota](raftlab_replica::quota) also bounds the log, the sessions and past members |
+//! | keys and values in the store | 256 MiB | `--quota-backend-bytes` | puts are refused; the [quota](raftlab_replica::quota) also bounds the log, the sessions and past members |
 //! | host name in an address | 253 bytes | | refused |
 //! | HTTP threads | half of the processors, 1 to 4 | `--http-threads` | requests wait |
 //! | growth of the log before compaction | a third of the last snapshot, and at least 64 MiB | `--snapshot-bytes`, or `--snapshot-count` | a snapshot replaces the entries |
 //! | entries that a leader keeps behind its snapshot for a follower | 16 GiB | | the follower gets the snapshot |
 //! | unacknowledged bytes on the way to a follower | 32 KiB at first, growing to 4 MiB | | the leader waits for a reply |
-//! | packet with a batch of entries or a chunk | 1,500 bytes, or the route's MTU if lower; 65,535 on loopback | `--mtu` | the rest goes into the next packet; a single larger entry is fragmented by IP |
+//! | batch of entries; chunk of a snapshot | 32,000 bytes; 64,000 bytes | | the rest goes into the next message |
+//! | log lines that wait for stderr | 4,096 | | further lines are dropped |
 //! | free disk space while a snapshot of 2 MiB or more is written | 16 MiB | | that snapshot is given up |
 //! | any duration in a flag, a scenario or a fault | 24 h | | refused |
 //! | time to stop after SIGTERM | 3 s | | the process exits |

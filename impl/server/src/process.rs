@@ -19,7 +19,6 @@
 //! [`Process::join`] returns why. Everything that was acknowledged is on disk, and the next start continues from
 //! there. It also stops if a peer proves that the log has lost data ([`amnesia`](raftlab_replica::amnesia)).
 
-mod contacts;
 mod core_thread;
 mod disk_thread;
 mod error;
@@ -27,7 +26,7 @@ mod inbox;
 mod incarnation;
 mod initial_members;
 mod inputs;
-mod mtu;
+mod notices;
 mod probe;
 mod quota;
 mod resolver;
@@ -46,12 +45,12 @@ use std::sync::{Arc, Weak};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use raftlab_core::{Config, DiskIo, Durable, LogId, Message, ServerId, Span, Time};
 use raftlab_replica::amnesia::{Amnesia, AmnesiaGuard};
 use raftlab_replica::chaos::{ChaosRequest, DiskFault, FaultCounters};
 use raftlab_replica::clock::TRUE_RATE_PPM;
 use raftlab_replica::disk::{Directory, SharedDiskFault, create_durably};
+use raftlab_replica::endpoint::Endpoint;
 use raftlab_replica::event::EventKind;
 use raftlab_replica::journal::Journal;
 use raftlab_replica::kv::FoundingId;
@@ -68,12 +67,11 @@ use self::core_thread::{Core, Disk};
 pub use self::error::{ChaosError, EndError, Rejected, StartError};
 use self::inbox::Inbox;
 use self::inputs::Inputs;
-use self::quota::DiskShare;
 pub(crate) use self::quota::needed_space;
 pub use self::shared::Shared;
 pub(crate) use self::shared::log_event;
 use self::snapshot_threads::SnapshotThreads;
-use self::transport::{KnownPeers, Listener, Port};
+use self::transport::{Listener, Port};
 
 /// Maximum number of clients that wait for the cluster.
 const WAITING_CLIENTS_MAX: usize = 16_384;
@@ -103,12 +101,10 @@ pub struct Options {
     /// File with the cluster's key. A server that listens on loopback creates it at its first start, if it is
     /// missing.
     pub key_file: PathBuf,
-    /// Size of the largest packet between servers, in bytes; guessed from the routes to the peers if absent.
-    pub mtu: Option<u16>,
     /// Timers, disk I/O and snapshots.
     pub settings: Settings,
-    /// Limit on the size of the store; the default, or less on a small disk, if absent.
-    pub quota: Option<Quota>,
+    /// Limit on the size of the store.
+    pub quota: Quota,
     /// True if writes are synced to disk. Without this, a crash of the machine loses acknowledged writes.
     pub is_synced: bool,
     /// True if fault injection is enabled.
@@ -142,8 +138,6 @@ pub struct Process {
 pub struct Handle {
     inputs: Inputs,
     shared: Arc<Shared>,
-    known: KnownPeers,
-    book: Arc<Mutex<AddressBook>>,
     /// The socket must close when the server ends, even if a handle remains.
     port: Weak<Port>,
     /// Key from which the token for fault injection is derived; `None` if faults cannot be injected.
@@ -181,7 +175,12 @@ enum Input {
     Amnesia(Amnesia),
     Pause(Duration),
     ElectionTimeout,
-    Clock { rate_ppm: Option<u64>, jump_us: i64 },
+    Clock {
+        rate_ppm: Option<u64>,
+        jump_us: i64,
+    },
+    /// The endpoint has a new deadline.
+    Wake,
     Stop,
 }
 
@@ -192,17 +191,17 @@ impl Input {
             Input::Request(..) => "ask",
             Input::Written(_) => "written",
             Input::Snapshot(_) => "snapshot",
+            Input::Wake => "wake",
             Input::Pause(_) | Input::ElectionTimeout | Input::Clock { .. } => "fault",
             Input::Stop | Input::Amnesia(_) => "stop",
         }
     }
 }
 
-/// Directory of the log, with its injected faults and this server's share of the disk.
+/// Directory of the log, with its injected faults.
 struct OpenedDisk {
     directory: Directory,
     profile: Arc<SharedDiskFault>,
-    share: DiskShare,
 }
 
 /// Parts of a server that has recovered, but has no threads yet.
@@ -210,7 +209,6 @@ struct Parts {
     replica: Replica,
     wal: disk_thread::Log,
     journal: Option<Journal>,
-    share: DiskShare,
     port: Arc<Port>,
     key: Key,
     recovery: Recovery,
@@ -235,16 +233,12 @@ impl Process {
         // Recover the log, and check that the flags fit what earlier starts have left.
         let fired = Arc::new(FaultCounters::default());
         let is_stopping = Arc::new(AtomicBool::new(false));
-        let OpenedDisk {
-            directory,
-            profile,
-            share,
-        } = open_disk(&options, &fired, &is_stopping)?;
+        let OpenedDisk { directory, profile } = open_disk(&options, &fired, &is_stopping)?;
         let identity = Identity {
             cluster: cluster_id(&options.token),
             server,
         };
-        let segment_bytes = share.segment_bytes(options.peers.names().count());
+        let segment_bytes = options.quota.segment_bytes();
         let Opened {
             mut wal,
             durable,
@@ -261,7 +255,6 @@ impl Process {
         // Begin a new incarnation. Its number must be on disk before the first datagram leaves.
         let socket = open_socket(listen).map_err(cannot_listen)?;
         let incarnation = incarnation::next(&options.data_dir)?;
-        share.save();
         let peers = options.peers.names().collect();
         let amnesia = AmnesiaGuard::start(&mut wal, incarnation, peers, options.settings.timing)?
             .with_initial_members(options.config.initial_membership());
@@ -272,30 +265,25 @@ impl Process {
             None => None,
         }
         .unzip();
-        let mtu = options
-            .mtu
-            .unwrap_or_else(|| mtu::guess(listen, &options.peers));
         let founding_id = amnesia.new_founding_id(RandomState::new().hash_one(incarnation));
-        let replica = recover_replica(&options, wal.disk(), durable, mtu, observer)?
+        let replica = recover_replica(&options, wal.disk(), durable, observer)?
             .with_founding_id(founding_id)
-            .with_quota(share.quota());
+            .with_quota(options.quota);
 
         let shared = Shared::new(
             Status::of(&replica),
-            amnesia,
+            Endpoint::new(&replica, amnesia, options.address.clone()),
             options.settings.seed,
             fired,
             profile,
             is_stopping,
         );
         let codec = Codec::new(identity.cluster, server, incarnation, key.clone());
-        let address = options.address.clone();
-        let port = Port::new(socket, codec, mtu, address, share.disk(), Arc::new(shared));
+        let port = Port::new(socket, codec, Arc::new(shared));
         let parts = Parts {
             replica,
             wal,
             journal,
-            share,
             port: Arc::new(port),
             key,
             recovery,
@@ -309,14 +297,13 @@ impl Process {
             replica,
             wal,
             journal,
-            share,
             port,
             key,
             recovery,
         } = parts;
         let (mut inputs, mut inbox) = Inbox::new();
         let mut threads = Vec::new();
-        port.update_addresses(|book| book.listed = options.peers);
+        port.send_with(|endpoint, now, effects| endpoint.start(options.peers, now, effects));
 
         if options.chaos {
             let port = Arc::clone(&port);
@@ -356,12 +343,10 @@ impl Process {
         let handle = Handle {
             inputs,
             shared: Arc::clone(&port.shared),
-            known: Arc::clone(&port.known),
-            book: Arc::clone(&port.book),
             port: Arc::downgrade(&port),
             fault_key: options.chaos.then_some(key),
         };
-        let core = Core::new(replica, disk, share, snapshots, port, journal);
+        let core = Core::new(replica, disk, snapshots, port, journal);
         Ok(Process {
             handle,
             recovery,
@@ -446,16 +431,15 @@ fn read_key(options: &Options) -> Result<Key, StartError> {
     }
 }
 
-/// Loads the snapshot, and starts a replica whose messages fit into packets of `mtu` bytes.
+/// Loads the snapshot, and starts a replica.
 fn recover_replica(
     options: &Options,
     disk: &Directory,
     durable: Durable,
-    mtu: u16,
     observer: Option<Box<dyn Observer>>,
 ) -> Result<Replica, StartError> {
-    let config = options.config.clone().with_limits(wire::limits(mtu));
-    let config = config.expect("every MTU has valid limits");
+    let config = options.config.clone().with_limits(wire::limits());
+    let config = config.expect("the limits are valid");
     let store = snapshots::load(disk, durable.snapshot.as_deref())?;
     Ok(Replica::recover(
         config,
@@ -516,12 +500,8 @@ fn open_disk(
 
     initial_members::check_log(&directory, options)?;
     probe::warn_of_slow_disk(&directory, options.settings.timing, profile.fault().stall);
-    let share = DiskShare::measure(options, &directory).map_err(in_directory)?;
-    Ok(OpenedDisk {
-        directory,
-        profile,
-        share,
-    })
+    quota::check_room(options, &directory)?;
+    Ok(OpenedDisk { directory, profile })
 }
 
 fn open_journal(
@@ -593,32 +573,34 @@ impl Handle {
 
     /// Returns the address of a server, if it is known here.
     pub fn address_of(&self, server: ServerId) -> Option<Address> {
-        self.known.read().get(server)
+        self.shared.endpoint().addresses().get(server)
     }
 
     /// Returns all known addresses.
     pub fn addresses(&self) -> Peers {
-        self.known.read().clone()
+        self.shared.endpoint().addresses().clone()
     }
 
     /// Returns the known addresses by their source.
     pub fn address_book(&self) -> AddressBook {
-        self.book.lock().clone()
+        self.shared.endpoint().address_book().clone()
     }
 
     /// Returns the founding id of the cluster, if the server has learned it.
     pub fn founding_id(&self) -> Option<FoundingId> {
-        self.shared.amnesia().founding_id()
+        self.shared.endpoint().guard.founding_id()
     }
 
-    /// Returns the servers of this cluster that have greeted this one within `period`, each with the last entry of its
-    /// log. A running member does so once per election timeout.
-    pub fn greeted_by(&self, period: Span) -> BTreeMap<ServerId, LogId> {
+    /// Returns the servers of this cluster that this one has heard from within `period`, each with the last entry of its
+    /// log. A running member greets it once per election timeout.
+    pub fn heard_from(&self, period: Span) -> BTreeMap<ServerId, LogId> {
         let since = self.shared.micros().saturating_sub(period.0);
-        match self.port.upgrade() {
-            Some(port) => port.contacts.greetings_since(since),
-            None => BTreeMap::new(),
-        }
+        self.shared.endpoint().heard_from(Time(since))
+    }
+
+    /// Returns whether the server was started with fault injection.
+    pub fn offers_faults(&self) -> bool {
+        self.fault_key.is_some()
     }
 
     /// Injects a fault, or heals all faults. `token` is the cluster's [token for fault injection](Key::fault_token).
@@ -716,7 +698,7 @@ impl Handle {
 
     /// Returns the peer with this name, or all peers if there is no name.
     fn select_peers(&self, name: Option<&str>) -> Result<Vec<ServerId>, ChaosError> {
-        let known = self.known.read();
+        let known = self.addresses();
         let this_server = self.shared.server;
         let Some(name) = name else {
             return Ok(known

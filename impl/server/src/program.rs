@@ -13,7 +13,7 @@ mod remedy;
 mod watch;
 
 use std::ffi::OsString;
-use std::io::{self, IsTerminal};
+use std::io::{self, IsTerminal, Write};
 use std::net::TcpListener;
 use std::process::ExitCode;
 use std::sync::{Arc, OnceLock};
@@ -29,6 +29,7 @@ use raftlab_replica::wire::cluster_id;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 use tracing::info;
+use tracing_appender::non_blocking::{NonBlocking, NonBlockingBuilder};
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
@@ -42,6 +43,9 @@ use crate::process::{Handle, Process, log_event};
 /// Time for clients to read responses in progress when the server stops.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(300);
 
+/// Number of log lines that may wait for stderr. Further ones are dropped.
+const LOG_LINES_MAX: usize = 4096;
+
 /// Time for the server to stop. After that the process exits, whatever the server still does.
 const STOP_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -52,16 +56,18 @@ const MESSAGE_TIMEOUT: Duration = Duration::from_millis(100);
 pub fn main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     let arguments: Vec<OsString> = arguments.into_iter().collect();
     let flags = Flags::parse_from(&arguments);
-    start_logging(&flags);
+
+    // A thread of its own writes to stderr, so that a full pipe stops nothing else. The guard flushes at the end.
+    let queue = NonBlockingBuilder::default().buffered_lines_limit(LOG_LINES_MAX);
+    let (mut stderr, _guard) = queue.finish(io::stderr());
+    start_logging(&flags, stderr.clone());
 
     let Err(failure) = run(&flags, &arguments) else {
         return ExitCode::SUCCESS;
     };
 
-    eprintln!(
-        "error: {}",
-        raftlab_common::untrusted::printable(&failure.message)
-    );
+    let message = raftlab_common::untrusted::printable(&failure.message);
+    let _ = stderr.write_all(format!("error: {message}\n").as_bytes());
     if flags.until_stdin_closes {
         // The program that supervises this one reads events.
         let first_line = failure.message.lines().next().unwrap_or_default();
@@ -72,14 +78,14 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
 }
 
 /// Starts logging to stderr, as text or JSON. `RUST_LOG` overrides `--log-level`.
-fn start_logging(flags: &Flags) {
+fn start_logging(flags: &Flags, writer: NonBlocking) {
     let variable = std::env::var("RUST_LOG")
         .ok()
         .and_then(|filter| filter.parse::<Targets>().ok());
     let filter = variable.unwrap_or_else(|| flags.log_level.clone());
     let subscriber = tracing_subscriber::registry().with(filter);
     let lines = tracing_subscriber::fmt::layer()
-        .with_writer(io::stderr)
+        .with_writer(writer)
         .with_ansi(io::stderr().is_terminal());
 
     // This fails only if a program that embeds this one has already set up logging. Its setup then stays in use.
@@ -216,15 +222,13 @@ fn stop_when_asked(name: ServerId, until_stdin_closes: bool) -> io::Result<Arc<O
 
 /// Stops the server as soon as it is in the cell, and ends the process if that takes longer than [`STOP_TIMEOUT`].
 fn stop_or_exit(name: ServerId, server: Arc<OnceLock<Handle>>, reason: &'static str) {
-    // Even logging can block, if nothing reads stderr. So this thread leaves all messages to others.
-    thread::spawn(move || {
-        let term = server.get().map_or(Term(0), |server| server.status().term);
-        let signal = reason.into();
-        log_event(name, term, EventKind::Stopping { signal });
-        server.wait().stop();
-    });
+    let term = server.get().map_or(Term(0), |server| server.status().term);
+    let signal = reason.into();
+    log_event(name, term, EventKind::Stopping { signal });
+    thread::spawn(move || server.wait().stop());
     thread::sleep(STOP_TIMEOUT);
 
+    // Printing blocks if nothing reads stderr.
     thread::spawn(|| {
         eprintln!(
             "error: the server did not stop within {} s: its disk stalls, or a fault pauses it. The process \

@@ -3,13 +3,15 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::net::{SocketAddr, TcpStream, UdpSocket};
 use std::os::unix::fs::PermissionsExt;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use raftlab_core::{Body, Message, ServerId, Term};
-use raftlab_replica::wire::{Codec, Header, Key, cluster_id};
+use raftlab_replica::wire::{
+    Codec, Content, Header, Key, PACKET_BYTES, PACKET_HEADER_BYTES, cluster_id,
+};
 
 use crate::support::{Cluster, exchange, fresh_dir, program, wait_for};
 
@@ -59,10 +61,7 @@ fn a_forged_datagram_leaves_the_leader_in_place() {
     for (to, address) in (1..).map(ServerId).zip(&cluster.peers) {
         let from = ServerId(1 + to.0 % 3);
         let forger = Codec::new(number, from, u64::MAX, Key::new([0; 32]));
-        let mut sealed = Vec::new();
-        forger
-            .encode(to, Header::default(), Some(&message), &mut sealed)
-            .unwrap();
+        let sealed = forger.encode(to, Header::default(), &Content::Message(message.clone()));
         socket.send_to(&sealed, address).unwrap();
         socket
             .send_to(&unsealed(number, to, &message), address)
@@ -96,7 +95,7 @@ fn a_server_of_another_version_is_refused_with_a_log_message() {
         (dropped(&cluster, 0, "other_version")? >= 10).then_some(())
     });
 
-    let message = "n2 uses version 1 of the wire format, and this server uses version 6";
+    let message = "n2 uses version 1 of the wire format, and this server uses version 7";
     cluster.wait_for_log(0, message);
     let log = cluster.log(0);
     assert_eq!(log.matches(message).count(), 1, "{log}");
@@ -108,22 +107,21 @@ const RECORDED: usize = 4;
 /// The last datagrams from one server to another.
 type Datagrams = BTreeMap<(ServerId, usize), VecDeque<Vec<u8>>>;
 
-/// Network between servers. It records the datagrams, and swaps every two of them.
+/// Network between servers. It drops datagrams that need more than the smallest packet. It records the others, and
+/// swaps every two of them.
 pub struct Network {
     relays: Vec<SocketAddr>,
     last: Arc<Mutex<Datagrams>>,
-    longest: Arc<AtomicUsize>,
     is_stopping: Arc<AtomicBool>,
     threads: Vec<JoinHandle<()>>,
 }
 
 impl Network {
     pub fn new(servers: &[SocketAddr]) -> Network {
-        let (last, longest, is_stopping) = Default::default();
+        let (last, is_stopping) = Default::default();
         let mut network = Network {
             relays: Vec::new(),
             last,
-            longest,
             is_stopping,
             threads: Vec::new(),
         };
@@ -136,16 +134,15 @@ impl Network {
             network.relays.push(socket.local_addr().unwrap());
             let last = Arc::clone(&network.last);
             let is_stopping = Arc::clone(&network.is_stopping);
-            let longest = Arc::clone(&network.longest);
             network.threads.push(thread::spawn(move || {
                 let (mut bytes, mut held) = (vec![0; 65_536], None);
                 while !is_stopping.load(Ordering::Relaxed) {
                     let arrived = socket
                         .recv(&mut bytes)
                         .ok()
+                        .filter(|len| *len <= PACKET_BYTES - PACKET_HEADER_BYTES)
                         .map(|len| bytes[..len].to_vec());
                     if let Some(datagram) = &arrived {
-                        longest.fetch_max(datagram.len(), Ordering::Relaxed);
                         let from = Codec::sender(datagram).unwrap();
                         let mut last = last.lock().unwrap();
                         let recorded = last.entry((from, at)).or_default();
@@ -182,11 +179,6 @@ impl Network {
             own,
             cluster.command(own).args(["--initial-cluster", &members]),
         );
-    }
-
-    /// Returns the length of the longest datagram so far.
-    pub fn longest(&self) -> usize {
-        self.longest.load(Ordering::Relaxed)
     }
 
     /// Returns the last datagrams that a server sent to another one.

@@ -1,13 +1,19 @@
 //! Servers that are behind the others, or no longer among them.
 
+use std::io::Write;
+use std::os::fd::OwnedFd;
+use std::os::unix::fs::FileExt;
+use std::os::unix::net::UnixStream;
+
 use raftlab_replica::chaos::{ChaosRequest, DiskFault};
+use raftlab_testing::wording;
 use serde_json::json;
 
 use crate::access::Network;
 use crate::support::{Cluster, wait_for};
 
 fn put(cluster: &Cluster, key: u64) {
-    let request = json!({"op": "put", "key": key.to_string(), "value": "v".repeat(300)});
+    let request = json!({"op": "put", "key": key.to_string(), "value": "v".repeat(2000)});
     cluster.request("/v1/kv", &request.to_string());
 }
 
@@ -20,8 +26,8 @@ fn wait_for_readyz(cluster: &Cluster, at: usize, status: u16, phrase: &str) {
 }
 
 #[test]
-fn a_server_catches_up_by_a_snapshot_in_packets_that_fit_the_mtu() {
-    let mut cluster = Cluster::stopped("mtu", &["--mtu", "1500", "--snapshot-count", "40"]);
+fn a_server_catches_up_by_a_snapshot_over_a_path_that_drops_large_packets() {
+    let mut cluster = Cluster::stopped("mtu", &["--snapshot-count", "40"]);
     let network = Network::new(&cluster.peers);
     (0..2).for_each(|at| network.start(&mut cluster, at));
     // After the second snapshot, no leader keeps the first entries for n3. The last ones reach it in batches.
@@ -45,12 +51,6 @@ fn a_server_catches_up_by_a_snapshot_in_packets_that_fit_the_mtu() {
     assert!(
         metrics.contains("raftlab_snapshot_installed_total 1"),
         "{metrics}"
-    );
-    // IPv6 and UDP add 48 bytes.
-    assert!(
-        (1000..=1500 - 48).contains(&network.longest()),
-        "{}",
-        network.longest()
     );
 
     cluster.kill(2);
@@ -99,43 +99,82 @@ fn a_server_that_was_removed_while_it_was_down_is_told() {
 }
 
 #[test]
-fn a_damaged_snapshot_stops_its_leader_and_not_the_follower() {
-    let mut cluster = Cluster::stopped("rot", &["--snapshot-count", "10"]);
-    for index in 0..2 {
-        cluster.start_one(index);
+fn the_removal_of_a_healthy_voter_is_refused_while_another_is_dead() {
+    let mut cluster = Cluster::start("last-majority", &[]);
+    put(&cluster, 0);
+    cluster.kill(2);
+
+    for (op, server) in [("remove", "n1"), ("demote", "n2"), ("force-remove", "n2")] {
+        let request = json!({"op": op, "server": server}).to_string();
+        let refusal = wait_for("a refusal", || {
+            let answer = cluster
+                .post(cluster.leader()?, "/v1/members", &request)?
+                .json();
+            (answer["code"] == "refused").then_some(answer)
+        });
+        wording(refusal["error"].as_str().unwrap());
     }
+    put(&cluster, 1);
+    cluster.request("/v1/members", r#"{"op":"remove","server":"n3"}"#);
+}
+
+#[test]
+fn servers_write_their_damaged_snapshots_again() {
+    let mut cluster = Cluster::stopped("rot", &["--snapshot-count", "10"]);
+    (0..2).for_each(|at| cluster.start_one(at));
     for key in 0..45 {
         put(&cluster, key);
     }
-    let leader = cluster.wait_for_leader();
-    wait_for("the last snapshot", || {
-        let status = cluster.status(leader)?;
-        (status["last"].as_u64()? < status["base"].as_u64()? + 10).then_some(())
-    });
 
-    for file in std::fs::read_dir(cluster.data_dir(leader).join("log"))
-        .unwrap()
-        .flatten()
-    {
-        let is_snapshot = file.file_name().to_string_lossy().starts_with("snapshot-");
-        let opened = std::fs::File::options().write(true).open(file.path());
-        if is_snapshot && let Ok(file) = opened {
-            std::os::unix::fs::FileExt::write_all_at(&file, b"rot", 1000).unwrap();
-        }
+    for at in 0..2 {
+        let snapshot = wait_for("the last snapshot", || {
+            let status = cluster.status(at)?;
+            let base = status["base"].as_u64()?;
+            let is_last = status["keys"] == 45 && status["last"].as_u64()? < base + 10;
+            let prefix = format!("snapshot-{base:016x}");
+            let mut files = std::fs::read_dir(cluster.data_dir(at).join("log"))
+                .ok()?
+                .flatten();
+            files.find(|file| is_last && file.file_name().to_string_lossy().starts_with(&prefix))
+        });
+        let file = std::fs::File::options().write(true).open(snapshot.path());
+        file.unwrap().write_all_at(b"rot", 1000).unwrap();
     }
 
     cluster.start_one(2);
-    wait_for("all keys at n3", || {
-        (cluster.status(2)?["keys"] == 45).then_some(())
-    });
-
-    // On a busy machine, the other server may have become leader before n3 was asked.
-    if cluster.status(leader).is_none() {
-        assert_eq!(cluster.wait_for_end(leader), Some(65));
-        assert!(
-            cluster.log(leader).contains("does not match its checksum"),
-            "{}",
-            cluster.log(leader)
-        );
+    let has_all_keys = |cluster: &Cluster, at| {
+        wait_for("all keys", || {
+            (cluster.status(at)?["keys"] == 45).then_some(())
+        });
+    };
+    has_all_keys(&cluster, 2);
+    for at in 0..2 {
+        cluster.wait_for_log(at, "found its snapshot damaged");
+        assert_eq!(cluster.terminate(at), Some(0));
+        cluster.start_one(at);
+        has_all_keys(&cluster, at);
     }
+}
+
+#[test]
+fn a_full_pipe_on_stderr_stops_no_server() {
+    let mut cluster = Cluster::stopped("pipe", &["--log-level", "trace"]);
+    let (_unread, pipe) = UnixStream::pair().unwrap();
+    pipe.set_nonblocking(true).unwrap();
+    while (&pipe).write(&[0; 4096]).is_ok() {}
+    pipe.set_nonblocking(false).unwrap();
+
+    cluster.start_one(0);
+    let child = cluster.command(1).stderr(OwnedFd::from(pipe)).spawn();
+    cluster.children[1] = Some(child.unwrap());
+    put(&cluster, 0);
+    assert_eq!(cluster.terminate(1), Some(0));
+}
+
+#[test]
+fn a_peer_with_a_much_longer_election_timeout_is_reported() {
+    let mut cluster = Cluster::stopped("timeouts", &[]);
+    cluster.start_one(0);
+    cluster.start_with(1, cluster.command(1).args(["--election-timeout", "30s"]));
+    cluster.wait_for_log(0, "n2 has an election timeout of 30000 ms");
 }

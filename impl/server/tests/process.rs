@@ -13,6 +13,7 @@ use raftlab_core::{
 use raftlab_replica::chaos::{ChaosRequest, DiskFault};
 use raftlab_replica::kv::{Applied, Bytes, Command, Operation};
 use raftlab_replica::peers::{Address, Peers};
+use raftlab_replica::quota::Quota;
 use raftlab_replica::replica::{self, Reply, Settings};
 use raftlab_replica::role::Role;
 use raftlab_replica::wire::{Key, KeyError};
@@ -49,14 +50,13 @@ fn options(id: u64, peers: &Peers, dir: &Path, disk_io: DiskIo, incarnation: u64
         data_dir: dir.join(id.to_string()),
         wal_dir: None,
         key_file: dir.join("key"),
-        mtu: None,
         settings: Settings {
             timing: Timing::new(Span(30_000), Span(300_000)).unwrap(),
             seed: id * 1000 + incarnation,
             disk_io,
             compaction: None,
         },
-        quota: None,
+        quota: Quota::MIN,
         is_synced: true,
         chaos: false,
         record: None,

@@ -662,11 +662,7 @@ fn a_server_stops_on_a_full_disk_and_restarts_when_there_is_space() {
         return;
     };
     let mut command = cluster.command(follower);
-    // The default quota would keep the log short enough for this disk.
-    command
-        .args(["--quota-backend-bytes", "2GiB"])
-        .arg("--wal-dir")
-        .arg(disk.0.join("log"));
+    command.arg("--wal-dir").arg(disk.0.join("log"));
     copy_log(&cluster.data_dir(follower).join("log"), &disk.0.join("log"));
     cluster.start_with(follower, &mut command);
 

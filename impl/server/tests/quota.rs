@@ -6,7 +6,7 @@ use raftlab_testing::wording;
 use serde_json::{Value, json};
 
 use crate::program::SmallDisk;
-use crate::support::{Answer, Cluster, wait_for};
+use crate::support::{Answer, Cluster, run_to_end, wait_for};
 
 const NO_SPACE: u16 = 507;
 
@@ -72,7 +72,7 @@ fn metric(cluster: &Cluster, server: usize, name: &str) -> usize {
         .unwrap()
 }
 
-/// Waits until every server has learned that this quota is in force.
+/// Waits until every server runs with this quota.
 fn wait_for_quota(cluster: &Cluster, mebibytes: usize) {
     for server in 0..3 {
         wait_for("a server to start", || cluster.status(server));
@@ -151,12 +151,7 @@ fn both_remedies_for_a_full_store_work_as_printed() {
     }
     wait_for_quota(&cluster, 2);
 
-    // A leader that has heard a peer's old quota applies it until that peer announces the new one.
-    let mut more = keys + 1;
-    wait_for("the larger quota to be in force", || {
-        more = fill(&cluster, more).0;
-        (more > 2 * keys).then_some(())
-    });
+    let (more, _) = fill(&cluster, keys + 1);
     assert_eq!(more - 1, 2 * keys);
     assert_all_have(&cluster, 1..more);
 }
@@ -168,19 +163,11 @@ fn clients_cannot_fill_a_small_disk() {
         return;
     };
 
-    // n1 and n2 choose their quotas themselves. That of n3 is too large, until it follows its warning.
-    cluster.start_with(
-        2,
-        cluster.command(2).args(["--quota-backend-bytes", "2GiB"]),
-    );
-    assert_eq!(cluster.terminate(2), Some(0));
-    let log = cluster.log(2);
-    let warning = log
-        .lines()
-        .find(|line| line.contains("clients can fill the disk"))
-        .unwrap();
-    cluster.start_with(2, cluster.command(2).args(printed_flags(warning)));
-    (0..2).for_each(|server| cluster.start_one(server));
+    // The default quota is too large for these disks, and the error names one that fits.
+    let (exit, error) = run_to_end(&mut cluster.command(0));
+    assert_eq!(exit, Some(74), "{error}");
+    cluster.flags.extend(printed_flags(&error));
+    (0..3).for_each(|server| cluster.start_one(server));
     let (keys, _) = fill(&cluster, 0);
 
     // Commands that store nothing still go through the log. Together they are larger than a disk.
@@ -209,95 +196,45 @@ fn clients_cannot_fill_a_small_disk() {
 }
 
 #[test]
-fn a_leader_with_a_large_disk_keeps_to_the_quota_of_the_smallest() {
-    let mut cluster = Cluster::stopped("quota-uneven", &[]);
-    let Some(_disks) = mount_disks(&cluster, [400, 52, 46]) else {
-        return;
-    };
-    (0..3).for_each(|server| cluster.start_one(server));
-    make_leader(&cluster, 0);
-    wait_for_quota(&cluster, 1);
-
-    // The quota of a member counts while it is down, too.
-    cluster.kill(2);
-    let (keys, error) = fill(&cluster, 0);
-    assert_eq!(keys, (1 << 20) / 60_000);
-    assert!(error.contains("n3's quota of 1MiB"), "{error}");
-
-    cluster.start_one(2);
-    assert_eq!(
-        send(&cluster, &json!({"op": "delete", "key": "0"})).status,
-        200
-    );
-    assert_all_have(&cluster, 1..keys);
-}
-
-#[test]
-fn servers_on_one_disk_divide_it_and_keep_their_shares_after_a_restart() {
-    let mut cluster = Cluster::stopped("quota-shared", &[]);
-    let Some(_disk) = SmallDisk::mount_with(&cluster.dir, 3 * 56) else {
-        println!("skipped: mounting a file system is not permitted");
-        return;
-    };
-    (0..3).for_each(|server| cluster.start_one(server));
-    wait_for_quota(&cluster, 2);
-
-    let (keys, _) = fill(&cluster, 0);
-    for _ in 0..100 {
-        assert_eq!(send(&cluster, &large_delete()).status, 200);
+fn a_new_server_with_a_small_quota_catches_up() {
+    let mut cluster = Cluster::stopped("quota-joining", &[]);
+    let founder = format!("n1={}", cluster.peers[0]);
+    cluster.flags = vec!["--initial-cluster".into(), founder];
+    cluster.start_one(0);
+    for _ in 0..50 {
+        send(&cluster, &put(0));
     }
 
-    restart_all(&mut cluster);
-    assert_eq!(
-        send(&cluster, &json!({"op": "delete", "key": "0"})).status,
-        200
-    );
-    wait_for_quota(&cluster, 2);
-    assert_eq!(fill(&cluster, keys).0, keys + 1);
-    assert_all_have(&cluster, 1..keys + 1);
-}
-
-#[test]
-fn only_a_real_loss_of_room_lowers_the_default_quota() {
-    let mut cluster = Cluster::stopped("quota-restart", &[]);
-    let Some(_disks) = mount_disks(&cluster, [88; 3]) else {
-        return;
-    };
-    (0..3).for_each(|server| cluster.start_one(server));
-    wait_for_quota(&cluster, 8);
-
-    // The error of a full store says that 88 MiB are enough for this flag.
-    cluster.kill(1);
     cluster.start_with(
         1,
-        cluster.command(1).args(["--quota-backend-bytes", "8MiB"]),
+        cluster.command(1).args([
+            "--initial-cluster-state",
+            "existing",
+            "--quota-backend-bytes",
+            "1MiB",
+        ]),
     );
-    wait_for_quota(&cluster, 8);
-    assert!(
-        !cluster.log(1).contains("clients can fill the disk"),
-        "{}",
-        cluster.log(1)
-    );
-
-    let other_file = cluster.data_dir(0).join("other");
-    std::fs::write(&other_file, vec![1; 3 << 20]).unwrap();
-    restart_all(&mut cluster);
-    wait_for_quota(&cluster, 8);
-
-    std::fs::write(&other_file, vec![1; 24 << 20]).unwrap();
-    restart_all(&mut cluster);
-    wait_for_quota(&cluster, 4);
-    cluster.wait_for_log(0, "WARN the quota is no longer 8MiB");
+    let add = json!({"op": "add-learner", "server": "n2", "peer": cluster.peers[1].to_string()});
+    cluster.request("/v1/members", &add.to_string());
+    send(&cluster, &put(1));
+    wait_for("both keys at n2", || {
+        (cluster.status(1)?["keys"] == 2).then_some(())
+    });
 }
 
 #[test]
 fn servers_are_not_ready_while_full_disks_block_writes() {
-    // A snapshot of this size needs the reserve, which the small disks lack.
     let mut cluster = Cluster::stopped("quota-blocked", &["--quota-backend-bytes", "3MiB"]);
-    let Some(disks) = mount_disks(&cluster, [64, 18, 18]) else {
+    let Some(disks) = mount_disks(&cluster, [64; 3]) else {
         return;
     };
     (0..3).for_each(|server| cluster.start_one(server));
+
+    // Other files leave the followers less than the reserve that a snapshot of this size needs.
+    for follower in 1..3 {
+        cluster.wait_for_start(follower);
+        std::fs::write(cluster.data_dir(follower).join("other"), vec![1; 46 << 20]).unwrap();
+    }
     make_leader(&cluster, 0);
     let (keys, _) = fill(&cluster, 0);
 

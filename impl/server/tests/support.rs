@@ -19,7 +19,7 @@ pub struct Cluster {
     pub peers: Vec<SocketAddr>,
     pub http: Vec<SocketAddr>,
     pub flags: Vec<String>,
-    children: Vec<Option<Child>>,
+    pub children: Vec<Option<Child>>,
 }
 
 /// Response to an HTTP request.

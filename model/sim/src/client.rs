@@ -38,6 +38,8 @@ pub enum ClientRequest {
     Export,
     /// Changes the configuration.
     Change(Change),
+    /// Removes a server, even if that stops the cluster.
+    ForceRemoval(ServerId),
     /// Transfers leadership.
     Transfer(ServerId),
 }
@@ -176,7 +178,10 @@ struct InProgress {
 
 impl ClientRequest {
     fn reconfigures(&self) -> bool {
-        matches!(self, ClientRequest::Change(_) | ClientRequest::Transfer(_))
+        matches!(
+            self,
+            ClientRequest::Change(_) | ClientRequest::ForceRemoval(_) | ClientRequest::Transfer(_)
+        )
     }
 
     fn is_read(&self) -> bool {
@@ -204,6 +209,9 @@ impl ClientRequest {
             Reply::Silent(learner) => {
                 ClientResponse::NotDone(format!("{learner} does not answer the leader in time"))
             }
+            Reply::NoMajority(_) => ClientResponse::NotDone(
+                "no majority of the remaining voters answers in time".into(),
+            ),
             Reply::NoPeer(server) => ClientResponse::NotDone(format!("there is no voter {server}")),
             Reply::WasRemoved(server) => ClientResponse::NotDone(format!(
                 "{server} was removed, and a name is never used twice"
@@ -229,6 +237,7 @@ impl AttemptResult {
             AttemptResult::Reply(Reply::Busy) => {
                 ("the server has too many uncommitted entries", Effect::None)
             }
+            AttemptResult::Reply(Reply::OverQuota(_)) => ("the log is at its limit", Effect::None),
             AttemptResult::Reply(Reply::Unknown) => ("the outcome is lost", Effect::Possible),
             // The simulation has reported this as a violation, and goes on to show the consequences.
             AttemptResult::Reply(_) => ("the reply is impossible", Effect::Possible),
@@ -429,6 +438,7 @@ impl Client {
                 replica::Request::Add(*id, crate::server::address_of(*id))
             }
             ClientRequest::Change(change) => replica::Request::Change(change.clone()),
+            ClientRequest::ForceRemoval(server) => replica::Request::ForceRemoval(*server),
             ClientRequest::Transfer(to) => replica::Request::Transfer(*to),
             ClientRequest::ExecuteOnce(operation) => execute(None, operation),
             ClientRequest::Execute(operation) => {

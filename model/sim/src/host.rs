@@ -12,16 +12,15 @@ use raftlab_core::{
 use raftlab_replica::amnesia::{Amnesia, AmnesiaGuard, GuardError};
 use raftlab_replica::backup;
 use raftlab_replica::disk::{Disk, Fault, MemoryDisk};
+use raftlab_replica::endpoint::{Endpoint, OtherCluster};
 use raftlab_replica::kv::{FoundingId, RestoreError, Store};
-use raftlab_replica::peers::Peers;
+use raftlab_replica::peers::{Address, Peers};
 use raftlab_replica::replica::{Observer, Output, Replica, ReplicaInput, ReplicaLimits, Settings};
 use raftlab_replica::snapshots::{self, JobError, Snapshots};
 use raftlab_replica::wal::{Identity, OpenError, Wal, WriteError};
 
 use crate::host_bugs::{Flaw, HostBugs, NoBugs};
-
-/// Maximum number of files besides those that the entries of a log fill.
-const SPARE_FILES_MAX: u64 = 24;
+use crate::violation::Violation;
 
 /// Size in bytes below which no record of the log fits.
 const RECORD_BYTES_MIN: u64 = 16;
@@ -31,8 +30,8 @@ const RECORD_BYTES_MIN: u64 = 16;
 pub struct Host {
     /// Core, state machine and timers.
     pub replica: Replica,
-    /// Guard against lost data. Its clock is the server's own.
-    pub amnesia: AmnesiaGuard,
+    /// Exchange with the peers. Its clock is the simulator's.
+    pub endpoint: Endpoint,
     /// Runner of the jobs on snapshot files.
     pub snapshots: Snapshots<MemoryDisk>,
     wal: Wal<MemoryDisk>,
@@ -41,12 +40,8 @@ pub struct Host {
     identity: Identity,
     /// Size of a log segment in bytes.
     segment_bytes: u64,
-    /// Number of files at the start.
-    first_files: u64,
-    /// Bytes of the entries that the last snapshot left in the log, and of all written since, truncated or not.
-    log_bytes: u64,
-    /// Highest value of `log_bytes`.
-    longest_log_bytes: u64,
+    /// Failed tests of the recovery that the simulation has not taken yet.
+    pub(crate) violations: Vec<Violation>,
     /// Batch that the disk is writing.
     writing: Option<Batch>,
     /// Snapshot file that a fault has damaged while this process ran.
@@ -65,6 +60,8 @@ pub struct HostSettings {
     pub sessions_max: NonZeroUsize,
     /// Size of a log segment in bytes.
     pub segment_bytes: u64,
+    /// Addresses that the server advertises.
+    pub address: Address,
     /// Servers whose addresses the server is started with.
     pub listed: Vec<ServerId>,
     /// Token of the cluster, unless it is the default one.
@@ -111,6 +108,9 @@ pub enum EndError {
     /// A peer has proved that the log lacks writes that were synced.
     #[error(transparent)]
     Amnesia(#[from] Amnesia),
+    /// The log belongs to another cluster than the peers.
+    #[error(transparent)]
+    OtherCluster(#[from] OtherCluster),
 }
 
 impl Host {
@@ -151,8 +151,6 @@ impl Host {
             None => Store::new(settings.sessions_max, Peers::default()),
             snapshot => snapshots::load(&disk, snapshot)?,
         };
-        let log_bytes = size_of_entries(opened.durable.log.entries());
-        let first_files = disk.names().map_or(0, |names| names.len() as u64);
         let mut replica = Replica::recover(
             config,
             opened.durable,
@@ -167,16 +165,14 @@ impl Host {
         }
 
         Ok(Host {
+            endpoint: Endpoint::new(&replica, amnesia, settings.address),
             replica,
-            amnesia,
             snapshots: Snapshots::new(disk.clone()),
             wal: opened.wal,
             disk,
             identity,
             segment_bytes,
-            first_files,
-            log_bytes,
-            longest_log_bytes: log_bytes,
+            violations: Vec::new(),
             writing: None,
             damaged_snapshot: None,
             bugs: Arc::new(NoBugs),
@@ -220,7 +216,6 @@ impl Host {
     ///
     /// If the disk fails. The process must then end.
     pub fn finish(&mut self, now: Time) -> Result<(), WriteError> {
-        self.count_log_bytes();
         let Some(batch) = self.writing.take() else {
             return Ok(());
         };
@@ -257,22 +252,24 @@ impl Host {
         finished?;
 
         if let Some(copy) = copy {
-            self.assert_recovers(&copy.crash(survives), &possible);
+            self.test_recovery(&copy.crash(survives), &possible);
         } else {
             // The batch had fewer operations, so the cut comes after all of them.
             let complete = &possible[possible.len() - 1..];
-            self.assert_recovers(&self.disk.crash(survives), complete);
+            self.test_recovery(&self.disk.crash(survives), complete);
         }
-        self.assert_few_files();
         Ok(())
     }
 
-    /// Asserts that the server would survive a power cut now.
-    pub(crate) fn assert_recoverable(&self, survives: impl FnMut() -> bool) {
-        self.assert_recovers(
-            &self.disk.crash(survives),
-            std::slice::from_ref(self.wal.durable()),
-        );
+    /// Tests that the server would survive a power cut now.
+    pub(crate) fn test_power_cut(&mut self, survives: impl FnMut() -> bool) {
+        let expected = self.wal.durable().clone();
+        self.test_recovery(&self.disk.crash(survives), &[expected]);
+    }
+
+    /// Returns the files that the server does not need.
+    pub(crate) fn unneeded_files(&self) -> Vec<String> {
+        self.wal.unneeded_files()
     }
 
     /// Returns whether the last segment has no room for another record: a case that recovery must get right.
@@ -280,10 +277,10 @@ impl Host {
         self.wal.room() < RECORD_BYTES_MIN
     }
 
-    /// Asserts that the server can start from `disk`, and finds one of the `possible` contents there. A start rewrites
+    /// Tests that the server can start from `disk`, and finds one of the `possible` contents there. A start rewrites
     /// files, so its mistakes may show only at the next start. Therefore the server must also find the same contents
     /// after a second power cut, which loses everything that was not synced.
-    fn assert_recovers(&self, disk: &MemoryDisk, possible: &[Durable]) {
+    fn test_recovery(&mut self, disk: &MemoryDisk, possible: &[Durable]) {
         // The server is right to refuse a disk that still has the damaged file.
         if let Some(name) = &self.damaged_snapshot
             && disk.names().unwrap_or_default().contains(name)
@@ -297,47 +294,19 @@ impl Host {
             snapshots::load(disk, durable.snapshot.as_deref())?;
             Ok(durable)
         };
-        let recover_or_panic = |disk| {
-            recover(&disk)
-                .unwrap_or_else(|error| panic!("{id} could not start after a power cut: {error}"))
-        };
-
-        let found = recover_or_panic(disk.clone());
-        assert!(
-            possible.contains(&found),
-            "{id} would not recover its confirmed writes after a power cut"
-        );
-        assert!(
-            recover_or_panic(disk.crash(|| false)) == found,
-            "{id} would lose writes in a second power cut"
-        );
-    }
-
-    /// Asserts that old snapshots and segments do not pile up. The server may keep the segments of its longest log, to
-    /// reuse them.
-    fn assert_few_files(&self) {
-        let id = self.replica.raft().id();
-        let count = self.disk.names().unwrap_or_default().len() as u64;
-        let bytes = self.longest_log_bytes;
-        let count_max = self.first_files + SPARE_FILES_MAX + 4 * bytes / self.segment_bytes;
-        assert!(
-            count <= count_max,
-            "{id} keeps {count} files, although its log never had more than {bytes} bytes"
-        );
-    }
-
-    /// Adds the writes in progress to the size of the log.
-    fn count_log_bytes(&mut self) {
-        for write in self.writing.iter().flat_map(Batch::writes) {
-            match write {
-                Write::Log { entries, .. } => self.log_bytes += size_of_entries(entries),
-                Write::Snapshot(_) => {
-                    self.log_bytes = size_of_entries(self.replica.raft().log().entries());
-                }
-                Write::Vote { .. } | Write::Promise(_) => self.log_bytes += RECORD_BYTES_MIN,
+        let recovered =
+            recover(disk).and_then(|first| Ok((first, recover(&disk.crash(|| false))?)));
+        let problem = match recovered {
+            Err(error) => format!("{id} could not start after a power cut: {error}"),
+            Ok((first, _)) if !possible.contains(&first) => {
+                format!("{id} would not recover its confirmed writes after a power cut")
             }
-            self.longest_log_bytes = self.longest_log_bytes.max(self.log_bytes);
-        }
+            Ok((first, second)) if first != second => {
+                format!("{id} would lose writes in a second power cut")
+            }
+            Ok(_) => return,
+        };
+        self.violations.push(Violation::Recovery(problem));
     }
 
     /// Finishes the writes in progress without syncing them, but reports them as durable.
@@ -370,7 +339,7 @@ impl Host {
     ///
     /// If the disk fails.
     pub fn save_if_due(&mut self, now: Time) -> Result<(), WriteError> {
-        if self.amnesia.is_save_due(now) {
+        if self.endpoint.guard.is_save_due(now) {
             self.write_with_ids(&[])
         } else {
             Ok(())
@@ -432,7 +401,7 @@ impl Host {
 
     /// Writes a batch with the ids that the guard needs, subject to the bugs of the host.
     fn write_with_ids(&mut self, writes: &[Write]) -> Result<(), WriteError> {
-        let known = self.amnesia.begin_write(!writes.is_empty());
+        let known = self.endpoint.guard.begin_write(!writes.is_empty());
         let kept = self.bugs.writes_kept(writes);
         let written = self
             .wal
@@ -440,7 +409,7 @@ impl Host {
         if !self.bugs.has(Flaw::IgnoresWriteErrors) {
             written?;
         }
-        self.amnesia.finish_write(&known);
+        self.endpoint.guard.finish_write(&known);
         Ok(())
     }
 }

@@ -25,7 +25,7 @@ pub enum Flaw {
     TrustsDisks,
     /// Servers accept members with whatever data they have, once a majority has lost its disks.
     ForgetsPeersAfterLostMajority,
-    /// The host never tells its guard the founding id.
+    /// The host never shows its guard a peer's founding id.
     HidesFoundingId,
     /// The host tells its guard that the sender of each datagram is a member.
     TakesSendersForMembers,

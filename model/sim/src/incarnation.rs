@@ -1,5 +1,7 @@
 //! One incarnation of a server's process: its inbox, its core, and the write in progress.
 
+mod peers;
+
 use std::collections::VecDeque;
 use std::mem;
 use std::ops::ControlFlow;
@@ -15,27 +17,29 @@ use raftlab_replica::amnesia::Amnesia;
 use raftlab_replica::chaos::{DiskFault, Fault, FaultCounters};
 use raftlab_replica::clock::Clock;
 use raftlab_replica::disk::MemoryDisk;
+use raftlab_replica::endpoint::{Datagram, Effects};
 use raftlab_replica::event::EventKind;
 use raftlab_replica::kv::Store;
-use raftlab_replica::peers::{Address, HostPort};
 use raftlab_replica::replica::{Output, PendingWork, ReplicaInput, Reply, Request};
 use raftlab_replica::snapshots::{self, Done, Job, SnapshotInput};
 use raftlab_replica::status::Status;
 use raftlab_replica::syncs::SyncDurations;
 use raftlab_replica::wal::snapshot_name;
-use raftlab_replica::wire::Received;
+use raftlab_replica::wire::Codec;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::RngCore;
 
+pub use self::peers::Arrived;
 use crate::buggify::{
-    Buggify, LATE_TURN, NO_ROOM_FOR_CHUNK, NO_ROOM_FOR_SNAPSHOT, SLOW_APPLY, SLOW_CHUNK,
-    SLOW_SNAPSHOT, TEST_CUT_IN_APPEND, TEST_CUT_IN_REMOVAL, coin_flip,
+    AIMED_SNAPSHOT, Buggify, LATE_TURN, NO_ROOM_FOR_CHUNK, NO_ROOM_FOR_SNAPSHOT, SLOW_APPLY,
+    SLOW_CHUNK, SLOW_LOAD, SLOW_SNAPSHOT, TEST_CUT_IN_APPEND, TEST_CUT_IN_REMOVAL,
+    TEST_CUT_IN_SNAPSHOT, coin_flip,
 };
 use crate::client::ClientId;
 use crate::host::{EndError, Host, size_of_entries};
 use crate::host_bugs::{Flaw, HostBugs};
+use crate::moments::{self, Moment};
 use crate::physics::Durations;
-use crate::routes::Routes;
 use crate::tickets::{Tickets, operation_name};
 use crate::violation::Violation;
 
@@ -49,12 +53,12 @@ pub struct Incarnation {
     pub host: Host,
     /// Time at which the process started, on the simulator's clock, not the server's own.
     pub began: Time,
-    /// Addresses of the other servers.
-    pub routes: Routes,
-    /// True if the server announces and logs its address, as real ones do.
-    pub announces: bool,
-    /// Time at which all members are next told that address.
-    announce_at: Time,
+    /// Encoder and decoder of its datagrams.
+    pub codec: Codec,
+    /// Datagrams that wait in the socket while the process is paused.
+    socket: Vec<Arrived>,
+    /// Effects of the endpoint that are not carried out yet.
+    effects: Effects,
     /// True if a host bug lets the datagrams of members bypass the guard against lost data.
     pub trusts_members: bool,
     inbox: VecDeque<Input>,
@@ -74,6 +78,10 @@ pub struct Incarnation {
     last_snapshot_index: Index,
     /// Number of entries after which a snapshot is due, if that is what decides.
     snapshot_count: Option<u64>,
+    /// True if the server takes snapshots at all.
+    compacts: bool,
+    /// What the server was doing with snapshots after its last turn.
+    snapshot_work: Vec<&'static str>,
     /// True time at which the simulation will next check the timers. `None` if no check is scheduled.
     pub wake_at: Option<Time>,
     /// Status after the last event.
@@ -134,10 +142,12 @@ pub struct DiskCondition<'a> {
 /// The output of one [`turn`](Incarnation::turn), which the simulation carries out.
 #[derive(Debug, Default)]
 pub struct Outgoing {
-    /// Messages to other servers.
-    pub messages: Vec<(ServerId, Message)>,
-    /// Servers to greet, unless one of the messages goes to them.
-    pub greetings: Vec<ServerId>,
+    /// Datagrams to other servers.
+    pub datagrams: Vec<Datagram>,
+    /// Number of log entries, and of KiB of snapshots, in the messages that were sent.
+    pub payload: u64,
+    /// Rare moments that the server has reached.
+    pub moments: Vec<Moment>,
     /// Responses to clients: the client, its attempt, and the response.
     pub replies: Vec<(ClientId, u64, Reply)>,
     /// Inputs that come after a delay: results of jobs, and messages that a host bug has checked and postponed.
@@ -158,11 +168,11 @@ pub struct Outgoing {
 }
 
 impl Incarnation {
-    /// Starts an incarnation that knows the addresses in `routes`. `now` is the true time, `local` the reading of the
+    /// Starts an incarnation. `now` is the true time, `local` the reading of the
     /// server's clock.
     pub fn begin(
         host: Host,
-        routes: Routes,
+        codec: Codec,
         compaction: Option<Compaction>,
         now: Time,
         local: Time,
@@ -177,9 +187,9 @@ impl Incarnation {
             status: Status::of(&host.replica),
             host: host.with_host_bugs(Arc::clone(&bugs)),
             began: now,
-            routes,
-            announces: false,
-            announce_at: now,
+            codec,
+            socket: Vec::new(),
+            effects: Effects::default(),
             trusts_members: false,
             inbox: VecDeque::new(),
             tickets: Tickets::default(),
@@ -191,6 +201,8 @@ impl Incarnation {
             snapshotted_store: None,
             last_snapshot_index: Index(0),
             snapshot_count,
+            compacts: compaction.is_some(),
+            snapshot_work: Vec::new(),
             wake_at: None,
             bugs,
             last_clock_reading: local,
@@ -210,6 +222,10 @@ impl Incarnation {
         work.extend([
             ("requests without a reply", self.tickets.waiting() as u64),
             ("inputs in the inbox", self.inbox.len() as u64),
+            (
+                "files that it does not need",
+                self.host.unneeded_files().len() as u64,
+            ),
             ("writes in progress", self.host.writing().len() as u64),
             (
                 "snapshots that are being taken",
@@ -236,77 +252,6 @@ impl Incarnation {
         }
         self.inbox.push_back(input);
         Ok(())
-    }
-
-    /// Returns the server to greet because of a peer's greeting, and the address to use.
-    pub fn prompted_greeting(&self, received: &Received) -> Option<(ServerId, HostPort)> {
-        let announcement = received.announcement.as_ref()?;
-        let guard = &self.host.amnesia;
-        let is_believed = !guard.is_from_stranger(received) && guard.is_from_intact_log(received);
-        if self.paused_until.is_some() || !is_believed {
-            return None;
-        }
-
-        // If a peer has moved before it learned the founding id, greet it at its new address, so that it learns the id.
-        let announced = &announcement.address.peer;
-        let has_moved = self
-            .routes
-            .get(received.from)
-            .is_some_and(|route| route.peer != *announced);
-        if has_moved && self.is_from_outside(received) {
-            return Some((received.from, announced.clone()));
-        }
-
-        // A server without a leader greets the one that its peer follows.
-        let (leader, address) = announcement.leader?;
-        let raft = self.host.replica.raft();
-        (raft.leader().is_none() && leader != raft.id()).then(|| (leader, address.into()))
-    }
-
-    /// Returns whether the sender of a datagram has yet to learn the founding id that this server knows.
-    fn is_from_outside(&self, received: &Received) -> bool {
-        self.host.amnesia.founding_id().is_some() && received.header.claims.founding_id.is_none()
-    }
-
-    /// Passes a datagram from the address `source` through the guard against lost data, and notes what it says about
-    /// the sender's address. Returns the input for the core, if there is one: the datagram's message, or the proof that
-    /// this server has lost data.
-    pub fn accept(&mut self, received: Received, source: &Address, local: Time) -> Option<Input> {
-        let from = received.from;
-        // Only host bugs let a datagram bypass the guard.
-        let is_member = || self.host.replica.raft().peers().any(|peer| peer == from);
-        let is_trusted = self.bugs.has(Flaw::TrustsDisks) || (self.trusts_members && is_member());
-        let is_outside = self.is_from_outside(&received);
-
-        let guard = &mut self.host.amnesia;
-        if self.bugs.has(Flaw::TakesSendersForMembers) {
-            // `greetings` also tells the guard who the members are. Only that effect is wanted here.
-            guard.greetings(self.host.replica.raft().peers().chain([from]), local);
-        }
-        guard.note_sender(&received, local);
-        if !is_trusted && guard.is_from_stranger(&received) {
-            return None;
-        }
-
-        self.routes.note_source(from, source);
-        if let Some(announcement) = &received.announcement
-            && !is_outside
-            && guard.is_from_intact_log(&received)
-        {
-            self.routes
-                .note_announced(from, announcement.address.clone());
-        }
-
-        let may_use_message = if is_trusted {
-            Ok(true)
-        } else {
-            guard.receive(&received, local)
-        };
-        match may_use_message {
-            Ok(true) => Some(Input::Replica(receive(from, received.message?))),
-            Ok(false) => None,
-            Err(proof) => Some(Input::Amnesia(proof)),
-        }
     }
 
     /// Marks the write in progress as finished.
@@ -345,56 +290,51 @@ impl Incarnation {
             return Outgoing::default();
         }
 
+        // Only a follower may have a small log. A leader would rightly refuse all writes whenever its disk is full.
+        if self.host.replica.raft().is_leader() {
+            self.host.replica.lift_log_limit();
+        }
+
         let previous_reading = mem::replace(&mut self.last_clock_reading, local);
         let believed_time = if self.bugs.has(Flaw::ReadsClockTooEarly) {
             previous_reading
         } else {
             local
         };
-        match self.process(now, believed_time, disk, rng) {
-            Ok(()) => self.follow_up(now, local),
-            Err(error) => self.out.ended = Some(error),
-        }
+        let processed = self.process(now, believed_time, disk, rng);
+        self.out.ended = processed.and_then(|()| self.follow_up(now, local)).err();
+        self.out.violations.append(&mut self.host.violations);
+        self.take_datagrams();
         mem::take(&mut self.out)
     }
 
-    /// Passes on what a turn has changed: addresses and the founding id to the host, and the rest to peers and the user.
-    fn follow_up(&mut self, now: Time, local: Time) {
-        let store = self.host.replica.store();
-        self.routes.note_logged(store.peers());
-        if let Some(founding_id) = store.founding_id()
-            && !self.bugs.has(Flaw::HidesFoundingId)
-        {
-            self.host.amnesia.set_founding_id(founding_id);
+    /// Passes on what a turn has changed, to the endpoint and to the user.
+    fn follow_up(&mut self, now: Time, local: Time) -> Result<(), EndError> {
+        if self.takes_input() {
+            let Host {
+                endpoint, replica, ..
+            } = &mut self.host;
+            endpoint.finish_turn(replica, now, &mut self.effects)?;
         }
 
-        if self.takes_input()
-            && !self.bugs.has(Flaw::TrustsDisks)
-            && !self.host.replica.raft().is_removed()
-        {
-            self.out.greetings = self.greetings(now, local);
-        }
+        let is_writing = self.snapshotted_store.is_some();
+        let work = moments::work(&self.host.replica, local, is_writing);
+        let work_before = mem::replace(&mut self.snapshot_work, work);
         if self.status.is_outdated(&self.host.replica) {
             let before = mem::replace(&mut self.status, Status::of(&self.host.replica));
             self.out.events = before.changes(&self.status);
+            self.out.moments =
+                moments::reached(&self.out.events, &work_before, &self.snapshot_work);
         }
+        Ok(())
     }
 
-    /// Returns the servers to greet after this turn.
-    fn greetings(&mut self, now: Time, local: Time) -> Vec<ServerId> {
-        let replica = &self.host.replica;
-        let mut greetings = self.host.amnesia.greetings(replica.raft().peers(), local);
-        greetings.retain(|peer| self.out.messages.iter().all(|(to, _)| to != peer));
-
-        // A message to a peer usually makes a greeting unnecessary. But only a greeting carries this server's address,
-        // which a member may lack, so all members are greeted once per election timeout.
-        if self.announces && self.announce_at <= now {
-            self.announce_at = now.after(replica.timing().election());
-            greetings.extend(replica.raft().peers());
-            greetings.sort();
-            greetings.dedup();
-        }
-        greetings
+    /// Returns the rare moments that a crash would reach now.
+    pub fn moments_of_crash(&self) -> impl Iterator<Item = Moment> {
+        let event = moments::CRASH;
+        self.snapshot_work
+            .iter()
+            .map(move |work| Moment { work, event })
     }
 
     /// Does what the main loop of a real process does in one round.
@@ -411,9 +351,11 @@ impl Incarnation {
             self.confirm_write(now, local, disk.physics.buggify, rng)?;
         }
 
+        self.read_socket(now, disk.physics.buggify, rng);
         while self.takes_input()
             && let Some(input) = self.inbox.pop_front()
         {
+            self.aim_snapshot(&input, now, disk.physics.buggify, rng);
             if let Input::Job(job) = input {
                 self.run_job(job, now, disk.physics, rng)?;
             } else if let Some(event) =
@@ -424,7 +366,7 @@ impl Incarnation {
         }
         let is_awake = self.takes_input();
         if is_awake {
-            self.fire_timers(local);
+            self.fire_timers(now, local);
         }
         self.drain_output(now, local, disk, rng)?;
 
@@ -434,14 +376,25 @@ impl Incarnation {
                 format!("{id} lets a client wait for longer than its limit, without a reply");
             self.out.violations.push(Violation::Reply(message));
         }
-        self.assert_nothing_is_forgotten();
+        self.check_nothing_is_forgotten();
 
         // Save what peers have announced of their writes. The simulator gives this save no duration, so a slow or
         // stalled disk could not delay it. It is therefore put off until the disk is idle and has no faults.
         if self.writing.is_none() && disk.fault == DiskFault::default() {
-            self.host.save_if_due(local)?;
+            self.host.save_if_due(now)?;
         }
         Ok(())
+    }
+
+    /// Now and then, begins a snapshot just before an input that could disturb it.
+    fn aim_snapshot(&mut self, input: &Input, now: Time, buggify: Buggify, rng: &mut ChaCha8Rng) {
+        if let Input::Replica(ReplicaInput::Core(CoreInput::Receive { message, .. })) = input
+            && self.compacts
+            && moments::is_disturbing(self.host.replica.raft(), message)
+            && buggify.happens(AIMED_SNAPSHOT, now, rng)
+        {
+            self.host.replica.take_snapshot();
+        }
     }
 
     /// Carries out the write whose time has passed, and confirms it to the core. Now and then, tests recovery on the way.
@@ -452,10 +405,12 @@ impl Incarnation {
         buggify: Buggify,
         rng: &mut ChaCha8Rng,
     ) -> Result<(), EndError> {
-        let test_cut = if self.host.removes_entries() {
-            TEST_CUT_IN_REMOVAL
-        } else {
+        let test_cut = if !self.host.removes_entries() {
             TEST_CUT_IN_APPEND
+        } else if self.snapshotted_store.is_some() {
+            TEST_CUT_IN_SNAPSHOT
+        } else {
+            TEST_CUT_IN_REMOVAL
         };
         if buggify.happens(test_cut, now, rng) {
             // Draw the operation before which the power fails, from 1 to 16. An append has only two operations and a
@@ -467,7 +422,7 @@ impl Incarnation {
             self.host.finish(local)?;
         }
         if now < buggify.until && self.host.is_segment_full() {
-            self.host.assert_recoverable(|| coin_flip(rng));
+            self.host.test_power_cut(|| coin_flip(rng));
         }
 
         self.tickets.note_commits(self.host.replica.raft());
@@ -475,14 +430,13 @@ impl Incarnation {
     }
 
     /// Lets the replica do whatever is due.
-    fn fire_timers(&mut self, local: Time) {
-        let replica = &mut self.host.replica;
+    fn fire_timers(&mut self, now: Time, local: Time) {
+        let Host {
+            endpoint, replica, ..
+        } = &mut self.host;
         let last_before = replica.raft().log().last();
-        replica.wake(local);
-        self.tickets.note_promotion(last_before, replica.raft());
-        if self.announces {
-            replica.record_addresses(local, self.routes.announced());
-        }
+        endpoint.wake_replica(replica, local, now);
+        self.tickets.note_change(last_before, replica.raft());
     }
 
     /// Carries out the replica's output, and starts its next write if the disk is idle.
@@ -531,16 +485,16 @@ impl Incarnation {
         });
     }
 
-    /// Asserts that the replica has forgotten no work: it still knows of every client that waits for a reply, and it has
+    /// Checks that the replica has forgotten no work: it still knows of every client that waits for a reply, and it has
     /// begun a snapshot if one is due.
-    fn assert_nothing_is_forgotten(&self) {
+    fn check_nothing_is_forgotten(&mut self) {
         let replica = &self.host.replica;
         let raft = replica.raft();
         let id = raft.id();
-        assert!(
-            self.tickets.waiting() <= replica.proposals() + replica.promotions() + replica.reads(),
-            "{id} will never answer a request"
-        );
+        if self.tickets.waiting() > replica.proposals() + replica.rounds() + replica.reads() {
+            let message = format!("{id} will never answer a request");
+            self.out.violations.push(Violation::Reply(message));
+        }
 
         // A snapshot may wait for the previous one, for the state machine, or for a follower that still needs the old one.
         let applied = replica.store().applied().index;
@@ -556,10 +510,12 @@ impl Incarnation {
         {
             let covered = self.last_snapshot_index.max(base);
             let entries = applied.0.saturating_sub(covered.0);
-            assert!(
-                entries <= count,
-                "{id} takes no snapshot, although it has applied {entries} entries since the last"
-            );
+            if entries > count {
+                let message = format!(
+                    "{id} takes no snapshot, although it has applied {entries} entries since the last"
+                );
+                self.out.violations.push(Violation::Snapshot(message));
+            }
         }
     }
 
@@ -683,18 +639,12 @@ impl Incarnation {
     ) -> Result<(), EndError> {
         let Output { messages, jobs, .. } = output;
         for (to, message) in messages {
-            self.send(to, message);
+            self.send(to, message, now);
         }
         for job in jobs {
             self.run_job(job, now, physics, rng)?;
         }
         Ok(())
-    }
-
-    fn send(&mut self, to: ServerId, mut message: Message) {
-        self.bugs
-            .forge_message(self.host.replica.raft(), &mut message);
-        self.out.messages.push((to, message));
     }
 
     /// Runs one step of a job on snapshot files. The step changes the files at once. Its result, or the rest of the
@@ -718,7 +668,9 @@ impl Incarnation {
             }
             _ => {}
         }
+        let is_load = matches!(job, Job::Receive(_, Some(_)));
         let (slow, no_room) = match received_bytes {
+            Some(_) if is_load => (SLOW_LOAD, NO_ROOM_FOR_CHUNK),
             Some(_) => (SLOW_CHUNK, NO_ROOM_FOR_CHUNK),
             None => (SLOW_SNAPSHOT, NO_ROOM_FOR_SNAPSHOT),
         };
@@ -735,7 +687,7 @@ impl Incarnation {
         let (mut took, input) = match result? {
             ControlFlow::Break(Done::Nothing) => {
                 if buggify.happens(TEST_CUT_IN_REMOVAL, now, rng) {
-                    self.host.assert_recoverable(|| coin_flip(rng));
+                    self.host.test_power_cut(|| coin_flip(rng));
                 }
                 return Ok(());
             }
@@ -743,7 +695,7 @@ impl Incarnation {
                 if let Some(chunk) = &chunk_to_send {
                     self.check_sent_chunk(chunk);
                 }
-                self.send(to, message);
+                self.send(to, message, now);
                 return Ok(());
             }
             ControlFlow::Break(Done::Input(input)) => {
@@ -775,7 +727,7 @@ impl Incarnation {
                     length, reference, ..
                 },
                 _,
-            ) => self.assert_restorable(*length, reference),
+            ) => self.check_restorable(*length, reference),
             SnapshotInput::Damaged(chunk) => self.out.rejected_snapshot = Some(chunk.last),
             _ => {}
         }
@@ -808,8 +760,8 @@ impl Incarnation {
         }
     }
 
-    /// Asserts that the snapshot that was just taken contains the whole store.
-    fn assert_restorable(&self, length: u64, reference: &Arc<[u8]>) {
+    /// Checks that the snapshot that was just taken contains the whole store.
+    fn check_restorable(&mut self, length: u64, reference: &Arc<[u8]>) {
         let Some(store) = &self.snapshotted_store else {
             return;
         };
@@ -822,10 +774,15 @@ impl Incarnation {
             reference: Arc::clone(reference),
         };
         let restored = snapshots::load(self.host.disk(), Some(&snapshot));
-        assert!(
-            restored.is_ok_and(|restored| restored == *store),
-            "the snapshot of {id} at {last} does not restore its store"
-        );
+        if !restored.is_ok_and(|restored| restored == *store) {
+            let message = format!("the snapshot of {id} at {last} does not restore its store");
+            self.out.violations.push(Violation::Snapshot(message));
+        }
+
+        // The new file may have replaced a damaged one.
+        self.host
+            .damaged_snapshot
+            .take_if(|name| *name == snapshot_name(last));
     }
 
     fn takes_input(&self) -> bool {
@@ -846,7 +803,13 @@ impl Incarnation {
         let until_timer = timer_due.and_then(|due| clock.until(due, now));
         let timer_at = until_timer.map(|span| now.after(span));
 
-        [timer_at, applies_at].into_iter().flatten().min()
+        let endpoint = &self.host.endpoint;
+        let timer_at = timer_at.max(endpoint.guard.waits_for_leader(now));
+        let repairs_at = endpoint.next_due().map(|due| due.max(now));
+        [timer_at, applies_at, repairs_at]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// Returns the index after which a crash loses all entries now, if a host bug is replacing them in two writes.

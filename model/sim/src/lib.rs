@@ -42,7 +42,7 @@
 //! | [`simulation`] | servers, links, clients and virtual time; fault injection; procedures of an operator |
 //! | [`server`] | one server: its process, disk, clock and links |
 //! | `incarnation` | one run of that process: its inbox, its core, and the write in progress |
-//! | `routes` | the addresses that it knows |
+//! | `moments` | what else happens while a snapshot is written, sent or received |
 //! | [`host`] | replica, log and disk without a schedule |
 //! | [`client`] | clients that retry, as the real client library does |
 //! | [`tickets`], `violation` | the replies that a request can get, and what is reported otherwise |
@@ -53,17 +53,17 @@
 //!
 //! # What is real, and what is absent
 //!
-//! Core and driver, replica, log and recovery, snapshot files, key-value store, and the injected faults of links, disks and
-//! clocks are the code that real processes run. A datagram has its real size, travels in packets of 1,500 bytes, and needs
-//! the receiver's address. There are no threads, datagrams are not sealed, and a core needs no time to compute.
+//! Core and driver, replica, log and recovery, snapshot files, key-value store, the endpoint with its sealed datagrams, and the
+//! injected faults of links, disks and clocks are the code that real processes run. A datagram travels in packets of 1,500
+//! bytes. There are no threads, and a core needs no time to compute.
 
 pub mod buggify;
 pub mod client;
 pub mod host;
 pub mod host_bugs;
 mod incarnation;
+mod moments;
 pub mod physics;
-mod routes;
 pub mod server;
 pub mod simulation;
 pub mod tickets;
@@ -73,6 +73,7 @@ mod watch;
 pub use self::client::{ClientId, ClientOptions, ClientRequest, ClientResponse, FinishedRequest};
 pub use self::host::Host;
 pub use self::host_bugs::{Flaw, HostBugs, NoBugs};
+pub use self::moments::Moment;
 pub use self::physics::{Bandwidth, Durations, Latency};
 pub use self::server::{JoinMode, Refusal, Spec};
 pub use self::simulation::{Backup, Simulation};

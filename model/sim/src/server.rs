@@ -16,26 +16,34 @@ use raftlab_replica::event::EventKind;
 use raftlab_replica::kv::FoundingId;
 use raftlab_replica::metrics::Metrics;
 use raftlab_replica::peers::{Address, Peers};
-use raftlab_replica::quota::DiskId;
 use raftlab_replica::replica::{Observer, PendingWork, Replica, ReplicaLimits, Settings};
 use raftlab_replica::snapshots::JobError;
 use raftlab_replica::status::Status;
 use raftlab_replica::syncs::SyncDurations;
 use raftlab_replica::traffic::Traffic;
 use raftlab_replica::wal::{Damage, Identity, Wal};
-use raftlab_replica::wire::{Announcement, cluster_id};
+use raftlab_replica::wire::{Codec, Key, cluster_id};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::RngCore;
 
-use crate::buggify::coin_flip;
+use crate::buggify::{Buggify, coin_flip};
 use crate::host::{EndError, Host, HostSettings, StartError};
 use crate::host_bugs::{Flaw, HostBugs};
 use crate::incarnation::{DiskCondition, Incarnation, Input, Outgoing};
 use crate::physics::Durations;
-use crate::routes::Routes;
 
 /// Id of every cluster with the default token.
 pub const CLUSTER: u128 = 1;
+
+/// Key of every simulated cluster.
+const KEY: [u8; 32] = [0; 32];
+
+/// Limit on the log of a server that joins while rare events are frequent. It stands for a quota that is far smaller than
+/// that of the others.
+///
+/// An operator's procedures do without it. They expect single writes to succeed on a bare majority, and a full log makes a
+/// write wait for a snapshot, which may be slower than a client is patient.
+const SMALL_LOG_BYTES: u64 = 2000;
 
 /// Maximum number of entries that a log loses when a host bug truncates it at a corrupt entry.
 const CUT_MAX: u32 = 4;
@@ -118,7 +126,7 @@ pub struct SimulatedServer {
     /// Way in which the server becomes a member, from its next start on.
     pub join_mode: JoinMode,
     pub(crate) cluster: ClusterFlags,
-    /// True if the server founds its cluster and announces its address, as real ones do.
+    /// True if the server founds its cluster and logs its address, as real ones do.
     pub(crate) has_operator: bool,
     /// Address at which the server listens.
     pub(crate) address: Address,
@@ -144,7 +152,7 @@ pub struct SimulatedServer {
     pub fired: Arc<FaultCounters>,
     /// Durations of syncs.
     pub syncs: Arc<SyncDurations>,
-    /// Counters of datagrams.
+    /// Counters of datagrams, since the last start.
     pub traffic: Arc<Traffic>,
     /// Number of requests that were refused because too many were waiting.
     pub refused: u64,
@@ -152,8 +160,6 @@ pub struct SimulatedServer {
     pub leader_changes: u64,
     /// Number of successful starts, which is also the number of the latest incarnation.
     pub incarnations: u64,
-    /// Number of the first incarnation with the present disk; 0 if the server has never had another disk.
-    pub(crate) disk_since: u64,
     /// Number of times that the process ended because of an injected write failure.
     pub ends: u64,
     /// Reason why the server has refused to run since its last start, if an injected fault explains it.
@@ -209,7 +215,6 @@ impl SimulatedServer {
             refused: 0,
             leader_changes: 0,
             incarnations: 0,
-            disk_since: 0,
             ends: 0,
             refusal: None,
             failure: None,
@@ -238,30 +243,6 @@ impl SimulatedServer {
         self.incarnation
             .as_ref()
             .is_some_and(|incarnation| incarnation.paused_until.is_none())
-    }
-
-    /// Returns the address that the process has for another server, if any.
-    pub(crate) fn route_to(&self, peer: ServerId) -> Option<Address> {
-        self.incarnation.as_ref()?.routes.get(peer)
-    }
-
-    /// Returns what the process says of itself in a greeting, if anything.
-    pub(crate) fn announcement(&self) -> Option<Announcement> {
-        if !self.has_operator {
-            return None;
-        }
-        let replica = self.replica()?;
-        let raft = replica.raft();
-        let followed = raft.leader().filter(|leader| *leader != self.id);
-        let leader =
-            followed.and_then(|leader| Some((leader, self.route_to(leader)?.peer.socket_addr()?)));
-        Some(Announcement {
-            address: self.address.clone(),
-            last: raft.log().last(),
-            leader,
-            quota: replica.own_quota(),
-            disk: DiskId::default(),
-        })
     }
 
     /// Returns the owner of the server's log.
@@ -318,6 +299,7 @@ impl SimulatedServer {
         config: Config,
         spec: &Spec,
         now: Time,
+        buggify: Buggify,
         rng: &mut ChaCha8Rng,
         observer: impl FnOnce() -> Option<Box<dyn Observer>>,
     ) -> Result<(), StartError> {
@@ -329,7 +311,10 @@ impl SimulatedServer {
 
         let identity = self.identity();
         let peers = self.listed_peers();
-        let settings = self.host_settings(spec, &peers, rng);
+        let mut settings = self.host_settings(spec, &peers, rng);
+        if self.join_mode == JoinMode::Joining && now < buggify.until && !self.has_operator {
+            settings.limits.log_bytes = SMALL_LOG_BYTES;
+        }
         let local = self.clock.now(now);
         if self.bugs.has(Flaw::ErasesRejectedLog)
             && Wal::open(self.disk.clone(), identity, spec.segment_bytes).is_err()
@@ -347,11 +332,11 @@ impl SimulatedServer {
             observer,
         )?;
 
-        let prefers_log = self.bugs.has(Flaw::PrefersLoggedAddresses);
-        let routes = Routes::new(self.id, self.address.clone(), peers, prefers_log);
+        self.traffic = Arc::clone(host.endpoint.traffic());
+        let codec = Codec::new(identity.cluster, self.id, number, Key::new(KEY));
         let bugs = Arc::clone(&self.bugs);
-        let mut incarnation = Incarnation::begin(host, routes, spec.compaction, now, local, bugs);
-        incarnation.announces = self.has_operator;
+        let mut incarnation = Incarnation::begin(host, codec, spec.compaction, now, local, bugs);
+        incarnation.greet(peers, now);
 
         self.incarnation = Some(incarnation);
         self.incarnations = number;
@@ -393,6 +378,7 @@ impl SimulatedServer {
             limits: spec.replica_limits,
             sessions_max: spec.sessions_max,
             segment_bytes: spec.segment_bytes,
+            address: self.address.clone(),
             listed: peers.names().collect(),
             token,
             founding_id: self.cluster.founding_id.or(random_founding_id),
@@ -447,10 +433,7 @@ impl SimulatedServer {
             EndError::Disk(_) | EndError::Snapshot(JobError::Disk(_)) if self.disk.has_failed() => {
                 self.ends += 1;
             }
-            EndError::Snapshot(JobError::Damaged(_)) if self.excuses.log_is_damaged => {
-                self.refusal = Some(Refusal::DamagedLog);
-            }
-            EndError::Amnesia(_) if self.excuses.disk_is_replaced => {
+            EndError::Amnesia(_) | EndError::OtherCluster(_) if self.excuses.disk_is_replaced => {
                 self.refusal = Some(Refusal::Amnesia);
             }
             _ => {
@@ -472,7 +455,6 @@ impl SimulatedServer {
     pub(crate) fn replace_disk(&mut self, disk: MemoryDisk, log_is_damaged: bool) {
         self.is_wiped = disk.names().is_ok_and(|names| names.is_empty());
         self.disk = disk;
-        self.disk_since = self.incarnations + 1;
         self.log_complete_until = Time(0);
         self.excuses = Excuses {
             disk_is_replaced: true,

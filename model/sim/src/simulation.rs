@@ -20,10 +20,10 @@ use raftlab_replica::queue::Queue;
 use raftlab_replica::replica::Request;
 use raftlab_replica::status::Status;
 use raftlab_replica::wal::snapshot_name;
-use raftlab_replica::wire::Received;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 
+use self::datagrams::InFlight;
 use self::network::Wire;
 pub use self::procedures::Backup;
 use self::procedures::Operator;
@@ -35,6 +35,7 @@ use crate::client::{
 use crate::host::StartError;
 use crate::host_bugs::{HostBugs, NoBugs};
 use crate::incarnation::{Incarnation, Input, Outgoing};
+use crate::moments::Moment;
 use crate::physics::Durations;
 use crate::server::{JoinMode, SimulatedServer, Spec};
 use crate::violation::Violation;
@@ -64,6 +65,8 @@ pub struct Simulation {
     violations: Vec<Violation>,
     /// Number of requests that servers have handled, by the name of their operation.
     operations: BTreeMap<&'static str, u64>,
+    /// Rare moments that servers have reached.
+    moments: BTreeSet<Moment>,
     /// Names of the snapshot files that a fault has damaged, on any server.
     damaged_snapshots: BTreeSet<String>,
     watch: Box<dyn SimulationObserver>,
@@ -78,15 +81,7 @@ pub struct Simulation {
 #[derive(Debug)]
 enum Scheduled {
     /// A datagram arrives.
-    Datagram {
-        to: ServerId,
-        received: Box<Received>,
-    },
-    /// A datagram arrives that a faulty link at the receiver has delayed.
-    DelayedDatagram {
-        to: ServerId,
-        received: Box<Received>,
-    },
+    Datagram(InFlight),
     /// A timer fires, or a pause ends.
     Wakeup { server: ServerId, incarnation: u64 },
     /// The disk finishes a write.
@@ -138,6 +133,7 @@ impl Simulation {
             reported: Vec::new(),
             violations: Vec::new(),
             operations: BTreeMap::new(),
+            moments: BTreeSet::new(),
             damaged_snapshots: BTreeSet::new(),
             watch,
             fingerprint: DefaultHasher::new(),
@@ -233,6 +229,11 @@ impl Simulation {
         &self.operations
     }
 
+    /// Returns the rare moments that servers have reached.
+    pub fn moments(&self) -> &BTreeSet<Moment> {
+        &self.moments
+    }
+
     /// Adds a server that is not running yet. Clients know it from now on.
     pub fn add(&mut self, id: ServerId, join_mode: JoinMode) {
         let mut server =
@@ -308,7 +309,14 @@ impl Simulation {
             }
             self.watch.server_started(id, incarnation, &self.real)
         };
-        let started = server.start(config, &self.spec, self.now, &mut self.rng, observer);
+        let started = server.start(
+            config,
+            &self.spec,
+            self.now,
+            self.physics.buggify,
+            &mut self.rng,
+            observer,
+        );
         server.note_start(started.as_ref().err());
         started?;
 
@@ -378,8 +386,7 @@ impl Simulation {
     /// Handles one event. Returns the request that it has ended, if any.
     fn handle(&mut self, event: Scheduled) -> Option<FinishedRequest> {
         match event {
-            Scheduled::Datagram { to, received } => self.arrive(to, &received),
-            Scheduled::DelayedDatagram { to, received } => self.deliver(to, *received),
+            Scheduled::Datagram(in_flight) => self.arrive(in_flight),
 
             // The next three events belong to one incarnation of a server, and are dropped if it has ended.
             Scheduled::Wakeup {
@@ -590,6 +597,8 @@ impl Simulation {
             *self.operations.entry(operation).or_default() += 1;
         }
         self.violations.extend(out.violations);
+        self.moments.extend(out.moments);
+        self.payload += out.payload;
         if let Some(last) = out.rejected_snapshot {
             self.check_rejected_snapshot(id, last);
         }
@@ -598,11 +607,8 @@ impl Simulation {
         let Some(incarnation) = self.servers.get(&id).map(|server| server.incarnations) else {
             return;
         };
-        for (to, message) in out.messages {
-            self.send(id, to, &message);
-        }
-        for to in out.greetings {
-            self.greet(id, to);
+        for datagram in &out.datagrams {
+            self.send(id, datagram);
         }
         for (client, attempt, reply) in out.replies {
             self.answer(client, attempt, AttemptResult::Reply(reply));

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 
 use raftlab_core::{Change, Index, LogId, Raft, Role, ServerId, Standing, Term, Time};
 use raftlab_replica::kv::{Applied, Command, Operation, Response, Store};
+use raftlab_replica::quota::Exceeded;
 use raftlab_replica::replica::{Replica, Reply, Request, RequestId};
 
 use crate::client::ClientId;
@@ -38,7 +39,7 @@ pub struct Ticket {
     arrival: Arrival,
     /// Entry that the server has appended for a command or a membership change, if any.
     entry: Option<(LogId, Fate)>,
-    /// True if the entry may be that of another request, which waited for the same promotion.
+    /// True if the entry may be that of another request, which waited for the same change.
     is_entry_shared: bool,
 }
 
@@ -114,19 +115,19 @@ impl Tickets {
         };
         let is_proposal = matches!(
             ticket.request,
-            Request::Execute(_) | Request::Change(_) | Request::Add(..)
+            Request::Execute(_) | Request::Change(_) | Request::ForceRemoval(_) | Request::Add(..)
         );
         let last = raft.log().last();
 
-        // Leave out promotions: the entry that a promotion appends at once is only a probe. Its own entry comes later,
-        // and `note_promotion` notes that.
-        if is_proposal && ticket.learner().is_none() && last != ticket.arrival.last {
+        // Leave out changes that wait for a round: the entry that they append at once is only a probe. Their own entry
+        // comes later, and `note_change` notes that.
+        if is_proposal && ticket.awaited_standing().is_none() && last != ticket.arrival.last {
             ticket.entry = Some((last, Fate::of(last, raft)));
         }
     }
 
-    /// Notes the entry of a promotion that has waited for its learner, if the core has appended one after `before`.
-    pub fn note_promotion(&mut self, before: LogId, raft: &Raft) {
+    /// Notes the entry of a change that has waited for a round, if the core has appended one after `before`.
+    pub fn note_change(&mut self, before: LogId, raft: &Raft) {
         let latest_change = raft.log().changes().next_back();
         let Some((index, members)) = latest_change.filter(|(index, _)| *index > before.index)
         else {
@@ -134,13 +135,13 @@ impl Tickets {
         };
         let entry = LogId::new(raft.term(), index);
 
-        let is_promoted = |learner| members.standing(learner) == Standing::Voter;
+        let is_reached = |(server, standing)| members.standing(server) == standing;
         let without_entry = self
             .open
             .values_mut()
             .filter(|ticket| ticket.entry.is_none());
         let waiting: Vec<_> = without_entry
-            .filter(|ticket| ticket.learner().is_some_and(is_promoted))
+            .filter(|ticket| ticket.awaited_standing().is_some_and(is_reached))
             .collect();
         let is_entry_shared = waiting.len() > 1;
         for ticket in waiting {
@@ -176,7 +177,7 @@ impl Tickets {
             return false;
         };
         let mut deadline = oldest.arrival.at.after(replica.limits().wait);
-        if oldest.learner().is_some() {
+        if oldest.awaited_standing().is_some() {
             deadline = deadline.after(replica.timing().election());
         }
         deadline <= now
@@ -235,7 +236,7 @@ fn is_busy(request: &Request, replica: &Replica) -> bool {
             backlog as u64 >= replica.limits().uncommitted
         }
         // A change has to wait until the previous change is applied.
-        Request::Change(_) | Request::Add(..) => raft
+        Request::Change(_) | Request::ForceRemoval(_) | Request::Add(..) => raft
             .log()
             .changes()
             .any(|(index, _)| index > replica.store().applied().index),
@@ -303,7 +304,7 @@ impl Ticket {
         }
         if self.arrival.is_busy && matches!(self.request, Request::Execute(_) | Request::Get(_)) {
             return require(
-                *reply == Reply::Busy,
+                matches!(reply, Reply::Busy | Reply::OverQuota(Exceeded::Log)),
                 "it was at its limit of waiting requests",
             );
         }
@@ -357,13 +358,17 @@ impl Ticket {
         } = self.arrival;
         let raft = replica.raft();
 
+        // Reads and most changes wait at the leader, whose state may change before it answers them.
+        let has_round = self.awaited_standing().is_some();
+        let may_wait = has_round || matches!(self.request, Request::Get(_));
+
         match (reply, &self.request) {
+            (Reply::Busy, _) if has_round => Ok(()),
             (Reply::Busy, _) => require(is_busy, "it was below its limit of waiting requests"),
             (Reply::NotLeader(named), _) if !is_leader => {
                 require(*named == leader, "it knew another leader")
             }
-            // Reads and promotions wait at the leader, which may stop leading before it answers them.
-            (Reply::NotLeader(named), Request::Get(_) | Request::Change(Change::Promote(_))) => {
+            (Reply::NotLeader(named), _) if may_wait => {
                 let has_stepped_down = !raft.is_leader() || raft.term() > term;
                 let names_successor = successor.is_some() && *named == successor;
                 require(
@@ -380,10 +385,8 @@ impl Ticket {
                     "that server is not a voter",
                 )
             }
-            // The transfer may have begun while the promotion waited.
-            (Reply::Transferring(to), Request::Change(Change::Promote(_)))
-                if successor.is_none() =>
-            {
+            // The transfer may have begun during the round.
+            (Reply::Transferring(to), _) if has_round && successor.is_none() => {
                 let is_in_progress =
                     matches!(raft.role(), Role::Leader { transfer, .. } if *transfer == Some(*to));
                 require(is_in_progress, "no such transfer is in progress")
@@ -393,8 +396,18 @@ impl Ticket {
             }
             (
                 Reply::Transferring(to),
-                Request::Execute(_) | Request::Change(_) | Request::Add(..),
+                Request::Execute(_)
+                | Request::Change(_)
+                | Request::ForceRemoval(_)
+                | Request::Add(..),
             ) => require(successor == Some(*to), "no such transfer was in progress"),
+            (Reply::NoMajority(silent), Request::Change(Change::Demote(_) | Change::Remove(_))) => {
+                require(!silent.is_empty(), "it names no voter that was silent")
+            }
+            (Reply::OverQuota(Exceeded::Log), _) => require(
+                replica.limits().log_bytes < u64::MAX,
+                "its log has no small limit",
+            ),
             (Reply::NoPeer(server), Request::Transfer(wanted)) => require(
                 server == wanted && !names_voter,
                 "the client named a voter, or another server",
@@ -407,7 +420,10 @@ impl Ticket {
                 "that server was not removed",
             ),
             // The judge checks the core's reason when it replays the journal.
-            (Reply::Refused(_), Request::Change(_) | Request::Add(..)) => Ok(()),
+            (
+                Reply::Refused(_),
+                Request::Change(_) | Request::ForceRemoval(_) | Request::Add(..),
+            ) => Ok(()),
             _ => Err("that is no reply to this kind of request"),
         }
     }
@@ -433,7 +449,10 @@ impl Ticket {
         )?;
 
         match (&self.request, applied) {
-            (Request::Change(_) | Request::Add(..) | Request::Execute(Command::Prepare(_)), Applied::Nothing)
+            (
+                Request::Change(_) | Request::ForceRemoval(_) | Request::Add(..) | Request::Execute(Command::Prepare(_)),
+                Applied::Nothing,
+            )
             | (Request::Execute(Command::Note { .. }), Applied::AddressSet)
             // Only the client knows whether it still waits for this command.
             | (Request::Execute(Command::Execute { request: Some(_), .. }), Applied::Discarded) => Ok(()),
@@ -451,10 +470,12 @@ impl Ticket {
         }
     }
 
-    /// Returns the learner, if this request is for a promotion.
-    fn learner(&self) -> Option<ServerId> {
+    /// Returns the server and its new standing, if this request is for a change that waits for a round.
+    fn awaited_standing(&self) -> Option<(ServerId, Standing)> {
         match self.request {
-            Request::Change(Change::Promote(learner)) => Some(learner),
+            Request::Change(Change::Promote(server)) => Some((server, Standing::Voter)),
+            Request::Change(Change::Demote(server)) => Some((server, Standing::Learner)),
+            Request::Change(Change::Remove(server)) => Some((server, Standing::NonMember)),
             _ => None,
         }
     }
@@ -530,6 +551,7 @@ pub fn operation_name(request: &Request, raft: &Raft) -> &'static str {
         Request::Change(Change::Promote(_) | Change::PromoteAfterRound { .. }) => "promote",
         Request::Change(Change::Demote(_)) => "demote",
         Request::Change(Change::Remove(_)) => "remove",
+        Request::ForceRemoval(_) => "force-remove",
         Request::Transfer(_) => "move-leader",
         // The API has no way to ask for these.
         Request::Execute(
@@ -553,6 +575,7 @@ fn describe(reply: &Reply) -> String {
         Reply::Refused(_) => "change refused".into(),
         Reply::WasRemoved(server) => format!("{server} was removed"),
         Reply::Silent(learner) => format!("{learner} does not answer in time"),
+        Reply::NoMajority(_) => "no majority would remain".into(),
         Reply::NoPeer(server) => format!("{server} is not a voter"),
         Reply::Replaced => "not executed".into(),
         Reply::Busy => "busy".into(),

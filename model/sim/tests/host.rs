@@ -10,6 +10,7 @@ use raftlab_replica::replica::{ReplicaInput, Settings};
 use raftlab_replica::wal::{Identity, Wal};
 use raftlab_sim::Host;
 use raftlab_sim::host::HostSettings;
+use raftlab_sim::server::address_of;
 
 const N1: ServerId = ServerId(1);
 const SEGMENT_BYTES: u64 = 4096;
@@ -37,6 +38,7 @@ fn start(disk: MemoryDisk) -> Host {
         limits: ReplicaLimits::default(),
         sessions_max: SESSIONS_MAX,
         segment_bytes: SEGMENT_BYTES,
+        address: address_of(N1),
         listed: Vec::new(),
         token: None,
         founding_id: None,

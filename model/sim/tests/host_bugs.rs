@@ -518,12 +518,11 @@ fn replacing_entries_in_two_writes_may_lose_them() {
             let follower = servers(3).into_iter().find(|id| *id != leader).unwrap();
             run_for(&mut simulation, 50 * MS);
 
-            // Both copies of each message stay on their way until the test delivers them.
+            // Each message stays on its way until the test delivers it.
             simulation.set_link(
                 leader,
                 follower,
                 LinkFault {
-                    duplicate: 1.0,
                     delay_ms: 500.0,
                     ..LinkFault::default()
                 },
@@ -531,15 +530,15 @@ fn replacing_entries_in_two_writes_may_lose_them() {
             let client = simulation.client(None);
             execute(&mut simulation, client, put("1"));
             let written = simulation.status(leader).unwrap().last;
+
+            // Later messages overtake the entry, so the leader sends it again. Then the first copy arrives.
             while simulation.status(follower).unwrap().last < written {
-                simulation.deliver_early(leader, follower, 0);
+                run_for(&mut simulation, 10 * MS);
+                let mut newest_first = (0..20).rev();
+                newest_first.any(|place| simulation.deliver_early(leader, follower, place));
                 run_for(&mut simulation, 10 * MS);
             }
-
-            assert!(
-                simulation.deliver_early(leader, follower, 0),
-                "the second copy"
-            );
+            while simulation.deliver_early(leader, follower, 0) {}
             run_for(&mut simulation, 1 + seed * 10);
 
             let Some(held) = simulation.status(follower).map(|status| status.last) else {

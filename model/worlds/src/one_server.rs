@@ -75,11 +75,11 @@ pub const SHIPPED_FEATURES: Features = Features {
     reads: ReadMode::Index,
 };
 
-/// Returns the limits that `raftlab-server` derives from packets of 1,500 bytes. The same test keeps them up to date.
+/// Returns the limits of `raftlab-server`. The same test keeps them up to date.
 pub fn shipped_limits() -> Limits {
     Limits {
-        message_bytes: 1_208,
-        chunk_bytes: 1_133,
+        message_bytes: 32_000,
+        chunk_bytes: 64_000,
         ..Limits::default()
     }
 }

@@ -80,7 +80,7 @@ function downOffers(name) {
   );
   return [
     { action: "crash", choices: [start] },
-    { action: "members", choices: [removal(name)] },
+    { action: "members", choices: removals(name) },
   ];
 }
 
@@ -113,15 +113,19 @@ function runningOffers(name, state, requests, faults) {
     { action: "read", group: "Client", choices: [read] },
     { action: "timeout", group: "Server", choices: [canCampaign && timeout] },
     { action: "pause", group: "Server", choices: [pause] },
-    { action: "members", group: "Server", choices: [!state.isRemoved && removal(name)] },
+    { action: "members", group: "Server", choices: state.isRemoved ? [] : removals(name) },
     { action: "slow-disk", group: "Disk", choices: diskChoices(name, state, faults) },
     { action: "clock", group: "Clock", choices: clockChoices(name) },
   ];
 }
 
-function removal(name) {
+function removals(name) {
   const about = "The leader appends a configuration without this server.";
-  return minor(choice("Remove", `propose remove ${name}`, about));
+  const aboutForce = "The same, even if too few working voters remain.";
+  return [
+    minor(choice("Remove", `propose remove ${name}`, about)),
+    minor(choice("Remove by force", `propose force-remove ${name}`, aboutForce)),
+  ];
 }
 
 /**

@@ -451,7 +451,7 @@ fn a_refused_change_is_explained_and_a_new_partition_replaces_the_old_one() {
         attempt(page, "Split off n1 n4");
         page.see("n2 n3 n5: 3 of 5, a quorum");
 
-        page.link(&json!({ "scenario": "up 3 --check-quorum false\nmove-leader n1\nisolate n1\npropose remove n2\nwait 200ms", "at": 9_000_000 }));
+        page.link(&json!({ "scenario": "up 3 --check-quorum false\nmove-leader n1\nisolate n1\npropose force-remove n2\nwait 200ms", "at": 9_000_000 }));
         page.see("A simulated cluster");
 
         page.click("n3");

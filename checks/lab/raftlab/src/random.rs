@@ -9,6 +9,7 @@ pub mod store;
 pub mod trial;
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use clap::Args;
@@ -114,6 +115,8 @@ struct Tally {
     requests: BTreeMap<String, u64>,
     /// Number of an operator's procedures, by their verbs.
     procedures: BTreeMap<String, u64>,
+    /// Number of runs that reached each rare moment.
+    moments: BTreeMap<String, u64>,
     /// Number of runs in which each property was checked.
     properties: BTreeMap<String, u64>,
 }
@@ -158,6 +161,12 @@ pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u
     if failed.problem.property == store::PROPERTY {
         print_mismatch(seed, &failed.problem, console);
     } else {
+        if !args.no_shrink {
+            console.note(&format!(
+                "seed {seed} fails: {}. Shrinking its scenario",
+                failed.problem.property
+            ));
+        }
         save(failed, args, common, console)?;
     }
     console.print(&format!("{totals}\n"));
@@ -238,20 +247,13 @@ fn search(
         .offsets()
         .map(|offset| first.wrapping_add(offset))
         .collect();
-    // A planted defect is often found within the first few seeds, so smaller chunks waste less work.
-    let chunk_size = if without.is_some() { CHUNK / 8 } else { CHUNK };
 
     let mut tally = Tally::default();
-    for chunk in seeds.chunks(chunk_size) {
+    for chunk in seeds.chunks(CHUNK) {
         if tally.runs > 0 {
             progress(&tally);
         }
-
-        // The seeds are played in parallel but counted in order, so the result does not depend on timing.
-        let results: Vec<_> = chunk
-            .par_iter()
-            .map(|seed| play(args, *seed, without))
-            .collect();
+        let results = play_until_failure(args, chunk, without);
         for runs_of_seed in results {
             tally.seeds += 1;
             for Played {
@@ -260,18 +262,44 @@ fn search(
                 is_repeated,
             } in runs_of_seed
             {
-                let Some(problem) = tally.add(trial, is_repeated) else {
-                    continue;
-                };
-                // Normally, any problem ends the search. But a planted defect counts as found only if a property is
-                // violated.
-                if without.is_none() || problem.verdict == Verdict::Violated {
+                let has_failed = ends_search(&trial, without);
+                if let Some(problem) = tally.add(trial, is_repeated)
+                    && has_failed
+                {
                     return (tally, Some(Failed { plan, problem }));
                 }
             }
         }
     }
     (tally, None)
+}
+
+/// Plays seeds in parallel, and begins no further one after a failure. The results are in order, and complete up to the
+/// first seed that fails, so they do not depend on timing.
+fn play_until_failure(
+    args: &RandomArgs,
+    seeds: &[u64],
+    without: Option<Planted>,
+) -> Vec<Vec<Played>> {
+    let has_failed = AtomicBool::new(false);
+    let wanted = seeds
+        .iter()
+        .enumerate()
+        .take_while(|_| !has_failed.load(Ordering::Relaxed));
+    let played = wanted.par_bridge().map(|(position, seed)| {
+        let runs = play(args, *seed, without);
+        let is_failure = runs.iter().any(|run| ends_search(&run.trial, without));
+        has_failed.fetch_or(is_failure, Ordering::Relaxed);
+        (position, runs)
+    });
+    played.collect::<BTreeMap<_, _>>().into_values().collect()
+}
+
+/// Returns whether a run ends the search. Any problem does, but a planted defect counts as found only if a property is
+/// violated.
+fn ends_search(trial: &Trial, without: Option<Planted>) -> bool {
+    let counts = |problem: &Problem| without.is_none() || problem.verdict == Verdict::Violated;
+    trial.problem.as_ref().is_some_and(counts)
 }
 
 /// Tests the store with a seed, and plays the seed's plans.
@@ -488,19 +516,23 @@ impl Tally {
         for (verb, count) in trial.procedures {
             *self.procedures.entry(verb).or_default() += count;
         }
+        for moment in trial.moments {
+            *self.moments.entry(moment).or_default() += 1;
+        }
         for property in trial.properties {
             *self.properties.entry(property.into()).or_default() += 1;
         }
         trial.problem
     }
 
-    /// Prints how often each fault, request, procedure and property occurred.
+    /// Prints how often each fault, request, procedure, rare moment and property occurred.
     fn print_counts(&self, console: &Console) {
         console.print(&format!("faults  {}\n", counts(&self.faults)));
         console.print(&format!("API     {}\n", counts(&self.requests)));
         if !self.procedures.is_empty() {
             console.print(&format!("ops     {}\n", counts(&self.procedures)));
         }
+        console.print(&format!("moments {}\n", counts(&self.moments)));
         console.print(&format!("checked {}\n", counts(&self.properties)));
     }
 

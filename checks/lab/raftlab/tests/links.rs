@@ -10,6 +10,7 @@ const CUT: LinkFault = LinkFault {
     duplicate: 0.0,
     delay_ms: 0.0,
     jitter_ms: 0.0,
+    mtu: None,
 };
 const SLOW: LinkFault = LinkFault {
     cut: false,

@@ -243,6 +243,11 @@ pub trait Monitor {
     fn operations(&self) -> BTreeMap<&'static str, u64> {
         BTreeMap::new()
     }
+
+    /// Returns the rare moments that the servers have reached. Only the simulator sees them.
+    fn moments(&self) -> Vec<raftlab_sim::Moment> {
+        Vec::new()
+    }
 }
 
 /// Sends the requests of clients: single ones, and loads.

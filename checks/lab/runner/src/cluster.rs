@@ -287,6 +287,7 @@ impl Cluster {
             metrics,
             fired,
             operations,
+            moments: self.backend.moments(),
         })
     }
 

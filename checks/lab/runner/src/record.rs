@@ -17,6 +17,7 @@ use raftlab_monitoring::{EventLine, Monitoring, Sample, Second, Span, seconds};
 use raftlab_replica::api::Consistency;
 use raftlab_replica::chaos::FaultCount;
 use raftlab_scenario::{Command, Expect, Measure, Operate, Scenario};
+use raftlab_sim::Moment;
 use raftlab_workload::operation::Operation;
 use serde::{Deserialize, Serialize};
 
@@ -37,6 +38,8 @@ pub struct Run {
     pub fired: BTreeMap<String, u64>,
     /// Number of requests that simulated servers have handled, by their names in the API. Empty for real servers.
     pub operations: BTreeMap<&'static str, u64>,
+    /// Rare moments that simulated servers have reached.
+    pub moments: Vec<Moment>,
 }
 
 /// The servers' own recordings, from which the properties of Raft are checked.
@@ -138,8 +141,10 @@ pub enum Fact {
     Panic(String),
     /// A server gave a reply that the protocol cannot give. The text says why. Only the first one is recorded.
     ImpossibleReply(String),
-    /// A damaged snapshot was sent or received, although it must not be. Only the first one is recorded.
+    /// A snapshot was not taken, or is damaged without a reason, or was passed on damaged. Only the first one is recorded.
     DamagedSnapshot(String),
+    /// A server would not recover from a power cut. Only the first one is recorded.
+    FailedRecovery(String),
     /// A hash of everything that happened in a simulation.
     Fingerprint(u64),
     /// The clients and servers are being stopped.

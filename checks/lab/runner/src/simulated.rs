@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use parking_lot::{Mutex, MutexGuard};
-use raftlab_core::{Change, ServerId, Span};
+use raftlab_core::{Change, ServerId, Span, Time};
 use raftlab_judge::journals::Recorder;
 use raftlab_model::{catch_panic, panic_message};
 use raftlab_replica::api::{Consistency, StatusDocument};
@@ -34,7 +34,7 @@ use raftlab_scenario::{Injection, Load, Proposal, Scenario};
 pub use raftlab_sim::server::CLUSTER;
 use raftlab_sim::server::SimulatedServer;
 use raftlab_sim::{
-    ClientId, ClientRequest, ClientResponse, JoinMode, Simulation, SimulationObserver,
+    ClientId, ClientRequest, ClientResponse, JoinMode, Moment, Simulation, SimulationObserver,
 };
 
 use self::advance::Inner;
@@ -164,7 +164,8 @@ pub fn cluster(setup: Setup, listener: Listener, limits: Limits) -> Result<Clust
     let simulation = Simulation::new(setup.seed, settings.spec, settings.durations, inputs);
     let mut simulation = host_bugs::weaken(simulation, defect);
     let procedure = setup.scenario.as_ref().and_then(Scenario::first_procedure);
-    if procedure.is_some() {
+    let has_rare_events = settings.durations.buggify.until > Time(0);
+    if procedure.is_some() || has_rare_events {
         simulation = simulation.with_operator();
     }
     simulation.limit_work(limits.steps_max);
@@ -237,6 +238,7 @@ fn change_request(proposal: Proposal) -> ClientRequest {
         Proposal::Promote(server) => ClientRequest::Change(Change::Promote(server)),
         Proposal::Demote(server) => ClientRequest::Change(Change::Demote(server)),
         Proposal::Remove(server) => ClientRequest::Change(Change::Remove(server)),
+        Proposal::ForceRemove(server) => ClientRequest::ForceRemoval(server),
         Proposal::MoveLeader(server) => ClientRequest::Transfer(server),
     }
 }
@@ -382,6 +384,10 @@ impl Monitor for Simulated {
 
     fn operations(&self) -> BTreeMap<&'static str, u64> {
         self.inner().simulation.operations().clone()
+    }
+
+    fn moments(&self) -> Vec<Moment> {
+        self.inner().simulation.moments().iter().copied().collect()
     }
 }
 

@@ -116,9 +116,9 @@ impl Narrator {
             }
             Fact::Measured(_, sample) => ("clients", sample.to_string()),
             Fact::Note(note) => ("", note.clone()),
-            Fact::ImpossibleReply(message) | Fact::DamagedSnapshot(message) => {
-                ("", format!("✗ {message}"))
-            }
+            Fact::ImpossibleReply(message)
+            | Fact::DamagedSnapshot(message)
+            | Fact::FailedRecovery(message) => ("", format!("✗ {message}")),
             Fact::Stopping => ("", "stopping the cluster".into()),
             _ => return None,
         };

@@ -84,7 +84,7 @@ fn every_operation_of_the_api_can_be_written_in_a_scenario() {
     let requests =
         requests.map(|(line, outcome)| format!("{line} as it\nexpect it {outcome} within 5s\n"));
     let run = run(&format!(
-        "up 3\n{START}{}add n4\ndemote n2\nexpect 3 voters within 5s\npromote n2\nremove n4\nmove-leader n3\n\
+        "up 3\n{START}{}add n4\ndemote n2\nexpect 3 voters within 5s\npromote n2\nremove n4\nadd n5\npropose force-remove n5\nwait 1s\nmove-leader n3\n\
          restart all --read-mode lease\nget x lease\nexpect x reads nothing within 5s",
         requests.concat()
     ));
@@ -138,6 +138,8 @@ fn limits(spec: &Spec) -> [(&'static str, u64); 11] {
         wait,
         uncommitted,
         applied_at_once,
+        // This one is small only on servers that join, so it has no flag.
+        log_bytes: _,
     } = spec.replica_limits;
     let raftlab_core::Limits {
         message_entries,
@@ -199,17 +201,17 @@ fn a_cluster_is_not_idle_while_a_write_waits() {
 }
 
 #[test]
-fn a_leader_with_a_damaged_snapshot_ends_and_its_follower_catches_up() {
+fn a_leader_writes_its_damaged_snapshot_again_and_its_follower_catches_up() {
     let run = run(&format!(
         "up 3 --snapshot-count 20 --kept-bytes 0\n{START}kill n3\nload 4 clients for 2s rate 100\nwait 3s\n\
-         rot-disk n1 snapshot\nstart n3\nexpect n1 down within 5s\nexpect n3 installed a snapshot within 20s"
+         rot-disk n1 snapshot\nstart n3\nexpect n3 installed a snapshot within 1s\nrestart all"
     ));
     let ends = run
         .record
         .changes
         .iter()
         .filter(|change| change.failure() == Some(ServerFailure::Ended));
-    assert_eq!(ends.count(), 1);
+    assert_eq!(ends.count(), 0);
     let verdict = judge(&run).verdict;
     assert_eq!(verdict.verdict, Verdict::Verified, "{}", verdict.summary());
 }

@@ -13,6 +13,7 @@ mod promotion;
 mod report;
 mod samples;
 mod scene;
+mod small_faults;
 mod verdicts;
 mod view;
 

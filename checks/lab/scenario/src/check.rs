@@ -15,6 +15,7 @@ const HARMLESS: &[&str] = &[
     "without",
     "disregard-votes",
     "message-entries",
+    "message-bytes",
     "chunk-bytes",
     "segment-bytes",
     "window-bytes",

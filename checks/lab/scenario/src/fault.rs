@@ -164,6 +164,8 @@ pub enum Proposal {
     Demote(ServerId),
     /// Removes a server.
     Remove(ServerId),
+    /// Removes a server, even if no majority of the remaining voters works.
+    ForceRemove(ServerId),
     /// Transfers leadership to a server.
     MoveLeader(ServerId),
 }
@@ -248,8 +250,8 @@ pub const FAULTS: &[Form<Fault>] = &[
         words.target().map(Fault::Isolate)
     }),
     Form::new(
-        "link n1 n2 [drop 10%] [delay 5ms] [jitter 2ms] [duplicate 1%] [one-way]",
-        "makes a link lose, delay or duplicate messages, in both directions by default",
+        "link n1 n2 [drop 10%] [delay 5ms] [jitter 2ms] [duplicate 1%] [mtu 1280] [one-way]",
+        "makes a link lose, delay or duplicate datagrams, or drop those that need a larger packet; in both directions by default",
         link,
     ),
     Form::new(
@@ -361,8 +363,8 @@ pub const FAULTS: &[Form<Fault>] = &[
         },
     ),
     Form::new(
-        "propose add|promote|demote|remove|move-leader n4",
-        "requests a change once, without waiting for the result",
+        "propose add|promote|demote|remove|force-remove|move-leader n4",
+        "requests a change once, without waiting for the result; `force-remove` may leave no working majority",
         |words| {
             let kind = words.choice("change to propose", &PROPOSALS)?;
             Ok(Fault::Propose(kind(words.name()?)))
@@ -413,11 +415,12 @@ const DAMAGES: [(&str, Damage); 3] = [
 type Propose = fn(ServerId) -> Proposal;
 
 /// Names of the kinds of proposals.
-const PROPOSALS: [(&str, Propose); 5] = [
+const PROPOSALS: [(&str, Propose); 6] = [
     ("add", Proposal::Add),
     ("promote", Proposal::Promote),
     ("demote", Proposal::Demote),
     ("remove", Proposal::Remove),
+    ("force-remove", Proposal::ForceRemove),
     ("move-leader", Proposal::MoveLeader),
 ];
 
@@ -427,6 +430,7 @@ const CUT: LinkFault = LinkFault {
     duplicate: 0.0,
     delay_ms: 0.0,
     jitter_ms: 0.0,
+    mtu: None,
 };
 
 impl Target {
@@ -485,6 +489,7 @@ impl Fault {
             Proposal::Promote(server)
             | Proposal::Demote(server)
             | Proposal::Remove(server)
+            | Proposal::ForceRemove(server)
             | Proposal::MoveLeader(server),
         ) = self
         {
@@ -605,13 +610,14 @@ fn link(words: &mut Words<'_>) -> Parsed<Fault> {
 
     let mut fault = LinkFault::default();
     let mut is_one_way = false;
-    let names = ["drop", "delay", "jitter", "duplicate", "one-way"];
+    let names = ["drop", "delay", "jitter", "duplicate", "mtu", "one-way"];
     words.options(&names, |name, words| {
         match name {
             "drop" => fault.drop = words.value(SHARE, share)?,
             "duplicate" => fault.duplicate = words.value(SHARE, share)?,
             "delay" => fault.delay_ms = words.ms()?,
             "jitter" => fault.jitter_ms = words.ms()?,
+            "mtu" => fault.mtu = Some(words.value("a size up to 65535", |text| text.parse().ok())?),
             _ => is_one_way = true,
         }
         Ok(())
@@ -698,7 +704,12 @@ impl fmt::Display for Fault {
             } => {
                 let shares = share("drop", fault.drop) + &share("duplicate", fault.duplicate);
                 let times = time("delay", fault.delay_ms) + &time("jitter", fault.jitter_ms);
-                write!(f, "link {from} {to}{shares}{times}{}", one_way(*is_one_way))
+                let mtu = option("mtu", fault.mtu);
+                write!(
+                    f,
+                    "link {from} {to}{shares}{times}{mtu}{}",
+                    one_way(*is_one_way)
+                )
             }
             Fault::Disk {
                 server,
@@ -758,6 +769,7 @@ impl fmt::Display for Proposal {
             Proposal::Promote(server) => write!(f, "promote {server}"),
             Proposal::Demote(server) => write!(f, "demote {server}"),
             Proposal::Remove(server) => write!(f, "remove {server}"),
+            Proposal::ForceRemove(server) => write!(f, "force-remove {server}"),
             Proposal::MoveLeader(server) => write!(f, "move-leader {server}"),
         }
     }

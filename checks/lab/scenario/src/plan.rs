@@ -11,6 +11,7 @@ mod requests;
 mod settings;
 
 use std::collections::VecDeque;
+use std::mem;
 use std::time::Duration;
 
 use raftlab_core::ServerId;
@@ -43,6 +44,9 @@ const LARGE_EVERY: u64 = 8;
 /// Lines that wait until a cluster works again.
 const RECOVERS: &str =
     "expect a request succeeds within 20s\nexpect members caught up within 20s\n";
+
+/// Name of the property that no follower is stuck once all faults are healed.
+const CATCHES_UP: &str = "followers catch up after each repair";
 
 /// The random choices of a scenario.
 #[derive(Clone, Debug)]
@@ -128,7 +132,7 @@ impl Plan {
 
         // A check is skipped if too few servers remain. So that this never happens to the rare checks, drop the faults
         // that may cost the cluster a server.
-        if is_large || check == Check::OneLink {
+        if is_large || matches!(check, Check::OneLink | Check::UnsafeRemoval) {
             faults.retain(|(_, fault)| lost_by(fault).is_none());
         }
 
@@ -223,23 +227,33 @@ impl Plan {
         };
 
         let mut known = self.initial_servers();
+        let mut parts = Vec::new();
         let mut previous = None;
         for (time, fault) in &self.faults {
             script.advance_to(*time);
-            if self.is_simulated {
-                script.text += &attempt(fault.clone(), &mut known);
+            script.text += &if self.is_simulated {
+                attempt(fault.clone(), &mut known)
             } else {
-                script.text += &self.for_processes(fault);
-                // A real cluster must recover after each repair.
-                if previous == Some(&Fault::Heal) && *fault == Fault::Start(None) {
-                    script.text += RECOVERS;
-                }
+                self.for_processes(fault)
+            };
+
+            // The cluster must recover after each repair. The next fault could cause an election, which often frees a
+            // follower that is stuck.
+            if previous == Some(&Fault::Heal) && *fault == Fault::Start(None) {
+                parts.push(Part::liveness(mem::take(&mut script.text)));
+                parts.push(if self.is_simulated {
+                    // The clients pause, because more entries could free it too, by way of a snapshot.
+                    let lines = format!("stop-load\nexpect members caught up within 1m\n{load}\n");
+                    Part::new(CATCHES_UP, lines)
+                } else {
+                    Part::liveness(RECOVERS)
+                });
             }
             previous = Some(fault);
         }
         script.advance_to(self.duration);
 
-        let mut parts = vec![Part::liveness(script.text)];
+        parts.push(Part::liveness(script.text));
         if self.is_simulated {
             parts.extend(self.ending(&known));
         } else {
@@ -269,9 +283,10 @@ impl Plan {
             Fault::Propose(Proposal::Demote(server)) => {
                 format!("demote {server}\n{RECOVERS}promote {server}\n")
             }
-            Fault::Propose(Proposal::Promote(_) | Proposal::Remove(_)) | Fault::Data(..) => {
-                String::new()
-            }
+            Fault::Propose(
+                Proposal::Promote(_) | Proposal::Remove(_) | Proposal::ForceRemove(_),
+            )
+            | Fault::Data(..) => String::new(),
             // Use a link of the leader: followers send each other nothing, so a fault between them would never fire.
             Fault::Link { fault, .. } => {
                 let link = Fault::Link {

@@ -83,6 +83,6 @@ fn a_hundred_seeds_check_every_property() {
             assert_eq!(plan.properties().len(), plan.scenario().statements.len());
             plan.properties()
         });
-    // Recovery, idleness, fifteen checks after it, and three about lost data.
-    assert_eq!(properties.collect::<BTreeSet<_>>().len(), 20);
+    // Catching up, recovery, idleness, nineteen checks after it, and three about lost data.
+    assert_eq!(properties.collect::<BTreeSet<_>>().len(), 25);
 }

@@ -90,7 +90,8 @@ impl Driver {
     }
 
     /// Asks for a snapshot in the next output, however little the log has grown, and whatever followers need. A host calls
-    /// this when it runs out of space.
+    /// this when it runs out of space, or when its snapshot is damaged. If nothing was applied since that snapshot, the host
+    /// is asked for the same one again.
     ///
     /// Returns false if a snapshot is being taken, there is nothing to compact, or the driver has no [`Compaction`].
     pub fn ask_for_snapshot(&mut self) -> bool {
@@ -100,8 +101,13 @@ impl Driver {
         let through = growth.applied;
 
         // A durable state machine may be ahead of the entries that this process has seen committed.
-        let is_possible =
-            !growth.is_saving && through >= self.applied_before && self.raft.can_compact(through);
+        let is_repeated = self
+            .raft
+            .snapshot()
+            .is_some_and(|last| last.last.index == through);
+        let is_possible = !growth.is_saving
+            && through >= self.applied_before
+            && (is_repeated || self.raft.can_compact(through));
         if is_possible {
             self.growth = Some(Growth {
                 entries: 0,
@@ -118,7 +124,7 @@ impl Driver {
         let Some(growth) = self.growth else { return };
         let raft = &self.raft;
         let length = raft.snapshot().map_or(0, |snapshot| snapshot.length);
-        if !growth.is_enough(length) {
+        if !growth.is_enough(length) || !raft.can_compact(growth.applied) {
             return;
         }
 

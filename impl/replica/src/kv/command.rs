@@ -50,7 +50,7 @@ pub enum Command {
     Open,
     /// Gives the cluster its founding id, unless it has one.
     Found(FoundingId),
-    /// Changes nothing. The leader times how long this learner takes to store it, before it promotes the learner.
+    /// Changes nothing. Before it changes this server's standing, the leader tests who stores this entry in time.
     Probe(ServerId),
 }
 

@@ -25,6 +25,7 @@ impl Replica {
             reads,
             output,
             space: _,
+            upkeep: _,
             health: _,
             timing: _,
             limits: _,
@@ -43,7 +44,10 @@ impl Replica {
         let mut work = vec![
             ("clients that wait for a command", proposals.len() as u64),
             ("clients that wait for a read", reads.len() as u64),
-            ("promotions that wait for a learner", rounds.len() as u64),
+            (
+                "membership changes that wait for a round",
+                rounds.len() as u64,
+            ),
             (
                 "requests that count towards the leader's limit",
                 self.backlog(),

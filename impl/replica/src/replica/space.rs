@@ -1,8 +1,8 @@
 //! Enforcement of the [quota](crate::quota): which requests a leader admits, and how every server bounds its log.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
-use raftlab_core::{Body, Change, Entry, Index, Input, Log, LogId, ReadMode, ServerId, Span, Time};
+use raftlab_core::{Body, Change, Entry, Index, Input, Log, LogId, ReadMode, Span, Time};
 
 use super::{FULL_DISK_PAUSE, Replica, Reply, Request};
 use crate::kv::{Command, Operation, SESSIONS_MAX, UNANSWERED_MAX};
@@ -14,9 +14,7 @@ const RECORD_OVERHEAD_BYTES: u64 = 96;
 /// A server's quota, and what it needs to keep its log within it.
 #[derive(Debug)]
 pub(super) struct Space {
-    own_quota: Quota,
-    /// Member with the smallest quota, if that is less than this server's own.
-    strictest: Option<(ServerId, Quota)>,
+    quota: Quota,
     /// True if the last attempt to take or receive a snapshot has found the disk full.
     pub has_snapshot_failed: bool,
     log: LogBytes,
@@ -46,8 +44,7 @@ struct LogBytes {
 impl Default for Space {
     fn default() -> Space {
         Space {
-            own_quota: Quota::DEFAULT,
-            strictest: None,
+            quota: Quota::DEFAULT,
             has_snapshot_failed: false,
             log: LogBytes::default(),
             forced: None,
@@ -59,39 +56,13 @@ impl Replica {
     /// Replaces the [default](Quota::DEFAULT) quota.
     #[must_use]
     pub fn with_quota(mut self, quota: Quota) -> Replica {
-        self.space.own_quota = quota;
+        self.space.quota = quota;
         self
     }
 
-    /// Sets this server's quota, and those that other servers have announced. Only those of the present members count,
-    /// so call it again when the members have changed.
-    pub fn set_quotas(&mut self, own_quota: Quota, announced: &BTreeMap<ServerId, Quota>) {
-        let of_members = self
-            .raft()
-            .peers()
-            .filter_map(|member| Some((member, *announced.get(&member)?)));
-        let smallest = of_members.min_by_key(|(_, quota)| *quota);
-
-        self.space.own_quota = own_quota;
-        self.space.strictest = smallest.filter(|(_, quota)| *quota < own_quota);
-    }
-
-    /// Returns the quota that is in force: the smallest one of the members.
+    /// Returns the quota.
     pub fn quota(&self) -> Quota {
-        match self.space.strictest {
-            Some((_, quota)) => quota,
-            None => self.space.own_quota,
-        }
-    }
-
-    /// Returns this server's own quota.
-    pub fn own_quota(&self) -> Quota {
-        self.space.own_quota
-    }
-
-    /// Returns the member whose quota is in force, unless that is this server's own.
-    pub fn strictest_member(&self) -> Option<ServerId> {
-        self.space.strictest.map(|(member, _)| member)
+        self.space.quota
     }
 
     /// Returns whether this server needs a snapshot to store more entries, and its disk has no room for one. It keeps
@@ -205,7 +176,7 @@ impl Replica {
     /// Begins a snapshot if the log will soon be at its limit, whatever the settings of compaction say.
     pub(super) fn compact_long_log(&mut self, now: Time) {
         self.space.log.update(self.driver.raft().log());
-        if !self.is_snapshot_urgent() {
+        if !self.is_snapshot_urgent() || self.may_wait_for_follower(now) {
             return;
         }
 
@@ -221,18 +192,29 @@ impl Replica {
         }
     }
 
-    /// Returns whether a snapshot would replace half of the longest log.
+    /// Returns whether a follower is catching up from the last snapshot, and the log still has room. A new snapshot would
+    /// make that follower start over.
+    fn may_wait_for_follower(&self, now: Time) -> bool {
+        let base = self.raft().log().base().index;
+        let mut followers = self.raft().all_progress();
+        let is_needed = followers
+            .any(|(peer, progress)| progress.match_index < base && !self.is_silent(peer, now));
+        is_needed && self.space.log.total() < self.log_bytes_max() / 8 * 7
+    }
+
+    /// Returns whether a snapshot is possible, and would replace half of the longest log.
     fn is_snapshot_urgent(&self) -> bool {
-        let unapplied_bytes = self.space.log.after(self.store.applied().index);
-        let applied_bytes = self.space.log.total() - unapplied_bytes;
-        applied_bytes >= self.log_bytes_max() / 2
+        let applied = self.store.applied().index;
+        let applied_bytes = self.space.log.total() - self.space.log.after(applied);
+        applied_bytes >= self.log_bytes_max() / 2 && self.raft().can_compact(applied)
     }
 
     /// Returns the length of the log at which a leader appends no more. The store can exceed the quota, if that was
     /// lowered. Such a store must not be rewritten for every few entries.
     fn log_bytes_max(&self) -> u64 {
         let snapshot_bytes = self.raft().snapshot().map_or(0, |snapshot| snapshot.length);
-        self.quota().bytes().max(snapshot_bytes)
+        let limit = self.quota().bytes().min(self.limits.log_bytes);
+        limit.max(snapshot_bytes)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Round-trip times, measured with timestamps in datagrams.
 //!
 //! As with TCP timestamps (RFC 7323), each datagram contains its own time of sending, and echoes the latest one
-//! received from the other side. The results are for people only. No decision depends on them.
+//! received from the other side. The results decide how long a receiver waits for a lost datagram.
 
 use std::time::Duration;
 
@@ -29,6 +29,8 @@ pub struct RoundTrip {
     heard: Option<(u32, u64)>,
     /// Moving average of the measured round-trip times.
     smoothed: Option<Duration>,
+    /// Moving average of their distance from that.
+    deviation: Duration,
 }
 
 impl RoundTrip {
@@ -66,17 +68,20 @@ impl RoundTrip {
         }
 
         let measured = Duration::from_micros(micros.into());
-        let mean = match self.smoothed {
-            Some(mean) => (mean * 7 + measured) / 8,
-            None => measured,
-        };
-        self.smoothed = Some(mean);
+        let mean = self.smoothed.unwrap_or(measured);
+        self.smoothed = Some((mean * 7 + measured) / 8);
+        self.deviation = (self.deviation * 7 + mean.abs_diff(measured)) / 8;
         Some(measured)
     }
 
     /// Returns the average round-trip time, if known.
     pub fn mean(&self) -> Option<Duration> {
         self.smoothed
+    }
+
+    /// Returns how far a round trip usually is from the average.
+    pub fn deviation(&self) -> Duration {
+        self.deviation
     }
 
     /// Returns when the latest datagram was received, on the same clock as in [`receive`](RoundTrip::receive).

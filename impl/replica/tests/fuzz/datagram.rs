@@ -15,7 +15,7 @@ use raftlab_core::{
 use raftlab_replica::amnesia::{Claims, WriteId};
 use raftlab_replica::kv;
 use raftlab_replica::wire::{
-    Arrivals, Codec, DATAGRAM_BYTES_MAX, Dropped, Header, Key, RoundTrip, Stamps,
+    Arrivals, Codec, Content, DATAGRAM_BYTES_MAX, Dropped, Header, Key, RoundTrip, Stamps,
 };
 use raftlab_testing::fuzz::{Reached, Source};
 
@@ -73,8 +73,10 @@ pub fn run(input: &[u8], reached: &mut Reached) {
                 let now = source.number();
                 let _ = round_trip.receive(now, header.stamps);
                 let _ = round_trip.stamps(now);
-                for (server, message) in servers.iter_mut().zip(received.message.iter().cycle()) {
-                    server.receive(received.from, message, &mut source, reached);
+                if let Content::Message(message) = &received.content {
+                    for server in &mut servers {
+                        server.receive(received.from, message, &mut source, reached);
+                    }
                 }
             }
             Err(Dropped::Malformed) => reached.note("authenticated datagrams with invalid content"),
@@ -99,7 +101,6 @@ fn datagram(source: &mut Source) -> Vec<u8> {
     let incarnation = source.number();
     let receiver_incarnation = source.number();
     let sequence = source.number();
-    let mut bytes = Vec::new();
     let stamp = |source: &mut Source| u32::try_from(source.number()).unwrap_or(u32::MAX);
     let stamps = Stamps {
         sent: stamp(source),
@@ -125,8 +126,7 @@ fn datagram(source: &mut Source) -> Vec<u8> {
         stamps,
         claims,
     };
-    let sent = codec(from, incarnation).encode(OWN, header, Some(&message), &mut bytes);
-    assert!(sent.is_some(), "the message fits into a datagram");
+    let mut bytes = codec(from, incarnation).encode(OWN, header, &Content::Message(message));
 
     match kind {
         // Unchanged.
@@ -394,14 +394,10 @@ impl Server {
     /// Asserts that other servers can decode these messages.
     fn assert_decodable(&self, messages: Vec<(ServerId, Message)>) {
         let own = codec(OWN, 9);
-        let mut bytes = Vec::new();
         for (to, message) in messages.into_iter().filter(|(to, _)| *to != OWN) {
-            let sent = own.encode(to, Header::default(), Some(&message), &mut bytes);
-            let read = codec(to, 9).decode(&bytes);
-            let is_read = sent.is_some()
-                && read
-                    .as_ref()
-                    .is_ok_and(|read| read.message.as_ref() == Some(&message));
+            let message = Content::Message(message);
+            let read = codec(to, 9).decode(&own.encode(to, Header::default(), &message));
+            let is_read = read.as_ref().is_ok_and(|read| read.content == message);
             assert!(
                 is_read,
                 "{:?} sends {message:?}, but {to} decodes {read:?}",

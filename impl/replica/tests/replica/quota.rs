@@ -1,7 +1,5 @@
 //! The quota, against every kind of request that takes space.
 
-use std::collections::BTreeMap;
-
 use raftlab_core::{DiskIo, Entry, Request, Sequence, ServerId, SessionId, Span};
 use raftlab_replica::kv::{Applied, Command, Operation, Store};
 use raftlab_replica::peers::Address;
@@ -196,27 +194,6 @@ fn servers_with_different_quotas_have_the_same_store() {
 }
 
 #[test]
-fn a_leader_keeps_to_the_smallest_quota_of_its_members() {
-    let (mut world, leader) = cluster(Quota::MIN);
-    let follower = ServerId(leader.0 % 3 + 1);
-    let stranger = ServerId(4);
-    let announced = BTreeMap::from([
-        (follower, Quota::new(2 << 20).unwrap()),
-        (stranger, Quota::MIN),
-    ]);
-
-    world
-        .process(leader)
-        .replica
-        .set_quotas(Quota::DEFAULT, &announced);
-    assert_eq!(fill(&mut world), (2 << 20) / VALUE_BYTES);
-    assert_eq!(
-        world.process(leader).replica.strictest_member(),
-        Some(follower)
-    );
-}
-
-#[test]
 fn a_leader_without_a_snapshot_stops_appending_and_goes_on_by_itself() {
     let (mut world, leader) = cluster(Quota::MIN);
     world.full = Some(leader);
@@ -242,6 +219,30 @@ fn a_follower_without_a_snapshot_stops_appending_and_catches_up_later() {
     world.full = None;
     assert_stores_are_equal(&mut world);
     assert_eq!(blockage(&mut world, follower), None);
+}
+
+#[test]
+fn a_leader_puts_off_its_snapshot_for_a_follower_that_needs_the_last_one() {
+    let (mut world, leader) = cluster(Quota::MIN);
+    let follower = ServerId(leader.0 % 3 + 1);
+    let snapshots_for = |world: &mut World, deletes| {
+        let before = world.process(leader).replica.counters().snapshots_taken;
+        for _ in 0..deletes {
+            world.retry(&large_delete());
+            world.run(Span(100 * MS));
+        }
+        world.process(leader).replica.counters().snapshots_taken - before
+    };
+
+    world.disconnected = Some(follower);
+    let unhindered = snapshots_for(&mut world, 90);
+    world.disconnected = None;
+    world.full = Some(follower);
+    let waiting = snapshots_for(&mut world, 90);
+    assert!(
+        0 < waiting && waiting * 4 < unhindered * 3,
+        "{waiting} and {unhindered}"
+    );
 }
 
 #[test]

@@ -48,6 +48,13 @@ async fn apply(app: &App, request: MemberRequest) -> Result<Index, ErrorResponse
         MemberRequest::Promote { server } => Request::Change(Change::Promote(parse_name(&server)?)),
         MemberRequest::Demote { server } => Request::Change(Change::Demote(parse_name(&server)?)),
         MemberRequest::Remove { server } => Request::Change(Change::Remove(parse_name(&server)?)),
+        MemberRequest::ForceRemove { server } if app.handle.offers_faults() => {
+            Request::ForceRemoval(parse_name(&server)?)
+        }
+        MemberRequest::ForceRemove { .. } => {
+            let message = "a forced removal is a fault, so the server needs --chaos";
+            return Err(error_response(Code::Refused, message));
+        }
         MemberRequest::MoveLeader { to } => Request::Transfer(parse_name(&to)?),
     };
     let successor = match request {

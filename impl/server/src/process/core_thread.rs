@@ -7,19 +7,17 @@ use std::sync::mpsc::SyncSender;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use raftlab_core::{Batch, Input as CoreInput, Time, Timer};
+use raftlab_core::{Batch, Input as CoreInput, Span, Time, Timer};
 use raftlab_replica::chaos::Fault;
 use raftlab_replica::clock::{Clock, TRUE_RATE_PPM};
 use raftlab_replica::event::EventKind;
 use raftlab_replica::journal::Journal;
-use raftlab_replica::peers::Peers;
 use raftlab_replica::replica::{Output, Replica, ReplicaInput, RequestId};
 use raftlab_replica::status::Status;
 use tracing::trace_span;
 
 use super::disk_thread::{self, Log};
 use super::inbox::{Disconnected, Inbox};
-use super::quota::DiskShare;
 use super::shared::Shared;
 use super::snapshot_threads::SnapshotThreads;
 use super::transport::Port;
@@ -46,11 +44,8 @@ pub enum Disk {
 pub struct Core {
     replica: Replica,
     disk: Disk,
-    share: DiskShare,
     snapshots: SnapshotThreads,
     port: Arc<Port>,
-    /// Buffer in which datagrams are encoded.
-    datagram: Vec<u8>,
     /// Journal in which all inputs of the core are recorded. `None` without `--record`.
     journal: Option<Journal>,
     shared: Arc<Shared>,
@@ -58,10 +53,6 @@ pub struct Core {
     clients: BTreeMap<RequestId, Respond>,
     /// Id of the latest request.
     request_id: u64,
-    /// Addresses from the log that the transport already knows.
-    logged: Peers,
-    /// Real time at which all members were last greeted.
-    announced_at: Time,
     published_at: Option<Instant>,
 }
 
@@ -70,7 +61,6 @@ impl Core {
     pub fn new(
         replica: Replica,
         disk: Disk,
-        share: DiskShare,
         snapshots: SnapshotThreads,
         port: Arc<Port>,
         journal: Option<Journal>,
@@ -78,17 +68,13 @@ impl Core {
         Core {
             replica,
             disk,
-            share,
             snapshots,
             shared: Arc::clone(&port.shared),
             port,
-            datagram: Vec::new(),
             journal,
             clock: Clock::default(),
             clients: BTreeMap::new(),
             request_id: 0,
-            logged: Peers::default(),
-            announced_at: Time(0),
             published_at: None,
         }
     }
@@ -122,6 +108,10 @@ impl Core {
             if let Err(Disconnected) = inbox.receive(self.wait_time(), &mut inputs) {
                 return Ok(());
             }
+            self.port
+                .with_endpoint(&mut inputs, |endpoint, now, effects| {
+                    endpoint.wake(now, effects);
+                });
             for input in inputs.drain(..) {
                 if matches!(input, Input::Stop) {
                     return Ok(());
@@ -129,56 +119,16 @@ impl Core {
                 self.handle(input)?;
             }
 
-            if !self.is_waiting_for_leader() {
-                self.replica.wake(self.now());
-            }
-            if self.replica.raft().is_leader() {
-                self.replica
-                    .record_addresses(self.now(), &self.port.announced());
-            }
-
+            let local = self.now();
+            self.shared
+                .endpoint()
+                .wake_replica(&mut self.replica, local, self.shared.now());
             self.carry_out()?;
-            self.check_founding_id()?;
-            self.greet_members();
+            self.port.send_with(|endpoint, now, effects| {
+                endpoint.finish_turn(&self.replica, now, effects)
+            })?;
             self.publish_if_due();
         }
-    }
-
-    /// Returns whether the timers rest, because this server may have lost its directory.
-    fn is_waiting_for_leader(&self) -> bool {
-        self.replica.store().founding_id().is_none()
-            && self.shared.amnesia().is_waiting_for_leader(self.real())
-    }
-
-    /// Tells the guard the founding id in the store. Fails if the guard has learned another one from a peer.
-    fn check_founding_id(&self) -> Result<(), EndError> {
-        let Some(stored) = self.replica.store().founding_id() else {
-            return Ok(());
-        };
-        let mut guard = self.shared.amnesia();
-        guard.set_founding_id(stored);
-        if guard.founding_id() == Some(stored) {
-            Ok(())
-        } else {
-            Err(EndError::OtherCluster)
-        }
-    }
-
-    /// Tells the guard who the members are, and greets those that are due.
-    fn greet_members(&mut self) {
-        let raft = self.replica.raft();
-        if raft.is_removed() {
-            return;
-        }
-
-        // Messages usually take the place of greetings. But only a greeting has the address, which a member may lack.
-        if self.announced_at.after(self.replica.timing().election()) <= self.real() {
-            self.announced_at = self.real();
-            for member in raft.peers() {
-                self.port.greet(member);
-            }
-        }
-        self.port.greet_if_due(raft.peers());
     }
 
     /// Carries out the replica's output. The journal is written first: nothing may leave the server before the inputs that
@@ -209,8 +159,9 @@ impl Core {
                 // Ignore a failure to send: the disk thread is gone only after an error that it has already reported.
                 let _ = batches.send(batch);
             }
-            for (to, message) in &messages {
-                self.port.send(*to, message, &mut self.datagram);
+            for (to, message) in messages {
+                self.port
+                    .send_with(|endpoint, now, effects| endpoint.send(to, message, now, effects));
             }
             for job in jobs {
                 self.snapshots.submit(job);
@@ -237,24 +188,27 @@ impl Core {
     }
 
     fn now(&self) -> Time {
-        self.clock.now(self.real())
+        self.clock.now(self.shared.now())
     }
 
-    /// Returns the time since the start of the process, unaffected by clock faults.
-    fn real(&self) -> Time {
-        Time(self.shared.micros())
-    }
-
+    /// Returns the time until the replica or the endpoint has something to do.
     fn wait_time(&self) -> Duration {
-        if self.is_waiting_for_leader() {
-            return WAIT_MAX;
-        }
+        let now = self.shared.now();
+        let endpoint = self.shared.endpoint();
+        let are_timers_running = endpoint.guard.waits_for_leader(now).is_none();
 
-        let due = self.replica.next_due();
-        match due.and_then(|due| self.clock.until(due, self.real())) {
-            Some(span) => Duration::from_micros(span.0).min(WAIT_MAX),
-            None => WAIT_MAX,
-        }
+        let replica_due = self.replica.next_due().filter(|_| are_timers_running);
+        let spans = [
+            replica_due.and_then(|due| self.clock.until(due, now)),
+            endpoint
+                .next_due()
+                .map(|due| Span(due.0.saturating_sub(now.0))),
+        ];
+        let waits = spans
+            .into_iter()
+            .flatten()
+            .map(|span| Duration::from_micros(span.0));
+        waits.fold(WAIT_MAX, Duration::min)
     }
 
     fn handle(&mut self, input: Input) -> Result<(), EndError> {
@@ -288,7 +242,7 @@ impl Core {
                 self.step(ReplicaInput::Core(CoreInput::Timeout(Timer::Election)));
             }
             Input::Clock { rate_ppm, jump_us } => self.adjust_clock(rate_ppm, jump_us),
-            Input::Stop => {}
+            Input::Wake | Input::Stop => {}
         }
         Ok(())
     }
@@ -298,7 +252,7 @@ impl Core {
     }
 
     fn adjust_clock(&mut self, rate_ppm: Option<u64>, jump_us: i64) {
-        let real = self.real();
+        let real = self.shared.now();
         if let Some(rate_ppm) = rate_ppm {
             self.clock.set_rate(rate_ppm, real);
         }
@@ -323,30 +277,9 @@ impl Core {
         }
     }
 
-    /// Follows what the members have announced: which of them share this server's disk, and their quotas.
-    fn update_quotas(&mut self) {
-        let contacts = &self.port.contacts;
-        let disks: Vec<_> = self
-            .replica
-            .raft()
-            .peers()
-            .map(|member| contacts.disk_of(member))
-            .collect();
-        self.share.divide(&disks);
-        self.replica
-            .set_quotas(self.share.quota(), &contacts.quotas());
-    }
-
     /// Publishes a new status, and emits an event for each difference from the previous status, `before`.
     fn publish(&mut self, before: &Status) {
-        self.update_quotas();
         let status = Status::of(&self.replica);
-        if status.peers != self.logged {
-            self.logged = status.peers.clone();
-            self.port
-                .update_addresses(|book| book.logged = status.peers.clone());
-        }
-
         for kind in before.changes(&status) {
             if matches!(kind, EventKind::Leader { .. }) {
                 self.shared.leader_changes.fetch_add(1, Ordering::Relaxed);
@@ -357,13 +290,5 @@ impl Core {
         self.shared.set_timers(self.now().0);
         self.shared.publish(status);
         self.published_at = Some(Instant::now());
-
-        // Greetings tell the members this server's quota. If it has shrunk, greet them at once, because clients could
-        // fill a small quota before the next regular greeting.
-        if self.replica.own_quota() < before.own_quota {
-            for member in self.replica.raft().peers() {
-                self.port.greet(member);
-            }
-        }
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use raftlab_core::{Batch, Time, Write};
+use raftlab_core::{Batch, Write};
 use raftlab_replica::disk::Directory;
 use raftlab_replica::wal::{Wal, WriteError};
 
@@ -70,7 +70,7 @@ pub fn write(
 
 /// Saves the writes that peers have announced, if they have waited long enough for a batch to take them along.
 pub fn save_if_due(wal: &mut Log, shared: &Shared) -> Result<(), WriteError> {
-    let is_due = shared.amnesia().is_save_due(Time(shared.micros()));
+    let is_due = shared.endpoint().guard.is_save_due(shared.now());
     if is_due {
         write_with_ids(wal, &[], shared)
     } else {
@@ -85,8 +85,8 @@ pub fn save_before_exit(wal: &mut Log, shared: &Shared) {
 }
 
 fn write_with_ids(wal: &mut Log, writes: &[Write], shared: &Shared) -> Result<(), WriteError> {
-    let known = shared.amnesia().begin_write(!writes.is_empty());
+    let known = shared.endpoint().guard.begin_write(!writes.is_empty());
     wal.write_with(writes, &known)?;
-    shared.amnesia().finish_write(&known);
+    shared.endpoint().guard.finish_write(&known);
     Ok(())
 }

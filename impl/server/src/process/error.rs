@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use raftlab_common::{DURATION_MAX, Failure};
 use raftlab_core::ServerId;
 use raftlab_replica::amnesia::{Amnesia, GuardError};
+use raftlab_replica::endpoint::OtherCluster;
 use raftlab_replica::kv::RestoreError;
 use raftlab_replica::peers::PeersError;
 use raftlab_replica::snapshots::JobError;
@@ -40,6 +41,9 @@ pub enum StartError {
         /// Error of the operating system.
         error: io::Error,
     },
+    /// The disk is too small for the quota. The text says what to do.
+    #[error("{0}")]
+    NoRoom(String),
     /// `--initial-cluster` differs from the first start.
     #[error(
         "--initial-cluster names the members {now}, but at the first start it named {first}: restore the flag. To \
@@ -168,6 +172,7 @@ impl From<StartError> for Failure {
             StartError::Log(error) => return error.into(),
             StartError::ChaosExposed(_) => Failure::usage,
             StartError::Listen { .. }
+            | StartError::NoRoom(_)
             | StartError::Directory { .. }
             | StartError::Key(KeyError::Io { .. } | KeyError::Missing(_)) => Failure::io,
             _ => Failure::data,
@@ -197,11 +202,8 @@ pub enum EndError {
     #[error("{}", explain_loss(.0))]
     Amnesia(Amnesia),
     /// The log has another founding id than the cluster that this server has joined.
-    #[error(
-        "this server's log is left over from an earlier cluster with the same token, so its data is of no use to \
-         this one"
-    )]
-    OtherCluster,
+    #[error(transparent)]
+    OtherCluster(#[from] OtherCluster),
     /// The journal cannot be written. The server must stop, because nothing may leave that is not recorded.
     #[error("cannot write the journal: {0}. Free some space or check the disk, or remove --record")]
     Journal(io::Error),
@@ -215,12 +217,7 @@ pub enum EndError {
 impl EndError {
     /// Returns whether the server's data may be gone for good, so that it has to be replaced.
     pub fn is_loss(&self) -> bool {
-        matches!(
-            self,
-            EndError::Amnesia(_)
-                | EndError::OtherCluster
-                | EndError::Snapshot(JobError::Damaged(_))
-        )
+        matches!(self, EndError::Amnesia(_) | EndError::OtherCluster(_))
     }
 }
 
@@ -231,7 +228,9 @@ impl From<EndError> for Failure {
             | EndError::Disk(_)
             | EndError::Journal(_)
             | EndError::Snapshot(JobError::Disk(_)) => Failure::io,
-            EndError::Snapshot(_) | EndError::Amnesia(..) | EndError::OtherCluster => Failure::data,
+            EndError::Snapshot(_) | EndError::Amnesia(..) | EndError::OtherCluster(_) => {
+                Failure::data
+            }
             EndError::Panic => Failure::internal,
         };
         failure(error.to_string())

@@ -156,11 +156,10 @@ impl PolledSocket {
     fn read(&mut self, queue: &Receiver<Input>, into: &mut Vec<Input>) -> bool {
         into.extend(queue.try_iter().take(BATCH_MAX));
         for _ in 0..BATCH_MAX {
-            match self.listener.next() {
-                Ok(received) => into.extend(received),
+            match self.listener.next(into) {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => return true,
-                // The system reports here that an earlier datagram reached a closed port.
-                Err(_) => {}
+                // Any other error reports that an earlier datagram reached a closed port.
+                _ => {}
             }
         }
         false

@@ -1,167 +1,42 @@
-//! The choice of a server's quota, from its flag and its share of the disk.
-//!
-//! The *room* of a server is the free space of its disk, and what its own log takes. Members whose greetings name the
-//! same disk divide their room equally.
-//!
-//! The room varies a little from start to start, and the files of other members seem to reduce it. The default quota
-//! must not follow that: a store that was nearly full would be over it. So a file remembers the room.
+//! The test that a disk has room for a server's quota.
 
-use std::os::unix::fs::MetadataExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::{fs, io};
 
 use raftlab_common::format::size;
 use raftlab_replica::disk::{Directory, Disk};
-use raftlab_replica::quota::{DiskId, Quota};
-use tracing::{info, warn};
+use raftlab_replica::quota::Quota;
+use tracing::warn;
 
-use super::Options;
+use super::{Options, StartError, incarnation};
 
 const MIB: u64 = 1 << 20;
 
-/// Name of the file in the data directory that contains the room in bytes, and the number of servers that share it.
-const FILE: &str = "room";
-
-/// File in which Linux has a random number that changes with each boot.
-const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
-
-/// A server keeps its default quota until other files have taken one of this many parts of its share. The quota's bound
-/// has a margin of about that size: a third snapshot, which exists only for moments.
-const TOLERATED_PARTS: u64 = 8;
-
-/// The part of a disk that a server may use.
-#[derive(Debug)]
-pub struct DiskShare {
-    flag: Option<Quota>,
-    disk: DiskId,
-    log_dir: PathBuf,
-    file: PathBuf,
-    /// Room at this start, in bytes.
-    measured: u64,
-    /// Room that the servers on this disk divide, in bytes.
-    room: u64,
-    /// Number of these servers, this one included.
-    servers: u64,
-}
-
-impl DiskShare {
-    /// Measures the room on `disk`, the directory of the log. Logs a message if the resulting quota is less than usual,
-    /// or would let clients fill the disk.
-    pub fn measure(options: &Options, disk: &Directory) -> io::Result<DiskShare> {
-        let log_dir = options.log_dir();
-        let file = options.data_dir.join(FILE);
-
-        // Rounding up makes up for the small files next to the log, and for partly used blocks.
-        let bytes = disk.free_bytes()?.saturating_add(used_bytes(&log_dir)?);
-        let measured = bytes.div_ceil(MIB).saturating_mul(MIB);
-
-        // If no earlier start has left a file, use the measured room, and assume that no other server shares the disk.
-        let (remembered, servers) = read(&file).unwrap_or((measured, 1));
-        let mut share = DiskShare {
-            flag: options.quota,
-            disk: disk_id(&log_dir)?,
-            log_dir,
-            file,
-            measured,
-            room: remembered.max(measured),
-            servers,
-        };
-
-        // Forget the remembered room if other files have taken too much of it.
-        if measured < share.bytes() - share.bytes() / TOLERATED_PARTS {
-            let before = share.quota();
-            share.room = measured;
-            if share.quota() < before {
-                warn!(
-                    "the quota is no longer {before}, because the disk has less room than at an earlier start"
-                );
-            }
-        }
-        share.report();
-        Ok(share)
+/// Refuses the first start of a server whose clients could fill its disk. Later starts only warn: the cluster may need
+/// the server, and deletes can make room.
+pub fn check_room(options: &Options, disk: &Directory) -> Result<(), StartError> {
+    let path = options.log_dir();
+    let free = disk.free_bytes().map_err(StartError::at(&path))?;
+    let room = free.saturating_add(used_bytes(&path).map_err(StartError::at(&path))?);
+    if room >= options.quota.disk_bytes() {
+        return Ok(());
     }
 
-    /// Returns the quota of the flag, or else the default, as far as this share has room for it.
-    pub fn quota(&self) -> Quota {
-        self.flag.unwrap_or_else(|| default_for(self.bytes()))
+    let quota = options.quota;
+    let alternative = Quota::largest_for(room)
+        .map(|safe| format!(", or start all servers with `--quota-backend-bytes {safe}`"));
+    let problem = format!(
+        "clients could fill the disk: a quota of {quota} needs {}, but {} has room for {}. Give the server more space{}",
+        needed_space(quota),
+        path.display(),
+        size(room),
+        alternative.unwrap_or_default()
+    );
+    if !incarnation::exists(&options.data_dir) {
+        return Err(StartError::NoRoom(problem));
     }
-
-    /// Returns the identity of the disk.
-    pub fn disk(&self) -> DiskId {
-        self.disk
-    }
-
-    /// Returns the length of a log segment, in bytes. It cannot change while the server runs, so it allows for all
-    /// `members` to share the disk.
-    pub fn segment_bytes(&self, members: usize) -> u64 {
-        let servers = self.servers.max(members as u64);
-        self.flag
-            .unwrap_or_else(|| default_for(self.room / servers))
-            .segment_bytes()
-    }
-
-    /// Divides the room anew. `disks` has the disk of each other member, or `None` if it has not greeted this server.
-    pub fn divide(&mut self, disks: &[Option<DiskId>]) {
-        let sharing = disks.iter().filter(|disk| **disk == Some(self.disk));
-        let known = 1 + sharing.count() as u64;
-
-        // A member that is down still has its files.
-        let unknown = disks.iter().filter(|disk| disk.is_none()).count() as u64;
-        let servers = self.servers.clamp(known, known + unknown);
-
-        if servers != self.servers {
-            self.servers = servers;
-            self.report();
-            self.save();
-        }
-    }
-
-    /// Remembers the room for the next start.
-    pub fn save(&self) {
-        // If the file is lost, the next start only measures again.
-        let _ = fs::write(&self.file, format!("{} {}\n", self.room, self.servers));
-    }
-
-    fn bytes(&self) -> u64 {
-        self.room / self.servers
-    }
-
-    /// Warns if clients could fill the disk, and explains a default that is less than usual.
-    fn report(&self) {
-        let quota = self.quota();
-        let path = self.log_dir.display();
-        let shared = if self.servers > 1 {
-            format!(" ({} servers share its disk)", self.servers)
-        } else {
-            String::new()
-        };
-
-        // The default quota may rely on the room that was remembered from an earlier start. A quota from the flag is
-        // compared with the room that the disk has now.
-        let room = if self.flag.is_some() {
-            self.bytes().min(self.measured)
-        } else {
-            self.bytes()
-        };
-
-        if quota.disk_bytes() > room {
-            let largest = Quota::largest_for(room);
-            let alternative =
-                largest.map(|safe| format!(", or start it with `--quota-backend-bytes {safe}`"));
-            warn!(
-                "clients can fill the disk: a quota of {quota} needs {}, but {path} has room for {}{shared}. Give the \
-                 server more space{}",
-                needed_space(quota),
-                size(room),
-                alternative.unwrap_or_default()
-            );
-        } else if self.flag.is_none() && quota < Quota::DEFAULT {
-            info!(
-                "the quota is {quota}, because {path} has room for only {}{shared}",
-                size(room)
-            );
-        }
-    }
+    warn!("{problem}");
+    Ok(())
 }
 
 /// Returns the disk space that a quota needs, as text. It is rounded up, so that this much is enough.
@@ -172,31 +47,6 @@ pub fn needed_space(quota: Quota) -> String {
         1 << 30
     };
     size(quota.disk_bytes().div_ceil(unit).saturating_mul(unit))
-}
-
-fn default_for(room: u64) -> Quota {
-    Quota::largest_for(room)
-        .unwrap_or(Quota::MIN)
-        .min(Quota::DEFAULT)
-}
-
-/// Returns the room and the number of servers that [`FILE`] contains, if it is intact.
-fn read(file: &Path) -> Option<(u64, u64)> {
-    let text = fs::read_to_string(file).ok()?;
-    let (room, servers) = text.trim().split_once(' ')?;
-    let room = room.parse().ok()?;
-    let servers: u64 = servers.parse().ok()?;
-    Some((room, servers.max(1)))
-}
-
-/// Returns the identity of the file system that contains `path`.
-fn disk_id(path: &Path) -> io::Result<DiskId> {
-    let boot_id = fs::read_to_string(BOOT_ID).unwrap_or_default();
-    let boot = u128::from_str_radix(&boot_id.trim().replace('-', ""), 16).unwrap_or(0);
-    Ok(DiskId {
-        boot,
-        device: fs::metadata(path)?.dev(),
-    })
 }
 
 /// Returns the total length of the files in a directory.

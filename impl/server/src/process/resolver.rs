@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use raftlab_core::ServerId;
 use raftlab_replica::peers::HostPort;
-use tracing::warn;
+use tracing::{info, warn};
 
 use super::transport::Port;
 
@@ -35,7 +35,7 @@ pub fn spawn(port: &Arc<Port>, server: ServerId, name: HostPort) {
 fn follow(port: &Weak<Port>, server: ServerId, name: &HostPort, is_ipv6: bool) {
     let port_if_current = || {
         let port = port.upgrade()?;
-        let address = port.known.read().get(server)?;
+        let address = port.shared.endpoint().addresses().get(server)?;
         (address.peer == *name).then_some(port)
     };
 
@@ -59,7 +59,16 @@ fn follow(port: &Weak<Port>, server: ServerId, name: &HostPort, is_ipv6: bool) {
                 let Some(port) = port_if_current() else {
                     return;
                 };
-                port.set_resolved(server, name, &found);
+                let has_new = port.send_with(|endpoint, now, effects| {
+                    endpoint.resolve(server, name, found.clone(), now, effects)
+                });
+                if has_new {
+                    let addresses: Vec<_> = found.iter().map(SocketAddr::to_string).collect();
+                    info!(
+                        "{name}, the address of {server}, resolves to {}",
+                        addresses.join(" and ")
+                    );
+                }
                 backoff = None;
             }
             Err(error) if backoff.is_none() => {

@@ -8,10 +8,10 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use parking_lot::{Mutex, MutexGuard};
 use raftlab_common::micros;
-use raftlab_core::{ServerId, Term};
-use raftlab_replica::amnesia::AmnesiaGuard;
+use raftlab_core::{ServerId, Term, Time};
 use raftlab_replica::chaos::{FaultCounters, Links};
 use raftlab_replica::disk::SharedDiskFault;
+use raftlab_replica::endpoint::Endpoint;
 use raftlab_replica::event::{Event, EventKind};
 use raftlab_replica::status::Status;
 use raftlab_replica::syncs::SyncDurations;
@@ -27,7 +27,7 @@ pub struct Shared {
     /// Name of this server.
     pub server: ServerId,
     status: Mutex<Arc<Status>>,
-    amnesia: Mutex<AmnesiaGuard>,
+    endpoint: Mutex<Endpoint>,
     /// Number of clients that wait for a reply.
     pub waiting: AtomicUsize,
     /// Statistics of datagrams.
@@ -58,7 +58,7 @@ impl Shared {
     /// Creates the state at the start of a process.
     pub fn new(
         status: Status,
-        amnesia: AmnesiaGuard,
+        endpoint: Endpoint,
         seed: u64,
         fired: Arc<FaultCounters>,
         profile: Arc<SharedDiskFault>,
@@ -67,9 +67,9 @@ impl Shared {
         Shared {
             server: status.server,
             status: Mutex::new(Arc::new(status)),
-            amnesia: Mutex::new(amnesia),
+            traffic: Arc::clone(endpoint.traffic()),
+            endpoint: Mutex::new(endpoint),
             waiting: AtomicUsize::new(0),
-            traffic: Arc::default(),
             syncs: Arc::default(),
             fired,
             links: Links::new(seed),
@@ -89,9 +89,14 @@ impl Shared {
         Arc::clone(&self.status.lock())
     }
 
-    /// Locks the guard against lost data. Its clock is [`micros`](Shared::micros).
-    pub(super) fn amnesia(&self) -> MutexGuard<'_, AmnesiaGuard> {
-        self.amnesia.lock()
+    /// Locks the endpoint. Its clock is [`now`](Shared::now).
+    pub(super) fn endpoint(&self) -> MutexGuard<'_, Endpoint> {
+        self.endpoint.lock()
+    }
+
+    /// Returns the time since the start of the process, unaffected by clock faults.
+    pub(super) fn now(&self) -> Time {
+        Time(self.micros())
     }
 
     /// Publishes a new status.
@@ -160,7 +165,7 @@ pub fn log_event(server: ServerId, term: Term, kind: EventKind) -> Event {
     match event.kind {
         EventKind::Panicked { .. } => tracing::error!(event = %event.json(), "a thread panicked"),
         EventKind::Ended { .. } => tracing::error!(event = %event.json(), "the server exits"),
-        EventKind::Fault { .. } | EventKind::SnapshotFailed => {
+        EventKind::Fault { .. } | EventKind::SnapshotFailed | EventKind::SnapshotDamaged => {
             tracing::warn!(event = %event.json(), "{event}");
         }
         _ => tracing::info!(event = %event.json(), "{event}"),

@@ -52,8 +52,12 @@ impl SnapshotThreads {
     }
 }
 
-fn run_jobs(mut snapshots: Snapshots<Directory>, jobs: &Receiver<Job>, port: &Port, core: &Inputs) {
-    let mut datagram = Vec::new();
+fn run_jobs(
+    mut snapshots: Snapshots<Directory>,
+    jobs: &Receiver<Job>,
+    port: &Arc<Port>,
+    core: &Inputs,
+) {
     for job in jobs {
         if port.shared.is_stopping() {
             return;
@@ -61,7 +65,9 @@ fn run_jobs(mut snapshots: Snapshots<Directory>, jobs: &Receiver<Job>, port: &Po
 
         // Sending to the core fails only if the process is stopping.
         match snapshots.run(job) {
-            Ok(Done::Message(to, message)) => port.send(to, &message, &mut datagram),
+            Ok(Done::Message(to, message)) => {
+                port.send_with(|endpoint, now, effects| endpoint.send(to, message, now, effects));
+            }
             Ok(Done::Input(input)) => _ = core.send(Input::Snapshot(Ok(input))),
             Ok(Done::Nothing) => {}
             Err(failed) => {

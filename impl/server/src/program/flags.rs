@@ -93,9 +93,9 @@ pub struct Flags {
     #[command(flatten)]
     pub raft: RaftFlags,
     /// Limit on the total size of keys and values; puts that would exceed it are refused. The disk needs six times this
-    /// size, plus 40 MiB [default: 2GiB, or as much as the disk has room for]
-    #[arg(long, value_name = "SIZE", value_parser = quota, hide_short_help = true)]
-    pub quota_backend_bytes: Option<Quota>,
+    /// size, plus 40 MiB. Give all servers the same
+    #[arg(long, value_name = "SIZE", value_parser = quota, default_value_t = Quota::DEFAULT, hide_short_help = true)]
+    pub quota_backend_bytes: Quota,
     /// Whether writes to the write-ahead log are synced to disk
     #[arg(
         long,
@@ -245,7 +245,6 @@ impl Flags {
             data_dir: self.data_dir.clone(),
             wal_dir: self.wal_dir.clone(),
             key_file: key_file.ok_or_else(|| Failure::usage(no_home))?,
-            mtu: protocol.mtu,
             settings,
             quota: self.quota_backend_bytes,
             is_synced: self.fsync == Fsync::Always,

@@ -14,7 +14,7 @@ use crate::process::Handle;
 /// Time between two looks at the server.
 const INTERVAL: Duration = Duration::from_millis(100);
 
-/// Number of election timeouts without a greeting after which a member counts as silent.
+/// Number of election timeouts without a datagram after which a member counts as silent.
 const SILENCE_TIMEOUTS: u64 = 2;
 
 /// Number of election timeouts for which the majority must then stay silent, before the recovery is logged.
@@ -78,7 +78,7 @@ fn lost_majority(server: &Handle) -> Option<LostMajority> {
     // Without a founding id, the cluster has never run, and has nothing to recover.
     server.founding_id()?;
 
-    let mut heard = server.greeted_by(Span(status.timing.election().0 * SILENCE_TIMEOUTS));
+    let mut heard = server.heard_from(Span(status.timing.election().0 * SILENCE_TIMEOUTS));
     let own_last = LogId::new(status.last_term, status.last);
     heard.insert(status.server, own_last);
 

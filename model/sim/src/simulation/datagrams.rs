@@ -1,18 +1,17 @@
-//! Datagrams between servers: through the sender's link, the network, and the receiver's link to the core.
+//! Datagrams between servers: through the sender's link, the network, and the receiver's link to its socket.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use raftlab_common::micros;
-use raftlab_core::{Body, Message, ServerId, Span};
-use raftlab_replica::amnesia::Claims;
-use raftlab_replica::chaos::{Delivery, Fault, FaultCounters};
-use raftlab_replica::peers::HostPort;
-use raftlab_replica::traffic::Kind;
-use raftlab_replica::wire::{self, Codec, Header, Key, Received};
+use raftlab_core::{ServerId, Span};
+use raftlab_replica::chaos::{Delivery, FaultCounters};
+use raftlab_replica::endpoint::Datagram;
+use raftlab_replica::wire::Content;
 
 use super::{Scheduled, Simulation};
-use crate::buggify::{ENCODED_MESSAGE, LATE_DUPLICATE};
-use crate::server::{CLUSTER, SimulatedServer, address_of};
+use crate::incarnation::Arrived;
+use crate::server::SimulatedServer;
 
 /// Payload of one IPv4 packet on Ethernet, in bytes.
 const PACKET_BYTES: usize = 1480;
@@ -23,178 +22,94 @@ const OUTGOING: bool = true;
 /// Direction of a link, for a datagram that its server receives.
 const INCOMING: bool = false;
 
-/// Returns what the faults of a server's link do to a datagram of this many bytes. IP splits a long one into packets, and it
-/// is lost if any of them is.
-fn delivery(server: &SimulatedServer, to: ServerId, bytes: usize) -> Delivery {
-    let first = server.links.delivery(to, OUTGOING, &server.fired);
-    if first == Delivery::Lost {
-        return first;
-    }
+/// A datagram in the network.
+#[derive(Clone, Debug)]
+pub struct InFlight {
+    from: ServerId,
+    to: ServerId,
+    /// True if it is the first datagram of a message.
+    begins_message: bool,
+    /// True if faults count when they hit it. One that only stops greetings has not tested Raft.
+    counts: bool,
+    /// True if it has passed the faults of the receiver's link.
+    has_passed_link: bool,
+    datagram: Arrived,
+}
 
-    // The first packet decides about delays and duplicates. The others can only be lost.
-    for _ in 1..bytes.div_ceil(PACKET_BYTES) {
+impl InFlight {
+    /// Returns what the faults of a server's link do to this datagram. IP splits a long one into packets, and it is lost
+    /// if any of them is.
+    fn delivery(&self, server: &SimulatedServer, goes_out: bool) -> Delivery {
+        let peer = if goes_out { self.to } else { self.from };
+        let bytes = self.datagram.bytes.len();
         let uncounted = FaultCounters::default();
-        if server.links.delivery(to, OUTGOING, &uncounted) == Delivery::Lost {
-            server.fired.increment(Fault::LinkDrop);
-            return Delivery::Lost;
+        let fired = if self.counts {
+            &server.fired
+        } else {
+            &uncounted
+        };
+
+        // The last packet decides about delays and duplicates.
+        let mut delivery = Delivery::Immediate;
+        for _ in 0..bytes.div_ceil(PACKET_BYTES) {
+            delivery = server.links.delivery(peer, goes_out, bytes, fired);
+            if delivery == Delivery::Lost {
+                break;
+            }
         }
+        delivery
     }
-    first
-}
-
-/// Returns the [work](Simulation::work) for a message's contents: the number of its entries, or the KiB of its chunk.
-fn payload(message: &Message) -> u64 {
-    match &message.body {
-        Body::AppendEntries { entries, .. } => entries.len() as u64,
-        Body::InstallSnapshot(chunk) => chunk.data.len() as u64 / 1024,
-        _ => 0,
-    }
-}
-
-/// Asserts that `to` would decode what was sent.
-fn assert_survives_encoding(sent: &Received, to: ServerId) {
-    let [sender, receiver] =
-        [sent.from, to].map(|id| Codec::new(CLUSTER, id, sent.incarnation, Key::new([0; 32])));
-    let mut bytes = Vec::new();
-    sender.encode(to, sent.header, sent.message.as_ref(), &mut bytes);
-    assert_eq!(
-        receiver.decode(&bytes).as_ref(),
-        Ok(sent),
-        "a message changes on its way to {to}"
-    );
 }
 
 impl Simulation {
-    /// Sends a message, subject to the faults of the sender's link.
-    pub(super) fn send(&mut self, from: ServerId, to: ServerId, message: &Message) {
-        self.payload += payload(message);
-        let claims = self.claims(from, to);
-        let Some(server) = self.servers.get(&from) else {
+    /// Sends a datagram, subject to the faults of the sender's link.
+    pub(super) fn send(&mut self, from: ServerId, datagram: &Datagram) {
+        let Some(sender) = self.servers.get(&from) else {
             return;
         };
-        let Some(address) = server.route_to(to) else {
-            return server.traffic.unsent();
-        };
-        if !self.reaches(server, to, &address.peer) {
+        let (Some(running), Some(source)) =
+            (&sender.incarnation, sender.address.peer.socket_addr())
+        else {
             return;
-        }
-
-        // A datagram has its real size, but is encoded only now and then, as a test.
-        let incarnation = server.incarnations;
-        let header = Header {
-            receiver_incarnation: self.latest_incarnation(to),
-            ..server.traffic.next(to, claims, self.now.0)
         };
-        let bytes = wire::length(incarnation, &header, message);
-        if bytes > wire::DATAGRAM_BYTES_MAX {
-            return server.traffic.unsent();
-        }
-        let datagram = || Received {
+        let to = datagram.to;
+        let bytes = Arc::new(running.codec.encode(to, datagram.header, &datagram.content));
+        let length = bytes.len();
+        let is_greeting = matches!(datagram.content, Content::Greeting(_));
+        let in_flight = InFlight {
             from,
-            incarnation,
-            header,
-            message: Some(message.clone()),
-            announcement: None,
+            to,
+            begins_message: datagram.kind.is_some(),
+            counts: !is_greeting,
+            has_passed_link: false,
+            datagram: Arrived { source, bytes },
         };
-        let buggify = self.physics.buggify;
-        if buggify.happens(ENCODED_MESSAGE, self.now, &mut self.rng) {
-            assert_survives_encoding(&datagram(), to);
-        }
 
         // A faulty link may send several copies, each with its own delay.
-        let delays = match delivery(server, to, bytes) {
+        let delays = match in_flight.delivery(sender, OUTGOING) {
             Delivery::Lost => return,
             Delivery::Immediate => vec![Duration::ZERO],
             Delivery::Delayed(delays) => delays,
         };
+        let is_elsewhere =
+            |receiver: &SimulatedServer| receiver.address.peer != datagram.destination.into();
         for delay in delays {
-            server.traffic.sent(Some(Kind::of(&message.body)), bytes);
-            let wire = self.wires.entry((from, to)).or_default();
-            let Some(arrival) = wire.carry(bytes as u64, self.now, &self.physics, &mut self.rng)
-            else {
+            sender.traffic.sent(datagram.kind, length);
+            if self.servers.get(&to).is_some_and(is_elsewhere) {
                 continue;
-            };
-
-            let arrival = arrival.after(Span(micros(delay)));
-            let event = || Scheduled::Datagram {
-                to,
-                received: Box::new(datagram()),
-            };
-            if let Some(late) = buggify.draw(LATE_DUPLICATE, self.now, &mut self.rng) {
-                self.queue.push(arrival.after(late), event());
             }
-            self.queue.push(arrival, event());
-        }
-    }
 
-    /// Sends a greeting. It is subject to the faults of the link, but appears in no counter: a fault that only stops
-    /// greetings has not tested Raft.
-    pub(super) fn greet(&mut self, from: ServerId, to: ServerId) {
-        let route = self
-            .servers
-            .get(&from)
-            .and_then(|server| server.route_to(to));
-        self.greet_at(from, to, route.map(|address| address.peer));
-    }
-
-    /// Sends a greeting to `to` at this address. It is lost if there is no address, or `to` no longer listens there.
-    fn greet_at(&mut self, from: ServerId, to: ServerId, address: Option<HostPort>) {
-        let header = Header {
-            receiver_incarnation: self.latest_incarnation(to),
-            claims: self.claims(from, to),
-            ..Header::default()
-        };
-        let Some(server) = self.servers.get(&from) else {
-            return;
-        };
-        if !address.is_some_and(|address| self.reaches(server, to, &address)) {
-            return;
-        }
-
-        // A greeting takes the shortest latency, and does not wait for the wire.
-        let announcement = server.announcement();
-        let uncounted = FaultCounters::default();
-        let delay = match server.links.delivery(to, OUTGOING, &uncounted) {
-            Delivery::Lost => return,
-            Delivery::Immediate => 0,
-            Delivery::Delayed(delays) => delays.into_iter().map(micros).min().unwrap_or(0),
-        };
-        let received = Box::new(Received {
-            from,
-            incarnation: server.incarnations,
-            header,
-            message: None,
-            announcement,
-        });
-        let arrival = self.now.after(self.physics.link.min).after(Span(delay));
-        self.queue
-            .push(arrival, Scheduled::Datagram { to, received });
-    }
-
-    /// Returns whether `to` still listens at `address`, and has the token of the sender.
-    fn reaches(&self, sender: &SimulatedServer, to: ServerId, address: &HostPort) -> bool {
-        let accepts = |receiver: &SimulatedServer| {
-            receiver.address.peer == *address && receiver.cluster.token == sender.cluster.token
-        };
-        self.servers.get(&to).is_none_or(accepts)
-    }
-
-    /// Returns the number of a server's latest start, which real servers learn from greetings; 0 before the first.
-    fn latest_incarnation(&self, id: ServerId) -> u64 {
-        self.servers
-            .get(&id)
-            .map_or(0, |server| server.incarnations)
-    }
-
-    /// Returns what the guard against lost data puts into the next datagram.
-    fn claims(&mut self, from: ServerId, to: ServerId) -> Claims {
-        let Some(server) = self.servers.get_mut(&from) else {
-            return Claims::default();
-        };
-        let local = server.clock.now(self.now);
-        match &mut server.incarnation {
-            Some(running) => running.host.amnesia.send(to, local),
-            None => Claims::default(),
+            // A greeting takes the shortest latency, and does not wait for the wire.
+            let arrival = if is_greeting {
+                Some(self.now.after(self.physics.link.min))
+            } else {
+                let wire = self.wires.entry((from, to)).or_default();
+                wire.carry(length as u64, self.now, &self.physics, &mut self.rng)
+            };
+            if let Some(arrival) = arrival {
+                let event = Scheduled::Datagram(in_flight.clone());
+                self.queue.push(arrival.after(Span(micros(delay))), event);
+            }
         }
     }
 
@@ -215,81 +130,36 @@ impl Simulation {
     }
 
     fn take_message(&mut self, from: ServerId, to: ServerId, place: usize) -> Option<Scheduled> {
-        self.queue.take(self.now, place, |event| match event {
-            Scheduled::Datagram {
-                to: receiver,
-                received,
-            }
-            | Scheduled::DelayedDatagram {
-                to: receiver,
-                received,
-            } => (received.from, *receiver) == (from, to) && received.message.is_some(),
-            _ => false,
+        self.queue.take(self.now, place, |event| {
+            matches!(event, Scheduled::Datagram(sent) if (sent.from, sent.to) == (from, to) && sent.begins_message)
         })
     }
 
     /// Receives a datagram, subject to the faults of the receiver's link.
-    pub(super) fn arrive(&mut self, to: ServerId, received: &Received) {
-        let Some(server) = self.servers.get(&to).filter(|server| server.is_up()) else {
-            return;
-        };
-
-        // Greetings appear in no counter.
-        let uncounted = FaultCounters::default();
-        let fired = if received.message.is_some() {
-            &server.fired
-        } else {
-            &uncounted
-        };
-        match server.links.delivery(received.from, INCOMING, fired) {
-            Delivery::Lost => {}
-            Delivery::Immediate => self.deliver(to, received.clone()),
-            Delivery::Delayed(delays) => {
-                for delay in delays {
-                    let received = Box::new(received.clone());
-                    self.queue.push(
-                        self.now.after(Span(micros(delay))),
-                        Scheduled::DelayedDatagram { to, received },
-                    );
-                }
-            }
-        }
-    }
-
-    /// Passes a message to the core, even if it is a replay or meant for an earlier incarnation.
-    ///
-    /// A real process rejects those ([`raftlab_replica::wire`]), but Raft must be safe without that check.
-    /// The guard against lost data does rely on it: an old datagram knows nothing of the lost writes, and would be let in.
-    /// So a datagram is dropped if the receiver had another disk when it was sent.
-    pub(super) fn deliver(&mut self, to: ServerId, received: Received) {
-        let sender = self.servers.get(&received.from);
-        let source = sender.map_or_else(
-            || address_of(received.from),
-            |sender| sender.address.clone(),
-        );
+    pub(super) fn arrive(&mut self, mut in_flight: InFlight) {
+        let to = in_flight.to;
         let Some(server) = self.servers.get_mut(&to) else {
             return;
         };
-        let Some(running) = &mut server.incarnation else {
-            return;
+        let delivery = if in_flight.has_passed_link || !server.is_up() {
+            Delivery::Immediate
+        } else {
+            in_flight.delivery(server, INCOMING)
         };
-        if received.header.receiver_incarnation < server.disk_since {
-            return;
-        }
 
-        if received.message.is_some() {
-            // A decoded datagram has no length, so only the message is counted.
-            let bytes = 0;
-            server.traffic.received(&received, bytes, self.now.0);
-        }
-        let prompted = running.prompted_greeting(&received);
-        match running.accept(received, &source, server.clock.now(self.now)) {
-            Some(input) => _ = self.enqueue(to, input),
-            // The server may have to save what it has heard, or to greet the sender.
-            None => self.turn(to),
-        }
-        if let Some((peer, address)) = prompted {
-            self.greet_at(to, peer, Some(address));
+        match (delivery, &mut server.incarnation) {
+            (Delivery::Lost, _) | (_, None) => {}
+            (Delivery::Immediate, Some(running)) => {
+                running.arrive(in_flight.datagram);
+                self.turn(to);
+            }
+            (Delivery::Delayed(delays), _) => {
+                in_flight.has_passed_link = true;
+                for delay in delays {
+                    let event = Scheduled::Datagram(in_flight.clone());
+                    self.queue.push(self.now.after(Span(micros(delay))), event);
+                }
+            }
         }
     }
 }

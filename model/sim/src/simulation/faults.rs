@@ -52,6 +52,8 @@ impl Simulation {
             return false;
         };
 
+        self.moments.extend(running.moments_of_crash());
+
         let incarnation = server.incarnations;
         let killed_after = if is_orderly {
             None

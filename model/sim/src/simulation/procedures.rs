@@ -28,7 +28,7 @@ pub struct Backup {
 /// State of a simulation that only procedures need.
 #[derive(Debug, Default)]
 pub(super) struct Operator {
-    /// True if servers found their cluster and announce their addresses, as real ones do.
+    /// True if servers found their cluster and log their addresses, as real ones do.
     pub is_enabled: bool,
     /// Flags of the cluster that clients use.
     pub cluster: ClusterFlags,
@@ -43,8 +43,8 @@ pub(super) struct Operator {
 }
 
 impl Simulation {
-    /// Prepares the simulation for procedures: servers give their cluster a founding id, and announce and log their
-    /// addresses. Real servers always do. It is optional here, because it adds entries that no client has asked for.
+    /// Prepares the simulation for procedures and random faults: servers give their cluster a founding id, and log their addresses.
+    /// Real servers always do. It is optional here, because it adds entries that no client has asked for.
     #[must_use]
     pub fn with_operator(mut self) -> Simulation {
         self.operator.is_enabled = true;
@@ -151,12 +151,9 @@ impl Simulation {
             self.stop(id);
         }
 
-        // Drop all datagrams, requests and replies that are still in flight. They would not arrive in reality either:
-        // real servers drop datagrams for an earlier incarnation, and no connection outlasts its server.
+        // Drop all requests and replies that are still in flight: no connection outlasts its server.
         let is_in_flight = |event: &Scheduled| match event {
-            Scheduled::Datagram { .. }
-            | Scheduled::DelayedDatagram { .. }
-            | Scheduled::Request { .. } => true,
+            Scheduled::Request { .. } => true,
             Scheduled::Result { result, .. } => matches!(result, AttemptResult::Reply(_)),
             _ => false,
         };

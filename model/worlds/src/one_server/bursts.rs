@@ -20,7 +20,7 @@ use raftlab_engine::walk::Rng;
 use raftlab_engine::{catch_panic, panic_message};
 
 use super::host::{Host, receive, reference};
-use super::{Broken, Ending, Event, LEASES, ME, MustStop, SHIPPED_FEATURES, shipped_limits};
+use super::{Broken, Ending, Event, LEASES, ME, MustStop, SHIPPED_FEATURES};
 
 /// Number of voters in the largest cluster. A real server accepts no more.
 pub const VOTERS_MAX: u64 = 100;
@@ -114,7 +114,6 @@ impl Walk {
             ..SHIPPED_FEATURES
         };
         let config = Config::new(ME, Voters::new((1..=voters).map(ServerId)));
-        let config = config.and_then(|config| config.with_limits(shipped_limits()));
         let config = config.expect("the settings are valid").with(features);
 
         Walk {

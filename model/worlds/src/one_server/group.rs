@@ -274,6 +274,14 @@ fn says_as_much(sent: &Body, owed: &Body) -> bool {
             has_entries && commit >= owed_commit && round >= owed_round
         }
         (
+            Body::AppendReply { answer, round, .. },
+            Body::AppendReply {
+                answer: owed_answer,
+                round: owed_round,
+                ..
+            },
+        ) if answer == owed_answer => round >= owed_round,
+        (
             Body::AppendReply {
                 answer: AppendResult::Accepted { matched },
                 round,

@@ -43,6 +43,8 @@ pub struct Trial {
     pub requests: BTreeMap<&'static str, u64>,
     /// Number of an operator's procedures, by their verbs.
     pub procedures: BTreeMap<String, u64>,
+    /// Rare moments that servers reached.
+    pub moments: Vec<String>,
     /// Properties whose lines were played.
     pub properties: BTreeSet<&'static str>,
 }
@@ -63,6 +65,7 @@ impl Trial {
             journals,
             fired: mut faults,
             operations: requests,
+            moments,
             ..
         } = run;
 
@@ -99,6 +102,7 @@ impl Trial {
             faults,
             requests,
             procedures,
+            moments: moments.iter().map(ToString::to_string).collect(),
             properties: played.into_iter().collect(),
         }
     }

@@ -80,6 +80,7 @@ fn violations(record: &Record) -> impl Iterator<Item = CheckResult> {
         let (check, message) = match &entry.fact {
             Fact::ImpossibleReply(message) => (Check::Replies, message),
             Fact::DamagedSnapshot(message) => (Check::Snapshots, message),
+            Fact::FailedRecovery(message) => (Check::Recovery, message),
             _ => return None,
         };
         Some(check.result(

@@ -414,6 +414,9 @@ fn label(change: &Change) -> String {
         Fault::Propose(Proposal::Promote(server)) => {
             format!("an operator asks to promote {server}")
         }
+        Fault::Propose(Proposal::ForceRemove(server)) => {
+            format!("an operator removes {server} by force")
+        }
         Fault::Propose(Proposal::Remove(server)) => format!("an operator asks to remove {server}"),
 
         Fault::Start(_)

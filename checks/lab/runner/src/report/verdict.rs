@@ -42,6 +42,9 @@ pub enum Check {
     /// No damaged snapshot was passed on.
     #[strum(to_string = "intact snapshots")]
     Snapshots,
+    /// A server finds its confirmed writes after a power cut.
+    #[strum(to_string = "recovery after a power cut")]
+    Recovery,
     /// Every backup has the acknowledged writes that its server had.
     #[strum(to_string = "complete backups")]
     Backups,

@@ -181,6 +181,7 @@ impl Inner {
             run.add_first(match violation {
                 Violation::Reply(message) => Fact::ImpossibleReply(message),
                 Violation::Snapshot(message) => Fact::DamagedSnapshot(message),
+                Violation::Recovery(message) => Fact::FailedRecovery(message),
             });
         }
     }

@@ -9,7 +9,7 @@ use raftlab_model::Weakening;
 use raftlab_replica::kv::SESSIONS_MAX;
 use raftlab_replica::protocol::{FLAGS, Protocol, parse};
 use raftlab_replica::replica::ReplicaLimits;
-use raftlab_replica::wire::{self, ETHERNET_MTU};
+use raftlab_replica::wire;
 use raftlab_sim::{Bandwidth, Durations, Latency, Spec};
 use raftlab_worlds::gallery;
 
@@ -103,7 +103,7 @@ pub struct Settings {
 }
 
 /// Returns the settings of a simulation. Its servers have the flags of the protocol, and some that real servers lack:
-/// `--disregard-votes BOOL` (dissertation 4.2.3), `--message-entries N`, `--chunk-bytes N`,
+/// `--disregard-votes BOOL` (dissertation 4.2.3), `--message-entries N`, `--message-bytes N`, `--chunk-bytes N`,
 /// `--window-bytes N` or `MIN..MAX`, `--kept-bytes N` (entries behind a snapshot), `--segment-bytes N`, `--max-sessions N`,
 /// and the [limits of a replica](ReplicaLimits): `--max-uncommitted N`, `--max-wait TIME` and `--applied-at-once N`.
 ///
@@ -143,7 +143,6 @@ struct FlagValues {
     protocol: Protocol,
     disregard_votes: bool,
     limits: Limits,
-    chunk_bytes: Option<u64>,
     segment_bytes: u64,
     replica_limits: ReplicaLimits,
     sessions_max: NonZeroUsize,
@@ -171,8 +170,7 @@ impl FlagValues {
         FlagValues {
             protocol: Protocol::default(),
             disregard_votes: false,
-            limits: Limits::default(),
-            chunk_bytes: None,
+            limits: wire::limits(),
             segment_bytes: SEGMENT_BYTES,
             replica_limits: ReplicaLimits::default(),
             sessions_max: SESSIONS_MAX,
@@ -197,7 +195,8 @@ impl FlagValues {
             // The core.
             "disregard-votes" => self.disregard_votes = parse(value, BOOL)?,
             "message-entries" => limits.message_entries = NonZero::get(parse(value, NUMBER)?),
-            "chunk-bytes" => self.chunk_bytes = Some(NonZero::get(parse(value, NUMBER)?)),
+            "message-bytes" => limits.message_bytes = NonZero::get(parse(value, NUMBER)?),
+            "chunk-bytes" => limits.chunk_bytes = NonZero::get(parse(value, NUMBER)?),
             "window-bytes" => (limits.window_bytes_min, limits.window_bytes_max) = window(value)?,
             "kept-bytes" => limits.kept_bytes = size(value)?,
 
@@ -237,22 +236,6 @@ impl FlagValues {
             .settings(unused_seed)
             .map_err(|error| Failure::usage(error.to_string()))?;
 
-        let largest_mtu = u16::MAX;
-        let chunk_bytes_max = wire::limits(largest_mtu).chunk_bytes;
-        if let Some(bytes) = self.chunk_bytes
-            && bytes > chunk_bytes_max
-        {
-            return Err(Failure::usage(format!(
-                "invalid value '{bytes}' for '--chunk-bytes': a datagram holds at most {chunk_bytes_max}"
-            )));
-        }
-
-        // The sizes of messages follow from the MTU, as they do on real servers.
-        let for_mtu = wire::limits(self.protocol.mtu.unwrap_or(ETHERNET_MTU));
-        let mut limits = self.limits;
-        limits.message_bytes = for_mtu.message_bytes;
-        limits.chunk_bytes = self.chunk_bytes.unwrap_or(for_mtu.chunk_bytes);
-
         Ok(Spec {
             features: Features {
                 disregard_votes: self.disregard_votes,
@@ -261,7 +244,7 @@ impl FlagValues {
             timing: replica.timing,
             disk_io: replica.disk_io,
             compaction: replica.compaction,
-            limits,
+            limits: self.limits,
             segment_bytes: self.segment_bytes,
             replica_limits: self.replica_limits,
             sessions_max: self.sessions_max,

@@ -22,6 +22,10 @@ const NO_LEAK: &str = "an idle cluster has no pending work";
 pub const LARGE_FLAGS: &str =
     "--link-bandwidth 2500KB --disk-bandwidth 2500KB --snapshot-bytes 100KB";
 
+/// Lines that end the load. They precede each single write that must succeed, because the sessions of the load could
+/// otherwise push out that of the write.
+const STOP_LOAD: &str = "stop-load\nwait 1s\n";
+
 /// Load that fills a store of 2 MB, and writes 1.2 MB per second.
 const LARGE_LOAD: &str =
     "stop-load\nload 64 clients reads 0:1 keys 500 rate 300 values 4KB\nwait 3s\n";
@@ -48,6 +52,14 @@ pub enum Check {
     RemovedServer,
     /// A single write is committed. The followers must apply it without waiting for a heartbeat.
     SingleWrite,
+    /// A leader is cut off, appends many entries, and returns two elections later. Its log must be repaired.
+    LongTail,
+    /// The snapshots of all servers but one rot, and that one needs a snapshot. No server may be lost.
+    RottenSnapshots,
+    /// A minority is down, and an operator removes a healthy voter. The cluster must go on.
+    UnsafeRemoval,
+    /// All links drop packets of more than 1,280 bytes, and clients write larger values. They must succeed.
+    NarrowPath,
     /// A check under a load of large values.
     Large(LargeCheck),
 }
@@ -99,6 +111,10 @@ impl Check {
             (Check::SecondTransfer, true),
             (Check::RemovedServer, true),
             (Check::SingleWrite, settings.heartbeat_ms() >= 100),
+            (Check::LongTail, true),
+            (Check::RottenSnapshots, true),
+            (Check::UnsafeRemoval, servers % 2 == 1),
+            (Check::NarrowPath, true),
         ];
         all.into_iter()
             .filter_map(|(check, is_guaranteed)| is_guaranteed.then_some(check))
@@ -206,7 +222,13 @@ impl Plan {
 
     /// Returns the lines of a check, for at least three `members`. No server has the name `unused` yet.
     fn withstand(&self, check: Check, members: &[ServerId], unused: ServerId) -> Vec<Part> {
-        if check == Check::OneLink && members.len() < 5 {
+        // With an even number of voters, the removal of one does not change the number that may fail.
+        let is_impossible = match check {
+            Check::OneLink => members.len() < 5,
+            Check::UnsafeRemoval => members.len().is_multiple_of(2),
+            _ => false,
+        };
+        if is_impossible {
             return Vec::new();
         }
         let Part { property, lines } = self.check_part(check, members, unused);
@@ -220,7 +242,7 @@ impl Plan {
         let follower = members[1];
         let other = members[2];
 
-        let quiet = "stop-load\nwait 1s\nexpect all caught up within 20s\n";
+        let quiet = format!("{STOP_LOAD}expect all caught up within 20s\n");
         // This expects the leader to stay for a number of election timeouts.
         let stays_leader_for = |timeouts| {
             format!(
@@ -228,8 +250,10 @@ impl Plan {
                 self.timeouts(timeouts)
             )
         };
-        let is_replaced = "expect 1 leader change within 20s\nexpect a request succeeds within 20s\n\
-                       put next yes to leader\nexpect next done within 20s\n";
+        let is_replaced = format!(
+            "expect 1 leader change within 20s\nexpect a request succeeds within 20s\n{STOP_LOAD}\
+             put next yes to leader\nexpect next done within 20s\n"
+        );
 
         match check {
             Check::RejoiningFollower => Part::new(
@@ -240,7 +264,7 @@ impl Plan {
             Check::CutLink => Part::new(
                 "one cut link cannot depose the leader",
                 format!(
-                    "stop-load\nwait 1s\npartition {leader} | {follower}\n{}",
+                    "{STOP_LOAD}partition {leader} | {follower}\n{}",
                     stays_leader_for(8)
                 ),
             ),
@@ -299,8 +323,37 @@ impl Plan {
                     format!("{quiet}{writes}"),
                 )
             }
+            Check::LongTail => long_tail(leader, follower, other),
+            Check::RottenSnapshots => self.rotten_snapshots(members),
+            Check::UnsafeRemoval => Part::new(
+                "no removal stops the cluster",
+                format!(
+                    "{}propose remove {follower}\nwait {}\nwait 1s\n{}",
+                    each("kill", &members[members.len() / 2 + 1..]),
+                    self.timeouts(2),
+                    write("unremoved")
+                ),
+            ),
+            Check::NarrowPath => narrow_path(members),
             Check::Large(check) => check.part(members, unused),
         }
+    }
+
+    /// Returns the lines of [`Check::RottenSnapshots`].
+    fn rotten_snapshots(&self, members: &[ServerId]) -> Part {
+        let (absent, others) = members.split_last().expect("three members");
+        let rot: String = others
+            .iter()
+            .flat_map(|server| ["try rot-disk ".into(), format!("{server} snapshot\n")])
+            .collect();
+        Part::new(
+            "a damaged snapshot is written again",
+            format!(
+                "kill {absent}\nwait 2s\n{STOP_LOAD}{rot}start {absent}\nexpect all caught up within 20s\n\
+                 wait {}\ncut-power all\nstart all\nexpect all caught up within 20s\n",
+                self.timeouts(5)
+            ),
+        )
     }
 
     /// Returns the lines in which a follower loses data that a commit depends on, and is replaced by `unused`.
@@ -365,10 +418,38 @@ impl Plan {
     }
 }
 
+/// Returns the lines of [`Check::LongTail`]. Nothing is written to the new leaders, so their logs stay the shorter ones.
+fn long_tail(leader: ServerId, follower: ServerId, other: ServerId) -> Part {
+    let writes = format!("put tail yes to {leader}\n").repeat(20);
+    Part::new(
+        "a deposed leader's long log is repaired",
+        format!(
+            "{STOP_LOAD}isolate {leader}\n{writes}wait 100ms\nkill {leader}\nheal\nexpect leader within 20s\n{}{}\
+             start {leader}\nexpect all caught up within 20s\n",
+            lead(follower),
+            lead(other)
+        ),
+    )
+}
+
+/// Returns the lines of [`Check::NarrowPath`].
+fn narrow_path(members: &[ServerId]) -> Part {
+    let leader = members[0];
+    let narrow = |follower| format!("link {leader} {follower} mtu 1280\n");
+    let links: String = members[1..].iter().map(narrow).collect();
+    let value = "x".repeat(2000);
+    Part::new(
+        "a path that carries 1,280 bytes is enough",
+        format!(
+            "{STOP_LOAD}{links}put large {value}\nexpect large done within 20s\nexpect all caught up within 20s\n"
+        ),
+    )
+}
+
 /// Returns the server that a fault may remove from the cluster, or leave without its log.
 pub(super) fn lost_by(fault: &Fault) -> Option<ServerId> {
     match *fault {
-        Fault::Propose(Proposal::Remove(server)) => Some(server),
+        Fault::Propose(Proposal::Remove(server) | Proposal::ForceRemove(server)) => Some(server),
         Fault::Data(target, _) => target.server(),
         Fault::Kill(_)
         | Fault::Stop(_)

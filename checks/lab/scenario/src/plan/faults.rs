@@ -97,7 +97,7 @@ impl Faults {
         }
 
         // Kinds of episodes with several numbers are drawn that much more often. Membership changes get the last three.
-        match self.random.below(18) {
+        match self.random.below(21) {
             0 | 1 => self.crash(),
             2 => self.pause(),
             3 => {
@@ -119,7 +119,7 @@ impl Faults {
             11 => self.lose_two_leaders(),
             12 => self.hide_commits(),
             13 => self.keep_learners(),
-            14 => self.damage_snapshot(),
+            14..=17 => self.disturb_transfer(),
             _ => self.change_membership(),
         }
 
@@ -388,6 +388,7 @@ impl Faults {
             jitter_ms: float(self.random.below(max_jitter)),
             drop: float(self.random.between(1, 60)) / 100.0,
             duplicate: float(self.random.between(1, 40)) / 100.0,
+            mtu: self.random.one_in(4).then_some(1280),
         };
         self.link(from, to, fault);
     }
@@ -434,7 +435,9 @@ impl Faults {
         let server = self.server();
         match self.random.below(7) {
             0 if self.give_up(server, Loss::Membership) => {
-                self.add(Fault::Propose(Proposal::Remove(server)));
+                let removals = [Proposal::Remove(server), Proposal::ForceRemove(server)];
+                let removal = self.random.choose(&removals);
+                self.add(Fault::Propose(removal));
             }
             1 if self.give_up(server, Loss::Membership) => {
                 self.add(Fault::Propose(Proposal::Demote(server)));
@@ -506,25 +509,34 @@ impl Faults {
         self.add(Fault::Isolate(isolated));
     }
 
-    /// Damages the snapshot of a running leader, just before or while a follower that was away needs it.
-    fn damage_snapshot(&mut self) {
-        let leader = self.server();
-        if self.has_rotted || !self.give_up(leader, Loss::Damage) {
+    /// Lets a follower fall behind, and adds another fault just before or while it gets the leader's snapshot.
+    fn disturb_transfer(&mut self) {
+        if self.initial_voters < 3 {
             return self.crash();
         }
+        let leader = self.server();
         self.add(Fault::Propose(Proposal::MoveLeader(leader)));
         self.wait(100, 500);
 
         let follower = self.other(leader);
         self.add(Fault::Kill(Target::Server(follower)));
         self.wait(500, 3000);
-        self.repair();
-        if self.random.one_in(2) {
-            self.wait(0, 300);
+        self.add(Fault::Start(Some(follower)));
+        self.wait(0, 300);
+
+        let victim = Target::Server(self.random.choose(&[leader, follower]));
+        match self.random.below(6) {
+            0 if !self.has_rotted && self.give_up(leader, Loss::Damage) => {
+                let damage = DataFault::Rot(Damage::Snapshot);
+                self.add(Fault::Data(Target::Server(leader), damage));
+            }
+            1 => self.add(Fault::CutPower(Some(victim))),
+            2 => self.add(Fault::Isolate(victim)),
+            3 if self.has_names_for(1) => _ = self.add_learner(),
+            _ => {
+                let successor = self.other(leader);
+                self.add(Fault::Propose(Proposal::MoveLeader(successor)));
+            }
         }
-        self.add(Fault::Data(
-            Target::Server(leader),
-            DataFault::Rot(Damage::Snapshot),
-        ));
     }
 }

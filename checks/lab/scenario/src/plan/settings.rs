@@ -161,7 +161,7 @@ fn small_sizes(random: &mut Random, duration: Duration) -> String {
     } else {
         "parallel"
     };
-    let mtu = random.choose(&[576, 1500, 1500, 9000]);
+    let message_bytes = random.choose(&[300, 1200, 1200, 64_000]);
     let chunk_bytes = random.choose(&[64, 1000]);
     let kept_bytes = random.choose(&[0, 1000, 64_000]);
     let reorders = !random.one_in(3);
@@ -175,7 +175,7 @@ fn small_sizes(random: &mut Random, duration: Duration) -> String {
         format!("--snapshot-{compaction}"),
         format!("--disk-io {disk_io}"),
         format!("--message-entries {message_entries}"),
-        format!("--mtu {mtu}"),
+        format!("--message-bytes {message_bytes}"),
         format!("--chunk-bytes {chunk_bytes}"),
         format!("--window-bytes {window_min}..{window_max}"),
         format!("--kept-bytes {kept_bytes}"),

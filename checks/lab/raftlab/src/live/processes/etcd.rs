@@ -648,6 +648,7 @@ async fn change(
     | Proposal::Promote(name)
     | Proposal::Demote(name)
     | Proposal::Remove(name)
+    | Proposal::ForceRemove(name)
     | Proposal::MoveLeader(name)) = proposal;
     let peer = processes.server(name).ok().map(|server| url(server.peer));
 
@@ -665,7 +666,9 @@ async fn change(
         ),
         Proposal::Promote(_) => ("/v3/cluster/member/promote", json!({"ID": id})),
         Proposal::Demote(_) => unreachable!("`Etcd::change` refuses a demotion"),
-        Proposal::Remove(_) => ("/v3/cluster/member/remove", json!({"ID": id})),
+        Proposal::Remove(_) | Proposal::ForceRemove(_) => {
+            ("/v3/cluster/member/remove", json!({"ID": id}))
+        }
         Proposal::MoveLeader(_) => (
             "/v3/maintenance/transfer-leadership",
             json!({"targetID": id}),

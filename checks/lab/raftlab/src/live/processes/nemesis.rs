@@ -87,8 +87,10 @@ impl Injector {
     /// every loss is a delay.
     async fn pass(&self, to: ServerId) -> Duration {
         let goes_out = true;
+        // TCP adapts its segments to the path, so none is too long.
+        let bytes = 0;
         loop {
-            match self.links.delivery(to, goes_out, &self.fired) {
+            match self.links.delivery(to, goes_out, bytes, &self.fired) {
                 Delivery::Immediate => return Duration::ZERO,
                 Delivery::Delayed(delays) => return delays.into_iter().min().unwrap_or_default(),
                 Delivery::Lost => tokio::time::sleep(RETRANSMITS_AFTER).await,

@@ -360,6 +360,9 @@ fn member_request<S: System>(
         Proposal::Remove(name) => MemberRequest::Remove {
             server: name.to_string(),
         },
+        Proposal::ForceRemove(name) => MemberRequest::ForceRemove {
+            server: name.to_string(),
+        },
         Proposal::MoveLeader(name) => MemberRequest::MoveLeader {
             to: name.to_string(),
         },

@@ -33,6 +33,10 @@ struct Screen {
 }
 
 /// Shows the cluster until its run ends, below a `heading`. `print` gets the plain lines.
+///
+/// # Panics
+///
+/// Never: its template is valid.
 pub fn run(show: &Show, heading: &str, print: fn(&str), may_redraw: bool) {
     let bar = (may_redraw && stdout().is_terminal()).then(|| {
         let style = ProgressStyle::with_template("{msg}").expect("the template is valid");

@@ -10,3 +10,7 @@ import (
 func TestRaftlabDriver(*raftlabTesting.T) {
 	raftlabDriver.Run(Make)
 }
+
+func TestRaftlabChances(*raftlabTesting.T) {
+	raftlabDriver.PrintChances()
+}

@@ -86,7 +86,13 @@ impl Checkout {
 
     /// Returns whether the lab is a Go module. Until 2020, it was not.
     pub(crate) fn is_module(&self) -> bool {
-        !matches!(self.import_prefix.as_str(), "" | "../")
+        self.has_module_per_package() || !matches!(self.import_prefix.as_str(), "" | "../")
+    }
+
+    /// Returns whether the student has made each package a module of its own.
+    pub(crate) fn has_module_per_package(&self) -> bool {
+        let packages = [self.package.clone(), self.root.join("labrpc")];
+        self.import_prefix != "../" && packages.iter().all(|dir| dir.join("go.mod").exists())
     }
 }
 

@@ -92,15 +92,19 @@ impl Problem {
 
     /// Returns whether two problems are probably the same bug.
     pub fn is_like(&self, other: &Problem) -> bool {
-        match (self, other) {
-            (
-                Problem::Panic { place, .. },
-                Problem::Panic {
-                    place: other_place, ..
-                },
-            ) => place == other_place,
-            _ => discriminant(self) == discriminant(other),
-        }
+        discriminant(self) == discriminant(other) && self.crash_site() == other.crash_site()
+    }
+
+    /// Returns the place and the message of a panic, without the numbers in it, which differ from run to run.
+    fn crash_site(&self) -> Option<(Option<&Place>, String)> {
+        let Problem::Panic { place, message, .. } = self else {
+            return None;
+        };
+        let words = message.replace(
+            |character: char| character.is_numeric() || character == '-',
+            "",
+        );
+        Some((place.as_ref(), words))
     }
 }
 

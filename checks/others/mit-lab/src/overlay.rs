@@ -13,9 +13,6 @@ use regex::Regex;
 use crate::checkout::{Checkout, go_files, is_tester};
 use crate::loops;
 
-/// The only version of Go that [`EDITS`] are made for.
-pub const GO_VERSION: &str = "1.26.3";
-
 /// A change at an anchor, which is a text that occurs exactly once in its file.
 #[derive(Clone, Copy)]
 enum Edit {
@@ -117,8 +114,9 @@ const LIBRARY_FILES: [(&str, &str); 4] = [
 
 /// Files that join the lab. In their imports, `lab/` stands for the checkout's own prefix.
 #[rustfmt::skip]
-const LAB_FILES: [(&str, &str); 9] = [
+const LAB_FILES: [(&str, &str); 10] = [
     ("labrpc/raftlab.go", include_str!("../go/labrpc/raftlab.go")),
+    ("raftlabdriver/chance.go", include_str!("../go/driver/chance.go")),
     ("raftlabdriver/client.go", include_str!("../go/driver/client.go")),
     ("raftlabdriver/cluster.go", include_str!("../go/driver/cluster.go")),
     ("raftlabdriver/driver.go", include_str!("../go/driver/driver.go")),
@@ -128,6 +126,9 @@ const LAB_FILES: [(&str, &str); 9] = [
     ("raftlabdriver/script.go", include_str!("../go/driver/script.go")),
     ("raftlabdriver/watcher.go", include_str!("../go/driver/watcher.go")),
 ];
+
+/// Directory of the driver among the lab's packages.
+const DRIVER_DIR: &str = "raftlabdriver";
 
 /// Files that join the solution's package.
 const PACKAGE_FILES: [(&str, &str); 2] = [
@@ -182,15 +183,12 @@ fn network_file(checkout: &Checkout) -> PathBuf {
 }
 
 impl Overlay {
-    /// Creates the overlay for a checkout, and for the Go that is installed in `goroot`.
-    ///
-    /// It has only what every run needs, and leaves the solution's own files as they are.
-    pub fn new(checkout: &Checkout, goroot: &Path) -> Result<Overlay, Failure> {
+    /// Creates the overlay for the Go that is installed in `goroot`. Fails if our edits do not fit its library.
+    pub fn of_go(goroot: &Path) -> Result<Overlay, Failure> {
         let mut overlay = Overlay::default();
         let library = goroot.join("src");
-        let advice = format!("install an unchanged Go {GO_VERSION}");
         for (file, edit) in EDITS {
-            overlay.edit(library.join(file), *edit, &advice)?;
+            overlay.edit(library.join(file), *edit)?;
         }
         for (file, text) in LIBRARY_FILES {
             overlay.0.insert(library.join(file), text.to_string());
@@ -205,24 +203,28 @@ impl Overlay {
         for text in overlay.0.values_mut() {
             text.push_str(&remark);
         }
-
-        overlay.add_driver(checkout)?;
-        if checkout.is_module() {
-            overlay.complete_module(checkout)?;
-        }
         Ok(overlay)
     }
 
-    fn edit(&mut self, path: PathBuf, edit: Edit, advice: &str) -> Result<(), Failure> {
+    /// Adds what every run of a checkout needs. This leaves the solution's own files as they are.
+    pub fn with(mut self, checkout: &Checkout) -> Result<Overlay, Failure> {
+        self.add_driver(checkout)?;
+        if checkout.has_module_per_package() {
+            self.join_modules(checkout)?;
+        } else if checkout.is_module() {
+            self.complete_module(checkout)?;
+        }
+        Ok(self)
+    }
+
+    fn edit(&mut self, path: PathBuf, edit: Edit) -> Result<(), Failure> {
         let text = match self.0.remove(&path) {
             Some(text) => text,
             None => fs::read_to_string(&path)?,
         };
         let edited = edit.apply(&text).map_err(|anchor| {
             let (file, anchor) = (path.display(), anchor.trim());
-            Failure::data(format!(
-                "{file} must contain `{anchor}` exactly once: {advice}"
-            ))
+            Failure::data(format!("{file} does not contain `{anchor}` exactly once"))
         })?;
         self.0.insert(path, edited);
         Ok(())
@@ -307,6 +309,37 @@ impl Overlay {
             files.insert(path, text);
         }
         Ok(Overlay(files))
+    }
+
+    /// Makes the driver one more module, and tells the solution's module where all others are. The user may have left that
+    /// to a `go.work`, which the build ignores.
+    fn join_modules(&mut self, checkout: &Checkout) -> Result<(), Failure> {
+        let module_of = |dir: &str| format!("{}{dir}", checkout.import_prefix);
+        let clause = format!("module {}\n", module_of(DRIVER_DIR));
+        self.0
+            .insert(checkout.root.join(DRIVER_DIR).join("go.mod"), clause);
+
+        let path = checkout.package.join("go.mod");
+        let mut text = fs::read_to_string(&path)?;
+        for dir in ["labrpc", "labgob", DRIVER_DIR] {
+            let exists = dir == DRIVER_DIR || checkout.root.join(dir).join("go.mod").exists();
+            let module = module_of(dir);
+            let mentions = || {
+                text.lines()
+                    .filter(|line| line.split_whitespace().any(|word| word == module))
+            };
+            let is_replaced = mentions().any(|line| line.contains("=>"));
+            let is_required = mentions().any(|line| !line.contains("=>"));
+
+            if exists && !is_required {
+                text = format!("{text}\nrequire {module} v0.0.0\n");
+            }
+            if exists && !is_replaced {
+                text = format!("{text}\nreplace {module} => ../{dir}\n");
+            }
+        }
+        self.0.insert(path, text);
+        Ok(())
     }
 
     /// Supplies a `go.mod` if there is none, and replaces the library that would have to be downloaded.

@@ -1,6 +1,6 @@
 //! Random scenarios. Each has its own mix of faults (swarm testing), and ends with a healthy cluster that must work.
 
-use raftlab_scenario::{Fault, Scenario};
+use raftlab_scenario::{Command, Fault, Scenario, Statement};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 
@@ -27,27 +27,56 @@ impl Extra {
         Extra::PartialCuts,
     ];
 
-    pub fn is_in(self, scenario: &Scenario) -> bool {
-        let (servers, _) = scenario.founding();
-        let is_partial = |fault: &Fault| match fault {
-            Fault::Partition {
-                from,
-                to,
-                is_one_way,
-            } => *is_one_way || ((from.len() + to.len()) as u64) < servers,
-            _ => false,
+    /// Returns the extra faults that a scenario has.
+    pub fn all_in(scenario: &Scenario) -> Vec<Extra> {
+        let is_in = |extra: &Extra| match extra.flag() {
+            Some(flag) => has_flag(scenario, flag),
+            None => scenario
+                .statements
+                .iter()
+                .any(|line| is_partial_cut(line, scenario)),
         };
-        let mut faults = scenario
-            .statements
-            .iter()
-            .filter_map(|statement| statement.command.fault());
+        Extra::ALL.into_iter().filter(is_in).collect()
+    }
 
+    /// Returns a scenario without these faults.
+    pub fn remove(extras: &[Extra], scenario: &Scenario) -> Scenario {
+        let (servers, words) = scenario.founding();
+        let is_removed = |flag: &str| extras.iter().any(|extra| extra.flag() == Some(flag));
+        let kept = words.chunks(2).filter(|pair| !is_removed(&pair[0]));
+        let flags = kept.flatten().cloned().collect();
+
+        let mut plainer = scenario.clone();
+        plainer.statements[0].command = Command::Up { servers, flags };
+        if extras.contains(&Extra::PartialCuts) {
+            plainer
+                .statements
+                .retain(|line| !is_partial_cut(line, scenario));
+        }
+        plainer
+    }
+
+    /// Returns the flag of `up` that turns this fault on, if it has one.
+    fn flag(self) -> Option<&'static str> {
         match self {
-            Extra::PausedGoroutines => has_flag(scenario, PAUSES),
-            Extra::LateRequests => has_flag(scenario, LATE_REQUESTS),
-            Extra::PartialCuts => faults.any(is_partial),
+            Extra::PausedGoroutines => Some(PAUSES),
+            Extra::LateRequests => Some(LATE_REQUESTS),
+            Extra::PartialCuts => None,
         }
     }
+}
+
+fn is_partial_cut(statement: &Statement, scenario: &Scenario) -> bool {
+    let Some(Fault::Partition {
+        from,
+        to,
+        is_one_way,
+    }) = statement.command.fault()
+    else {
+        return false;
+    };
+    let (servers, _) = scenario.founding();
+    *is_one_way || ((from.len() + to.len()) as u64) < servers
 }
 
 #[derive(Clone, Copy)]

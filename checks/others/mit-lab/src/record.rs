@@ -58,7 +58,8 @@ pub enum Entry {
     /// A goroutine is held back before a lock, for so many microseconds.
     Paused {
         server: Server,
-        place: Place,
+        /// Its calls, the innermost first.
+        stack: Vec<Place>,
         duration: u64,
     },
     /// `Start` is called.
@@ -105,6 +106,7 @@ pub enum Entry {
         commands: Vec<u64>,
         next_index: Vec<i64>,
         match_index: Vec<i64>,
+        vote: Option<Vote>,
     },
     /// A goroutine polls in a loop without ever blocking. These are its calls, the innermost first.
     Polling {
@@ -133,6 +135,15 @@ pub enum Entry {
         server: Server,
         line: String,
     },
+}
+
+/// The vote in a server's own structures.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize)]
+pub struct Vote {
+    /// The term in the same structures, or 0 if none was found.
+    pub term: u64,
+    /// 0 if the server has not voted.
+    pub candidate: Server,
 }
 
 /// A request or a reply, as it leaves a server.

@@ -9,7 +9,7 @@ use raftlab_common::format::{grouped, seconds};
 use serde_json::{Value, json};
 
 pub use self::page::page;
-use self::words::{calls, description, extra_names, remarks, sentence, stacks, title};
+use self::words::{calls, description, extra_names, relevance, remarks, sentence, stacks, title};
 use crate::checkout::{Checkout, Edition};
 use crate::judge::Problem;
 use crate::random::Extra;
@@ -97,6 +97,9 @@ fn row_lines(row: &Row) -> String {
                 "  ✘  {}: {title} in {count} of {} runs, first with seed {seed}",
                 row.name, row.runs
             );
+            if matches!(problem, Problem::Panic { .. }) {
+                let _ = writeln!(text, "     {}", description(problem));
+            }
         }
     }
 
@@ -123,7 +126,7 @@ pub fn finding(finding: &Finding) -> String {
         title(problem),
         description(problem)
     );
-    for line in stacks(finding) {
+    for line in stacks(finding).into_iter().chain(relevance(finding)) {
         let _ = writeln!(text, "  {line}");
     }
 
@@ -217,6 +220,12 @@ fn reason(results: &Results) -> String {
     if unfinished > 0 {
         clauses.push(format!("{unfinished} were given up"));
     }
+    let left_out = rows().filter(|row| row.runs == 0).count();
+    if left_out > 0 {
+        clauses.push(format!(
+            "there was no time for {left_out} tests and scenarios"
+        ));
+    }
     if results.skipped > 0 {
         clauses.push(format!(
             "{} tests and scenarios of later parts were skipped",
@@ -251,6 +260,7 @@ pub fn json(results: &Results) -> Value {
             "problem": title(&finding.problem),
             "description": description(&finding.problem),
             "steps": finding.trace.steps.len(),
+            "needs_extra_faults": finding.needed_extras.as_ref().map(|extras| !extras.is_empty()),
         })
     };
 

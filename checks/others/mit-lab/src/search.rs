@@ -1,8 +1,8 @@
 //! Runs the course's tests, the scenarios and random faults with many seeds, on all cores.
 
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use fs_err as fs;
@@ -14,6 +14,7 @@ use raftlab_scenario::Scenario;
 use crate::checkout::Edition;
 use crate::judge::{self, Outcome, Problem};
 use crate::plan::{Detail, with_seed};
+use crate::random::Extra;
 use crate::record::{Entry, Place, Record};
 use crate::solution::Solution;
 use crate::stage::{Reach, Stage};
@@ -41,6 +42,9 @@ const TEST_TAIL: u64 = 15_000_000;
 /// Number of commands at the end of a failed test that are recorded in detail.
 const DETAILED_COMMANDS: usize = 100;
 
+/// Time after Ctrl-C in which failures are still repeated, to explain them.
+const GRACE: Duration = Duration::from_secs(3);
+
 /// What to run, and for how long.
 pub struct Options {
     /// Name of the only part, test or scenario to run, or the path of a scenario.
@@ -51,14 +55,14 @@ pub struct Options {
     pub limit: Limit,
     /// True to leave out the faults that the course's tester never injects.
     pub has_only_course_faults: bool,
-    /// Once this is set, no further run is started.
+    /// Once this is set, the search ends, and nothing more is shrunk.
     pub interrupted: Arc<AtomicBool>,
 }
 
 /// End of a search.
 #[derive(Clone, Copy)]
 pub enum Limit {
-    /// After this time, once everything has run at least once.
+    /// After this time. Runs that have not ended by then do not count.
     Time(Duration),
     /// After everything has run with this many seeds.
     Seeds(u64),
@@ -90,6 +94,8 @@ pub struct FailedRun {
     pub problem: Problem,
     /// Number of servers, or 0 in one of the course's tests.
     servers: u64,
+    /// True if the run had faults that the course's tester never injects.
+    has_extras: bool,
     /// Virtual microsecond at which the problem showed.
     time: u64,
 }
@@ -105,7 +111,7 @@ pub struct Results {
     pub(crate) polling: Option<Vec<Place>>,
     /// False if loops could not be made interruptible, and the course's tests could not be watched.
     pub(crate) is_instrumented: bool,
-    /// The failures that are explained.
+    /// The failures that are explained, first those that need no extra faults.
     pub findings: Vec<Finding>,
     /// Names and seeds of the failed runs that passed when they were repeated.
     pub(crate) unrepeated: Vec<(String, u64)>,
@@ -121,6 +127,8 @@ pub struct Finding {
     pub seed: u64,
     /// The scenario that fails, with its own seed. The course's tests have none.
     pub scenario: Option<Scenario>,
+    /// Those of the faults beyond the course's without which it did not fail. `None` if that was not tried.
+    pub(crate) needed_extras: Option<Vec<Extra>>,
     pub(crate) problem: Problem,
     pub(crate) record: Record,
     pub(crate) trace: Trace,
@@ -139,7 +147,8 @@ struct Search<'a> {
     interrupted: &'a AtomicBool,
 }
 
-/// Tests a solution. `progress` gets a line about the state of the search now and then.
+/// Tests a solution. `progress` gets a line about the state of the search now and then. `ended` gets the results as soon as
+/// the search ends, before its failures are shrunk and explained.
 ///
 /// # Errors
 ///
@@ -148,7 +157,12 @@ pub fn search(
     solution: &Solution,
     options: &Options,
     progress: &(dyn Fn(&str) + Sync),
+    ended: &dyn Fn(&Results),
 ) -> Result<Results, Failure> {
+    let interrupted = Arc::clone(&options.interrupted);
+    solution.stop_while(move || interrupted.load(Ordering::Relaxed));
+    let start = Instant::now();
+
     let reach = Stage::of_solution(solution)?;
     let (rows, skipped) = select(solution, reach.stage, options.selection.as_deref())?;
 
@@ -163,42 +177,48 @@ pub fn search(
             Limit::Time(_) if own_seed.is_some() => Limit::Seeds(1),
             limit => limit,
         },
-        start: Instant::now(),
+        start,
         rows: Mutex::new(rows),
         polling: Mutex::new(None),
         only_run: Mutex::new(None),
         interrupted: &options.interrupted,
     };
+
+    let interrupted = Arc::clone(&options.interrupted);
+    let limit = search.limit;
+    solution.stop_while(move || {
+        let is_late = matches!(limit, Limit::Time(time) if start.elapsed() >= time);
+        is_late || interrupted.load(Ordering::Relaxed)
+    });
     rayon::broadcast(|_| search.work(progress))
         .into_iter()
         .collect::<Result<(), _>>()?;
 
-    progress("repeating and shrinking the failures");
     let mut rows = std::mem::take(&mut *search.rows.lock());
     for row in &mut rows {
         row.failures.sort_by_key(|run| run.seed);
     }
-
-    let mut findings = Vec::new();
-    let mut unrepeated = Vec::new();
-    for (row, run) in worth_explaining(&rows) {
-        match search.explain(row, run)? {
-            Some(finding) => findings.push(finding),
-            None => unrepeated.push((row.name.clone(), run.seed)),
-        }
-    }
-
-    Ok(Results {
+    let mut results = Results {
         reach,
         skipped,
         rows,
         has_extras: search.has_extras,
-        polling: search.polling.into_inner(),
+        polling: search.polling.lock().take(),
         is_instrumented: solution.is_instrumented,
-        findings,
-        unrepeated,
-        only_run: search.only_run.into_inner(),
-    })
+        findings: Vec::new(),
+        unrepeated: Vec::new(),
+        only_run: search.only_run.lock().take(),
+    };
+    ended(&results);
+
+    progress("repeating and shrinking the failures");
+    let interrupted = Arc::clone(&options.interrupted);
+    let noticed = OnceLock::new();
+    solution.stop_while(move || {
+        interrupted.load(Ordering::Relaxed) && noticed.get_or_init(Instant::now).elapsed() > GRACE
+    });
+    search.explain_all(&mut results)?;
+    Ok(results)
 }
 
 /// Returns the rows to run, of which there is at least one, and the number of those that need a later stage.
@@ -271,16 +291,20 @@ fn worth_explaining(rows: &[Row]) -> Vec<(&Row, &FailedRun)> {
     let tests = rows.iter().filter(|row| row.part == Part::Course);
     let of_tests = tests.filter_map(|row| Some((row, *row.shortest_failures().first()?)));
 
-    // Random runs come first, because they shrink best.
-    let mut own: Vec<(&Row, &FailedRun)> = Vec::new();
+    // Runs without extra faults come first. Among those that are alike in that, random runs do, because they shrink best.
+    let mut candidates = Vec::new();
     for row in rows.iter().rev().filter(|row| row.part != Part::Course) {
-        for run in row.shortest_failures() {
-            if !own
-                .iter()
-                .any(|(_, other)| other.problem.is_like(&run.problem))
-            {
-                own.push((row, run));
-            }
+        candidates.extend(row.shortest_failures().into_iter().map(|run| (row, run)));
+    }
+    candidates.sort_by_key(|(_, run)| run.has_extras);
+
+    let mut own: Vec<(&Row, &FailedRun)> = Vec::new();
+    for (row, run) in candidates {
+        if !own
+            .iter()
+            .any(|(_, other)| other.problem.is_like(&run.problem))
+        {
+            own.push((row, run));
         }
     }
     own.truncate(FINDINGS_MAX);
@@ -292,10 +316,15 @@ impl Search<'_> {
         while let Some((position, job, seed)) = self.next_job() {
             let start = Instant::now();
             let scenario = self.scenario(&job, seed);
-            let (record, outcome) = match &scenario {
-                Some(scenario) => self.play(scenario, Detail::Verdict)?,
-                None => self.test(&job.name, seed, None)?,
+            let result = match &scenario {
+                Some(scenario) => self.play(scenario, Detail::Verdict),
+                None => self.test(&job.name, seed, None),
             };
+            if result.is_err() && self.solution.is_stopped() {
+                self.rows.lock()[position].runs -= 1;
+                break;
+            }
+            let (record, outcome) = result?;
             for (_, entry) in &record.entries {
                 if let Entry::Polling { stack } = entry {
                     self.polling.lock().get_or_insert(stack.clone());
@@ -318,6 +347,9 @@ impl Search<'_> {
                 Outcome::Failed(problem, length) => row.failures.push(FailedRun {
                     seed,
                     problem,
+                    has_extras: scenario
+                        .as_ref()
+                        .is_some_and(|own| !Extra::all_in(own).is_empty()),
                     servers: scenario.map_or(0, |scenario| scenario.founding().0),
                     time: record.time_at(length.saturating_sub(1)),
                 }),
@@ -339,10 +371,9 @@ impl Search<'_> {
     fn next_job(&self) -> Option<(usize, Row, u64)> {
         let mut rows = self.rows.lock();
         let runs_max = match self.limit {
-            _ if self.interrupted.load(Ordering::Relaxed) => 0,
+            _ if self.solution.is_stopped() => 0,
             Limit::Seeds(seeds) => seeds,
-            Limit::Time(time) if self.start.elapsed() < time => u64::MAX,
-            Limit::Time(_) => 1,
+            Limit::Time(_) => u64::MAX,
         };
         let used_share = |part: Part| {
             let time: Duration = rows
@@ -396,10 +427,39 @@ impl Search<'_> {
         Ok((record, outcome))
     }
 
+    /// Adds the explanations of the failures to the results.
+    fn explain_all(&self, results: &mut Results) -> Result<(), Failure> {
+        for (row, run) in worth_explaining(&results.rows) {
+            match self.explain(row, run) {
+                Ok(Some(finding)) => results.findings.push(finding),
+                Ok(None) => results.unrepeated.push((row.name.clone(), run.seed)),
+                Err(_) if self.solution.is_stopped() => break,
+                Err(failure) => return Err(failure),
+            }
+        }
+
+        let needs_none = |finding: &Finding| finding.needed_extras == Some(Vec::new());
+        results.findings.sort_by_key(|finding| !needs_none(finding));
+        Ok(())
+    }
+
     /// Shrinks a failed run if that is possible, and repeats it with a detailed record. Returns `None` if it passes now.
     fn explain(&self, row: &Row, run: &FailedRun) -> Result<Option<Finding>, Failure> {
         let scenario = self.scenario(row, run.seed);
-        let scenario = scenario.map(|scenario| self.shrink(row, scenario, &run.problem));
+        let is_shrunk = self.can_shrink(row, &run.problem);
+        let scenario = match scenario {
+            Some(whole) if is_shrunk => Some(shrink::shrink(
+                self.solution,
+                whole,
+                &run.problem,
+                self.interrupted,
+            )),
+            scenario => scenario,
+        };
+        let extras = scenario.as_ref().map(Extra::all_in).unwrap_or_default();
+        let were_tried = is_shrunk && !self.interrupted.load(Ordering::Relaxed);
+        let needed_extras = (were_tried || extras.is_empty()).then_some(extras);
+
         let detailed_from = match scenario {
             Some(_) => 0,
             None => self.start_of_details(row, run)?,
@@ -420,6 +480,7 @@ impl Search<'_> {
             name: row.name.clone(),
             seed: run.seed,
             scenario,
+            needed_extras,
             problem,
             record,
             trace,
@@ -444,16 +505,13 @@ impl Search<'_> {
         Ok(before_last_commands.max(run.time.saturating_sub(TEST_TAIL)))
     }
 
-    fn shrink(&self, row: &Row, scenario: Scenario, problem: &Problem) -> Scenario {
+    fn can_shrink(&self, row: &Row, problem: &Problem) -> bool {
         // A scenario with a seed of its own is a saved failure, which must be repeated as it is.
         let is_saved = row.scenario.as_ref().and_then(Scenario::seed).is_some();
 
         // What a story expects depends on its other lines. Without them, even a correct solution would fail.
         let needs_all_lines = row.part == Part::Scenarios && problem.is_expectation();
-        if is_saved || needs_all_lines || self.interrupted.load(Ordering::Relaxed) {
-            return scenario;
-        }
-        shrink::shrink(self.solution, scenario, problem)
+        !is_saved && !needs_all_lines && !self.interrupted.load(Ordering::Relaxed)
     }
 }
 

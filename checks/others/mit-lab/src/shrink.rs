@@ -1,13 +1,18 @@
 //! Makes a failing scenario short.
 //!
-//! First, delta debugging removes the flags and lines that the failure does not need. Removing a line shifts everything
+//! The faults that the course's tester never injects go first, if the failure can do without them.
+//!
+//! Then delta debugging removes the flags and lines that the failure does not need. Removing a line shifts everything
 //! that follows, so the failure often vanishes although the line had nothing to do with it. Therefore a shorter scenario
 //! is also tried with other seeds.
 //!
 //! What the reader has to follow is the trace, though, and few lines can still make a long one. So then the scenario is
 //! changed at random, and each change is kept that makes the trace shorter.
+//!
+//! The effort is counted in runs, so the result is the same on every machine, however busy it is.
 
-use std::time::{Duration, Instant};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use raftlab_scenario::{Command, Scenario};
 use raftlab_worlds::shrink::shrink_with;
@@ -15,13 +20,19 @@ use rayon::prelude::*;
 
 use crate::judge::{self, Outcome, Problem};
 use crate::plan::{Detail, LENIENT, with_seed};
-use crate::random::Dice;
+use crate::random::{Dice, Extra};
 use crate::record::Record;
 use crate::solution::Solution;
 use crate::trace::Trace;
 
-/// Time for delta debugging, and then for random changes.
-const PHASE_TIME: Duration = Duration::from_secs(5);
+/// Number of runs for delta debugging, and again for random changes.
+const PHASE_RUNS: usize = 500;
+
+/// Number of other seeds with which a scenario is tried without extra faults.
+const SEEDS_WITHOUT_EXTRAS: usize = 100;
+
+/// A run that ends in a busy loop takes seconds, so it counts as this many.
+const BUSY_LOOP_COST: usize = 100;
 
 /// Number of statements that always stay: `up` and `seed`.
 const HEAD: usize = 2;
@@ -41,26 +52,40 @@ const SERVERS_MIN: usize = 3;
 struct Shrinker<'a> {
     solution: &'a Solution,
     problem: &'a Problem,
-    deadline: Instant,
+    interrupted: &'a AtomicBool,
+    /// Number of runs that the present phase has left.
+    runs_left: usize,
     dice: Dice,
     best: Scenario,
 }
 
-/// Returns a short scenario that fails in the same way.
-pub fn shrink(solution: &Solution, scenario: Scenario, problem: &Problem) -> Scenario {
+/// Returns a short scenario that fails in the same way. Once `interrupted` is set, it returns the best one so far.
+pub fn shrink(
+    solution: &Solution,
+    scenario: Scenario,
+    problem: &Problem,
+    interrupted: &AtomicBool,
+) -> Scenario {
     let mut shrinker = Shrinker {
         solution,
         problem,
-        deadline: Instant::now() + PHASE_TIME,
+        interrupted,
+        runs_left: 0,
         dice: Dice::new(0),
         best: scenario,
     };
+    shrinker.remove_extras();
+
+    shrinker.runs_left = PHASE_RUNS;
     for other_seeds in [0, 3, 15] {
         shrinker.remove_flags(4 * other_seeds);
         shrinker.remove_lines(other_seeds);
     }
 
-    shrinker.deadline += PHASE_TIME;
+    // A short scenario fails far more often, so it may do without what the long one seemed to need.
+    shrinker.remove_extras();
+
+    shrinker.runs_left = PHASE_RUNS;
     shrinker.shorten_trace();
 
     // The lines that end the faults may be gone, so even a correct solution may not meet what is still expected.
@@ -81,15 +106,40 @@ pub fn shrink(solution: &Solution, scenario: Scenario, problem: &Problem) -> Sce
 impl Shrinker<'_> {
     /// Makes the candidate the best scenario if it fails, with its own seed or with one of so many others.
     fn adopt_if_failing(&mut self, candidate: &Scenario, other_seeds: usize) -> Option<()> {
-        if Instant::now() > self.deadline {
-            return None;
-        }
+        let other_seeds = other_seeds.min(self.runs_left.checked_sub(self.cost())? / self.cost());
         let mut variants = vec![candidate.clone()];
         variants.extend((0..other_seeds).map(|_| self.reseeded(candidate)));
 
         let fails = |variant: &Scenario| self.failure(variant, Detail::Verdict).is_some();
-        self.best = variants.into_par_iter().find_first(fails)?;
+        let position = variants.par_iter().position_first(fails);
+        self.spend(position.unwrap_or(other_seeds) + 1);
+        self.best = variants.swap_remove(position?);
         Some(())
+    }
+
+    fn cost(&self) -> usize {
+        match self.problem {
+            Problem::BusyLoop => BUSY_LOOP_COST,
+            _ => 1,
+        }
+    }
+
+    /// Counts runs against the present phase.
+    fn spend(&mut self, runs: usize) {
+        self.runs_left = self.runs_left.saturating_sub(runs * self.cost());
+    }
+
+    /// Removes all extra faults, or else as many as possible.
+    fn remove_extras(&mut self) {
+        let extras = Extra::all_in(&self.best);
+        let singles = extras.chunks(1).filter(|_| extras.len() > 1);
+        for removed in std::iter::once(&extras[..]).chain(singles) {
+            if Extra::all_in(&self.best).is_empty() {
+                return;
+            }
+            self.runs_left = SEEDS_WITHOUT_EXTRAS + 1;
+            self.adopt_if_failing(&Extra::remove(removed, &self.best), SEEDS_WITHOUT_EXTRAS);
+        }
     }
 
     fn reseeded(&mut self, scenario: &Scenario) -> Scenario {
@@ -123,7 +173,8 @@ impl Shrinker<'_> {
     fn shorten_trace(&mut self) {
         let mut steps = self.trace_length(&self.best).unwrap_or(usize::MAX);
         let mut batches_in_vain = 0;
-        while Instant::now() < self.deadline {
+        while self.runs_left >= BATCH * self.cost() {
+            self.spend(BATCH);
             let candidates: Vec<_> = (0..BATCH).filter_map(|_| self.changed()).collect();
             let failing = candidates
                 .into_par_iter()
@@ -206,6 +257,9 @@ impl Shrinker<'_> {
 
     /// Plays a scenario. If it has the problem, returns its record, the problem, and the number of entries up to that.
     fn failure(&self, scenario: &Scenario, detail: Detail) -> Option<(Record, Problem, usize)> {
+        if self.interrupted.load(Ordering::Relaxed) {
+            return None;
+        }
         let record = self.solution.play(scenario, detail).ok()?;
         let edition = self.solution.checkout().edition;
         match judge::scenario(&record, scenario, edition).ok()? {

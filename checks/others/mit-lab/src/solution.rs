@@ -3,24 +3,34 @@
 use std::fs::File;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Child, Command, ExitStatus};
+use std::time::Duration;
 
 use fs_err as fs;
+use parking_lot::RwLock;
 use raftlab_common::Failure;
 use raftlab_scenario::Scenario;
 use tempfile::TempDir;
 
 use crate::checkout::Checkout;
-use crate::overlay::{GO_VERSION, Overlay};
+use crate::overlay::Overlay;
 use crate::plan::{Detail, Plan};
 use crate::record::Record;
 use crate::workdir::Template;
 
 /// Name of the test that starts the driver.
 const DRIVER: &str = "TestRaftlabDriver";
+/// Name of the test that prints what Go leaves to chance.
+const CHANCES: &str = "TestRaftlabChances";
+/// The release of Go that we advise if none fits.
+const ADVISED_GO: &str = "go1.26.3";
+/// Time between two looks at a run.
+const POLL_INTERVAL: Duration = Duration::from_micros(500);
+
+/// A condition under which all runs are ended at once.
+type Stop = Box<dyn Fn() -> bool + Send + Sync>;
 
 /// A solution and its test program.
-#[derive(Debug)]
 pub struct Solution {
     checkout: Checkout,
     /// Directory with the program, the overlay, and a directory for each run.
@@ -28,6 +38,7 @@ pub struct Solution {
     template: Template,
     /// False if the build has failed with the edits that interrupt loops and watch the course's tests.
     pub(crate) is_instrumented: bool,
+    stop: RwLock<Stop>,
 }
 
 impl Solution {
@@ -35,26 +46,64 @@ impl Solution {
     ///
     /// # Errors
     ///
-    /// If Go is missing or has another version, or if the solution does not compile.
+    /// If Go is missing, if our edits do not make it deterministic, or if the solution does not compile.
     pub fn build(checkout: Checkout, go: Option<&Path>) -> Result<Solution, Failure> {
-        let goroot = find_go(go)?;
+        let (goroot, edited_go) = find_go(go)?;
         let work = tempfile::Builder::new().prefix("raftlab-").tempdir()?;
         let mut solution = Solution {
             template: Template::new(&checkout),
             checkout,
             work,
             is_instrumented: true,
+            stop: RwLock::new(Box::new(|| false)),
         };
 
         // If all builds fail, the errors of the last one are shown, because they are about the unchanged files.
-        let plain = Overlay::new(&solution.checkout, &goroot)?;
+        let plain = edited_go.with(&solution.checkout)?;
         let instrumented = plain.instrumented(&solution.checkout)?;
         let is_built = |overlay: &Overlay| solution.compile(overlay, &goroot).is_ok();
         if !instrumented.without_requirements().iter().any(is_built) && !is_built(&instrumented) {
             solution.compile(&plain, &goroot)?;
             solution.is_instrumented = false;
         }
+
+        if !solution.is_deterministic()? {
+            let why = format!(
+                "with the Go in {}, a seed does not decide a run",
+                goroot.display()
+            );
+            return Err(unfit_go(&why));
+        }
         Ok(solution)
+    }
+
+    /// Returns whether the same seed makes the same choices, and another seed others.
+    fn is_deterministic(&self) -> Result<bool, Failure> {
+        let choices = |seed| {
+            let record = self.run(
+                self.command().arg(format!("-test.run=^{CHANCES}$")),
+                seed,
+                "",
+            )?;
+            Ok::<_, Failure>((record.exit == 0).then(|| record.output().collect::<String>()))
+        };
+
+        // A solution can keep every test from running, for example by a panic in `init`. The search will say so.
+        let Some(first) = choices(1)? else {
+            return Ok(true);
+        };
+        let first = Some(first);
+        Ok(choices(1)? == first && choices(1)? == first && choices(2)? != first)
+    }
+
+    /// Ends all runs, present and later ones, while a condition holds. They then fail with an error.
+    pub(crate) fn stop_while(&self, condition: impl Fn() -> bool + Send + Sync + 'static) {
+        *self.stop.write() = Box::new(condition);
+    }
+
+    /// Returns whether the condition of [`Solution::stop_while`] holds.
+    pub(crate) fn is_stopped(&self) -> bool {
+        (self.stop.read())()
     }
 
     fn compile(&self, overlay: &Overlay, goroot: &Path) -> Result<(), Failure> {
@@ -85,6 +134,14 @@ impl Solution {
         }
         let errors = String::from_utf8_lossy(&output.stderr);
         let errors = errors.replace(&*copies.to_string_lossy(), "");
+        if errors.starts_with("# runtime\n") || errors.starts_with("# sync\n") {
+            let why = format!(
+                "our edits do not compile with the Go in {}",
+                goroot.display()
+            );
+            return Err(unfit_go(&why));
+        }
+
         let package = checkout.package.display();
         Err(Failure::data(format!(
             "{package} does not compile:\n{}",
@@ -106,7 +163,7 @@ impl Solution {
         let record = self.run(self.command().arg("-test.list=^Test"), 0, "")?;
         let names = record.output().map(String::from);
         Ok(names
-            .filter(|name| name.starts_with("Test") && name != DRIVER)
+            .filter(|name| name.starts_with("Test") && name != DRIVER && name != CHANCES)
             .collect())
     }
 
@@ -166,14 +223,15 @@ impl Solution {
         fs::write(&input_path, input)?;
         let output = File::create(&output_path)?;
 
-        let status = command
+        let child = command
             .current_dir(self.template.fill(dir.path())?)
             .env("TMPDIR", dir.path())
             .env("RAFTLAB_SEED", seed.to_string())
             .stdin(File::open(&input_path)?)
             .stderr(output.try_clone()?)
             .stdout(output)
-            .status()?;
+            .spawn()?;
+        let status = self.wait(child)?;
 
         let Some(exit) = status.code() else {
             return Err(Failure::io(format!(
@@ -184,6 +242,18 @@ impl Solution {
 
         refuse_missing_file(&record)?;
         Ok(record)
+    }
+
+    fn wait(&self, mut child: Child) -> Result<ExitStatus, Failure> {
+        while !self.is_stopped() {
+            if let Some(status) = child.try_wait()? {
+                return Ok(status);
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+        child.kill()?;
+        child.wait()?;
+        Err(Failure::io("interrupted before the first run had ended"))
     }
 }
 
@@ -216,15 +286,14 @@ fn go_command(program: &Path) -> Command {
     go
 }
 
-/// Returns the directory in which the right version of Go is installed.
-fn find_go(chosen: Option<&Path>) -> Result<PathBuf, Failure> {
-    let wanted = format!("go{GO_VERSION}");
+/// Returns the directory of a Go that our edits fit, and these edits.
+fn find_go(chosen: Option<&Path>) -> Result<(PathBuf, Overlay), Failure> {
     let candidates = match chosen {
         Some(program) => vec![program],
-        None => vec![Path::new(&wanted), Path::new("go")],
+        None => vec![Path::new("go"), Path::new(ADVISED_GO)],
     };
 
-    let mut found = "Go was not found".to_string();
+    let mut why = "Go was not found".to_string();
     for program in candidates {
         let Ok(output) = go_command(program)
             .args(["env", "GOVERSION", "GOROOT"])
@@ -232,18 +301,29 @@ fn find_go(chosen: Option<&Path>) -> Result<PathBuf, Failure> {
         else {
             continue;
         };
-        match String::from_utf8_lossy(&output.stdout)
-            .lines()
-            .collect::<Vec<_>>()[..]
-        {
-            [version, goroot] if version == wanted => return Ok(fs::canonicalize(goroot)?),
-            [version, _] => found = format!("`{}` is {version}", program.display()),
-            _ => {}
+        let answer = String::from_utf8_lossy(&output.stdout);
+        let [version, goroot] = answer.lines().collect::<Vec<_>>()[..] else {
+            continue;
+        };
+
+        let goroot = fs::canonicalize(goroot)?;
+        match Overlay::of_go(&goroot) {
+            Ok(overlay) => return Ok((goroot, overlay)),
+            Err(_) => {
+                why = format!(
+                    "`{}` is {version}, which our edits do not fit",
+                    program.display()
+                );
+            }
         }
     }
-    Err(Failure::usage(format!(
-        "{found}, but this command needs exactly Go {GO_VERSION}, because it changes Go's scheduler for the build. \
-         These commands install it beside your own Go:\n    go install golang.org/dl/{wanted}@latest\n    \
-         ~/go/bin/{wanted} download\nThen add `--go ~/go/bin/{wanted}`."
-    )))
+    Err(unfit_go(&why))
+}
+
+fn unfit_go(why: &str) -> Failure {
+    Failure::usage(format!(
+        "{why}. This command edits Go's scheduler for the build, and that works with every release of Go 1.26. \
+         These commands install one beside your own Go:\n    go install golang.org/dl/{ADVISED_GO}@latest\n    \
+         ~/go/bin/{ADVISED_GO} download\nThen add `--go ~/go/bin/{ADVISED_GO}`."
+    ))
 }

@@ -61,7 +61,8 @@ pub struct Step {
 /// A goroutine that is held back before a lock. Times are in microseconds.
 #[derive(Clone)]
 pub struct Pause {
-    pub place: Place,
+    /// The place of the lock, and its caller, because many solutions lock through a wrapper.
+    pub calls: Vec<Place>,
     pub duration: u64,
     pub end: u64,
 }
@@ -87,6 +88,13 @@ pub enum Change {
     /// A leader becomes a follower in this term.
     StepsDown(u64),
     Votes(Server),
+    /// The server no longer has its vote for this candidate, although it is in the same term.
+    ForgetsVote(Server),
+    /// The server answers so many requests of this sender without success, and nothing else happens to it in between.
+    Rejects {
+        sender: Server,
+        count: usize,
+    },
     Stores(Vec<u64>),
     Deletes(Vec<u64>),
     /// The server answers a request with success, but does not hold these of its commands.
@@ -251,6 +259,10 @@ impl Step {
 
     /// Adds a change, and joins it with the server's previous one if both store or apply commands.
     fn push(&mut self, server: Server, change: Change) {
+        let is_repeated = self
+            .changes
+            .iter()
+            .any(|known| known.0 == server && known.1 == change);
         let previous = self.changes.iter_mut().rfind(|(other, _)| *other == server);
         match (previous, change) {
             (Some((_, Change::Stores(commands))), Change::Stores(further)) => {
@@ -265,6 +277,8 @@ impl Step {
             ) if usize::try_from(next - *index) == Ok(commands.len()) => {
                 commands.extend(further);
             }
+            // A vote shows both in a reply and in the server's structures.
+            (_, Change::Votes(_)) if is_repeated => {}
             // The new term is noticed after the vote, although it came first.
             (Some((_, vote @ Change::Votes(_))), role @ Change::Role(Role::Follower, _)) => {
                 let vote = std::mem::replace(vote, role);

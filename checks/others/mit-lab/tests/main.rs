@@ -301,6 +301,73 @@ fn a_random_failure_is_shrunk_shown_and_repeated() {
 }
 
 #[test]
+fn extra_faults_are_only_blamed_if_a_failure_needs_them() {
+    let extras = "--run random --seed 2 --seeds 1";
+    let Some(plain) = run("skip-entry", extras) else {
+        return;
+    };
+    plain.assert(12, &["This can cost you points"]);
+    assert!(!plain.text.contains("never injects"));
+
+    let needs_pauses = run("impatient", "--run random --seeds 4").unwrap();
+    needs_pauses.assert(12, &["never injects: goroutines that pause before a lock."]);
+    let wrapper = format!("goes on at {}, called from raft.go:", place("deadlock"));
+    needs_pauses.assert(12, &[&wrapper]);
+}
+
+#[test]
+fn the_steps_show_votes_and_count_rejections() {
+    let failing =
+        "up 3\nseed 1\nexpect leader within 9s\nwait 1s\nexpect x = never on all within 1s";
+    let Some(votes) = play("clears-vote", failing) else {
+        return;
+    };
+    votes.assert(12, &["votes for n", "clears its vote for n"]);
+
+    let rejections = play("rejects", failing).unwrap();
+    rejections.assert(12, &["times in a row"]);
+    assert!(!rejections.text.contains("clears its vote"));
+    assert!(rejections.text.matches("times in a row").count() <= 8);
+}
+
+#[test]
+fn different_panics_at_one_place_get_different_lines() {
+    let Some(run) = run("two-panics", "--run random --seeds 12 --course-faults") else {
+        return;
+    };
+    run.assert(
+        12,
+        &["random, crash: panic: odd", "random, crash: panic: even"],
+    );
+}
+
+#[test]
+fn a_search_ends_at_its_time_and_says_what_it_has_left_out() {
+    let Some(run) = run("", "--for 1ms") else {
+        return;
+    };
+    run.assert(3, &["there was no time for 9 tests and scenarios"]);
+}
+
+#[test]
+fn a_checkout_with_a_module_for_each_package_runs() {
+    let Some(tools) = tools() else { return };
+    let checkout = assemble("modules", &tools);
+    let root = checkout.join("course/src");
+    fs::remove_file(root.join("go.mod")).unwrap();
+    for package in ["labrpc", "etcd", "proto"] {
+        let clause = format!("module lab/{package}\ngo 1.22\n");
+        fs::write(root.join(package).join("go.mod"), clause).unwrap();
+    }
+
+    // The place of `labrpc` is left to a `go.work`.
+    let module = "module lab/raft\ngo 1.22\nrequire (\n\tlab/etcd v0.0.0\n\tlab/proto v0.0.0\n)\n\
+        replace lab/etcd => ../etcd\nreplace lab/proto => ../proto\n";
+    fs::write(root.join("raft/go.mod"), module).unwrap();
+    Run::of(&checkout, "", "--run election --seed 1").assert(3, &["0 of 1 runs failed"]);
+}
+
+#[test]
 fn the_scenario_of_figure_8_finds_its_bug() {
     let Some(run) = run("commit-old-terms", "--run figure-8 --seeds 3") else {
         return;
@@ -439,7 +506,8 @@ fn what_cannot_run_is_refused() {
         .assert(65, &["`stall-disk n1` is not possible"]);
 
     let checkout = assemble("broken", &tools);
-    Run::of(&checkout, "", "--go /bin/false").assert(2, &["needs exactly Go 1.26.3"]);
+    Run::of(&checkout, "", "--go /bin/false")
+        .assert(2, &["Go was not found", "every release of Go 1.26"]);
 
     let root = checkout.join("course/src");
     fs::remove_file(root.join("go.mod")).unwrap();

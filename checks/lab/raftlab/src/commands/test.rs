@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use raftlab_common::shell::quoted;
 use raftlab_common::{Failure, duration_or_seconds};
-use raftlab_mit_lab::{Checkout, Finding, Limit, Options, Solution, report};
+use raftlab_mit_lab::{Checkout, Finding, Limit, Options, Results, Solution, report};
 use raftlab_terminal::console::{Console, fit, rerun};
 use raftlab_terminal::rundir::RunDir;
 use raftlab_terminal::{Common, WriteOut};
@@ -29,7 +29,7 @@ pub struct TestArgs {
     /// --seed, it runs once
     #[arg(long, value_name = "NAME")]
     run: Option<String>,
-    /// Start no further run after this time. Each test runs at least once
+    /// End the search after this time. Its failures are then shrunk, unless you press Ctrl-C
     #[arg(long = "for", value_name = "TIME", default_value = "60s", value_parser = duration_or_seconds)]
     duration: Duration,
     /// Run everything with this many seeds, however long that takes
@@ -38,7 +38,7 @@ pub struct TestArgs {
     /// Inject only random faults that the course's tester injects, too
     #[arg(long)]
     course_faults: bool,
-    /// The program `go` [default: go1.26.3 or go, from the PATH]
+    /// The program `go` [default: go or go1.26.3, from the PATH]
     #[arg(long, value_name = "PATH", env = "RAFTLAB_GO")]
     go: Option<PathBuf>,
 }
@@ -61,11 +61,15 @@ pub fn test(args: &TestArgs, common: &Common, console: &Console) -> Result<u8, F
         has_only_course_faults: args.course_faults,
         interrupted,
     };
-    let results = raftlab_mit_lab::search(&solution, &options, &|text| {
-        console.progress(|| text.to_string());
-    })?;
+    let show_progress = |text: &str| console.progress(|| text.to_string());
+    let show_overview = |results: &Results| {
+        if common.write_out != WriteOut::Json {
+            console.print(&fit(&report::overview(solution.checkout(), results)));
+        }
+    };
+    let results = raftlab_mit_lab::search(&solution, &options, &show_progress, &show_overview)?;
 
-    let mut text = fit(&report::overview(solution.checkout(), &results));
+    let mut text = String::new();
     if let Some(output) = report::output_of_only_run(&results).filter(|output| !output.is_empty()) {
         let file = create_dir(args, common)?.write("output.txt", &output)?;
         text = format!("{text}\noutput  {}\n", file.display());

@@ -20,6 +20,13 @@ type internals struct {
 	commands   []int
 	nextIndex  []int
 	matchIndex []int
+	vote       *vote // nil if no field seems to hold it
+}
+
+// vote is the server that an instance has voted for, from 1, or 0 for none. Its term is 0 if none was found.
+type vote struct {
+	Term      int `json:"term"`
+	Candidate int `json:"candidate"`
 }
 
 // inspect records the internals of an instance, if they have changed.
@@ -28,7 +35,7 @@ func (in *instance) inspect() {
 		return
 	}
 	state := reflect.ValueOf(in.raft)
-	found := internals{commandsIn(state), indexesIn(state, "nextindex"), indexesIn(state, "matchindex")}
+	found := internals{commandsIn(state), indexesIn(state, "nextindex"), indexesIn(state, "matchindex"), voteIn(state)}
 	if reflect.DeepEqual(found, in.internals) {
 		return
 	}
@@ -39,6 +46,7 @@ func (in *instance) inspect() {
 		"commands":    found.commands,
 		"next_index":  found.nextIndex,
 		"match_index": found.matchIndex,
+		"vote":        found.vote,
 	})
 }
 
@@ -136,6 +144,40 @@ func indexesIn(server reflect.Value, prefix string) []int {
 		return false
 	})
 	return indexes
+}
+
+// voteIn returns the vote of a server. A negative number and a nil pointer stand for none.
+func voteIn(server reflect.Value) (found *vote) {
+	walk(server, func(name string, value reflect.Value) bool {
+		if found != nil || !isVote(name) {
+			return value.Kind() != reflect.Slice
+		}
+		isOptional := value.Kind() == reflect.Pointer || value.Kind() == reflect.Interface
+		if isOptional && value.IsNil() {
+			found = &vote{}
+			return false
+		}
+		if isOptional {
+			value = value.Elem()
+		}
+		if value.CanInt() {
+			found = &vote{Candidate: max(int(value.Int())+1, 0)}
+		}
+		return false
+	})
+	if found != nil {
+		term, _ := termIn(server)
+		found.Term = max(term, 0)
+	}
+	return found
+}
+
+// isVote tells names such as votedFor, voteFor and Vote from those such as votes and voteCount.
+func isVote(name string) bool {
+	name = strings.ReplaceAll(strings.ToLower(name), "_", "")
+	_, rest, hasVote := strings.Cut(name, "vote")
+	rest = strings.TrimSuffix(strings.TrimPrefix(rest, "d"), "id")
+	return hasVote && (rest == "for" || rest == "to" || rest == "" && strings.HasPrefix(name, "vote"))
 }
 
 // termIn returns the current term in a server or a message, if the name of a field suggests that.

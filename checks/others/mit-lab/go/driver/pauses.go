@@ -43,7 +43,7 @@ func (p *pauses) beforeLock(pc uintptr) {
 	if !p.isActive || p.random.IntN(p.oneIn) != 0 {
 		return
 	}
-	file, line := runtime.FuncForPC(pc - 1).FileLine(pc - 1)
+	file, _ := runtime.FuncForPC(pc - 1).FileLine(pc - 1)
 	if !p.isInSolution(file) {
 		return
 	}
@@ -51,7 +51,7 @@ func (p *pauses) beforeLock(pc uintptr) {
 	duration := time.Duration(p.random.Int64N(int64(p.longest)))
 	record("paused", fields{
 		"server":   currentInstance() % idsPerRestart,
-		"place":    fields{"file": path.Base(file), "line": line},
+		"stack":    p.stack(),
 		"duration": duration.Microseconds(),
 	})
 	time.Sleep(duration)
@@ -64,17 +64,20 @@ func (p *pauses) inBusyLoop() {
 	}
 	p.hasReportedBusyLoop = true
 
-	var stack []fields
+	if stack := p.stack(); stack != nil {
+		record("polling", fields{"stack": stack})
+	}
+}
+
+// stack returns the calls of this goroutine within the solution, the innermost first.
+func (p *pauses) stack() (calls []fields) {
 	for depth := 0; ; depth++ {
 		_, file, line, exists := runtime.Caller(depth)
 		if !exists {
-			break
+			return calls
 		}
 		if p.isInSolution(file) {
-			stack = append(stack, fields{"file": path.Base(file), "line": line})
+			calls = append(calls, fields{"file": path.Base(file), "line": line})
 		}
-	}
-	if stack != nil {
-		record("polling", fields{"stack": stack})
 	}
 }

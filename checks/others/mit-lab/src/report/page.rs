@@ -7,7 +7,7 @@ use raftlab_viewer::stream::{
     Badge, Detail, Event, Fault, Kind, Mark, Message, Role, SCHEMA, ServerState, Stream, Violation,
 };
 
-use super::words::{description, remarks, sentence, stacks, title};
+use super::words::{calls, description, relevance, remarks, sentence, stacks, title};
 use crate::record::{Links, Server};
 use crate::search::Finding;
 use crate::trace::{Cause, Change, Pause, Step, Trace, name};
@@ -45,7 +45,14 @@ pub fn page(finding: &Finding) -> Option<String> {
     let stream = Stream {
         schema: SCHEMA.to_string(),
         title: badge.text.clone(),
-        summary: vec![format!("{}.", description(problem)), remarks(finding)],
+        summary: [
+            Some(format!("{}.", description(problem))),
+            relevance(finding),
+            Some(remarks(finding)),
+        ]
+        .into_iter()
+        .flatten()
+        .collect(),
         verdict: Some(badge),
         servers: trace.initial.keys().copied().map(name).collect(),
         initial: by_name(&trace.initial),
@@ -87,13 +94,16 @@ fn event(number: u64, step: &Step, finding: &Finding) -> Event {
 
     let pauses = step.pauses.iter().map(
         |Pause {
-             place,
+             calls: stack,
              duration: time,
              ..
          }| {
             let server = name(step.server);
             let time = duration(*time);
-            format!("A goroutine of {server} was paused for {time} before the lock at `{place}`")
+            format!(
+                "A goroutine of {server} was paused for {time} before the lock at {}",
+                calls(stack)
+            )
         },
     );
     let printed = step

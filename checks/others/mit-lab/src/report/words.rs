@@ -142,9 +142,9 @@ pub fn calls(stack: &[Place]) -> String {
 /// Returns what the reader of a trace has to know.
 pub fn remarks(finding: &Finding) -> String {
     let naming = "n1 is the server with `me` = 0.";
-    let Some(scenario) = &finding.scenario else {
+    if finding.scenario.is_none() {
         return format!("{naming} Terms and roles are guessed from your structures and messages.");
-    };
+    }
 
     let mut remarks = vec![format!(
         "{naming} Commands are numbers from {FIRST_COMMAND}."
@@ -153,18 +153,24 @@ pub fn remarks(finding: &Finding) -> String {
         remarks.push(last_applied(finding));
         remarks.extend(unpromised(finding));
     }
-
-    let extras: Vec<_> = Extra::ALL
-        .into_iter()
-        .filter(|extra| extra.is_in(scenario))
-        .collect();
-    if !extras.is_empty() {
-        remarks.push(format!(
-            "This run has faults that the course's tester never injects: {}.",
-            extra_names(&extras)
-        ));
-    }
     remarks.join(" ")
+}
+
+/// Returns the answer to the question whether a failure of our own runs can happen in the course's tests, if it is known.
+pub fn relevance(finding: &Finding) -> Option<String> {
+    let extras = finding
+        .needed_extras
+        .as_ref()
+        .filter(|_| finding.scenario.is_some())?;
+    Some(if extras.is_empty() {
+        "This can cost you points: it needs only faults that the course's tester injects, too."
+            .to_string()
+    } else {
+        format!(
+            "We could only make this happen with faults that the course's tester never injects: {}.",
+            extra_names(extras)
+        )
+    })
 }
 
 /// Returns a sentence that says how far each server has come.
@@ -215,8 +221,8 @@ pub fn sentence(step: &Step, finding: &Finding) -> String {
         }
         Cause::Itself => step.ended_pause().map(|pause| {
             format!(
-                "{server} goes on at {} after a pause of {}",
-                pause.place,
+                "{server} goes on at {}, after a pause of {}",
+                calls(&pause.calls),
                 duration(pause.duration)
             )
         }),
@@ -294,6 +300,12 @@ fn phrase(change: &Change) -> String {
         Change::Role(_, term) => format!("is in term {term}"),
         Change::StepsDown(term) => format!("stops leading, and is in term {term}"),
         Change::Votes(candidate) => format!("votes for n{candidate}"),
+        Change::ForgetsVote(candidate) => {
+            format!("clears its vote for n{candidate} within the term")
+        }
+        Change::Rejects { sender, count } => {
+            format!("has rejected n{sender} {count} times in a row")
+        }
 
         Change::Stores(commands) => format!("stores {}", list(commands)),
         Change::Deletes(commands) => format!("no longer has {}", list(commands)),

@@ -5,10 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use raftlab_viewer::stream::{EntryKind, LogEntry, Message, Progress, Role, ServerState, Status};
 
 use super::{Cause, Change, Pause, STEP_WINDOW, Step, abbreviated, list, name};
-use crate::record::{Entry, Record, Sent, Server};
+use crate::record::{Entry, Record, Sent, Server, Vote};
 
 /// A message that takes so many microseconds is late.
 const LATE: u64 = 100_000;
+
+/// Number of calls that are shown of a goroutine that pauses.
+const PAUSE_CALLS_SHOWN: usize = 2;
 
 /// Number of entries that are shown at the end of each log.
 const LOG_SHOWN: usize = 40;
@@ -27,6 +30,8 @@ pub struct Builder {
     held: BTreeMap<Server, Vec<u64>>,
     /// Highest term in the messages that each server has received.
     heard: BTreeMap<Server, u64>,
+    /// The latest vote in the structures of each server.
+    votes: BTreeMap<Server, Vote>,
     /// Commands in each message.
     carried: BTreeMap<u64, Vec<u64>>,
 }
@@ -138,7 +143,11 @@ impl Builder {
                 commands,
                 next_index,
                 match_index,
+                vote,
             } => {
+                if let Some(vote) = vote {
+                    self.set_vote(time, *server, *vote);
+                }
                 self.hold(time, *server, commands);
                 self.set_progress(time, *server, next_index, match_index);
             }
@@ -153,11 +162,11 @@ impl Builder {
                 .push((*server, line.clone())),
             Entry::Paused {
                 server,
-                place,
+                stack,
                 duration,
             } if *duration > STEP_WINDOW => {
                 let pause = Pause {
-                    place: place.clone(),
+                    calls: stack.iter().take(PAUSE_CALLS_SHOWN).cloned().collect(),
                     duration: *duration,
                     end: time + duration,
                 };
@@ -198,6 +207,15 @@ impl Builder {
         let fields = sent.text.to_lowercase();
         if fields.contains("granted=true") {
             self.change(time, sent.server, Some(Change::Votes(sent.to)), |_| {});
+        }
+        if fields.contains("success=false") {
+            let sender = sent.to;
+            self.change(
+                time,
+                sent.server,
+                Some(Change::Rejects { sender, count: 1 }),
+                |_| {},
+            );
         }
         let missing = self.missing(sent.server, sent.answers);
         if fields.contains("success=true") && !missing.is_empty() {
@@ -331,6 +349,31 @@ impl Builder {
             state.role = role;
             state.term = term;
             state.progress.clear();
+        });
+    }
+
+    /// Notes the vote that a server holds. That it votes for itself, and has no vote in a new term, goes without saying.
+    fn set_vote(&mut self, time: u64, server: Server, mut vote: Vote) {
+        if vote.term == 0 {
+            vote.term = self.states[&server].term;
+        }
+        // Before the first term, a field may have Go's zero value, which would be a vote for n1.
+        if vote.term == 0 {
+            return;
+        }
+        let before = self.votes.insert(server, vote).unwrap_or_default();
+        if before == vote {
+            return;
+        }
+
+        let has_voted = before.candidate > 0 && before.term == vote.term;
+        let change = match vote.candidate {
+            0 => has_voted.then_some(Change::ForgetsVote(before.candidate)),
+            candidate if candidate == server && !has_voted => None,
+            candidate => Some(Change::Votes(candidate)),
+        };
+        self.change(time, server, change, |state| {
+            state.vote = (vote.candidate > 0).then(|| name(vote.candidate));
         });
     }
 

@@ -14,6 +14,7 @@ const SIMULTANEOUS: u64 = 100;
 /// server's last step.
 pub fn condense(steps: Vec<Step>, culprit: Server) -> Vec<Step> {
     let mut steps = join_link_changes(steps);
+    count_rejections(&mut steps);
     mark_possible_causes(&mut steps);
 
     let needed: BTreeSet<_> = steps
@@ -106,6 +107,40 @@ fn join_link_changes(steps: Vec<Step>) -> Vec<Step> {
         _ => true,
     });
     joined
+}
+
+/// Leaves only the last of a server's rejections of one sender in a row, which then counts them all. A single rejection is
+/// routine, and is left out.
+fn count_rejections(steps: &mut [Step]) {
+    // For each server and sender, the position of the latest rejection, and the number of those in a row.
+    let mut rows = BTreeMap::<(Server, Server), (usize, usize)>::new();
+
+    for position in 0..steps.len() {
+        let server = steps[position].server;
+        let changes = &mut steps[position].changes;
+        let is_rejection = |(_, change): &mut (_, Change)| matches!(change, Change::Rejects { .. });
+        let rejection = changes.extract_if(.., is_rejection).last();
+        if !changes.is_empty() {
+            rows.retain(|(other, _), _| *other != server);
+            continue;
+        }
+        let Some((_, Change::Rejects { sender, .. })) = rejection else {
+            continue;
+        };
+
+        let (previous, count) = rows
+            .get(&(server, sender))
+            .copied()
+            .unwrap_or((position, 0));
+        let count = count + 1;
+        rows.insert((server, sender), (position, count));
+        steps[previous].changes.clear();
+        if count > 1 {
+            steps[position]
+                .changes
+                .push((server, Change::Rejects { sender, count }));
+        }
+    }
 }
 
 /// Marks the replies that arrive together with one after which a server's role changes. The driver notices a new role

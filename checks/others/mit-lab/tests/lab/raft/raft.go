@@ -49,7 +49,13 @@ type Raft struct {
 	node      *etcd.RawNode
 	committed chan ApplyMsg
 	isKilled  bool
+
+	// Copies of the library's variables, under names that students use.
+	currentTerm int
+	voteFor     int
 }
+
+type Reply struct{ Success bool }
 
 func Make(peers []*labrpc.ClientEnd, me int, persister *Persister, applyCh chan ApplyMsg) *Raft {
 	rf := &Raft{peers: peers, persister: persister, committed: make(chan ApplyMsg, 1000)}
@@ -118,9 +124,19 @@ func (rf *Raft) apply(applyCh chan ApplyMsg) {
 
 // with runs an action under the lock, and then does what the library asks for.
 func (rf *Raft) with(action func()) {
+	before := time.Now()
 	rf.mu.Lock() // planted: deadlock
 	defer rf.mu.Unlock()
+	if planted == "impatient" && time.Since(before) > 2*time.Millisecond {
+		panic("the lock took too long")
+	}
 	action()
+
+	status := rf.node.BasicStatus()
+	rf.currentTerm, rf.voteFor = int(status.Term), int(status.Vote)-1
+	if planted == "clears-vote" && status.Lead != 0 {
+		rf.voteFor = -1
+	}
 
 	for rf.node.HasReady() {
 		ready := rf.node.Ready()
@@ -176,16 +192,16 @@ func (rf *Raft) restore() {
 }
 
 func (rf *Raft) send(message raftpb.Message) {
-	var isReceived bool
-	rf.peers[message.To-1].Call("Raft.Receive", &message, &isReceived)
+	var reply Reply
+	rf.peers[message.To-1].Call("Raft.Receive", &message, &reply)
 	if message.Type == raftpb.MsgSnap {
 		rf.with(func() { rf.node.ReportSnapshot(message.To, etcd.SnapshotFailure) })
 	}
 }
 
-func (rf *Raft) Receive(message *raftpb.Message, isReceived *bool) {
+func (rf *Raft) Receive(message *raftpb.Message, reply *Reply) {
 	rf.with(func() { rf.node.Step(*message) })
-	*isReceived = true
+	reply.Success = planted != "rejects"
 }
 
 func (rf *Raft) GetState() (term int, isLeader bool) {
@@ -220,6 +236,8 @@ func (rf *Raft) Snapshot(index int, snapshot []byte) {
 		return
 	case "panic":
 		snapshot[len(snapshot)] = 0 // planted: panic
+	case "two-panics":
+		panic([]string{"odd", "even"}[time.Now().UnixMilli()%2])
 	case "fatal":
 		log.Fatal("giving up") // planted: fatal
 	case "hoard":

@@ -11,31 +11,56 @@ import (
 	"log"
 	"math"
 	"os"
-	"reflect"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strconv"
 	"strings"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
 )
 
-var preVote = flag.Bool("pre-vote", false, "ask for pre-votes before an election")
-var onlySafety = flag.Bool("only-safety", false, "do not check that nextIndex is above matchIndex")
-var spare = flag.Int("spare", 0, "number of servers that are not members at the start")
+var (
+	preVote     = flag.Bool("pre-vote", false, "set PreVote")
+	checkQuorum = flag.Bool("check-quorum", false, "set CheckQuorum")
+	async       = flag.Bool("async", false, "set AsyncStorageWrites")
+	careful     = flag.Bool("careful", false, "avoid the defects that README.md lists, which would hide others")
+	spare       = flag.Int("spare", 0, "number of servers that are not members at the start")
+	window      = flag.Int("window", 256, "MaxInflightMsgs")
+	without     = flag.String("without", "", "inputs that are never offered, such as change,read")
+)
 
-// roles has the names of the library's StateType, in its order.
-var roles = []string{"follower", "candidate", "leader", "pre-candidate"}
+const electionTicks = 10
 
 type object = map[string]any
 
-// server is one node. Its storage is its disk: every write is durable at once.
+// server is one node. Its MemoryStorage is its disk.
 type server struct {
-	*memoryStorage
-	raw   *rawNode
+	*raft.MemoryStorage
+	raw   *raft.RawNode
 	id    uint64
 	nodes []uint64
-	// Members as of the last applied entry, and as of the snapshot.
-	conf, snapshotConf *confState
+	// The state machine, and its last snapshot. Commands have no effect here, so a state is only the last applied entry,
+	// the configuration, and as its data the ids that were removed.
+	machine, saved *pb.Snapshot
+	// Work for the two storage threads, oldest first.
+	writes, applies []*pb.Message
+	// The number of commands and the reads of this server's clients, who outlive a crash.
+	commands int
+	reads    []read
+	outbox   []any
 }
+
+// read has the index that the library has told the state machine to reach, and the one at which that has answered.
+type read struct{ Awaits, Answer *uint64 }
 
 func main() {
 	flag.Parse()
+	// The server does one thing at a time, and keeps little memory.
+	runtime.GOMAXPROCS(1)
+	debug.SetGCPercent(1000)
 	in, out := bufio.NewReader(os.Stdin), bufio.NewWriter(os.Stdout)
 	// After a panic, the missing answer tells which request has caused it.
 	defer out.Flush()
@@ -54,152 +79,252 @@ func (s *server) answer(line []byte) object {
 		Op, Input string
 		ID, From  uint64
 		Nodes     []uint64
-		Message   object
+		Message   message
 	}
 	check(json.Unmarshal(line, &request))
+	s.outbox = []any{}
 	switch request.Op {
 	case "start":
-		*s = server{memoryStorage: newMemoryStorage(), id: request.ID, nodes: request.Nodes}
-		s.snapshotConf = &confState{Voters: s.nodes[:len(s.nodes)-*spare]}
+		*s = server{MemoryStorage: raft.NewMemoryStorage(), id: request.ID, nodes: request.Nodes, outbox: s.outbox}
+		s.saved = snapshot{Members: &pb.ConfState{Voters: s.nodes[:len(s.nodes)-*spare]}}.decode()
 		s.restart()
 	case "restart":
 		s.restart()
 	case "deliver":
-		s.deliver(request.From, request.Message)
+		// The library refuses replies from servers that are not members.
+		_ = s.raw.Step(request.Message.decode(request.From, s.id))
 	case "input":
 		s.input(request.Input)
 	case "view":
 		return s.view()
 	}
-	return object{"send": s.handleReady()}
+	for s.raw.HasReady() {
+		s.handle(s.raw.Ready())
+	}
+	s.answerReads()
+	return object{"send": s.outbox}
 }
 
 // restart starts from the snapshot. The library then returns all later committed entries again.
 func (s *server) restart() {
-	s.conf = s.snapshotConf
+	s.machine, s.writes, s.applies = s.saved, nil, nil
 	// Without MaxSizePerMsg, a message has at most one entry, as if entries were large.
-	s.raw = must(newRawNode(&config{
-		ID: s.id, Storage: s, ElectionTick: 10, HeartbeatTick: 1, MaxInflightMsgs: 256, PreVote: *preVote,
-		MaxCommittedSizePerReady: math.MaxUint32, Logger: &logger{Logger: log.New(io.Discard, "", 0)},
+	s.raw = must(raft.NewRawNode(&raft.Config{
+		ID: s.id, Storage: s, ElectionTick: electionTicks, HeartbeatTick: 1, MaxInflightMsgs: *window,
+		PreVote: *preVote, CheckQuorum: *checkQuorum, AsyncStorageWrites: *async, StepDownOnRemoval: *careful,
+		MaxCommittedSizePerReady: math.MaxUint32, Logger: &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
 	}))
 }
 
-func (s *server) deliver(from uint64, fields object) {
-	if fields["type"] == "NewerTerm" {
-		// A follower without a leader takes nothing but the term from this message.
-		fields["type"] = "MsgTransferLeader"
+// InitialState returns what the library reads when it starts.
+func (s *server) InitialState() (*pb.HardState, *pb.ConfState, error) {
+	state, _, err := s.MemoryStorage.InitialState()
+	return state, s.saved.Metadata.ConfState, err
+}
+
+// Snapshot returns the present state, and not the last snapshot: a new member refuses one whose configuration lacks it.
+func (s *server) Snapshot() (*pb.Snapshot, error) { return s.machine, nil }
+
+func (s *server) applied() uint64 { return s.machine.Metadata.GetIndex() }
+
+func (s *server) inputs() []string {
+	status := s.raw.BasicStatus()
+	isLeader := status.RaftState == raft.StateLeader
+	inputs := []string{}
+	offer := func(isPossible bool, words ...any) {
+		if isPossible && !slices.Contains(strings.Split(*without, ","), words[0].(string)) {
+			inputs = append(inputs, strings.TrimSpace(fmt.Sprintln(words...)))
+		}
 	}
-	fields["type"], fields["from"], fields["to"] = messageTypes[fields["type"].(string)], from, s.id
-	// The library refuses replies from servers that are not members.
-	_ = s.raw.Step(pass(convert[message](fields)))
+
+	offer(!isLeader, "timeout")
+	offer(status.Lead != raft.None, "read")
+	offer(*checkQuorum || status.LeadTransferee != raft.None, "expire")
+	offer(s.applied() > s.saved.Metadata.GetIndex() && len(s.writes) == 0, "compact")
+	offer(len(s.writes) > 0, "sync")
+	offer(len(s.applies) > 0, "apply")
+	if !isLeader {
+		return inputs
+	}
+
+	offer(true, "propose")
+	offer(true, "heartbeat")
+	for _, change := range s.changes() {
+		offer(true, "change", change)
+	}
+	s.raw.WithProgress(func(id uint64, _ raft.ProgressType, peer tracker.Progress) {
+		offer(id != s.id, "transfer", id)
+		offer(id != s.id && peer.State == tracker.StateReplicate, "report", "unreachable", id)
+		offer(peer.State == tracker.StateSnapshot, "report", "sent", id)
+		offer(peer.State == tracker.StateSnapshot, "report", "failed", id)
+	})
+	return inputs
+}
+
+// changes returns the changes that make sense in the applied configuration. The library forbids using an id again.
+func (s *server) changes() (changes []string) {
+	members := s.machine.Metadata.ConfState
+	if len(members.VotersOutgoing) > 0 {
+		return []string{"leave"}
+	}
+	add := func(format string, ids ...any) { changes = append(changes, fmt.Sprintf(format, ids...)) }
+
+	for _, id := range s.nodes {
+		isVoter, isLearner := slices.Contains(members.Voters, id), slices.Contains(members.Learners, id)
+		if slices.Contains(s.machine.Data, byte(id)) || isVoter && len(members.Voters) == 1 {
+			continue
+		}
+		if isVoter || isLearner {
+			add("r%d", id)
+		}
+		if !isLearner {
+			add("l%d", id)
+		}
+		if !isVoter {
+			add("v%d", id)
+			for _, voter := range members.Voters {
+				add("r%d v%d", voter, id)
+				add("explicit l%d v%d", voter, id)
+			}
+		}
+	}
+	return changes
 }
 
 // input handles an input. The library may refuse it, which changes nothing.
 func (s *server) input(input string) {
-	switch words := strings.Fields(input); words[0] {
+	words := strings.Fields(input)
+	id, _ := strconv.ParseUint(words[len(words)-1], 10, 64)
+	elapsed := private[int](s.raw, "raft", "electionElapsed")
+
+	switch words[0] {
 	case "timeout":
 		_ = s.raw.Campaign()
 	case "heartbeat":
 		s.raw.Tick()
+		*elapsed = 0
+	case "expire":
+		*elapsed = electionTicks
+		if s.raw.BasicStatus().RaftState == raft.StateLeader {
+			s.raw.Tick()
+		}
 	case "propose":
-		_ = s.raw.Propose([]byte("x"))
+		if s.raw.Propose(fmt.Append(nil, "x", s.commands)) == nil {
+			s.commands++
+		}
+	case "read":
+		// No two reads have the same context.
+		s.raw.ReadIndex(fmt.Appendf(nil, "read %d.%d", s.id, len(s.reads)))
+		s.reads = append(s.reads, read{})
 	case "change":
-		change := object{"type": object{"add": 0, "remove": 1}[words[1]], "node_id": json.Number(words[2])}
-		_ = s.raw.ProposeConfChange(pass(convert[confChange](change)))
+		_ = s.raw.ProposeConfChange(changeOf(input))
+	case "transfer":
+		s.raw.TransferLeader(id)
+	case "report":
+		s.report(words[1], id)
 	case "compact":
-		applied := s.raw.BasicStatus().Applied
-		if _, err := s.CreateSnapshot(applied, s.conf, nil); err == nil {
-			s.snapshotConf = s.conf
-			check(s.Compact(applied))
+		s.saved = s.machine
+		check(s.Compact(s.applied()))
+	case "sync":
+		m := s.writes[0]
+		s.writes = s.writes[1:]
+		s.write(&pb.HardState{Term: m.Term, Vote: m.Vote, Commit: m.Commit}, m.Entries, m.Snapshot)
+		s.route(m.Responses)
+	case "apply":
+		m := s.applies[0]
+		s.applies = s.applies[1:]
+		s.apply(m.Entries)
+		s.route(m.Responses)
+	}
+}
+
+func (s *server) report(news string, id uint64) {
+	switch news {
+	case "unreachable":
+		s.raw.ReportUnreachable(id)
+	case "sent":
+		s.raw.ReportSnapshot(id, raft.SnapshotFinish)
+	case "failed":
+		s.raw.ReportSnapshot(id, raft.SnapshotFailure)
+	}
+}
+
+// handle does what the library asks for, in the order of its documentation.
+func (s *server) handle(ready raft.Ready) {
+	for _, state := range ready.ReadStates {
+		_, position, _ := strings.Cut(string(state.RequestCtx), ".")
+		if read := &s.reads[must(strconv.Atoi(position))]; read.Awaits == nil {
+			read.Awaits = &state.Index
+		}
+	}
+	if *async {
+		s.route(ready.Messages)
+		// A careful candidate waits for its disk before its requests leave.
+		for *careful && len(s.writes) > 0 && s.raw.BasicStatus().RaftState == raft.StateCandidate {
+			s.input("sync")
+		}
+		return
+	}
+
+	s.write(ready.HardState, ready.Entries, ready.Snapshot)
+	s.route(ready.Messages)
+	s.apply(ready.CommittedEntries)
+	s.raw.Advance(ready)
+}
+
+func (s *server) route(messages []*pb.Message) {
+	for _, m := range messages {
+		switch m.GetTo() {
+		case raft.LocalAppendThread:
+			s.writes = append(s.writes, m)
+		case raft.LocalApplyThread:
+			s.applies = append(s.applies, m)
+		case s.id:
+			_ = s.raw.Step(m)
+		default:
+			s.outbox = append(s.outbox, []any{m.GetTo(), encode(m, s.id)})
 		}
 	}
 }
 
-// handleReady does what the library asks for, in the order of its documentation. It returns the
-// messages to send.
-func (s *server) handleReady() []any {
-	sent := []any{}
-	for s.raw.HasReady() {
-		ready := s.raw.Ready()
-		if !isEmptySnap(ready.Snapshot) {
-			check(s.ApplySnapshot(ready.Snapshot))
-			s.conf = convert[confState](ready.Snapshot.Metadata.ConfState)
-			s.snapshotConf = s.conf
+func (s *server) write(state *pb.HardState, entries []*pb.Entry, snapshot *pb.Snapshot) {
+	if !raft.IsEmptySnap(snapshot) {
+		check(s.ApplySnapshot(snapshot))
+		s.machine, s.saved = snapshot, snapshot
+	}
+	check(s.Append(entries))
+	if !raft.IsEmptyHardState(state) {
+		check(s.SetHardState(state))
+	}
+}
+
+// apply applies the entries that no snapshot has overtaken.
+func (s *server) apply(entries []*pb.Entry) {
+	for _, entry := range entries {
+		if entry.GetIndex() <= s.applied() {
+			continue
 		}
-		check(s.Append(ready.Entries))
-		if !reflect.ValueOf(ready.HardState).IsZero() {
-			check(s.SetHardState(ready.HardState))
-		}
-		for _, m := range ready.Messages {
-			fields := *convert[object](m)
-			fields["type"] = m.Type.String()
-			// Traces are easier to read without addresses and empty fields.
-			for name, value := range fields {
-				isEmpty := value == nil || value == 0.0 || value == false
-				if isEmpty || name == "from" || name == "to" || name == "snapshot" && fields["type"] != "MsgSnap" {
-					delete(fields, name)
+		next := encodeSnapshot(s.machine)
+		next.Index, next.Term = entry.GetIndex(), entry.GetTerm()
+		if entry.GetType() == pb.EntryConfChangeV2 {
+			change := changeOf(text(entry))
+			next.Members = s.raw.ApplyConfChange(change)
+			for _, step := range change.Changes {
+				if step.GetType() == pb.ConfChangeRemoveNode {
+					next.Removed = append(slices.Clone(next.Removed), byte(step.GetNodeId()))
 				}
 			}
-			sent = append(sent, []any{m.To, fields})
 		}
-		for _, entry := range ready.CommittedEntries {
-			if get(entry.Type) == entryConfChange {
-				var change confChange
-				check(unmarshal(entry.Data, &change))
-				s.conf = s.raw.ApplyConfChange(pass(&change))
-			}
-		}
-		s.raw.Advance(ready)
-	}
-	return sent
-}
-
-func (s *server) view() object {
-	status, first := s.raw.Status(), must(s.FirstIndex())
-	// The error says that the log is empty.
-	stored, _ := s.Entries(first, must(s.LastIndex())+1, math.MaxUint64)
-	entries, progress, peers := []any{}, map[uint64]any{}, map[uint64]string{}
-	for _, entry := range stored {
-		entries = append(entries, []any{entry.Term, fmt.Sprintf("%x", entry.Data)})
-	}
-	for id, peer := range status.Progress {
-		// The window is never full. The text has all other fields, also private ones.
-		peer.Inflights = nil
-		peers[id] = fmt.Sprint(peer)
-		if !*onlySafety {
-			progress[id] = object{"matched": peer.Match, "next": peer.Next}
-		}
-	}
-	// No method returns the votes that a candidate has.
-	tracker := reflect.ValueOf(s.raw).Elem().FieldByName("raft").Elem().FieldByName(trackerField)
-	return object{
-		"role": roles[status.RaftState], "term": get(status.Term), "vote": get(status.Vote), "leader": status.Lead,
-		"snapshot": first - 1, "log": entries, "commit": get(status.Commit), "progress": progress,
-		"snapshotTerm": must(s.Term(first - 1)), "snapshotVoters": s.snapshotConf.Voters, "voters": s.conf.Voters,
-		"votes": fmt.Sprint(tracker.FieldByName("Votes")), "peers": peers, "inputs": s.inputs(),
+		s.machine = next.decode()
 	}
 }
 
-func (s *server) inputs() []string {
-	status := s.raw.Status()
-	if roles[status.RaftState] != "leader" {
-		return []string{"timeout", "compact"}
-	}
-	inputs := []string{"propose", "heartbeat", "compact"}
-	for _, id := range s.nodes {
-		if _, isMember := status.Progress[id]; !isMember {
-			inputs = append(inputs, fmt.Sprint("change add ", id))
-		} else if len(status.Progress) > 1 {
-			inputs = append(inputs, fmt.Sprint("change remove ", id))
+func (s *server) answerReads() {
+	for i, read := range s.reads {
+		if read.Answer == nil && read.Awaits != nil && *read.Awaits <= s.applied() {
+			s.reads[i].Answer = new(s.applied())
 		}
 	}
-	return inputs
-}
-
-// convert copies a value by way of JSON, which is the same in all versions of the library.
-func convert[T any](from any) (to *T) {
-	check(json.Unmarshal(must(json.Marshal(from)), &to))
-	return to
 }
 
 func must[T any](value T, err error) T {

@@ -27,7 +27,7 @@ use crate::api::error::{ACTORS_MAX, Error};
 use crate::api::exploration::{Explorable, Exploration};
 use crate::api::notes::{Assumption, applicable};
 use crate::api::reductions::Reductions;
-use crate::api::report::{Claim, Discovery, Ending, Limit, Report};
+use crate::api::report::{Claim, Discovery, Ending, Limit, PANIC, Report};
 #[cfg(feature = "distributed")]
 use crate::api::settings::Cluster;
 use crate::api::settings::Settings;
@@ -65,27 +65,34 @@ impl<S: System> Explorable for S {
     fn search(exploration: &Exploration<S>) -> Result<Report<S>, Error> {
         let model = exploration.compile()?;
         let mut report = match exploration.settings.walks {
-            Some(_) => walk::run(&model, &model.tables.properties, &exploration.settings),
+            Some((_, seed)) => exploration.walk(&model, seed)?,
             None => exploration.exhaust(&model)?,
         };
 
         // If the system has guessed wrongly which messages are dead, states were missed. `corrects_dead` then corrects
         // the guess, and the search starts again with empty tables.
-        if matches!(report.limit, None | Some(Limit::Violation)) && model.corrects_dead() {
+        let has_missed_states =
+            matches!(report.limit, None | Some(Limit::Violation)) && model.corrects_dead();
+        exploration.add_network_notes(&model, &mut report);
+        // A further search builds its own tables, so those of the first search are freed before it starts.
+        let needs_second_search = report.is_complete() && exploration.may_depend_on_ignored(&model);
+        drop(model);
+
+        if has_missed_states {
             if exploration.settings.resume.is_some() || exploration.settings.cluster.is_some() {
                 return Err(Error::NotDead(
                     "search again in one process, and without `resume`".into(),
                 ));
             }
-            drop(model);
-            return Self::search(exploration);
-        }
 
-        exploration.add_network_notes(&model, &mut report);
-        // The second search builds its own tables, so those of the first search are freed before it starts.
-        let needs_second_search = report.is_complete() && exploration.may_depend_on_ignored(&model);
-        drop(model);
-        if needs_second_search {
+            // A violation is real, whatever was missed. So it stands if a limit ends the new search before it gets there.
+            let again = Self::search(exploration)?;
+            let is_stopped_early = !again.is_complete() && again.violations().next().is_none();
+            if !is_stopped_early || report.violations().next().is_none() {
+                return Ok(again);
+            }
+            report.limit = Some(Limit::Violation);
+        } else if needs_second_search {
             exploration.test_ignored_deliveries(&mut report)?;
         }
 
@@ -97,6 +104,7 @@ impl<S: System> Explorable for S {
         report.assumptions.extend(exploration.system.assumptions());
 
         report.find_unchecked(exploration.system);
+        name_precisely(&mut report, exploration.system);
         let has_fairness = exploration.fairness.is_some();
         let fairness = if has_fairness {
             Assumption::DeclaredFairness
@@ -204,6 +212,15 @@ impl<S: System> Exploration<'_, S> {
         Properties::new(erased, self.claims())
     }
 
+    /// Takes random walks instead of a search.
+    fn walk(&self, model: &TypedModel<Erased<S>>, seed: u64) -> Result<Report<S>, Error> {
+        let properties = &model.tables.properties;
+        match self.system.guide(seed) {
+            Some(mut guide) => walk::run_guided(&mut *guide, properties, &self.settings),
+            None => Ok(walk::run(model, properties, &self.settings)),
+        }
+    }
+
     /// Searches the model, and confirms each discovery with stateright's own model.
     fn exhaust(&self, model: &TypedModel<Erased<S>>) -> Result<Report<S>, Error> {
         let machine = model.machine();
@@ -266,7 +283,7 @@ impl<S: System> Exploration<'_, S> {
     }
 
     /// Finds a violation of a reduced search again without reductions, and returns the actions of the new path.
-    /// `property` is the name of the violated property, or [`PANIC`](crate::PANIC). `guide` has the actions of the
+    /// `property` is the name of the violated property, or [`PANIC`]. `guide` has the actions of the
     /// reduced search's path, and keeps the new search near that path.
     fn find_again(&self, property: &str, guide: Vec<Action<S>>) -> Result<Vec<Action<S>>, Error> {
         // Of the user's settings, only the threads and the memory limit apply. In particular, this search ignores the
@@ -308,6 +325,24 @@ impl<S: System> Exploration<'_, S> {
         let actions = model.actions(&model.machine().follow(&found.hops)?);
         model.confirm(&found, &actions)?;
         Ok(actions)
+    }
+}
+
+/// Gives each violation its [precise name](System::precise_name), and lists that name among the properties.
+fn name_precisely<S: System>(report: &mut Report<S>, system: &S) {
+    let violations = report.discoveries.iter_mut();
+    for violation in violations.filter(|found| found.is_violation) {
+        let listed = (violation.property, Claim::Always);
+        if let Some(name) = system.precise_name(violation) {
+            violation.property = name;
+            report.properties.retain(|claim| *claim != listed);
+        }
+
+        let claim = (violation.property, Claim::Always);
+        let is_listed = report.properties.iter().any(|(name, _)| *name == claim.0);
+        if !is_listed && violation.property != PANIC {
+            report.properties.push(claim);
+        }
     }
 }
 

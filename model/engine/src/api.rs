@@ -7,7 +7,7 @@
 //! | modules | purpose |
 //! |---|---|
 //! | `exploration`, `settings`, `report`, `error` | configuration, result, errors |
-//! | `system`, `symmetric`, `symmetry`, `reductions`, `fairness` | what a user can declare about a model |
+//! | `system`, `symmetric`, `symmetry`, `reductions`, `fairness`, `guide` | what a user can declare about a model |
 //! | `notes` | what a verdict assumes, and where it differs from stateright's |
 //! | `trace`, `check`, `growth` | what was found, for the browser and for continuous integration |
 
@@ -16,6 +16,7 @@ pub(crate) mod error;
 pub(crate) mod exploration;
 pub(crate) mod fairness;
 pub(crate) mod growth;
+pub(crate) mod guide;
 pub(crate) mod notes;
 pub(crate) mod reductions;
 pub(crate) mod report;

@@ -125,11 +125,12 @@ pub use api::check::Vacuity;
 pub use api::error::{ACTORS_MAX, Error, PROPERTIES_MAX};
 pub use api::exploration::{Explorable, Exploration};
 pub use api::growth::Growth;
+pub use api::guide::{Guide, Tally};
 pub use api::notes::{Assumption, Difference};
 pub use api::reductions::{Reductions, Terms};
 pub use api::report::{
-    Claim, Coverage, Discovery, Distribution, Ending, Level, Limit, PANIC, Progress, Report,
-    SharedLevel, Spilled,
+    Claim, Coverage, Discovery, Distribution, Ending, Level, Limit, PANIC, Progress, RESTART,
+    Report, SharedLevel, Spilled,
 };
 pub use api::settings::{Cluster, Mode, Spill};
 pub use api::symmetry::Permutation;

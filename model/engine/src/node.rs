@@ -12,18 +12,36 @@
 //! Two nodes with equal views count as equal. If the view leaves out something that matters later, the engine would
 //! miss states without a sign. So every exploration starts with an [audit](Nodes::audit) that looks for such
 //! nodes.
+//!
+//! | modules | purpose |
+//! |---|---|
+//! | `actor`, `terms` | a node as an actor that the engine can search |
+//! | `raft`, `raft_properties`, `rules`, `reads`, `recovery`, `purpose` | what must hold of a Raft |
+//! | `execution` | nodes that run together, one given step after another |
+//! | `audit`, `walks`, `archive`, `swarm` | random executions |
+//! | `counterexample`, `regression` | what becomes of a violation |
 
 mod actor;
+mod archive;
 mod audit;
+mod counterexample;
 mod execution;
+mod purpose;
 pub mod raft;
 mod raft_properties;
+mod reads;
+mod recovery;
 mod regression;
+mod rules;
+mod swarm;
 mod terms;
+mod walks;
 
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use raftlab_viewer::stream::{Kind, ServerState};
 use stateright::Expectation;
@@ -32,8 +50,12 @@ use stateright::actor::{ActorModel, ActorModelAction, Envelope, Id, LossyNetwork
 use self::actor::number;
 pub use self::actor::{Event, NodeState, Replay, WithText};
 pub use self::audit::Audit;
-use self::raft::{Raft, RaftState};
+use self::execution::{Execution, Step};
+use self::purpose::Purpose;
+use self::raft::Raft;
+use self::walks::{Guided, Walks};
 use crate::api::error::Error;
+use crate::api::guide::Guide;
 use crate::api::notes::Assumption;
 use crate::api::reductions::Terms;
 use crate::api::report::{Discovery, RESTART};
@@ -297,8 +319,10 @@ pub struct Nodes<N: Node> {
     test: Option<(String, String)>,
     /// Number of random executions in the audit before an exploration.
     audit_executions: u64,
-    /// [`Raft::term`].
-    term: fn(&N::Message) -> Option<u64>,
+    /// Index in [`System::budgets`] of the limit on reads.
+    read_budget: usize,
+    /// True if a command was committed whose index is above every [floor](reads).
+    has_late_command: AtomicBool,
     /// [`Raft::newer_term`].
     newer_term: fn(u64) -> Option<N::Message>,
 }
@@ -308,7 +332,11 @@ impl<N: Node> Nodes<N> {
     pub fn new(count: u64, start: impl Fn(u64) -> N + Send + Sync + 'static) -> Nodes<N> {
         let actor = Replay {
             start: Arc::new(start),
+            count,
             raft: None,
+            term: |_| None,
+            checks_reads: false,
+            skipped: Vec::new(),
             restarts: false,
             limits: Vec::new(),
             lifetimes: Arc::default(),
@@ -322,7 +350,8 @@ impl<N: Node> Nodes<N> {
             revisions: Vec::new(),
             test: None,
             audit_executions: audit::EXECUTIONS,
-            term: |_| None,
+            read_budget: 0,
+            has_late_command: AtomicBool::new(false),
             newer_term: |_| None,
         };
         nodes.network(Network::default())
@@ -354,6 +383,31 @@ impl<N: Node> Nodes<N> {
             .actors
             .iter_mut()
             .for_each(|actor| actor.limits.push((max, Arc::clone(&applies))));
+        self
+    }
+
+    /// Lets clients begin at most `max` reads in one execution of a [Raft](Nodes::raft), and checks that they are
+    /// linearizable. A read is an input whose first word is `Read`, and its answer is in [`raft::RaftState::reads`].
+    ///
+    /// This is a [limit](Nodes::limit), so it must come before any other that applies to these inputs. It rules out term
+    /// order, because a read is compared with commits in all terms.
+    #[must_use]
+    pub fn reads(mut self, max: u32) -> Self {
+        for actor in &mut self.model.actors {
+            actor.checks_reads = max > 0;
+            self.read_budget = actor.limits.len() + 1;
+        }
+        self.limit(max, |input| {
+            Purpose::of(&WithText::new(input)) == Some(Purpose::Read)
+        })
+    }
+
+    /// Does not check the property or [rule](raft) with this name, for example because it is known to be violated.
+    #[must_use]
+    pub fn skip(mut self, name: &'static str) -> Self {
+        for actor in &mut self.model.actors {
+            actor.skipped.push(name);
+        }
         self
     }
 
@@ -430,8 +484,7 @@ impl<N: Node> Nodes<N> {
         self
     }
 
-    /// Lets `revise` change the finished list of properties. It can remove one that is known to be violated, or add one
-    /// with any form of [`Reads`].
+    /// Lets `revise` change the finished list of properties. It can add one with any form of [`Reads`].
     ///
     /// Unlike [`Nodes::always`], this does not rule out term order, so an added property must meet its
     /// [premises](crate::Terms#premises-that-the-system-must-argue).
@@ -464,7 +517,7 @@ impl<N: Node> Nodes<N> {
         self
     }
 
-    /// Adds the safety properties of Raft, which [`Raft`] lists. Traces then show terms, votes and logs.
+    /// Adds the properties and rules of Raft, which [`Raft`] lists. Traces then show terms, votes and logs.
     #[must_use]
     pub fn raft(mut self) -> Self
     where
@@ -472,8 +525,8 @@ impl<N: Node> Nodes<N> {
     {
         for actor in &mut self.model.actors {
             actor.raft = Some(N::raft);
+            actor.term = N::term;
         }
-        self.term = N::term;
         self.newer_term = N::newer_term;
         self
     }
@@ -522,12 +575,12 @@ impl<N: Node> System for Nodes<N> {
         for revise in &self.revisions {
             revise(&mut properties);
         }
-        properties
+        self.without_skipped(properties)
     }
 
     fn preconditions(&self) -> Vec<Property<Self>> {
         if self.is_raft() {
-            raft_properties::preconditions()
+            self.without_skipped(raft_properties::preconditions())
         } else {
             Vec::new()
         }
@@ -547,17 +600,53 @@ impl<N: Node> System for Nodes<N> {
             .actors
             .first()
             .map_or(&[][..], |actor| &actor.limits);
-        [self.restarts]
-            .into_iter()
-            .chain(limits.iter().map(|(max, _)| *max))
-            .collect()
+        let mut budgets = vec![self.restarts];
+        budgets.extend(limits.iter().map(|(max, _)| *max));
+
+        // The last counter is no budget: it holds the floor of a read that begins now.
+        if self.checks_reads() {
+            budgets.push(0);
+        }
+        budgets
     }
 
     fn cause(&self, action: &Action<Self>) -> Option<usize> {
-        let ActorModelAction::Timeout(_, event) = action else {
-            return None;
+        match action {
+            ActorModelAction::Timeout(_, Event::Read { floor, .. }) => {
+                Some(self.floor_counter() + *floor as usize)
+            }
+            ActorModelAction::Timeout(_, event) => self.budget_of(event),
+            _ => None,
+        }
+    }
+
+    fn spend(&self, budgets: &[u32], cause: usize, spent: &mut [u32]) -> bool {
+        let floor_counter = self.floor_counter();
+        let budget = match cause.checked_sub(floor_counter) {
+            None => cause,
+            Some(floor) if floor == spent[floor_counter] as usize => self.read_budget,
+            Some(_) => return false,
         };
-        self.budget_of(event)
+
+        let is_allowed = spent[budget] < budgets[budget];
+        spent[budget] += u32::from(is_allowed);
+        is_allowed
+    }
+
+    fn observation(&self, before: &State<Self>, after: &State<Self>) -> Option<u32> {
+        if !self.checks_reads() {
+            return None;
+        }
+        let index = reads::last_command(&after.record);
+        if index > u64::from(reads::FLOOR_MAX) {
+            self.has_late_command.store(true, Relaxed);
+        }
+        (index > reads::last_command(&before.record)).then(|| reads::floor(index))
+    }
+
+    fn record_observation(&self, floor: u32, spent: &mut [u32]) {
+        let counter = &mut spent[self.floor_counter()];
+        *counter = floor.max(*counter);
     }
 
     fn is_fault(&self, action: &Action<Self>) -> bool {
@@ -603,9 +692,10 @@ impl<N: Node> System for Nodes<N> {
 
     fn terms(&self) -> Option<&dyn Terms<Replay<N>>> {
         // Term order needs `Raft::newer_term`, which is tried with an arbitrary term to see whether it is implemented.
-        // It also rules out conditions of the user: they may compare nodes in different terms, which term order never
+        // It also rules out reads and conditions of the user: they may compare nodes in different terms, which term order never
         // shows together.
-        let allows_term_order = self.properties.is_empty() && (self.newer_term)(1).is_some();
+        let compares_terms = !self.properties.is_empty() || self.checks_reads();
+        let allows_term_order = !compares_terms && (self.newer_term)(1).is_some();
         allows_term_order.then_some(self)
     }
 
@@ -630,9 +720,36 @@ impl<N: Node> System for Nodes<N> {
     }
 
     fn assumptions(&self) -> Vec<Assumption> {
-        vec![Assumption::Views {
-            executions: self.audit_executions,
-        }]
+        let executions = self.audit_executions;
+        let mut assumptions = vec![Assumption::Views { executions }];
+        if self.has_late_command.load(Relaxed) {
+            let through = reads::FLOOR_MAX;
+            assumptions.push(Assumption::EarlyCommands { through });
+        }
+        assumptions
+    }
+
+    fn guide(&self, seed: u64) -> Option<Box<dyn Guide<Self> + '_>> {
+        if !self.is_raft() || !self.properties().iter().all(execution::can_judge) {
+            return None;
+        }
+        Some(Box::new(Guided {
+            walks: Walks::new(self, seed),
+            shortest: BTreeMap::new(),
+        }))
+    }
+
+    fn precise_name(&self, violation: &Discovery<Self>) -> Option<&'static str> {
+        if violation.property != rules::RULES {
+            return None;
+        }
+
+        let mut execution = Execution::start(self);
+        for step in violation.path.iter().filter_map(Step::of) {
+            execution.take(&step).ok()?;
+        }
+        let mut servers = execution.servers.iter();
+        servers.find_map(|server| server.state.broken.first().copied())
     }
 
     fn audit(&self) -> Result<(), Error> {
@@ -656,7 +773,7 @@ impl<N: Node> System for Nodes<N> {
                 Kind::Crash,
                 format!("{} crashes and restarts", self.name(*id)),
             ),
-            ActorModelAction::Timeout(id, Event::Input(input)) => {
+            ActorModelAction::Timeout(id, Event::Input(input) | Event::Read { input, .. }) => {
                 (Kind::Client, format!("{}: {input:?}", self.name(*id)))
             }
             _ => show::describe(self, action),
@@ -664,10 +781,10 @@ impl<N: Node> System for Nodes<N> {
     }
 
     fn show(&self, state: &State<Self>) -> ServerState {
-        state
-            .raft
-            .as_ref()
-            .map_or_else(|| show::fields(&state.view), RaftState::show)
+        match &state.raft {
+            Some(raft) => raft.show(),
+            None => show::fields(&state.view),
+        }
     }
 }
 
@@ -676,13 +793,39 @@ impl<N: Node> Nodes<N> {
         self.model.actors.iter().any(|actor| actor.raft.is_some())
     }
 
+    /// Returns the actor that runs the nodes, which is the same for all. The cluster must have a node.
+    fn actor(&self) -> &Replay<N> {
+        &self.model.actors[0]
+    }
+
+    fn checks_reads(&self) -> bool {
+        self.model
+            .actors
+            .iter()
+            .any(|actor| actor.checks_reads && actor.raft.is_some())
+    }
+
+    /// Returns the index of the counter after all budgets, which holds the floor of reads.
+    fn floor_counter(&self) -> usize {
+        self.actor().limits.len() + 1
+    }
+
+    fn without_skipped(&self, mut properties: Vec<Property<Self>>) -> Vec<Property<Self>> {
+        if let Some(actor) = self.model.actors.first() {
+            properties.retain(|property| !actor.skipped.contains(&property.name));
+        }
+        properties
+    }
+
     /// Returns the index in [`System::budgets`] of the limit for this event. Budget 0 is for restarts, and the limits
     /// on inputs follow it.
     fn budget_of(&self, event: &actor::EventOf<N>) -> Option<usize> {
         match event {
             Event::Deliver { .. } => None,
             Event::Restart => Some(0),
-            Event::Input(input) => self.model.actors[0].limit_of(input).map(|index| index + 1),
+            Event::Input(input) | Event::Read { input, .. } => {
+                self.actor().limit_of(input).map(|index| index + 1)
+            }
         }
     }
 }

@@ -14,7 +14,9 @@ use std::mem::discriminant;
 
 use foldhash::quality::FixedState;
 
+use crate::api::error::Error;
 use crate::api::exploration::Explorable;
+use crate::api::guide::Guide;
 use crate::api::report::{Discovery, Limit, Report};
 use crate::api::settings::Settings;
 use crate::panics::catch;
@@ -301,6 +303,47 @@ pub(crate) fn run<S: Explorable>(
 
     summary.limit.get_or_insert(Limit::Walks);
     summary.report(properties, found.list)
+}
+
+/// Takes the walks that the settings ask for, with steps that a guide chooses.
+pub(crate) fn run_guided<S: Explorable>(
+    guide: &mut dyn Guide<S>,
+    properties: &PropertyList,
+    settings: &Settings,
+) -> Result<Report<S>, Error> {
+    let (count, _) = settings.walks.unwrap_or_default();
+    let began = Instant::now();
+    let mut last_shown = began;
+    let mut summary = Numbered {
+        symmetry: 1,
+        ..Numbered::default()
+    };
+
+    for _ in 0..count {
+        let tally = guide.walk();
+        let progress = &mut summary.progress;
+        progress.states = tally.steps;
+        progress.generated = tally.steps;
+        progress.depth = u32::try_from(tally.depth).unwrap_or(u32::MAX);
+        progress.elapsed = began.elapsed();
+        summary.depth = progress.depth;
+        if last_shown.elapsed() >= PROGRESS_INTERVAL {
+            last_shown = Instant::now();
+            settings.show(&summary.progress);
+        }
+
+        summary.limit = if !settings.keeps_going && tally.has_violation {
+            Some(Limit::Violation)
+        } else {
+            settings.reached_limit(began, tally.steps)
+        };
+        if summary.limit.is_some() {
+            break;
+        }
+    }
+
+    summary.limit.get_or_insert(Limit::Walks);
+    Ok(summary.report(properties, guide.discoveries()?))
 }
 
 /// Adds a walk of `steps` steps to the statistics. Walks remember no states, so every state counts as new.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use raftlab_engine::raft::{Entry, Progress, Raft, RaftState, Role};
+use raftlab_engine::raft::{self, Applied, Configuration, Entry, Progress, Raft, RaftState, Role};
 use raftlab_engine::{Node, Nodes, Vacuity, Verdict, explore};
 
 /// A node that goes through a list of states. Only node 1 does anything.
@@ -74,11 +74,13 @@ fn leader(term: u64, log: &[(u64, &str)], commit: u64) -> RaftState {
     }
 }
 
-/// Checks which properties a node violates, both alone and beside idle nodes.
+/// Checks which properties a node violates, both alone and beside idle nodes. Its term and its commitIndex may fall, as in a
+/// restart.
 #[track_caller]
 fn assert_violates(states: &[RaftState], expected: &[&str]) {
     for count in 1..=3 {
         let nodes = scripted(count, states).raft();
+        let nodes = nodes.skip(raft::TERM_GROWS).skip(raft::COMMIT_GROWS);
         let report = explore(&nodes).keep_going().run().expect("a report");
         let violated: BTreeSet<_> = report
             .violations()
@@ -177,10 +179,8 @@ fn a_search_that_checks_nothing_is_vacuous() {
 #[test]
 fn a_property_without_data_is_not_checked() {
     let unchecked = |state| {
-        explore(&scripted(2, &[state]).raft())
-            .run()
-            .expect("a report")
-            .unchecked
+        let nodes = scripted(2, &[state]).raft().skip(raft::LINEARIZABLE_READS);
+        explore(&nodes).run().expect("a report").unchecked
     };
 
     let full = RaftState {
@@ -190,7 +190,7 @@ fn a_property_without_data_is_not_checked() {
     assert_eq!(unchecked(full.clone()), [""; 0]);
     assert_eq!(
         unchecked(leader(1, &[(1, "a")], 1)),
-        ["nextIndex above matchIndex"]
+        [raft::MATCH_IS_TRUE, raft::NEXT_ABOVE_MATCH]
     );
 
     let without_log = RaftState {
@@ -205,6 +205,175 @@ fn a_property_without_data_is_not_checked() {
             "State Machine Safety"
         ]
     );
+}
+
+/// Returns a state with this configuration, in which the leader knows of no entry at any other server.
+fn with_members(state: RaftState, [voters, outgoing, learners]: [&[u64]; 3]) -> RaftState {
+    let set = |ids: &[u64]| ids.iter().copied().collect::<BTreeSet<_>>();
+    let configuration = Configuration {
+        voters: set(voters),
+        outgoing: set(outgoing),
+        learners: set(learners),
+    };
+    RaftState {
+        configuration: Some(configuration),
+        progress: (2..=5).map(|id| (id, Progress::new(0, 1))).collect(),
+        ..state
+    }
+}
+
+#[test]
+fn a_commit_needs_a_majority_of_the_voters_of_both_configurations() {
+    let commits =
+        |members| [0, 1].map(|commit| with_members(leader(1, &[(1, "a")], commit), members));
+    assert_violates(&commits([&[1], &[], &[2, 3]]), &[]);
+    assert_violates(&commits([&[1, 2], &[], &[]]), &[raft::COMMIT_QUORUM]);
+    assert_violates(&commits([&[1], &[1, 2], &[]]), &[raft::COMMIT_QUORUM]);
+}
+
+#[test]
+fn a_leader_changes_its_configuration_in_steps_that_overlap() {
+    let old = with_members(leader(1, &[], 0), [&[1, 2, 3], &[], &[]]);
+    let changed = |members| with_members(leader(1, &[(1, "change")], 0), members);
+    assert_violates(&[old.clone(), changed([&[1, 2, 3, 4], &[], &[]])], &[]);
+    assert_violates(&[old.clone(), changed([&[1, 4, 5], &[1, 2, 3], &[]])], &[]);
+    assert_violates(&[old, changed([&[1, 2, 4], &[], &[]])], &[raft::OVERLAP]);
+
+    let log = [(1, "change"), (1, "change")];
+    let second_change = |commit| [leader(1, &log[..1], commit), leader(1, &log, commit)];
+    assert_violates(&second_change(1), &[]);
+    assert_violates(&second_change(0), &[raft::ONE_CHANGE]);
+}
+
+#[test]
+fn a_learner_does_not_campaign() {
+    let campaigns = |members| {
+        let candidate = RaftState {
+            role: Role::Candidate,
+            ..follower(1, &[], 0)
+        };
+        [follower(0, &[], 0), candidate].map(|state| with_members(state, members))
+    };
+    assert_violates(&campaigns([&[2], &[], &[1]]), &[raft::LEARNER]);
+    assert_violates(&campaigns([&[2], &[1, 2], &[1]]), &[]);
+}
+
+#[test]
+fn a_leader_takes_no_command_during_a_transfer() {
+    let appends = |value| {
+        [leader(1, &[], 0), leader(1, &[(1, value)], 0)].map(|state| RaftState {
+            transfer: Some(2),
+            ..state
+        })
+    };
+    assert_violates(&appends("a"), &[raft::TRANSFER]);
+    assert_violates(&appends(""), &[]);
+}
+
+#[test]
+fn state_machines_at_the_same_index_are_equal() {
+    let start = |id: u64| {
+        let state = id.to_string();
+        let applied = RaftState {
+            applied: Some(Applied { index: 0, state }),
+            ..RaftState::default()
+        };
+        Scripted {
+            states: vec![applied],
+            position: 0,
+        }
+    };
+    let report = explore(&Nodes::new(2, start).raft())
+        .run()
+        .expect("a report");
+    assert!(report.discovery(raft::STATE_MACHINE_SAFETY).is_some());
+}
+
+/// Node 1 commits an entry, and tells node 2, which answers reads.
+struct Reader {
+    state: RaftState,
+    /// Value of the entry.
+    value: &'static str,
+    /// True if a read waits until node 1 has said what is committed. Otherwise, it is answered at once.
+    asks: bool,
+    outbox: Vec<(u64, u64)>,
+}
+
+impl Node for Reader {
+    type Message = u64;
+    type Input = &'static str;
+    type View = RaftState;
+
+    fn deliver(&mut self, from: u64, commit: u64) {
+        match from {
+            1 => self.state.reads = vec![Some(commit)],
+            _ => self.outbox.push((2, self.state.commit)),
+        }
+    }
+
+    fn input(&mut self, input: &&'static str) {
+        match *input {
+            "propose" => self.state = leader(1, &[(1, self.value)], 1),
+            _ if self.asks => {
+                self.state.reads.push(None);
+                self.outbox.push((1, 0));
+            }
+            _ => self.state.reads.push(Some(0)),
+        }
+    }
+
+    fn inputs(&self) -> Vec<&'static str> {
+        let is_first = self.state.role == Role::Leader;
+        vec![if is_first { "propose" } else { "read" }]
+    }
+
+    fn take_messages(&mut self) -> Vec<(u64, u64)> {
+        std::mem::take(&mut self.outbox)
+    }
+
+    fn view(&self) -> RaftState {
+        self.state.clone()
+    }
+}
+
+impl Raft for Reader {
+    fn raft(view: &RaftState) -> RaftState {
+        view.clone()
+    }
+}
+
+/// Returns the number of steps to a stale read, if there is one. A search and random walks must agree.
+fn steps_to_stale_read(value: &'static str, asks: bool) -> Option<usize> {
+    let start = move |id| Reader {
+        state: if id == 1 {
+            leader(1, &[], 0)
+        } else {
+            follower(1, &[], 0)
+        },
+        value,
+        asks,
+        outbox: Vec::new(),
+    };
+    let nodes = Nodes::new(2, start).raft().reads(1).skip(raft::PROGRESS);
+
+    let [searched, walked] =
+        [explore(&nodes), explore(&nodes).random_walks(500, 1)].map(|exploration| {
+            let report = exploration.run().expect("a report");
+            let violation = report.discovery(raft::LINEARIZABLE_READS);
+            violation.map(|violation| violation.stream(&nodes).events.len())
+        });
+    assert_eq!(searched, walked);
+    searched
+}
+
+#[test]
+fn a_read_sees_every_command_that_was_committed_before_it_began() {
+    assert_eq!(steps_to_stale_read("x", false), Some(2));
+    // This read can be answered with index 0 after the commit, but only if it has begun before.
+    assert_eq!(steps_to_stale_read("x", true), None);
+    // No client can tell whether a read has seen these.
+    assert_eq!(steps_to_stale_read("", false), None);
+    assert_eq!(steps_to_stale_read("change", false), None);
 }
 
 /// A node that writes its own name into its log, and loses that entry in a restart.

@@ -1,12 +1,18 @@
 //! Dead messages and term order for Raft nodes save states, and hide no bug.
 
-use raftlab_engine::raft::{Raft, RaftState, Role};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+use raftlab_engine::raft::{Raft, RaftState, Role, STALE_IS_IGNORED};
 use raftlab_engine::{Error, Network, Node, Nodes, Reductions, Report, explore};
+
+static STOP: AtomicBool = AtomicBool::new(false);
 
 #[derive(Clone, Copy, PartialEq)]
 enum Bug {
     None,
     CountsStaleVotes,
+    /// A stale vote counts, and sets [`STOP`].
+    StopsAtStaleVote,
     /// A restart forgets the term, and the vote with it.
     LosesTerm,
 }
@@ -49,6 +55,12 @@ impl Node for Voter {
             }
             Message::Request(_) => self.outbox.push((from, Message::Refused(state.term))),
             Message::Granted(_) if state.role == Role::Candidate && counts => {
+                state.role = Role::Leader;
+            }
+            Message::Granted(_)
+                if state.role == Role::Candidate && self.bug == Bug::StopsAtStaleVote =>
+            {
+                STOP.store(true, Relaxed);
                 state.role = Role::Leader;
             }
             _ => {}
@@ -158,11 +170,25 @@ fn dead_messages_and_term_order_each_save_states() {
 fn a_stale_vote_is_found_even_if_the_audit_has_missed_it() {
     for audit in 0..4 {
         for reductions in [Reductions::NONE, Reductions::ALL] {
-            let report = run(&voters(Bug::CountsStaleVotes, audit), reductions);
+            let nodes = voters(Bug::CountsStaleVotes, audit).skip(STALE_IS_IGNORED);
+            let report = run(&nodes, reductions);
             let found = report.discovery("Election Safety").expect("a violation");
             assert!(found.path.len() == 7 || !found.is_shortest, "{audit}");
         }
     }
+}
+
+#[test]
+fn a_violation_stands_if_a_limit_ends_the_repeated_search() {
+    // So short an audit misses the stale votes. The first one arrives in the test of the guess, between the two searches.
+    let nodes = voters(Bug::StopsAtStaleVote, 1).always("no leader of term 3", |views| {
+        let leads_term_3 = |view: &&RaftState| view.role == Role::Leader && view.term == 3;
+        !views.iter().any(leads_term_3)
+    });
+    let report = explore(&nodes).interrupt(&STOP).run().expect("a report");
+
+    assert!(STOP.load(Relaxed));
+    assert!(report.discovery("no leader of term 3").is_some());
 }
 
 #[test]

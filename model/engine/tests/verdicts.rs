@@ -710,15 +710,15 @@ fn a_verdict_says_if_only_some_states_were_compared() {
         pit: (300, 300),
         trapdoor: None,
     };
-    assert_eq!(explore_model(&field).run().unwrap().assumptions, []);
+    let small = Field { width: 30, ..field };
+    assert_eq!(explore_model(&small).run().unwrap().assumptions, []);
 
-    let short_of_memory = explore_model(&field)
-        .threads(1)
-        .max_memory(12 << 20)
-        .run()
-        .unwrap();
-    assert_eq!(short_of_memory.verdict(), Verdict::Verified);
-    assert_eq!(short_of_memory.assumptions, [Assumption::EqualHashes]);
+    let large = explore_model(&field).run().unwrap();
+    assert_eq!(large.verdict(), Verdict::Verified);
+    assert!(matches!(
+        large.assumptions[..],
+        [Assumption::EqualHashes { one_in: 2.. }]
+    ));
 }
 
 /// A lamp that blinks. One action finishes while it is on, and another one while it is off.

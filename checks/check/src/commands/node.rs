@@ -111,13 +111,15 @@ fn show(violation: &Confirmed, stream: &Stream, page: &Path, context: &Context) 
                 .iter()
                 .map(|entry| format!("{}@{}", entry.index, entry.term))
                 .collect();
-            lines.push(format!(
-                "        {name}: {}, term {}, log [{}], commit {}",
-                state.role.name(),
-                state.term,
-                log.join(" "),
-                state.commit
-            ));
+            let mut facts = vec![
+                state.role.name().to_string(),
+                format!("term {}", state.term),
+                format!("log [{}]", log.join(" ")),
+                format!("commit {}", state.commit),
+            ];
+            facts.extend(state.members.clone());
+            facts.extend(state.executed.iter().cloned());
+            lines.push(format!("        {name}: {}", facts.join(", ")));
         }
     }
 
@@ -131,5 +133,5 @@ fn show(violation: &Confirmed, stream: &Stream, page: &Path, context: &Context) 
 }
 
 fn violation_json(violation: &Confirmed) -> Value {
-    json!({"property": violation.property(), "steps": violation.step})
+    json!({"property": violation.property(), "steps": violation.step()})
 }

@@ -6,22 +6,16 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use raftlab_engine::PANIC;
+use raftlab_engine::raft::Finding;
 
-use crate::execution::Path;
 use crate::properties::GRAVEST_FIRST;
+use crate::remote::Remote;
 use crate::{Listener, Options};
 
-/// An execution that violates a property.
-#[derive(Clone)]
-pub struct Finding {
-    /// Name of the property, or [`PANIC`] if the program crashes in the last step.
-    pub property: &'static str,
+/// An execution that violates a property, and the size of its cluster.
+pub struct Found {
+    pub finding: Finding<Remote>,
     pub servers: u64,
-    pub path: Path,
-    /// Servers that make no progress after the path, if that is the violation. Otherwise, this is empty.
-    pub stalled: Vec<u64>,
-    /// True if no execution within the bounds of its search is shorter.
-    pub is_shortest: bool,
 }
 
 /// The shortest known violation of each property. Searches and walks share this.
@@ -32,7 +26,7 @@ pub struct Findings {
     interrupted: &'static AtomicBool,
     /// Time from the beginning to the end. A violation brings the end forward.
     allowed: Mutex<Duration>,
-    list: Mutex<Vec<Finding>>,
+    list: Mutex<Vec<Found>>,
     /// Text of the error that has ended the check, if any.
     pub failure: OnceLock<String>,
 }
@@ -52,16 +46,20 @@ impl Findings {
     }
 
     /// Adds a finding, unless a shorter one of its property is known. The first one of a property is announced at once.
-    pub fn add(&self, finding: Finding, listener: &dyn Listener) {
+    pub fn add(&self, finding: Finding<Remote>, servers: u64, listener: &dyn Listener) {
         let property = finding.property;
+        let found = Found { finding, servers };
         let mut list = self.list.lock();
-        if let Some(known) = list.iter_mut().find(|known| known.property == property) {
-            if finding.path.len() <= known.path.len() {
-                *known = finding;
+        if let Some(known) = list
+            .iter_mut()
+            .find(|known| known.finding.property == property)
+        {
+            if found.finding.steps() <= known.finding.steps() {
+                *known = found;
             }
             return;
         }
-        list.push(finding);
+        list.push(found);
 
         let elapsed = self.elapsed();
         *self.allowed.lock() = self.timeout.min(elapsed.saturating_add(self.keep_going));
@@ -78,11 +76,14 @@ impl Findings {
         let _ = self.failure.set(why);
     }
 
-    /// Returns all findings, the gravest first.
-    pub fn gravest_first(&self) -> Vec<Finding> {
-        let list = self.list.lock();
-        let of_property = |name| list.iter().find(|found| found.property == name).cloned();
-        GRAVEST_FIRST.into_iter().filter_map(of_property).collect()
+    /// Removes all findings, and returns them, the gravest first.
+    pub fn take_gravest_first(&self) -> Vec<Found> {
+        let mut list = std::mem::take(&mut *self.list.lock());
+        list.sort_by_key(|found| {
+            let mut names = GRAVEST_FIRST.into_iter();
+            names.position(|name| name == found.finding.property)
+        });
+        list
     }
 
     pub fn elapsed(&self) -> Duration {

@@ -4,25 +4,20 @@
 //! | modules | purpose |
 //! |---|---|
 //! | `protocol`, `process`, `program` | talk to the process, and remember its answers |
-//! | `properties`, `rules`, `recovery` | what must hold, and what should be reached |
-//! | `remote`, `search` | exhaustive searches by the engine |
-//! | `execution`, `archive`, `swarm`, `walks` | guided random walks |
+//! | `properties` | what must hold, and what should be reached |
+//! | `remote` | the process as a node of the engine |
+//! | `search`, `walks` | exhaustive searches, and guided random walks |
 //! | `findings`, `counterexample`, `summary` | the results of both |
 
-mod archive;
 mod counterexample;
-mod execution;
 mod findings;
 mod process;
 mod program;
 mod properties;
 mod protocol;
-mod recovery;
 mod remote;
-mod rules;
 mod search;
 mod summary;
-mod swarm;
 mod walks;
 
 use std::sync::atomic::AtomicBool;
@@ -34,11 +29,9 @@ use raftlab_engine::Network;
 use raftlab_viewer::stream::Stream;
 
 pub use self::counterexample::Confirmed;
-use self::findings::{Finding, Findings};
-use self::process::Fault;
+use self::findings::Findings;
 use self::program::{Identity, Program};
 use self::protocol::Input;
-use self::remote::Setup;
 use self::search::{Bounds, Searcher};
 pub use self::summary::Summary;
 
@@ -114,8 +107,8 @@ pub fn check<'a>(options: &'a Options, listener: &dyn Listener) -> Result<Checke
     let summary = explore(options, &program, &findings, listener);
 
     let mut violations = Vec::new();
-    for finding in findings.gravest_first() {
-        violations.push(confirm(&finding, options)?);
+    for found in findings.take_gravest_first() {
+        violations.push(counterexample::confirm(&found, options)?);
     }
     Ok(Checked {
         summary,
@@ -172,24 +165,5 @@ fn explore<'a>(
         offered: program.inputs(),
         has_unusual_inputs: program.has_view(|view| !view.inputs.iter().all(Input::is_usual)),
         shows_votes: program.has_view(|view| view.raft.vote.is_some()),
-    }
-}
-
-/// Repeats a finding in new processes, without relying on views. Returns the violation, and its events.
-fn confirm(finding: &Finding, options: &Options) -> Result<(Confirmed, Stream), Failure> {
-    let program = Program::new(options, finding.servers, Identity::Past);
-    match counterexample::confirm(finding, &program) {
-        Ok(Some(violation)) => {
-            let stream = violation
-                .discovery
-                .stream(&Setup::new(&program).cluster().restarts(1));
-            Ok((violation, stream))
-        }
-        Ok(None) => Err(Failure::data(format!(
-            "a violation of “{}” did not happen again when its steps were repeated. Either the view lacks a variable \
-             that matters, or the program is not deterministic. Raise --audit to find out where",
-            finding.property
-        ))),
-        Err(Fault::Exit(why) | Fault::Fatal(why)) => Err(Failure::data(why)),
     }
 }

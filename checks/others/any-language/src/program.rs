@@ -101,11 +101,12 @@ impl Program {
         self.transition(id, Some(last.state), request)
     }
 
-    /// Returns the names of all inputs that a view has offered.
+    /// Returns the names of all inputs that a view has offered, except those of background work, which need no limit.
     pub fn inputs(&self) -> BTreeSet<String> {
         let mut names = BTreeSet::new();
         for session in self.sessions.iter().map(Mutex::lock) {
-            for input in session.views.values().flat_map(|view| &view.inputs) {
+            let inputs = session.views.values().flat_map(|view| &view.inputs);
+            for input in inputs.filter(|input| !input.is_background()) {
                 names.insert(input.name().to_string());
             }
         }
@@ -342,7 +343,7 @@ impl Exchange<'_> {
 }
 
 /// Returns the position of a server, counted from 0.
-pub fn place(id: u64) -> usize {
+fn place(id: u64) -> usize {
     usize::try_from(id - 1).expect("at most 15 servers")
 }
 

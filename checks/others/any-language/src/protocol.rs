@@ -5,7 +5,7 @@ use std::fmt::{self, Debug, Formatter, Write as _};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-use raftlab_engine::raft::{Entry, Progress, RaftState, Role};
+use raftlab_engine::raft::{Applied, Configuration, Entry, Progress, Purpose, RaftState, Role};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -15,6 +15,8 @@ pub const TIMEOUT: &str = "timeout";
 pub const PROPOSE: &str = "propose";
 /// Name of the input that makes a leader send to its followers.
 pub const HEARTBEAT: &str = "heartbeat";
+/// Name of the input that begins a read.
+pub const READ: &str = "read";
 
 /// The request for the view. It changes nothing, and ends each batch of requests.
 pub const VIEW_REQUEST: &str = "{\"op\":\"view\"}\n";
@@ -33,7 +35,8 @@ pub enum Request {
 #[serde(from = "MessageFields")]
 pub struct Message {
     pub term: Option<u64>,
-    pub kind: String,
+    /// The message as traces show it.
+    pub text: String,
     /// The whole message, with its fields in a fixed order.
     json: String,
 }
@@ -85,6 +88,11 @@ struct KnownFields {
     log: Vec<(u64, Value)>,
     #[serde(default)]
     progress: BTreeMap<u64, Progress>,
+    configuration: Option<Configuration>,
+    transfer: Option<u64>,
+    applied: Option<Applied>,
+    #[serde(default)]
+    reads: Vec<Option<u64>>,
     inputs: Vec<Input>,
 }
 
@@ -118,10 +126,18 @@ impl Message {
 
 impl From<MessageFields> for Message {
     fn from(fields: MessageFields) -> Message {
+        let mut text = fields.kind.clone();
+        if let Some(term) = fields.term {
+            let _ = write!(text, " term={term}");
+        }
+        for (name, value) in &fields.others {
+            let _ = write!(text, " {name}={value}");
+        }
+
         Message {
             json: serde_json::to_string(&fields).expect("keys are strings"),
             term: fields.term,
-            kind: fields.kind,
+            text,
         }
     }
 }
@@ -129,7 +145,12 @@ impl From<MessageFields> for Message {
 impl Input {
     /// Returns whether the checker knows what this input means.
     pub fn is_usual(&self) -> bool {
-        [TIMEOUT, PROPOSE, HEARTBEAT].contains(&self.name())
+        Purpose::named(self.name()).is_some()
+    }
+
+    /// Returns whether this input finishes work that the server has begun by itself, such as a write.
+    pub fn is_background(&self) -> bool {
+        Purpose::named(self.name()).is_some_and(Purpose::is_background)
     }
 
     /// Returns the first word, by which inputs are limited.
@@ -210,22 +231,17 @@ impl KnownFields {
                 .collect(),
             commit: self.commit.into(),
             progress: self.progress.clone(),
+            configuration: self.configuration.clone(),
+            transfer: self.transfer.filter(|id| *id > 0),
+            applied: self.applied.clone(),
+            reads: self.reads.clone(),
         }
     }
 }
 
 impl Debug for Message {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.kind)?;
-        if let Some(term) = self.term {
-            write!(f, " term={term}")?;
-        }
-
-        let fields: MessageFields = serde_json::from_str(&self.json).map_err(|_| fmt::Error)?;
-        for (name, value) in &fields.others {
-            write!(f, " {name}={value}")?;
-        }
-        Ok(())
+        f.write_str(&self.text)
     }
 }
 

@@ -7,14 +7,14 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use raftlab_common::format::grouped;
+use raftlab_engine::raft::Finding;
 use raftlab_engine::{Error, PANIC, Reductions, Report, System, Vacuity, explore};
 
 use crate::Listener;
-use crate::execution::Step;
-use crate::findings::{Finding, Findings};
+use crate::findings::Findings;
 use crate::program::{Identity, Program};
 use crate::properties::{self, RESTART};
-use crate::protocol::{HEARTBEAT, PROPOSE, TIMEOUT};
+use crate::protocol::{HEARTBEAT, Input, PROPOSE, READ, TIMEOUT};
 use crate::remote::{Cluster, Setup};
 
 /// Extra time in which an interrupted stage may end by itself, so that it can still report which fields keep growing.
@@ -72,11 +72,16 @@ impl Bounds {
 
     /// Limits a cluster to these bounds. All inputs that they do not name share the limit `others`.
     fn apply(&self, cluster: Cluster, others: u32) -> Cluster {
-        let mut cluster = cluster.restarts(self.0["restart"]);
+        let reads = self.0.get(READ).copied().unwrap_or(others);
+        let mut cluster = cluster.restarts(self.0["restart"]).reads(reads);
         for (name, max) in self.0.clone() {
             cluster = cluster.limit(max, move |input| input.name() == name);
         }
-        cluster.limit(others, |_| true)
+
+        // Work that a server has begun by itself comes to an end without a limit.
+        cluster
+            .limit(u32::MAX, Input::is_background)
+            .limit(others, |_| true)
     }
 }
 
@@ -207,14 +212,9 @@ impl<'a> Searcher<'a> {
             let report = self.search(&bounds, time)?;
             for violation in report.violations() {
                 self.skipped.push(violation.property);
-                let finding = Finding {
-                    property: violation.property,
-                    servers: self.program.servers,
-                    path: violation.path.iter().filter_map(Step::of).collect(),
-                    stalled: Vec::new(),
-                    is_shortest: violation.is_shortest,
-                };
-                self.findings.add(finding, self.listener);
+                let finding = Finding::of(violation);
+                self.findings
+                    .add(finding, self.program.servers, self.listener);
             }
 
             // No search gets past a crash of the program.

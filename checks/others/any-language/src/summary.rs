@@ -6,12 +6,12 @@ use std::sync::atomic::Ordering::Relaxed;
 use raftlab_common::Verdict;
 use raftlab_common::format::grouped;
 use raftlab_engine::Limit;
-use raftlab_engine::raft::NEXT_ABOVE_MATCH;
+use raftlab_engine::raft::{DURABLE, LINEARIZABLE_READS, NEXT_ABOVE_MATCH, PROGRESS, Purpose};
 use serde_json::{Value, json};
 
 use crate::Options;
-use crate::properties::{self, NEED_PROGRESS, NEED_VOTE, ONLY_IN_WALKS, PROGRESS};
-use crate::rules::DURABLE;
+use crate::properties::{self, NEED_PROGRESS, NEED_VOTE, ONLY_IN_WALKS};
+use crate::protocol::READ;
 use crate::search::{REQUIRED, Search};
 use crate::walks::{WALKS_REQUIRED, Walked};
 
@@ -98,6 +98,9 @@ impl Summary<'_> {
         let mut without_data: BTreeSet<_> = report.unchecked.iter().copied().collect();
         if without_data.contains(NEXT_ABOVE_MATCH) {
             without_data.extend(NEED_PROGRESS);
+        }
+        if !self.offered.contains(READ) {
+            without_data.remove(LINEARIZABLE_READS);
         }
         if !self.shows_votes {
             without_data.extend(NEED_VOTE);
@@ -229,7 +232,8 @@ impl Summary<'_> {
     fn why_vacuous(&self, search: &Search) -> Option<String> {
         // A limit for an input that the program never offers is probably a typo.
         for (name, max) in &self.options.max {
-            if name != "restart" && *max > 0 && !self.offered.contains(name) {
+            let is_background = Purpose::named(name).is_some_and(Purpose::is_background);
+            if name != "restart" && !is_background && *max > 0 && !self.offered.contains(name) {
                 return Some(format!("no view offers the input `{name}` of --max"));
             }
         }

@@ -91,7 +91,7 @@ fn the_example_has_the_bug_that_the_specification_shows() {
     assert_result(&[], SMALL, 12, &[cause]);
 
     let verdict = "“Election Safety” is violated in step 7";
-    let flags = "--max timeout=3 --keep-going 1ms --skip stale --skip majority";
+    let flags = "--max timeout=3 --term-order off --keep-going 1ms --skip stale --skip majority";
     assert_result(&[], flags, 12, &[verdict, "Vote term=1 granted=true"]);
     // So short an audit sees no stale vote.
     assert_result(&[], &format!("{flags} --audit 1"), 12, &[verdict]);

@@ -1,312 +1,443 @@
 //! TiKV's Raft library, `raft` 0.7.0, as servers that can be explored.
 //!
-//! This file needs nothing but the library. `engine.rs` implements the traits of `raftlab-engine`.
+//! A server does what the library's documentation asks of an application. In particular, it applies an entry only after a
+//! commitIndex that covers it is on disk.
 
-#[cfg(feature = "engine")]
-mod engine;
+mod storage;
+mod view;
 
-use std::collections::{BTreeMap, VecDeque};
-use std::rc::Rc;
+use std::collections::VecDeque;
 
 use protobuf::Message as _;
-use raft::StateRole;
 use raft::prelude::*;
-use raft::storage::{MemStorage, MemStorageCore};
+use raft::{ProgressState, StateRole};
+use raftlab_engine::Node;
 
-/// An event at a server, other than a message or a crash.
+use self::storage::{Log, Store};
+pub use self::view::View;
+
+/// The settings of a cluster.
+#[derive(Clone, Default)]
+pub struct Settings {
+    /// Number of servers.
+    pub servers: u64,
+    /// Voters at the start.
+    pub voters: Vec<u64>,
+    /// Learners at the start.
+    pub learners: Vec<u64>,
+    /// The library's own settings.
+    pub config: Config,
+    /// True if a write reaches the disk only with [`Input::Sync`].
+    pub has_slow_disk: bool,
+    /// True if a committed entry is applied only with [`Input::Apply`].
+    pub has_slow_machine: bool,
+    /// True if the server does more than the documentation asks, to avoid the defects that `README.md` lists. They would hide
+    /// others.
+    pub is_careful: bool,
+}
+
+/// An event at a server, other than a message or a crash. The engine knows [their names](raftlab_engine::raft::Purpose).
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Input {
-    /// The election timer fires.
-    Campaign,
-    /// The leader sends heartbeats.
+    Timeout,
     Heartbeat,
-    /// A client sends a command to the leader.
     Propose,
-    /// An operator adds this server to the cluster, or removes it.
-    Change(u64),
-    /// The server compacts its log.
+    Read,
+    Change(Edit),
+    Transfer(u64),
     Compact,
-    /// The leader's lease ends. It steps down unless it has heard from a majority, and followers may elect another.
-    LeaseEnds,
-    /// The oldest write reaches the disk.
+    Expire,
+    Report(News),
     Sync,
+    Apply,
 }
 
-/// The part of a server's state that can influence its future.
-#[derive(Clone, Debug, PartialEq)]
-pub struct View {
-    pub role: StateRole,
-    pub leader: u64,
-    /// Term, vote and commitIndex.
-    pub state: HardState,
-    pub votes: BTreeMap<u64, bool>,
-    /// Index and term of the last entry before the log.
-    pub snapshot: (u64, u64),
-    pub log: Vec<Entry>,
-    /// All members, and the leader's progress for each: matchIndex, nextIndex, and the state of replication.
-    pub peers: BTreeMap<u64, Option<(u64, u64, String)>>,
-    pub lease_ended: bool,
-    /// Writes that are not on disk yet. Always empty if writes take no time.
-    pub unsynced: Vec<String>,
-    /// The server as it would be after a crash, if writes take time.
-    pub after_crash: Option<Box<View>>,
+/// A change of the configuration.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Edit {
+    AddVoter(u64),
+    AddLearner(u64),
+    Remove(u64),
+    /// Replaces the first server by the second, through a joint configuration that the library leaves by itself.
+    Replace(u64, u64),
+    /// Makes the first server a learner and the second a voter, in a joint configuration that lasts until [`Edit::Leave`].
+    Swap(u64, u64),
+    Leave,
 }
 
-/// A change of the storage.
-type Write = Rc<dyn Fn(&mut MemStorageCore)>;
+/// What the transport knows about a follower.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum News {
+    SnapshotSent(u64),
+    SnapshotFailed(u64),
+    Unreachable(u64),
+}
 
-/// The write of one `Ready`, while it is not on disk.
-struct PendingWrite {
-    /// Number of the `Ready`.
+/// A client's read.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Read {
+    Asked,
+    /// The library has said that the state machine must reach this index.
+    Awaits(u64),
+    /// The state machine has answered at this index.
+    Answered(u64),
+}
+
+/// The clients of one server, who outlive its crash.
+#[derive(Debug, Default)]
+struct Clients {
+    /// Number of their commands, which are all different.
+    commands: u8,
+    reads: Vec<Read>,
+}
+
+/// A write that is not on disk yet.
+struct Write {
+    /// Number of its `Ready`.
     number: u64,
-    write: Write,
+    /// The log after the write.
+    log: Log,
     /// Messages that must wait for the write.
     messages: Vec<Message>,
-    /// Description of the write and the messages, for [`View`].
-    text: String,
 }
 
 /// A server that runs the library.
 pub struct Server {
-    raw: RawNode<MemStorage>,
-    config: Config,
-    /// True if writes take time, until [`Input::Sync`].
-    is_slow: bool,
-    /// Writes that survive a crash. The library reads a storage in memory, which has all of them.
-    disk: Vec<Write>,
-    /// Writes that a crash would lose, oldest first.
-    unsynced: VecDeque<PendingWrite>,
+    raw: RawNode<Store>,
+    settings: Settings,
+    /// What survives a crash.
+    disk: Log,
+    unsynced: VecDeque<Write>,
+    /// Committed entries that the state machine has not got to.
+    unapplied: VecDeque<Entry>,
+    clients: Clients,
     outbox: Vec<Message>,
 }
 
-impl PendingWrite {
-    /// Takes from `ready` what must be written, and the messages that must wait for that.
-    fn of(ready: &mut Ready) -> PendingWrite {
-        let state = ready.hs().cloned();
-        let messages = ready.take_persisted_messages();
-        let snapshot = ready.snapshot().clone();
-        let entries = ready.take_entries();
-        let text = format!("{state:?} {snapshot:?} {entries:?} {messages:?}");
-
-        let write: Write = Rc::new(move |core| {
-            if !snapshot.is_empty() {
-                core.apply_snapshot(snapshot.clone())
-                    .expect("a newer snapshot");
-            }
-            core.append(&entries).expect("the next entries");
-            if let Some(state) = &state {
-                core.set_hardstate(state.clone());
-            }
-        });
-        PendingWrite {
-            number: ready.number(),
-            write,
-            messages,
-            text,
-        }
-    }
-}
-
 impl Server {
-    /// Starts server `id` in a cluster of these voters.
-    pub fn start(id: u64, voters: &'static [u64], config: &Config, is_slow: bool) -> Server {
-        let first: Write =
-            Rc::new(|core| core.set_conf_state((voters.to_vec(), Vec::new()).into()));
+    /// Starts the server with this id.
+    pub fn start(id: u64, settings: &Settings) -> Server {
+        let mut disk = Log::default();
+        let members = (settings.voters.clone(), settings.learners.clone());
+        disk.snapshot.set_conf_state(members.into());
+
         // The engine decides when timers fire. A range of one value keeps election timeouts from being random.
-        let config = Config {
-            id,
-            max_election_tick: config.election_tick + 1,
-            ..config.clone()
-        };
-        Server::run(config, vec![first], is_slow)
+        let mut settings = settings.clone();
+        settings.config.id = id;
+        settings.config.heartbeat_tick = 1;
+        settings.config.max_election_tick = settings.config.election_tick + 1;
+        Server::run(settings, disk, Clients::default())
     }
 
-    /// Starts a process from the writes on its disk.
-    fn run(config: Config, disk: Vec<Write>, is_slow: bool) -> Server {
-        let storage = MemStorage::new();
-        for write in &disk {
-            write(&mut storage.wl());
-        }
+    /// Starts a process. Its state machine begins at the snapshot, and the library returns all later entries again.
+    fn run(settings: Settings, disk: Log, clients: Clients) -> Server {
+        let store = Store {
+            log: disk.clone(),
+            machine: disk.snapshot.clone(),
+        };
+        let config = Config {
+            applied: disk.snapshot.index,
+            ..settings.config.clone()
+        };
         let logger = slog::Logger::root(slog::Discard, slog::o!());
-        let raw = RawNode::new(&config, storage, &logger).expect("a valid configuration");
         Server {
-            raw,
-            config,
-            is_slow,
+            raw: RawNode::new(&config, store, &logger).expect("a valid configuration"),
+            settings,
             disk,
             unsynced: VecDeque::new(),
+            unapplied: VecDeque::new(),
+            clients,
             outbox: Vec::new(),
         }
     }
 
-    /// Crashes and restarts.
-    pub fn restart(self) -> Server {
-        Server::run(self.config, self.disk, self.is_slow)
+    fn is_leader(&self) -> bool {
+        self.raw.raft.state == StateRole::Leader
     }
 
-    /// Handles a message. The library refuses those from servers that it does not know.
-    pub fn deliver(&mut self, _from: u64, message: Message) {
-        self.raw.step(message).unwrap_or_default();
+    /// A careful server does not campaign while it writes a snapshot, nor as a sole voter while it writes anything.
+    fn may_campaign(&self) -> bool {
+        let raft = &self.raw.raft;
+        let store = self.raw.store();
+        let is_risky = store.machine.index < store.log.snapshot.index
+            || raft.prs().is_singleton() && !self.unsynced.is_empty();
+        raft.promotable() && !(is_risky && self.settings.is_careful)
     }
 
-    /// Returns all inputs. Those that are impossible now have no effect.
-    pub fn inputs(&self) -> Vec<Input> {
-        use Input::{Campaign, Change, Compact, Heartbeat, LeaseEnds, Propose, Sync};
-        (1..=3)
-            .map(Change)
-            .chain([Campaign, Heartbeat, Propose, Compact, LeaseEnds, Sync])
-            .collect()
+    /// Returns the configuration that the library uses. It lists the ids in an order that depends on earlier changes.
+    fn configuration(&self) -> ConfState {
+        let mut state = self.raw.raft.prs().conf().to_conf_state();
+        state.voters.sort_unstable();
+        state.voters_outgoing.sort_unstable();
+        state.learners.sort_unstable();
+        state.learners_next.sort_unstable();
+        state
     }
 
-    /// Handles an input. The library may refuse it.
-    pub fn input(&mut self, input: &Input) {
-        let is_leader = self.raw.raft.state == StateRole::Leader;
+    /// Returns the inputs that only a leader has.
+    fn inputs_of_leader(&self) -> Vec<Input> {
+        let mut inputs = vec![Input::Heartbeat, Input::Propose];
+        inputs.extend(self.edits().into_iter().map(Input::Change));
 
-        match *input {
-            Input::Campaign if self.raw.raft.promotable() => {
-                self.raw.campaign().unwrap_or_default()
-            }
-            Input::Heartbeat => self.raw.ping(),
-            Input::Propose if is_leader => self
-                .raw
-                .propose(b"x".to_vec(), Vec::new())
-                .unwrap_or_default(),
-            Input::Change(id) if is_leader => self.change(id),
-            Input::LeaseEnds if is_leader => {
-                let check_quorum = Message {
-                    msg_type: MessageType::MsgCheckQuorum,
-                    ..Message::default()
-                };
-                self.raw.raft.step(check_quorum).unwrap_or_default();
-            }
-            Input::LeaseEnds => self.raw.raft.election_elapsed = self.config.election_tick,
-            // commitIndex must be on disk before the log is compacted.
-            Input::Compact if self.unsynced.is_empty() => {
-                let applied = self.raw.raft.raft_log.applied;
-                self.save(move |log| log.compact(applied).unwrap());
-            }
-            Input::Sync => self.sync(),
-            // These inputs are impossible now.
-            Input::Campaign | Input::Propose | Input::Change(_) | Input::Compact => {}
+        let followers = self.raw.raft.prs().iter();
+        for (&id, progress) in followers.filter(|(id, _)| **id != self.raw.raft.id) {
+            inputs.push(Input::Transfer(id));
+            let news = match progress.state {
+                ProgressState::Snapshot => vec![News::SnapshotSent(id), News::SnapshotFailed(id)],
+                ProgressState::Replicate => vec![News::Unreachable(id)],
+                ProgressState::Probe => Vec::new(),
+            };
+            inputs.extend(news.into_iter().map(Input::Report));
         }
+        inputs
     }
 
-    /// Proposes to remove a server if it is a member, and to add it otherwise.
-    fn change(&mut self, node_id: u64) {
-        let is_member = self.raw.raft.prs().get(node_id).is_some();
-        let change_type = if is_member {
-            ConfChangeType::RemoveNode
-        } else {
-            ConfChangeType::AddNode
-        };
-        let change = ConfChange {
-            change_type,
-            node_id,
-            ..ConfChange::default()
-        };
-        self.raw
-            .propose_conf_change(format!("{change:?}").into(), change)
-            .unwrap_or_default();
-    }
+    /// Returns the changes that make sense in the present configuration.
+    fn edits(&self) -> Vec<Edit> {
+        let members = self.configuration();
+        if !members.voters_outgoing.is_empty() {
+            return vec![Edit::Leave];
+        }
 
-    /// Does what the library asks for, in the order that its documentation prescribes. Returns the messages that the
-    /// server has sent since the last call.
-    pub fn take_messages(&mut self) -> Vec<(u64, Message)> {
-        while self.raw.has_ready() {
-            let mut ready = self.raw.ready();
-            self.outbox.extend(ready.take_messages());
-            for entry in &ready.take_committed_entries() {
-                self.apply(entry);
+        let mut edits = Vec::new();
+        for id in 1..=self.settings.servers {
+            if !members.voters.contains(&id) {
+                let is_learner = members.learners.contains(&id);
+                edits.push(Edit::AddVoter(id));
+                edits.push(if is_learner {
+                    Edit::Remove(id)
+                } else {
+                    Edit::AddLearner(id)
+                });
+                for &voter in &members.voters {
+                    edits.extend([Edit::Replace(voter, id), Edit::Swap(voter, id)]);
+                }
+            } else if members.voters.len() > 1 {
+                edits.extend([Edit::Remove(id), Edit::AddLearner(id)]);
             }
+        }
+        edits
+    }
 
-            // The library sees the write at once, but a crash loses it until it is synced.
-            let pending = PendingWrite::of(&mut ready);
-            (pending.write)(&mut self.raw.store().wl());
-            self.unsynced.push_back(pending);
-            self.raw.advance_append_async(ready);
-            if !self.is_slow {
-                self.sync();
+    /// Hands the next `Ready` to the disk, the state machine and the network.
+    fn handle_ready(&mut self) {
+        let mut ready = self.raw.ready();
+        self.outbox.extend(ready.take_messages());
+        for state in ready.take_read_states() {
+            let read = &mut self.clients.reads[usize::from(state.request_ctx[1])];
+            if *read == Read::Asked {
+                *read = Read::Awaits(state.index);
             }
         }
 
-        std::mem::take(&mut self.outbox)
-            .into_iter()
-            .map(|message| (message.to, message))
-            .collect()
+        // A snapshot contains all that was still to be applied.
+        if !ready.snapshot().is_empty() {
+            self.unapplied.clear();
+        }
+        self.unapplied.extend(ready.take_committed_entries());
+
+        // The library sees the write at once, but a crash loses it until it is synced.
+        let writes = ready.must_sync() || ready.hs().is_some();
+        self.raw.mut_store().log.write(&ready);
+        self.unsynced.push_back(Write {
+            number: ready.number(),
+            log: self.raw.store().log.clone(),
+            messages: ready.take_persisted_messages(),
+        });
+        self.raw.advance_append_async(ready);
+
+        let has_nothing_to_await = !writes && self.unsynced.len() == 1;
+        if has_nothing_to_await || !self.settings.has_slow_disk {
+            self.sync();
+        }
+
+        // A careful leader waits for its disk until that has its term.
+        let must_wait = self.settings.is_careful && self.is_leader();
+        while must_wait && self.disk.state.term < self.raw.raft.term {
+            self.sync();
+        }
     }
 
     /// Moves the oldest write to the disk.
     fn sync(&mut self) {
-        let Some(pending) = self.unsynced.pop_front() else {
-            return;
-        };
-        self.disk.push(pending.write);
-        self.outbox.extend(pending.messages);
-        self.raw.on_persist_ready(pending.number);
-        // The entries that a snapshot replaces are never applied one by one. Count them as applied once it is on disk.
-        let log = &self.raw.raft.raft_log;
-        let applied = log.applied.max((log.first_index() - 1).min(log.persisted));
-        self.raw.advance_apply_to(applied);
+        let write = self.unsynced.pop_front().expect("a write");
+        self.disk = write.log;
+        self.outbox.extend(write.messages);
+        self.raw.on_persist_ready(write.number);
+
+        if self.disk.snapshot.index > self.raw.store().machine.index {
+            self.raw.mut_store().machine = self.disk.snapshot.clone();
+            self.raw.advance_apply_to(self.disk.snapshot.index);
+        }
     }
 
-    /// Writes to the storage and to the disk at once.
-    fn save(&mut self, write: impl Fn(&mut MemStorageCore) + 'static) {
-        write(&mut self.raw.store().wl());
-        self.disk.push(Rc::new(write));
+    fn can_apply(&self) -> bool {
+        let next = self.unapplied.front();
+        next.is_some_and(|entry| entry.index <= self.disk.state.commit)
     }
 
-    /// Applies an entry. After a crash, the library returns all committed entries again.
-    fn apply(&mut self, entry: &Entry) {
-        if entry.get_entry_type() == EntryType::EntryConfChange {
-            let change = ConfChange::parse_from_bytes(&entry.data).expect("a change");
-            // The library refuses to remove the last voter. Such a change is skipped.
-            if let Ok(mut state) = self.raw.apply_conf_change(&change) {
-                // The library returns the voters in an order that depends on earlier changes.
-                state.voters.sort_unstable();
-                self.save(move |core| core.set_conf_state(state.clone()));
+    /// Applies the next committed entry.
+    fn apply(&mut self) {
+        let entry = self.unapplied.pop_front().expect("an entry");
+        if entry.get_entry_type() == EntryType::EntryConfChangeV2 {
+            // The library refuses a change that does not fit its configuration, which is then skipped.
+            let change = ConfChangeV2::parse_from_bytes(&entry.data).expect("a change");
+            let _ = self.raw.apply_conf_change(&change);
+
+            let configuration = self.configuration();
+            self.raw.mut_store().machine.set_conf_state(configuration);
+            let must_leave = !self.raw.raft.promotable() && self.settings.is_careful;
+            if self.is_leader() && must_leave {
+                let term = self.raw.raft.term;
+                self.raw.raft.become_follower(term, raft::INVALID_ID);
             }
         }
+
+        let machine = &mut self.raw.mut_store().machine;
+        machine.index = entry.index;
+        machine.term = entry.term;
         self.raw.advance_apply_to(entry.index);
     }
+}
 
-    /// Returns the part of the state that can influence the future.
-    pub fn view(&self) -> View {
+impl Node for Server {
+    type Message = Message;
+    type Input = Input;
+    type View = View;
+
+    /// The library refuses some messages, such as replies from servers that it does not know.
+    fn deliver(&mut self, _from: u64, message: Message) {
+        let campaigns = message.get_msg_type() == MessageType::MsgTimeoutNow;
+        if !campaigns || self.may_campaign() {
+            let _ = self.raw.step(message);
+        }
+    }
+
+    fn inputs(&self) -> Vec<Input> {
         let raft = &self.raw.raft;
-        let snapshot = raft.raft_log.first_index() - 1;
-        let after_crash = || {
-            // The restarted copy gets a fast disk. Otherwise its view would need a view after a crash too, without end.
-            let is_slow = false;
-            Server::run(self.config.clone(), self.disk.clone(), is_slow).view()
+        let can_compact = self.raw.store().machine.index > self.disk.snapshot.index;
+        let possible = [
+            (Input::Read, raft.leader_id > 0),
+            (Input::Timeout, !self.is_leader() && self.may_campaign()),
+            (
+                Input::Expire,
+                raft.check_quorum || raft.lead_transferee.is_some(),
+            ),
+            (Input::Compact, can_compact && self.unsynced.is_empty()),
+            (Input::Sync, !self.unsynced.is_empty()),
+            (Input::Apply, self.can_apply()),
+        ];
+
+        let mut inputs = Vec::new();
+        for (input, is_possible) in possible {
+            inputs.extend(is_possible.then_some(input));
+        }
+        if self.is_leader() {
+            inputs.extend(self.inputs_of_leader());
+        }
+        inputs
+    }
+
+    /// The library may refuse an input, which then has no effect.
+    fn input(&mut self, input: &Input) {
+        let raw = &mut self.raw;
+        match *input {
+            Input::Timeout => _ = raw.campaign(),
+            Input::Heartbeat => raw.ping(),
+            Input::Propose => {
+                let command = format!("x{}", self.clients.commands);
+                let is_accepted = raw.propose(Vec::new(), command.into()).is_ok();
+                self.clients.commands += u8::from(is_accepted);
+            }
+            Input::Read => {
+                // No two reads have the same context.
+                raw.read_index(vec![raw.raft.id as u8, self.clients.reads.len() as u8]);
+                self.clients.reads.push(Read::Asked);
+            }
+            Input::Change(edit) => {
+                _ = raw.propose_conf_change(format!("{edit:?}").into(), edit.change())
+            }
+            Input::Transfer(id) => raw.transfer_leader(id),
+            Input::Compact => {
+                let store = raw.mut_store();
+                store.log.compact(&store.machine);
+                self.disk.compact(&store.machine);
+            }
+            Input::Expire => {
+                raw.raft.election_elapsed = self.settings.config.election_tick;
+                if raw.raft.state == StateRole::Leader {
+                    raw.tick();
+                }
+            }
+            Input::Report(News::SnapshotSent(id)) => {
+                raw.report_snapshot(id, SnapshotStatus::Finish)
+            }
+            Input::Report(News::SnapshotFailed(id)) => {
+                raw.report_snapshot(id, SnapshotStatus::Failure)
+            }
+            Input::Report(News::Unreachable(id)) => raw.report_unreachable(id),
+            Input::Sync => self.sync(),
+            Input::Apply => self.apply(),
+        }
+    }
+
+    /// Does all that the library asks for, as far as the disk and the state machine keep up.
+    fn take_messages(&mut self) -> Vec<(u64, Message)> {
+        loop {
+            if self.raw.has_ready() {
+                self.handle_ready();
+            } else if self.can_apply() && !self.settings.has_slow_machine {
+                self.apply();
+            } else {
+                break;
+            }
+        }
+
+        let applied = self.raw.store().machine.index;
+        for read in &mut self.clients.reads {
+            if matches!(*read, Read::Awaits(index) if index <= applied) {
+                *read = Read::Answered(applied);
+            }
+        }
+        let messages = self.outbox.drain(..);
+        messages.map(|message| (message.to, message)).collect()
+    }
+
+    fn restart(self) -> Server {
+        Server::run(self.settings, self.disk, self.clients)
+    }
+
+    fn view(&self) -> View {
+        View::of(self)
+    }
+
+    fn show(message: &Message) -> String {
+        view::message_text(message)
+    }
+}
+
+impl Edit {
+    fn change(self) -> ConfChangeV2 {
+        use ConfChangeTransition::{Auto, Explicit};
+        use ConfChangeType::{AddLearnerNode, AddNode, RemoveNode};
+        let (steps, transition) = match self {
+            Edit::AddVoter(id) => (vec![(AddNode, id)], Auto),
+            Edit::AddLearner(id) => (vec![(AddLearnerNode, id)], Auto),
+            Edit::Remove(id) => (vec![(RemoveNode, id)], Auto),
+            Edit::Replace(old, new) => (vec![(RemoveNode, old), (AddNode, new)], Auto),
+            Edit::Swap(old, new) => (vec![(AddLearnerNode, old), (AddNode, new)], Explicit),
+            Edit::Leave => (Vec::new(), Auto),
         };
 
-        let mut peers = BTreeMap::new();
-        for (id, peer) in raft.prs().iter() {
-            let replication = (
-                peer.state,
-                peer.paused,
-                peer.recent_active,
-                peer.pending_snapshot,
-            );
-            let is_leader = raft.state == StateRole::Leader;
-            let progress =
-                is_leader.then(|| (peer.matched, peer.next_idx, format!("{replication:?}")));
-            peers.insert(*id, progress);
-        }
-        View {
-            role: raft.state,
-            leader: raft.leader_id,
-            state: raft.hard_state(),
-            votes: raft.prs().votes().clone().into_iter().collect(),
-            snapshot: (snapshot, raft.raft_log.term(snapshot).unwrap_or(0)),
-            log: raft.raft_log.all_entries(),
-            peers,
-            lease_ended: raft.leader_id > 0 && raft.election_elapsed > 0,
-            unsynced: self
-                .unsynced
-                .iter()
-                .map(|pending| pending.text.clone())
-                .collect(),
-            after_crash: self.is_slow.then(|| Box::new(after_crash())),
+        let single = |(change_type, node_id)| ConfChangeSingle {
+            change_type,
+            node_id,
+            ..ConfChangeSingle::default()
+        };
+        ConfChangeV2 {
+            transition,
+            changes: steps.into_iter().map(single).collect(),
+            ..ConfChangeV2::default()
         }
     }
 }

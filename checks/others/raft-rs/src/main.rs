@@ -2,134 +2,185 @@
 
 use std::env;
 
-use explore_raft_rs::{Input, Server};
+use explore_raft_rs::{Edit, Input, Server, Settings};
 use raft::Config;
-use raftlab_engine::{Nodes, Verdict, explore};
+use raftlab_engine::raft::{ELECTION_SAFETY, LOG_MATCHING, MATCH_IS_TRUE, NEXT_ABOVE_MATCH};
+use raftlab_engine::{Network, Nodes, Verdict, explore};
 
-/// Settings of three servers, and how often each event can happen.
+/// Seed of all random walks.
+const SEED: u64 = 1;
+/// A limit that no execution reaches.
+const ANY: u32 = u32::MAX;
+
+/// A cluster, and how often each event can happen in one execution.
 #[derive(Clone, Default)]
 struct Check {
     name: &'static str,
+    settings: Settings,
+    network: Network,
+    /// Number of random walks. Without them, the search is exhaustive.
+    walks: Option<u64>,
+    /// Properties that are known to be violated.
+    skipped: &'static [&'static str],
+    /// Depth to which the search goes on after a violation that would hide a later one.
+    depth: Option<u32>,
     elections: u32,
     commands: u32,
     heartbeats: u32,
     restarts: u32,
+    reads: u32,
+    simple_changes: u32,
+    joint_changes: u32,
+    transfers: u32,
     compactions: u32,
-    /// Maximum number of membership changes in one execution.
-    changes: u32,
-    /// Maximum number of times that the leader's lease expires, counted over all servers.
-    lease_ends: u32,
-    /// Voters at the start.
-    voters: &'static [u64],
-    pre_vote: bool,
-    /// True if writes take time, so that a crash can lose them.
-    is_slow: bool,
+    reports: u32,
+    expiries: u32,
 }
 
-fn checks() -> Vec<Check> {
-    let three = Check {
-        elections: 2,
-        voters: &[1, 2, 3],
-        ..Check::default()
-    };
-    let two = Check {
-        voters: &[1, 2],
-        ..three.clone()
-    };
+/// Returns the settings of a cluster of three servers, which has these voters and learners at the start.
+fn cluster(voters: &[u64], learners: &[u64]) -> Settings {
+    Settings {
+        servers: 3,
+        voters: voters.to_vec(),
+        learners: learners.to_vec(),
+        ..Settings::default()
+    }
+}
 
+fn careful(settings: Settings) -> Settings {
+    Settings {
+        is_careful: true,
+        ..settings
+    }
+}
+
+fn with_slow_disk(settings: Settings) -> Settings {
+    Settings {
+        has_slow_disk: true,
+        ..settings
+    }
+}
+
+fn with_config(pre_vote: bool, check_quorum: bool) -> Settings {
+    let config = Config {
+        pre_vote,
+        check_quorum,
+        ..Config::default()
+    };
+    Settings {
+        config,
+        ..cluster(&[1, 2, 3], &[])
+    }
+}
+
+/// Returns the checks that find the defects in `README.md`.
+#[rustfmt::skip]
+fn findings() -> Vec<Check> {
+    let three = Check { settings: cluster(&[1, 2, 3], &[]), elections: 2, ..Check::default() };
+    let two = Check { settings: cluster(&[1, 2], &[]), ..three.clone() };
     vec![
         Check {
-            name: "elections",
-            restarts: 1,
+            name: "same-term-twice", settings: with_slow_disk(cluster(&[1], &[2])), commands: 2, restarts: 1,
+            skipped: &[ELECTION_SAFETY, LOG_MATCHING, MATCH_IS_TRUE, NEXT_ABOVE_MATCH], ..three.clone()
+        },
+        Check {
+            name: "removed-leader-reads", settings: Settings { servers: 2, ..cluster(&[1, 2], &[]) }, depth: Some(12),
+            commands: 1, reads: 1, simple_changes: 1, ..two.clone()
+        },
+        Check {
+            name: "duplicated-read", network: Network::Duplicating, walks: Some(100_000), skipped: &[NEXT_ABOVE_MATCH],
+            elections: ANY, commands: ANY, heartbeats: ANY, reads: ANY, ..three.clone()
+        },
+        Check { name: "removed-leader-panics", elections: 1, commands: 1, simple_changes: 1, ..two.clone() },
+        Check {
+            name: "sole-voter-panics", settings: with_slow_disk(cluster(&[1, 2], &[])), elections: 3, simple_changes: 1, ..two
+        },
+        Check {
+            name: "snapshot-panics", settings: with_slow_disk(cluster(&[1, 2, 3], &[])), heartbeats: 1, compactions: 1,
             ..three.clone()
         },
-        Check {
-            name: "replication",
-            commands: 1,
-            ..three.clone()
-        },
-        Check {
-            name: "snapshots",
-            elections: 1,
-            commands: 1,
-            compactions: 1,
-            ..three.clone()
-        },
-        Check {
-            name: "pre-vote",
-            pre_vote: true,
-            ..three.clone()
-        },
-        Check {
-            name: "check-quorum",
-            elections: 1,
-            heartbeats: 1,
-            lease_ends: 2,
-            ..three.clone()
-        },
-        Check {
-            name: "membership",
-            elections: 1,
-            commands: 1,
-            changes: 1,
-            ..two.clone()
-        },
-        Check {
-            name: "slow-disks",
-            elections: 1,
-            restarts: 1,
-            is_slow: true,
-            ..three
-        },
-        Check {
-            name: "slow-disks-and-membership",
-            elections: 3,
-            changes: 1,
-            is_slow: true,
-            ..two
-        },
+        Check { name: "next-index", commands: 1, ..three },
+    ]
+}
+
+/// Returns the checks that exhaust one feature each.
+#[rustfmt::skip]
+fn features() -> Vec<Check> {
+    let one = Check { settings: cluster(&[1, 2, 3], &[]), elections: 1, skipped: &[NEXT_ABOVE_MATCH], ..Check::default() };
+    let two = Check { elections: 2, ..one.clone() };
+    vec![
+        Check { name: "elections", restarts: 1, ..two.clone() },
+        Check { name: "pre-vote", settings: with_config(true, false), ..two.clone() },
+        Check { name: "check-quorum", settings: with_config(false, true), heartbeats: 1, expiries: 2, ..one.clone() },
+        Check { name: "reads", commands: 1, reads: 1, ..one.clone() },
+        Check { name: "learners", settings: careful(cluster(&[1, 2], &[3])), simple_changes: 1, ..two.clone() },
+        Check { name: "joint", settings: careful(cluster(&[1, 2], &[])), joint_changes: 1, ..two.clone() },
+        Check { name: "transfers", transfers: 2, ..one.clone() },
+        Check { name: "snapshots", commands: 1, compactions: 1, reports: 1, ..one.clone() },
+        Check { name: "slow-disks", settings: with_slow_disk(cluster(&[1, 2, 3], &[])), restarts: 1, ..one },
+    ]
+}
+
+/// Returns the checks that sample all features together.
+#[rustfmt::skip]
+fn samples() -> Vec<Check> {
+    let all = Check {
+        walks: Some(30_000), skipped: &[NEXT_ABOVE_MATCH], elections: ANY, commands: ANY, heartbeats: ANY, restarts: ANY,
+        reads: ANY, simple_changes: ANY, joint_changes: ANY, transfers: ANY, compactions: ANY, reports: ANY, expiries: ANY,
+        ..Check::default()
+    };
+    let slow = Settings { has_slow_machine: true, ..with_slow_disk(with_config(false, false)) };
+    vec![
+        Check { name: "together", settings: careful(with_config(false, false)), ..all.clone() },
+        Check { name: "together-with-pre-vote", settings: careful(with_config(true, true)), ..all.clone() },
+        Check { name: "together-with-a-spare", settings: careful(Settings { servers: 4, ..with_config(false, false) }), ..all.clone() },
+        Check { name: "together-and-slow", settings: careful(slow), ..all },
     ]
 }
 
 fn run(check: Check) -> Verdict {
-    let config = Config {
-        pre_vote: check.pre_vote,
-        check_quorum: check.lease_ends > 0,
-        ..Config::default()
-    };
-    let voters = check.voters;
-    let is_slow = check.is_slow;
-    // Settings as source code, for the generated regression tests.
-    let flags = format!(
-        "pre_vote: {}, check_quorum: {}",
-        config.pre_vote, config.check_quorum
-    );
-    let imports = format!(
-        "use explore_raft_rs::{{Input::*, Server}};\nuse raft::Config;\n\n\
-         fn start(id: u64) -> Server {{\n    \
-         Server::start(id, &{voters:?}, &Config {{ {flags}, ..Config::default() }}, {is_slow})\n}}"
-    );
-
-    let syncs = if is_slow { u32::MAX } else { 0 };
-    let nodes = Nodes::new(3, move |id| Server::start(id, voters, &config, is_slow))
+    let settings = check.settings;
+    let is_joint = |edit| matches!(edit, Edit::Replace(..) | Edit::Swap(..) | Edit::Leave);
+    let mut nodes = Nodes::new(settings.servers, move |id| Server::start(id, &settings))
+        .raft()
+        .network(check.network)
         .restarts(check.restarts)
-        .limit(check.elections, |input| matches!(input, Input::Campaign))
+        .reads(check.reads)
+        .limit(check.elections, |input| matches!(input, Input::Timeout))
         .limit(check.commands, |input| matches!(input, Input::Propose))
         .limit(check.heartbeats, |input| matches!(input, Input::Heartbeat))
+        .limit(
+            check.joint_changes,
+            move |input| matches!(input, Input::Change(edit) if is_joint(*edit)),
+        )
+        .limit(check.simple_changes, |input| {
+            matches!(input, Input::Change(_))
+        })
+        .limit(check.transfers, |input| matches!(input, Input::Transfer(_)))
         .limit(check.compactions, |input| matches!(input, Input::Compact))
-        .limit(check.changes, |input| matches!(input, Input::Change(_)))
-        .limit(check.lease_ends, |input| matches!(input, Input::LeaseEnds))
-        .limit(syncs, |input| matches!(input, Input::Sync))
-        .raft()
-        .regression_tests(&imports, "start");
-    explore(&nodes).check(format!("target/explorations/{}", check.name))
+        .limit(check.reports, |input| matches!(input, Input::Report(_)))
+        .limit(check.expiries, |input| matches!(input, Input::Expire));
+    for name in check.skipped {
+        nodes = nodes.skip(name);
+    }
+
+    let mut exploration = explore(&nodes);
+    if let Some(count) = check.walks {
+        exploration = exploration.random_walks(count, SEED);
+    }
+    if let Some(depth) = check.depth {
+        exploration = exploration.keep_going().max_depth(depth);
+    }
+    exploration.check(format!("target/explorations/{}", check.name))
 }
 
 fn main() -> Verdict {
     let wanted = env::args().nth(1);
+    let checks = [findings(), features(), samples()].concat();
+    let names: Vec<_> = checks.iter().map(|check| check.name).collect();
 
     let mut verdicts = Vec::new();
-    for check in checks() {
+    for check in checks {
         if wanted.as_deref().is_none_or(|name| name == check.name) {
             println!("\n== {}", check.name);
             verdicts.push(run(check));
@@ -137,7 +188,10 @@ fn main() -> Verdict {
     }
 
     let Some(worst) = verdicts.into_iter().reduce(Verdict::worse) else {
-        println!("There is no check with this name. Without a name, all checks run.");
+        println!(
+            "There is no check with this name. There are: {}",
+            names.join(", ")
+        );
         return Verdict::Error;
     };
     worst

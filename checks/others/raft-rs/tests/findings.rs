@@ -1,43 +1,45 @@
-//! Results of exploring `raft` 0.7.0: two of its bugs, and a check without a violation.
-
-#![cfg(feature = "engine")]
+//! The results of exploring `raft` 0.7.0 that `README.md` reports.
 
 use std::process::Command;
 
-/// Runs a check. Returns what it prints, and its exit code.
-fn explore(check: &str) -> (String, Option<i32>) {
+/// Runs a check, and asserts that it prints this text.
+fn assert_prints(check: &str, expected: &str) {
     let output = Command::new(env!("CARGO_BIN_EXE_explore"))
         .arg(check)
         .output()
         .expect("the program runs");
-    let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    println!("{text}");
-    (text, output.status.code())
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert!(text.contains(expected), "{text}");
 }
 
 #[test]
-fn a_leader_sends_entries_again_that_it_knows_a_follower_to_have() {
-    let (text, code) = explore("replication");
-    assert!(
-        text.contains("nextIndex above matchIndex is violated after 18 steps"),
-        "{text}"
-    );
-    assert_eq!(code, Some(12));
+fn each_defect_is_found() {
+    let panic = "does not panic";
+    for (check, property, steps) in [
+        ("same-term-twice", "State Machine Safety", 14),
+        ("duplicated-read", "linearizable reads", 25),
+        ("removed-leader-reads", "linearizable reads", 12),
+        ("removed-leader-panics", panic, 11),
+        ("sole-voter-panics", panic, 23),
+        ("snapshot-panics", panic, 16),
+        ("next-index", "nextIndex above matchIndex", 18),
+    ] {
+        let violation = format!("{property} is violated after {steps} steps");
+        assert_prints(check, &violation);
+    }
 }
 
 #[test]
-fn a_removed_leader_panics() {
-    let (text, code) = explore("membership");
-    assert!(
-        text.contains("the model's code does not panic is violated after"),
-        "{text}"
-    );
-    assert_eq!(code, Some(12));
-}
-
-#[test]
-fn elections_are_safe() {
-    let (text, code) = explore("elections");
-    assert!(text.contains("VERIFIED 193030 states"), "{text}");
-    assert_eq!(code, Some(0));
+fn the_smaller_checks_of_one_feature_pass() {
+    for (check, states) in [
+        ("elections", 51_406),
+        ("pre-vote", 893_497),
+        ("learners", 276_852),
+        ("joint", 23_040),
+        ("transfers", 108_739),
+        ("snapshots", 474_775),
+        ("slow-disks", 65_921),
+    ] {
+        assert_prints(check, &format!("VERIFIED {states} states"));
+    }
 }

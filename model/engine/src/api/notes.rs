@@ -47,11 +47,19 @@ pub enum Assumption {
         /// Number of these executions.
         executions: u64,
     },
+    /// A [read](crate::Nodes::reads) need not see a command beyond this index. Only listed if one was committed.
+    EarlyCommands {
+        /// The index.
+        through: u32,
+    },
     /// The network of an `ActorModel` is the one that stateright models. [`explore_model`](crate::explore_model) cannot
     /// see which kind that is, nor test it as [`explore`](crate::explore) does.
     ActorsAsPlain,
-    /// States of a plain model with equal hashes are equal. Only some of them were compared.
-    EqualHashes,
+    /// States of a plain model with equal hashes are equal. That was tested on a sample.
+    EqualHashes {
+        /// Number of hashes of which the sample had one.
+        one_in: u64,
+    },
     /// States with the same [representative](crate::Exploration::representative) behave alike.
     Representatives,
     /// The [`model_id`](crate::Exploration::model_id) covers everything that can have changed since the checkpoint.
@@ -107,11 +115,17 @@ impl fmt::Display for Assumption {
             Assumption::Views { executions } => {
                 return write!(f, "nodes with equal views behave alike (tested in {executions} executions)");
             }
+            Assumption::EarlyCommands { through } => {
+                return write!(f, "no read misses a command after index {through} (not tested)");
+            }
             Assumption::ActorsAsPlain => {
                 "stateright's network, in which an ignored message can stay in flight\n\
                  (`explore` tests whether that matters)"
             }
-            Assumption::EqualHashes => "states with equal hashes are equal (only some were compared)",
+            Assumption::EqualHashes { one_in: 1 } => "states with equal hashes are equal (tested since the checkpoint)",
+            Assumption::EqualHashes { one_in } => {
+                return write!(f, "states with equal hashes are equal (tested for 1 hash in {one_in})");
+            }
             Assumption::Representatives => "states with the same representative behave alike",
             Assumption::SameModel => "the `model_id` covers every change since the checkpoint",
         })

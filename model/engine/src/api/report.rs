@@ -171,7 +171,7 @@ pub struct Coverage {
 pub const PANIC: &str = "the model's code does not panic";
 
 /// Name of the condition that a restart must meet at least once, if nodes may restart.
-pub(crate) const RESTART: &str = "a restart changes a node";
+pub const RESTART: &str = "a restart changes a node";
 
 /// Disk statistics of an exploration.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -119,13 +119,13 @@ pub enum Mode {
     /// With symmetry, it compares at least 108 bits for each set of symmetric states. Losing a state is then possible,
     /// but extremely unlikely: see [`Report::missed_states_expected`](crate::Report::missed_states_expected).
     ///
-    /// The states of a plain model are all compared while their copies fit into an eighth of the memory limit. After
-    /// that, a sample is compared, and the verdict says so.
+    /// The states of a plain model are only known by their fingerprints, in either mode. A sample of them, of a few
+    /// megabytes, is compared to notice an incomplete `Hash`, and the verdict names its size.
     #[default]
     Exact,
     /// Compares 64-bit fingerprints. This takes less memory, but two different states may collide.
     /// [`Report::missed_states_expected`](crate::Report::missed_states_expected) estimates how many states were lost
-    /// that way. Of a plain model, the first 8 MiB of states and a sample of the others are still compared.
+    /// that way.
     Fingerprints {
         /// Seed of the fingerprints. Runs with different seeds miss different states.
         seed: u64,

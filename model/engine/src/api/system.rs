@@ -10,6 +10,7 @@ use stateright::Expectation;
 use stateright::actor::{Actor, ActorModel, ActorModelAction, ActorModelState, Envelope, Id};
 
 use crate::api::error::Error;
+use crate::api::guide::Guide;
 use crate::api::notes::Assumption;
 use crate::api::reductions::Terms;
 use crate::api::report::{Claim, Discovery};
@@ -282,6 +283,24 @@ pub trait System: Sync {
     /// By default, there are none.
     fn audit(&self) -> Result<(), Error> {
         Ok(())
+    }
+
+    /// Returns the walks with this seed that [`Exploration::random_walks`](crate::Exploration::random_walks) takes, if the
+    /// system guides them. By default, the engine chooses the steps.
+    fn guide(&self, _seed: u64) -> Option<Box<dyn Guide<Self> + '_>>
+    where
+        Self: Sized,
+    {
+        None
+    }
+
+    /// Returns a more precise name for a violation of a property that stands for several. A system of actors can have only
+    /// [`PROPERTIES_MAX`](crate::PROPERTIES_MAX) of them.
+    fn precise_name(&self, _violation: &Discovery<Self>) -> Option<&'static str>
+    where
+        Self: Sized,
+    {
+        None
     }
 
     /// Returns the source code of a test that repeats the path to a violation, if the system can write one.

@@ -8,7 +8,10 @@ use std::sync::Arc;
 
 use stateright::actor::{Actor, Id, Out, model_timeout};
 
+use super::purpose::Purpose;
 use super::raft::{RaftState, Record};
+use super::reads::FLOOR_MAX;
+use super::rules::Change;
 use super::terms::Lifetimes;
 use super::{Node, OfInput};
 use crate::api::symmetry::Permutation;
@@ -38,9 +41,11 @@ impl<T: Debug> WithText<T> {
 }
 
 impl<T> WithText<T> {
-    /// Returns the first word of the text, which is the type of a message.
+    /// Returns the first word of the text, which is the type of a message, or the name of an input.
     pub(super) fn first_word(&self) -> &str {
-        self.text.split([' ', '(', '{']).next().unwrap_or_default()
+        let text = self.text.strip_prefix('"').unwrap_or(&self.text);
+        let end = text.bytes().position(|byte| b" ({\"".contains(&byte));
+        &text[..end.unwrap_or(text.len())]
     }
 }
 
@@ -89,6 +94,13 @@ pub enum Event<M, I> {
     },
     /// An input arrives.
     Input(I),
+    /// An input begins a [read](super::Nodes::reads).
+    Read {
+        /// The input.
+        input: I,
+        /// Index of the last command that any node has committed. The read must see it.
+        floor: u32,
+    },
     /// The node crashes and restarts.
     Restart,
 }
@@ -145,6 +157,10 @@ pub(super) fn renamed_event<N: Node>(event: &EventOf<N>, by: &Permutation) -> Ev
             message: renamed_message::<N>(message, by),
         },
         Event::Input(input) => Event::Input(renamed_input::<N>(input, by)),
+        Event::Read { input, floor } => Event::Read {
+            input: renamed_input::<N>(input, by),
+            floor: *floor,
+        },
         Event::Restart => Event::Restart,
     }
 }
@@ -199,13 +215,29 @@ pub struct NodeState<N: Node> {
     /// Hash of the view's text.
     pub(super) key: u128,
     /// Inputs that are possible, sorted.
-    inputs: Vec<InputOf<N>>,
+    pub(super) inputs: Vec<InputOf<N>>,
     /// The view as the properties of Raft read it, if they are checked.
     pub(super) raft: Option<RaftState>,
     /// History of the node, to check the safety properties of Raft.
     pub(super) record: Record,
+    /// Floor of each [read](super::reads) that the node has begun.
+    pub(super) floors: Vec<u32>,
+    /// Names of the [rules](super::rules) that the node has broken, the earliest first.
+    pub(super) broken: Vec<&'static str>,
     /// Events that led to this state. `==` ignores them, so that nodes with equal views are equal.
     past: Past<N>,
+}
+
+impl<N: Node> NodeState<N> {
+    /// Returns the view as the properties of Raft read it.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the cluster lacks [`Nodes::raft`](super::Nodes::raft).
+    pub fn raft(&self) -> &RaftState {
+        let raft = self.raft.as_ref();
+        raft.expect("`Nodes::raft` sets how to read a view")
+    }
 }
 
 impl<N: Node> Clone for NodeState<N> {
@@ -216,6 +248,8 @@ impl<N: Node> Clone for NodeState<N> {
             inputs: self.inputs.clone(),
             raft: self.raft.clone(),
             record: self.record.clone(),
+            floors: self.floors.clone(),
+            broken: self.broken.clone(),
             past: self.past.clone(),
         }
     }
@@ -224,7 +258,10 @@ impl<N: Node> Clone for NodeState<N> {
 impl<N: Node> PartialEq for NodeState<N> {
     fn eq(&self, other: &Self) -> bool {
         let is_same_view = self.key == other.key && self.view == other.view;
-        is_same_view && self.inputs == other.inputs && self.record == other.record
+        let is_same_past = self.record == other.record
+            && self.floors == other.floors
+            && self.broken == other.broken;
+        is_same_view && self.inputs == other.inputs && is_same_past
     }
 }
 
@@ -233,6 +270,7 @@ impl<N: Node> Eq for NodeState<N> {}
 impl<N: Node> Hash for NodeState<N> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.key, &self.inputs, &self.record).hash(state);
+        (&self.floors, &self.broken).hash(state);
     }
 }
 
@@ -245,7 +283,15 @@ impl<N: Node> Debug for NodeState<N> {
 /// An actor that runs a [`Node`].
 pub struct Replay<N: Node> {
     pub(super) start: Arc<dyn Fn(u64) -> N + Send + Sync>,
+    /// Number of nodes in the cluster.
+    pub(super) count: u64,
     pub(super) raft: Option<fn(&N::View) -> RaftState>,
+    /// [`Raft::term`](super::raft::Raft::term).
+    pub(super) term: fn(&N::Message) -> Option<u64>,
+    /// True if [`Nodes::reads`](super::Nodes::reads) allows any.
+    pub(super) checks_reads: bool,
+    /// Names of the properties and rules that are not checked.
+    pub(super) skipped: Vec<&'static str>,
     /// True if nodes can crash and restart.
     pub(super) restarts: bool,
     /// Limits of [`Nodes::limit`](super::Nodes::limit).
@@ -260,6 +306,7 @@ impl<N: Node> Clone for Replay<N> {
             start: Arc::clone(&self.start),
             lifetimes: Arc::clone(&self.lifetimes),
             limits: self.limits.clone(),
+            skipped: self.skipped.clone(),
             ..*self
         }
     }
@@ -271,7 +318,7 @@ pub(super) fn number(id: Id) -> u64 {
 }
 
 /// Returns stateright's id of a node.
-fn actor_id(number: u64) -> Id {
+pub(super) fn actor_id(number: u64) -> Id {
     let Some(place) = place_of(number) else {
         panic!("a message was sent to node {number}; the first node is 1");
     };
@@ -298,7 +345,9 @@ fn apply<N: Node>(mut node: N, event: &EventOf<N>) -> N {
         Event::Deliver { from, message } => {
             during(Call::Message, || node.deliver(*from, message.value.clone()));
         }
-        Event::Input(input) => during(Call::Timer, || node.input(&input.value)),
+        Event::Input(input) | Event::Read { input, .. } => {
+            during(Call::Timer, || node.input(&input.value));
+        }
         Event::Restart => node = during(Call::Start, || node.restart()),
     }
     node
@@ -352,29 +401,88 @@ impl<N: Node> Replay<N> {
         inputs
     }
 
-    /// Returns the state of a node whose previous state was `before`.
-    fn state(&self, node: &N, before: Option<&NodeState<N>>, past: Past<N>) -> NodeState<N> {
-        let view = node.view();
-        let raft = self.raft.map(|raft| raft(&view));
+    /// Returns whether an input begins a read whose answer is checked.
+    pub(super) fn is_checked_read(&self, input: &InputOf<N>) -> bool {
+        self.checks_reads && self.raft.is_some() && Purpose::of(input) == Some(Purpose::Read)
+    }
 
-        let mut record = Record::default();
-        if let Some(now) = &raft {
-            record = if let Some(before) = before
-                && let Some(raft_before) = &before.raft
-            {
-                before.record.after(raft_before, now)
-            } else {
-                Record::first(now)
-            };
+    /// Returns the state of a node that has just started.
+    pub(super) fn first_state(&self, node: &N) -> NodeState<N> {
+        let mut state = self.state_without_past(node);
+        if let Some(now) = &state.raft {
+            state.record = Record::first(now);
         }
+        state
+    }
+
+    fn state_without_past(&self, node: &N) -> NodeState<N> {
+        let view = node.view();
         NodeState {
             inputs: self.inputs(node),
             key: view_key(&view),
+            raft: self.raft.map(|raft| raft(&view)),
             view,
-            raft,
-            record,
-            past,
+            record: Record::default(),
+            floors: Vec::new(),
+            broken: Vec::new(),
+            past: Past(None),
         }
+    }
+
+    /// Executes an event at the node with this id, which is in the state `before`. Returns the node, its new state, and the
+    /// messages that it sends.
+    pub(super) fn advance(
+        &self,
+        id: u64,
+        node: N,
+        before: &NodeState<N>,
+        event: &EventOf<N>,
+    ) -> (N, NodeState<N>, Sent<N>) {
+        let (node, sent) = happen(node, event);
+        let mut next = self.state_without_past(&node);
+        next.past = before.past.then(PastEntry::Event(event.clone()));
+        let (Some(old), Some(now)) = (&before.raft, &next.raft) else {
+            return (node, next, sent);
+        };
+
+        next.record = before.record.after(old, now);
+        next.floors.clone_from(&before.floors);
+        if self.checks_reads {
+            let floor = match event {
+                Event::Read { floor, .. } => *floor,
+                _ => 0,
+            };
+            next.floors.resize(now.reads.len(), floor);
+        }
+
+        next.broken.clone_from(&before.broken);
+        for rule in Change::new(self, id, event, old, now).broken_rules() {
+            if !self.skipped.contains(&rule) && !next.broken.contains(&rule) {
+                next.broken.push(rule);
+            }
+        }
+        (node, next, sent)
+    }
+
+    /// Returns the events of a node in this state that stateright models as timers: all but deliveries.
+    fn timers(&self, state: &NodeState<N>) -> Vec<EventOf<N>> {
+        let mut timers = Vec::new();
+        for input in &state.inputs {
+            if self.is_checked_read(input) {
+                let input = || input.clone();
+                let reads = (0..=FLOOR_MAX).map(|floor| Event::Read {
+                    input: input(),
+                    floor,
+                });
+                timers.extend(reads);
+            } else {
+                timers.push(Event::Input(input.clone()));
+            }
+        }
+        if self.restarts {
+            timers.push(Event::Restart);
+        }
+        timers
     }
 
     /// Returns the record of node `id` after `past`.
@@ -432,6 +540,8 @@ impl<N: Node> Replay<N> {
             view,
             raft,
             record,
+            floors: state.floors.clone(),
+            broken: state.broken.clone(),
             past,
         }
     }
@@ -441,40 +551,27 @@ impl<N: Node> Replay<N> {
         &self,
         id: Id,
         state: &mut Cow<NodeState<N>>,
-        event: EventOf<N>,
+        event: &EventOf<N>,
         out: &mut Out<Self>,
     ) {
         let _printing = Print::Once.set();
-        let before = self.restore(id, state);
-        let (node, sent) = happen(before, &event);
-
-        let past = state.past.then(PastEntry::Event(event.clone()));
-        let next = self.state(&node, Some(state), past);
+        let node = self.restore(id, state);
+        let (_, next, sent) = self.advance(number(id), node, state, event);
         if let (Some(before), Some(after)) = (&state.raft, &next.raft) {
             self.lifetimes.record_step(before, after);
         }
         send(sent, out);
 
-        // Each possible input is modelled as a stateright timer. Cancel the timers of the inputs that are no longer
-        // possible, and set those of the new ones. stateright has already removed the timer that just fired, so it
-        // needs no cancelling, but must be set again if it is still possible. A restart always is.
-        for input in &state.inputs {
-            if next.inputs.contains(input) {
-                continue;
-            }
-            let timer = Event::Input(input.clone());
-            if timer != event {
-                out.cancel_timer(timer);
-            }
+        // stateright has already removed the timer that has just fired, so it needs no cancelling, but must be set again
+        // if it is still possible.
+        let mut old_timers = self.timers(state);
+        old_timers.retain(|timer| timer != event);
+        let new_timers = self.timers(&next);
+        for timer in old_timers.iter().filter(|old| !new_timers.contains(old)) {
+            out.cancel_timer(timer.clone());
         }
-        for input in &next.inputs {
-            let timer = Event::Input(input.clone());
-            if timer == event || !state.inputs.contains(input) {
-                out.set_timer(timer, model_timeout());
-            }
-        }
-        if event == Event::Restart {
-            out.set_timer(event, model_timeout());
+        for timer in new_timers.iter().filter(|new| !old_timers.contains(new)) {
+            out.set_timer(timer.clone(), model_timeout());
         }
 
         if next != **state {
@@ -499,13 +596,9 @@ impl<N: Node> Actor for Replay<N> {
     fn on_start(&self, id: Id, _: &Option<()>, out: &mut Out<Self>) -> NodeState<N> {
         let (node, sent) = self.start(number(id));
         send(sent, out);
-        let state = self.state(&node, None, Past(None));
-
-        for input in &state.inputs {
-            out.set_timer(Event::Input(input.clone()), model_timeout());
-        }
-        if self.restarts {
-            out.set_timer(Event::Restart, model_timeout());
+        let state = self.first_state(&node);
+        for timer in self.timers(&state) {
+            out.set_timer(timer, model_timeout());
         }
         state
     }
@@ -519,7 +612,7 @@ impl<N: Node> Actor for Replay<N> {
         out: &mut Out<Self>,
     ) {
         let from = number(src);
-        self.step(id, state, Event::Deliver { from, message }, out);
+        self.step(id, state, &Event::Deliver { from, message }, out);
     }
 
     fn on_timeout(
@@ -529,6 +622,6 @@ impl<N: Node> Actor for Replay<N> {
         event: &EventOf<N>,
         out: &mut Out<Self>,
     ) {
-        self.step(id, state, event.clone(), out);
+        self.step(id, state, event, out);
     }
 }

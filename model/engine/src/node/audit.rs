@@ -6,11 +6,13 @@
 //! An input without a visible effect may still change something that the view omits, such as a counter of ticks. So the
 //! audit also repeats such inputs many times in a row.
 
-use std::collections::HashMap;
 use std::collections::hash_map::Entry::{Occupied, Vacant};
+use std::collections::{BTreeSet, HashMap};
+use std::fmt::Debug;
+use std::sync::Arc;
 
-use super::actor::{EventOf, happen};
-use super::execution::{History, Idle, Observation, describe, execute};
+use super::actor::{EventOf, InputOf, Replay, Sent, actor_id, happen};
+use super::execution::{Execution, Path, Step};
 use super::{Event, Node, Nodes};
 use crate::api::error::Error;
 use crate::api::system::show;
@@ -27,6 +29,33 @@ pub(super) const PANICS_MAX: u64 = 5;
 const SAMPLE_EVERY: usize = 4;
 /// Numbers of times that an input without a visible effect is repeated.
 const REPETITIONS: [usize; 8] = [1, 1, 2, 3, 5, 10, 30, 200];
+/// Maximum number of events in an execution.
+const EVENTS_MAX: usize = 100;
+/// While a message can arrive, inputs and restarts are considered in only one of this many steps.
+const INPUTS_ONE_IN: usize = 8;
+/// A message that has arrived is considered again in only one of this many steps. Otherwise, most would be duplicates.
+const DUPLICATES_ONE_IN: usize = 8;
+
+/// Inputs without a visible effect, by the node's id and the hash of its view.
+type Idle<N> = HashMap<(u64, u128), BTreeSet<InputOf<N>>>;
+
+/// Events of one node in one execution, also those without an effect.
+struct History<N: Node> {
+    id: u64,
+    events: Vec<EventOf<N>>,
+    /// Hashes of the views after the start and after each event.
+    views: Vec<u128>,
+    /// Deliveries for which [`Node::is_dead`] has returned true at any time.
+    dead: BTreeSet<EventOf<N>>,
+}
+
+/// Outcome of an event at a node.
+struct Observation<N: Node> {
+    view: N::View,
+    /// Inputs that are possible after the event.
+    inputs: Vec<InputOf<N>>,
+    sent: Sent<N>,
+}
 
 /// The first events that led to each view, by the node's id and the hash of the view.
 type KnownViews<N> = HashMap<(u64, u128), Vec<EventOf<N>>>;
@@ -64,13 +93,14 @@ impl<N: Node> Nodes<N> {
         let mut random = Random(0);
 
         for _ in 0..executions {
-            let outcome = execute(self, &mut random, &mut idle)?;
-            audit.panics += u64::from(outcome.has_panicked);
+            let mut run = Run::start(self, &mut idle);
+            let has_panicked = !run.finish(&mut random)?;
+            audit.panics += u64::from(has_panicked);
             if audit.panics == panics_max {
                 break;
             }
 
-            let histories = outcome.histories;
+            let histories = run.histories;
             if !histories.is_empty() {
                 let history = &histories[random.below(histories.len())];
                 self.repeat_idle_input(history, &idle, &mut random)?;
@@ -158,7 +188,7 @@ impl<N: Node> Nodes<N> {
         let mut outcomes = Vec::new();
         let run = || {
             let _printing = Print::Once.set();
-            let actor = &self.model.actors[0];
+            let actor = self.actor();
             let mut node = actor.recreate(id, past);
             outcomes.push(Observation::of(actor, &node, Vec::new()));
 
@@ -218,6 +248,147 @@ impl<N: Node> Nodes<N> {
             list_events::<N>(&future),
             difference(first_outcomes.get(position), second_outcomes.get(position))
         ))
+    }
+}
+
+/// A random execution in progress.
+struct Run<'a, N: Node> {
+    execution: Execution<'a, N>,
+    /// One history for each node.
+    histories: Vec<History<N>>,
+    /// Inputs that are not tried again.
+    idle: &'a mut Idle<N>,
+}
+
+impl<'a, N: Node> Run<'a, N> {
+    fn start(cluster: &'a Nodes<N>, idle: &'a mut Idle<N>) -> Run<'a, N> {
+        let execution = Execution::start(cluster).without_properties();
+        let histories = execution.ids().map(|id| History {
+            id,
+            events: Vec::new(),
+            views: vec![execution.server(id).state.key],
+            dead: BTreeSet::new(),
+        });
+        Run {
+            histories: histories.collect(),
+            execution,
+            idle,
+        }
+    }
+
+    /// Takes random steps until nothing more can happen. Returns false if a node panics.
+    fn finish(&mut self, random: &mut Random) -> Result<bool, Error> {
+        for _ in 0..EVENTS_MAX {
+            let choices = self.choices(random);
+            if choices.is_empty() {
+                break;
+            }
+            if !self.take(&choices[random.below(choices.len())])? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Returns the steps of which the next one is drawn.
+    fn choices(&self, random: &mut Random) -> Path<N> {
+        let execution = &self.execution;
+        let allows_duplicates = random.below(DUPLICATES_ONE_IN) == 0;
+        let is_useful = |step: &Arc<Step<N>>| match &step.event {
+            Event::Input(input) => {
+                let key = execution.server(step.server).state.key;
+                let idle = self.idle.get(&(step.server, key));
+                idle.is_none_or(|inputs| !inputs.contains(input))
+            }
+            Event::Deliver { .. } => {
+                let has_arrived = execution
+                    .flight_of(step)
+                    .is_some_and(|flight| flight.has_arrived);
+                (allows_duplicates || !has_arrived) && execution.overtaken_by(step).is_empty()
+            }
+            _ => true,
+        };
+        let mut choices = execution.choices();
+        choices.retain(is_useful);
+
+        // Messages usually arrive before anything else happens. Otherwise, elections would rarely succeed.
+        let is_delivery = |step: &Arc<Step<N>>| matches!(step.event, Event::Deliver { .. });
+        if random.below(INPUTS_ONE_IN) > 0 && choices.iter().any(is_delivery) {
+            choices.retain(is_delivery);
+        }
+        choices
+    }
+
+    /// Takes a step. Returns false if the node panics.
+    fn take(&mut self, step: &Arc<Step<N>>) -> Result<bool, Error> {
+        self.note_dead_messages();
+        let id = step.server;
+        let before = Arc::clone(&self.execution.server(id).state);
+        let has_panicked = self.execution.take(step).is_err();
+
+        // A message that was declared dead must have no effect. Any other message that has one shows that its type is
+        // still alive at this age, which is recorded.
+        let after = self.execution.server(id);
+        let is_ignored = !has_panicked && *after.state == *before && after.sent.is_empty();
+        let history = &mut self.histories[usize::from(actor_id(id))];
+        match &step.event {
+            event if !is_ignored && history.dead.contains(event) => {
+                return Err(Error::NotDead(format!("n{id} {}", describe(event))));
+            }
+            Event::Deliver { message, .. } if !is_ignored => {
+                self.execution.cluster.record_effect(&before.view, message);
+            }
+            Event::Input(input) if is_ignored => {
+                let inputs = self.idle.entry((id, before.key)).or_default();
+                inputs.insert(input.clone());
+            }
+            _ => {}
+        }
+
+        if !has_panicked {
+            history.events.push(step.event.clone());
+            history.views.push(after.state.key);
+        }
+        Ok(!has_panicked)
+    }
+
+    fn note_dead_messages(&mut self) {
+        for flight in &self.execution.flights {
+            let Step { server, event } = &*flight.delivery;
+            let view = &self.execution.server(*server).state.view;
+            if let Event::Deliver { from, message } = event
+                && N::is_dead(view, *from, &message.value)
+            {
+                let history = &mut self.histories[usize::from(actor_id(*server))];
+                history.dead.insert(event.clone());
+            }
+        }
+    }
+}
+
+impl<N: Node> Observation<N> {
+    /// Observes a node that has just sent these messages.
+    fn of(actor: &Replay<N>, node: &N, sent: Sent<N>) -> Observation<N> {
+        Observation {
+            view: node.view(),
+            inputs: actor.inputs(node),
+            sent,
+        }
+    }
+}
+
+impl<N: Node> PartialEq for Observation<N> {
+    fn eq(&self, other: &Self) -> bool {
+        self.view == other.view && self.inputs == other.inputs && self.sent == other.sent
+    }
+}
+
+/// Describes an event in one line.
+fn describe<M: Debug, I: Debug>(event: &Event<M, I>) -> String {
+    match event {
+        Event::Deliver { from, message } => format!("receives {message:?} from n{from}"),
+        Event::Input(input) | Event::Read { input, .. } => format!("{input:?}"),
+        Event::Restart => "crashes and restarts".to_string(),
     }
 }
 

@@ -1,302 +1,469 @@
-//! Random executions of a cluster of nodes.
+//! One execution of a cluster of nodes, which takes the steps that it is given.
+//!
+//! This is the only place where nodes run together outside a search. The audit and the walks choose random steps for it,
+//! and counterexamples are shrunk, confirmed and written as tests by repeating them here.
 
-use std::collections::{BTreeSet, HashMap};
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::sync::Arc;
 
-use super::actor::{EventOf, InputOf, MessageOf, Replay, Sent, happen, view_key};
-use super::{Event, Node, Nodes};
-use crate::api::error::Error;
-use crate::api::system::System;
+use stateright::Expectation;
+use stateright::actor::{ActorModelAction, Envelope, LossyNetwork};
+
+use super::actor::{EventOf, Sent, actor_id, number};
+use super::purpose::Purpose;
+use super::raft::RaftState;
+use super::rules::{Change, RULES};
+use super::{Event, Node, NodeState, Nodes, reads};
+use crate::api::report::RESTART;
+use crate::api::system::{Action, Property, Reads, System};
 use crate::compile::inbox::NetworkKind;
 use crate::panics::{Print, catch};
-use crate::store::hash::Random;
 
-/// Maximum number of events in an execution.
-const EVENTS_MAX: usize = 100;
-/// While a message can arrive, inputs and restarts are considered in only one of this many steps.
-const INPUTS_ONE_IN: usize = 8;
-/// In a duplicating network, one of this many delivered messages stays in flight.
-const DUPLICATES_ONE_IN: usize = 4;
-
-/// Outcome of an event at a node.
-pub(super) struct Observation<N: Node> {
-    pub view: N::View,
-    /// Inputs that are possible after the event.
-    pub inputs: Vec<InputOf<N>>,
-    pub sent: Sent<N>,
+/// An event at a server. A read is an ordinary input here: the execution adds its floor.
+pub(super) struct Step<N: Node> {
+    pub server: u64,
+    pub event: EventOf<N>,
 }
 
-impl<N: Node> Observation<N> {
-    /// Observes a node that has just sent these messages.
-    pub(super) fn of(actor: &Replay<N>, node: &N, sent: Sent<N>) -> Observation<N> {
-        Observation {
-            view: node.view(),
-            inputs: actor.inputs(node),
-            sent,
-        }
-    }
+/// Steps from the start of a cluster. The loss of a message is not a step: the message just never arrives.
+pub(super) type Path<N> = Vec<Arc<Step<N>>>;
+
+/// A cluster after some steps.
+pub(super) struct Execution<'a, N: Node> {
+    pub cluster: &'a Nodes<N>,
+    properties: Rc<[Property<Nodes<N>>]>,
+    pub servers: Vec<Server<N>>,
+    /// Messages that can still arrive, oldest first.
+    pub flights: Vec<Flight<N>>,
+    pub path: Path<N>,
+    /// The [features](Purpose::is_feature) that the path has used, each as often as it was used.
+    pub features: Vec<Purpose>,
+    /// Amount of each budget that is left.
+    budgets: Vec<u32>,
+    /// Properties that the last step has violated.
+    pub violated: Vec<&'static str>,
+    /// `sometimes` properties that the last step has reached.
+    pub reached: Vec<&'static str>,
 }
 
-impl<N: Node> PartialEq for Observation<N> {
-    fn eq(&self, other: &Self) -> bool {
-        self.view == other.view && self.inputs == other.inputs && self.sent == other.sent
-    }
+/// A node in an execution.
+pub(super) struct Server<N: Node> {
+    pub state: Arc<NodeState<N>>,
+    /// Messages of its last step.
+    pub sent: Rc<Sent<N>>,
+    /// The node itself. It cannot be copied, so the copy of a server restores it from the past when it is needed.
+    running: RefCell<Option<N>>,
 }
 
-/// Result of a random execution.
-pub(super) struct Outcome<N: Node> {
-    /// One history for each node.
-    pub histories: Vec<History<N>>,
-    pub has_panicked: bool,
+/// A message that can arrive.
+pub(super) struct Flight<N: Node> {
+    pub from: u64,
+    pub delivery: Arc<Step<N>>,
+    /// Length of the path when the message was sent.
+    pub sent_at: usize,
+    /// Position among the messages of that step to the same receiver.
+    pub position: usize,
+    /// True if it has arrived, and could only arrive as a duplicate.
+    pub has_arrived: bool,
 }
 
-/// An event that is possible now.
-struct Choice<N: Node> {
-    /// Position of the node at which it happens.
-    place: usize,
-    event: EventOf<N>,
-    /// For a delivery, the position of its message among those on their way.
-    flight: Option<usize>,
-}
+impl<'a, N: Node> Execution<'a, N> {
+    /// Starts all servers.
+    pub fn start(cluster: &'a Nodes<N>) -> Execution<'a, N> {
+        // Whether a restart matters shows when one is taken, so there is no need to try one in every state.
+        let mut properties = cluster.properties();
+        properties.retain(|property| property.name != RESTART);
 
-/// Events of one node in one execution, and their outcomes.
-pub(super) struct History<N: Node> {
-    pub id: u64,
-    pub events: Vec<EventOf<N>>,
-    /// Outcomes of the start and of each event.
-    pub outcomes: Vec<Observation<N>>,
-    /// Hashes of the views in `outcomes`.
-    pub views: Vec<u128>,
-}
-
-/// A message on its way.
-struct Flight<M> {
-    from: u64,
-    to: u64,
-    message: M,
-    /// True if [`Node::is_dead`] has returned true for the message at any time since it was sent.
-    is_dead: bool,
-}
-
-/// Inputs without a visible effect, by the node's id and the hash of its view.
-pub(super) type Idle<N> = HashMap<(u64, u128), BTreeSet<InputOf<N>>>;
-
-/// A random execution in progress.
-struct Execution<'a, N: Node> {
-    cluster: &'a Nodes<N>,
-    idle: &'a mut Idle<N>,
-    network: NetworkKind,
-    /// All nodes of the cluster. `None` for a node that panicked.
-    nodes: Vec<Option<N>>,
-    histories: Vec<History<N>>,
-    flights: Vec<Flight<MessageOf<N>>>,
-    /// Amount of each budget that is used up.
-    spent: Vec<u32>,
-}
-
-/// Runs the cluster at random, until nothing more can happen or a node panics. Inputs in `idle` are not tried again.
-pub(super) fn execute<N: Node>(
-    cluster: &Nodes<N>,
-    random: &mut Random,
-    idle: &mut Idle<N>,
-) -> Result<Outcome<N>, Error> {
-    let mut execution = Execution {
-        cluster,
-        idle,
-        network: NetworkKind::of(&cluster.model.init_network),
-        nodes: Vec::new(),
-        histories: Vec::new(),
-        flights: Vec::new(),
-        spent: vec![0; cluster.budgets().len()],
-    };
-    execution.start_nodes();
-
-    let mut has_panicked = false;
-    for _ in 0..EVENTS_MAX {
-        let mut choices = execution.choices();
-        if choices.is_empty() {
-            break;
-        }
-
-        // Messages usually arrive before anything else happens. Otherwise, elections would rarely succeed.
-        let is_delivery = |choice: &Choice<N>| choice.flight.is_some();
-        if random.below(INPUTS_ONE_IN) > 0 && choices.iter().any(is_delivery) {
-            choices.retain(is_delivery);
-        }
-
-        let choice = choices.swap_remove(random.below(choices.len()));
-        let delivered = choice.flight;
-        has_panicked = !execution.step(choice)?;
-        if has_panicked {
-            break;
-        }
-
-        // Remove the delivered message. Even a duplicating network keeps only some: if it kept all, most events would
-        // be duplicates.
-        if let Some(flight) = delivered
-            && (execution.network != NetworkKind::Set || random.below(DUPLICATES_ONE_IN) > 0)
-        {
-            execution.flights.remove(flight);
-        }
-    }
-
-    Ok(Outcome {
-        histories: execution.histories,
-        has_panicked,
-    })
-}
-
-impl<N: Node> Execution<'_, N> {
-    fn start_nodes(&mut self) {
-        for (id, actor) in (1..).zip(&self.cluster.model.actors) {
-            let (node, sent) = actor.start(id);
-            let outcome = Observation::of(actor, &node, sent);
-
-            let place = self.nodes.len();
-            self.histories.push(History {
-                id,
-                events: Vec::new(),
-                outcomes: Vec::new(),
-                views: Vec::new(),
-            });
-            self.nodes.push(None);
-            self.record(place, node, outcome);
-        }
-    }
-
-    /// Returns all events that are possible now.
-    fn choices(&self) -> Vec<Choice<N>> {
-        let budgets = self.cluster.budgets();
-        let is_affordable = |event: &EventOf<N>| match self.cluster.budget_of(event) {
-            Some(budget) => self.spent[budget] < budgets[budget],
-            None => true,
+        let mut execution = Execution {
+            cluster,
+            properties: properties.into(),
+            servers: Vec::new(),
+            flights: Vec::new(),
+            path: Path::new(),
+            features: Vec::new(),
+            budgets: cluster.budgets(),
+            violated: Vec::new(),
+            reached: Vec::new(),
         };
-
-        let mut choices = Vec::new();
-        for (place, history) in self.histories.iter().enumerate() {
-            let latest = &history.outcomes[history.events.len()];
-            let inputs = latest.inputs.iter().cloned().map(Event::Input);
-            for event in inputs.chain([Event::Restart]).filter(is_affordable) {
-                choices.push(Choice {
-                    place,
-                    event,
-                    flight: None,
-                });
-            }
-
-            for (position, flight) in self.flights.iter().enumerate() {
-                if flight.to == history.id && self.can_arrive(position) {
-                    let event = Event::Deliver {
-                        from: flight.from,
-                        message: flight.message.clone(),
-                    };
-                    choices.push(Choice {
-                        place,
-                        event,
-                        flight: Some(position),
-                    });
-                }
-            }
+        for (id, actor) in (1..).zip(&cluster.model.actors) {
+            let (node, sent) = actor.start(id);
+            execution.send(id, &sent);
+            execution.servers.push(Server {
+                state: Arc::new(actor.first_state(&node)),
+                sent: Rc::new(sent),
+                running: RefCell::new(Some(node)),
+            });
         }
+        execution
+    }
+
+    /// Returns the execution for a caller that does not ask what is violated or reached.
+    pub fn without_properties(mut self) -> Execution<'a, N> {
+        self.properties = Rc::new([]);
+        self
+    }
+
+    /// Returns a copy that takes over the running nodes, for a caller that is done with the original.
+    pub fn hand_over(&self) -> Execution<'a, N> {
+        let copy = self.clone();
+        for (server, original) in copy.servers.iter().zip(&self.servers) {
+            server.running.swap(&original.running);
+        }
+        copy
+    }
+
+    /// Returns the ids of all servers.
+    pub fn ids(&self) -> std::ops::RangeInclusive<u64> {
+        1..=self.servers.len() as u64
+    }
+
+    /// Returns the server with this id.
+    pub fn server(&self, id: u64) -> &Server<N> {
+        &self.servers[usize::from(actor_id(id))]
+    }
+
+    /// Returns all steps that are possible now.
+    pub fn choices(&self) -> Path<N> {
+        let flights = self.flights.iter();
+        let mut choices: Path<N> = flights.map(|flight| Arc::clone(&flight.delivery)).collect();
+        for id in self.ids() {
+            let inputs = self.server(id).state.inputs.iter().cloned();
+            let events = inputs.map(Event::Input).chain([Event::Restart]);
+            choices.extend(events.map(|event| Step::new(id, event)));
+        }
+        choices.retain(|step| self.allows(step));
         choices
     }
 
-    /// Returns whether the message at this position can arrive now. In a queue, it waits for the earlier ones of its
-    /// link.
-    fn can_arrive(&self, position: usize) -> bool {
-        if self.network != NetworkKind::Queues {
-            return true;
+    /// Returns whether a server offers this step, or its message is in flight, whatever the limits are.
+    pub fn offers(&self, step: &Arc<Step<N>>) -> bool {
+        match &step.event {
+            Event::Deliver { .. } => self.position_of(step).is_some(),
+            Event::Input(input) | Event::Read { input, .. } => {
+                self.server(step.server).state.inputs.contains(input)
+            }
+            Event::Restart => true,
         }
-
-        let flight = &self.flights[position];
-        let mut earlier = self.flights[..position].iter();
-        !earlier.any(|other| other.from == flight.from && other.to == flight.to)
     }
 
-    /// Executes an event. Returns false if the node panics.
-    fn step(&mut self, choice: Choice<N>) -> Result<bool, Error> {
-        let Choice {
-            place,
-            event,
-            flight,
-        } = choice;
-        let history = &self.histories[place];
-        let id = history.id;
-        let latest = history.events.len();
-        let view = history.outcomes[latest].view.clone();
-        let key = history.views[latest];
+    /// Returns whether the limits and the network allow a step that a server offers, or a message that is in flight.
+    pub fn allows(&self, step: &Arc<Step<N>>) -> bool {
+        match self.cluster.budget_of(&step.event) {
+            Some(budget) => self.budgets[budget] > 0,
+            None => !self.needs_every_delivery() || self.overtaken_by(step).is_empty(),
+        }
+    }
 
-        let is_dead = flight.is_some_and(|position| {
-            let flight = &self.flights[position];
-            flight.is_dead || N::is_dead(&view, flight.from, &flight.message.value)
-        });
+    /// Takes a step. Returns false if it has no effect: it is then left out of the path, and uses no budget.
+    ///
+    /// Returns the message of a panic as an error. The step is then the last one of the path, and no other may follow.
+    pub fn take(&mut self, step: &Arc<Step<N>>) -> Result<bool, String> {
+        let id = step.server;
+        let event = self.event_of(step);
+        let before = self.server(id).clone();
+        self.receive(step);
+        self.path.push(Arc::clone(step));
+        self.violated.clear();
+        self.reached.clear();
 
-        let node = self.nodes[place].take().expect("a running node");
-        let result = catch(|| {
+        let place = usize::from(actor_id(id));
+        let actor = self.cluster.actor();
+        let running = self.servers[place].running.take();
+        let (node, state, sent) = catch(|| {
             let _printing = Print::Once.set();
-            let (node, sent) = happen(node, &event);
-            let outcome = Observation::of(&self.cluster.model.actors[place], &node, sent);
-            (node, outcome)
-        });
+            let node = running.unwrap_or_else(|| actor.restore(actor_id(id), &before.state));
+            actor.advance(id, node, &before.state, &event)
+        })?;
 
-        // A message that was declared dead must have no effect. Any other message that has one shows that its type is
-        // still alive at this age, which is recorded.
-        let is_ignored = match &result {
-            Ok((_, outcome)) => outcome.view == view && outcome.sent.is_empty(),
-            Err(_) => false,
-        };
-        if is_dead && !is_ignored {
-            return Err(Error::NotDead(format!("n{id} {}", describe(&event))));
+        self.send(id, &sent);
+        let is_changed = state != *before.state;
+        let server = &mut self.servers[place];
+        server.sent = Rc::new(sent);
+        server.running = RefCell::new(Some(node));
+        if is_changed {
+            server.state = Arc::new(state);
+            self.judge(step, &before);
         }
-        if !is_ignored && let Event::Deliver { message, .. } = &event {
-            self.cluster.record_effect(&view, message);
-        }
-        let Ok((node, outcome)) = result else {
+
+        let is_delivery = matches!(step.event, Event::Deliver { .. });
+        let has_effect = is_changed
+            || !self.server(id).sent.is_empty()
+            || is_delivery && self.needs_every_delivery();
+        if !has_effect {
+            self.path.pop();
             return Ok(false);
-        };
-
-        // As in the exploration, an input without an effect does not count towards its limit.
-        if is_ignored && let Event::Input(input) = &event {
-            let idle_inputs = self.idle.entry((id, key)).or_default();
-            idle_inputs.insert(input.clone());
-        } else if let Some(budget) = self.cluster.budget_of(&event) {
-            self.spent[budget] += 1;
         }
 
-        self.histories[place].events.push(event);
-        self.record(place, node, outcome);
+        if let Some(budget) = self.cluster.budget_of(&step.event) {
+            self.budgets[budget] = self.budgets[budget].saturating_sub(1);
+        }
+        if let Event::Input(input) = &step.event {
+            let feature = Purpose::of(input).filter(|purpose| purpose.is_feature());
+            self.features.extend(feature);
+        }
         Ok(true)
     }
 
-    /// Records the outcome of an event, or of the start.
-    fn record(&mut self, place: usize, node: N, mut outcome: Observation<N>) {
-        let id = self.histories[place].id;
-        let key = view_key(&outcome.view);
-        if let Some(idle) = self.idle.get(&(id, key)) {
-            outcome.inputs.retain(|input| !idle.contains(input));
+    /// Returns the actions of a search for a step that is next: the losses of messages that it implies, and the step itself.
+    pub fn actions_of(&self, step: &Arc<Step<N>>) -> Vec<Action<Nodes<N>>> {
+        let dst = actor_id(step.server);
+        let mut actions = Vec::new();
+        for position in self.overtaken_by(step) {
+            if let Event::Deliver { from, message } = &self.flights[position].delivery.event {
+                let src = actor_id(*from);
+                let msg = message.clone();
+                actions.push(ActorModelAction::Drop(Envelope { src, dst, msg }));
+            }
         }
 
-        for (to, message) in &outcome.sent {
+        actions.push(match self.event_of(step) {
+            Event::Deliver { from, message: msg } => {
+                let src = actor_id(from);
+                ActorModelAction::Deliver { src, dst, msg }
+            }
+            event => ActorModelAction::Timeout(dst, event),
+        });
+        actions
+    }
+
+    /// Returns the message that a step delivers, if it is in flight.
+    pub fn flight_of(&self, step: &Arc<Step<N>>) -> Option<&Flight<N>> {
+        Some(&self.flights[self.position_of(step)?])
+    }
+
+    /// Returns the positions of the messages that must have been lost if this step is next: in an ordered network, these
+    /// are the earlier messages on the same link.
+    pub fn overtaken_by(&self, step: &Arc<Step<N>>) -> Vec<usize> {
+        if self.network() != NetworkKind::Queues {
+            return Vec::new();
+        }
+        let Some(position) = self.position_of(step) else {
+            return Vec::new();
+        };
+
+        let link = |index: usize| {
+            let flight = &self.flights[index];
+            (flight.from, flight.delivery.server)
+        };
+        let earlier = 0..position;
+        earlier
+            .filter(|index| link(*index) == link(position))
+            .collect()
+    }
+
+    fn network(&self) -> NetworkKind {
+        NetworkKind::of(&self.cluster.model.init_network)
+    }
+
+    /// Returns whether the network keeps the order and loses nothing, so that a message waits for all earlier ones.
+    fn needs_every_delivery(&self) -> bool {
+        self.network() == NetworkKind::Queues
+            && self.cluster.model.lossy_network == LossyNetwork::No
+    }
+
+    /// Returns the event of a step that is next. A read gets its floor.
+    fn event_of(&self, step: &Step<N>) -> EventOf<N> {
+        match &step.event {
+            Event::Input(input) if self.cluster.actor().is_checked_read(input) => {
+                let records = self.servers.iter().map(|server| &server.state.record);
+                let last_command = records.map(reads::last_command).max();
+                Event::Read {
+                    input: input.clone(),
+                    floor: reads::floor(last_command.unwrap_or(0)),
+                }
+            }
+            event => event.clone(),
+        }
+    }
+
+    /// Puts the messages of a server's step into the network.
+    fn send(&mut self, from: u64, sent: &Sent<N>) {
+        let ids = 1..=self.cluster.model.actors.len() as u64;
+        for (index, (to, message)) in sent.iter().enumerate() {
+            if !ids.contains(to) {
+                continue;
+            }
+            let position = sent[..index]
+                .iter()
+                .filter(|(other, _)| other == to)
+                .count();
+            let message = message.clone();
+            let delivery = Step::new(*to, Event::Deliver { from, message });
+
+            // A network that duplicates messages needs only one copy of each.
+            if self.network() == NetworkKind::Set {
+                self.flights.retain(|flight| flight.delivery != delivery);
+            }
             self.flights.push(Flight {
-                from: id,
-                to: *to,
-                message: message.clone(),
-                is_dead: false,
+                from,
+                delivery,
+                sent_at: self.path.len(),
+                position,
+                has_arrived: false,
             });
         }
-        for flight in self.flights.iter_mut().filter(|flight| flight.to == id) {
-            flight.is_dead |= N::is_dead(&outcome.view, flight.from, &flight.message.value);
+    }
+
+    /// Takes the message of a step from the network, if it has one.
+    fn receive(&mut self, step: &Arc<Step<N>>) {
+        let Some(position) = self.position_of(step) else {
+            return;
+        };
+        if self.network() == NetworkKind::Set {
+            self.flights[position].has_arrived = true;
+            return;
         }
-        self.histories[place].outcomes.push(outcome);
-        self.histories[place].views.push(key);
-        self.nodes[place] = Some(node);
+
+        let overtaken = self.overtaken_by(step);
+        self.flights.remove(position);
+        for &lost in overtaken.iter().rev() {
+            self.flights.remove(lost);
+        }
+    }
+
+    fn position_of(&self, step: &Arc<Step<N>>) -> Option<usize> {
+        let mut flights = self.flights.iter();
+        flights.position(|flight| flight.delivery == *step)
+    }
+
+    /// Notes what a step has violated or reached, which has changed a server that was in the state `before`.
+    fn judge(&mut self, step: &Step<N>, before: &Server<N>) {
+        let after = Arc::clone(&self.server(step.server).state);
+        for property in Rc::clone(&self.properties).iter() {
+            let is_goal = property.expectation != Expectation::Always;
+            if !self.has_result(&property.reads, is_goal, step.server, &before.state) {
+                continue;
+            }
+
+            if is_goal {
+                self.reached.push(property.name);
+            } else if property.name != RULES {
+                self.violated.push(property.name);
+            }
+        }
+        if step.event == Event::Restart {
+            self.reached.push(RESTART);
+        }
+
+        // A search sees only that some rule is broken. Here, each has its own name, and the past is known, too.
+        if let (Some(old), Some(now)) = (&before.state.raft, &after.raft) {
+            let of_step = after.broken.iter().skip(before.state.broken.len());
+            self.violated.extend(of_step);
+
+            let actor = self.cluster.actor();
+            let change = Change::new(actor, step.server, &step.event, old, now);
+            let mut of_past = change.broken_rules_in(self, before);
+            of_past.retain(|rule| !actor.skipped.contains(rule));
+            self.violated.extend(of_past);
+        }
+    }
+
+    /// Returns whether a condition has this `result` after a step of server `id`, which was in the state `before`.
+    fn has_result(
+        &self,
+        reads: &Reads<Nodes<N>>,
+        result: bool,
+        id: u64,
+        before: &NodeState<N>,
+    ) -> bool {
+        let with_id = |id: u64| (actor_id(id), &*self.server(id).state);
+        let server = with_id(id);
+        let (actor, state) = server;
+
+        match reads {
+            Reads::One(holds) => holds(actor, state) == result,
+            Reads::Step(holds) => holds(actor, before, state) == result,
+            Reads::Pair(holds) => {
+                let mut others = self.ids().filter(|other| *other != id).map(with_id);
+                others.any(|other| holds(server, other) == result || holds(other, server) == result)
+            }
+            Reads::All(holds) => {
+                let states: Vec<_> = self.servers.iter().map(|server| &*server.state).collect();
+                holds(&states) == result
+            }
+            Reads::State(_) | Reads::Message(_) | Reads::History(_) => false,
+        }
     }
 }
 
-/// Describes an event in one line.
-pub(super) fn describe<M: std::fmt::Debug, I: std::fmt::Debug>(event: &Event<M, I>) -> String {
-    match event {
-        Event::Deliver { from, message } => format!("receives {message:?} from n{from}"),
-        Event::Input(input) => format!("{input:?}"),
-        Event::Restart => "crashes and restarts".to_string(),
+/// Returns whether an execution can evaluate a property. It has neither a state of stateright's model, nor a history.
+pub(super) fn can_judge<N: Node>(property: &Property<Nodes<N>>) -> bool {
+    !matches!(
+        property.reads,
+        Reads::State(_) | Reads::Message(_) | Reads::History(_)
+    )
+}
+
+impl<N: Node> Server<N> {
+    pub fn raft(&self) -> &RaftState {
+        self.state.raft()
+    }
+}
+
+impl<N: Node> Step<N> {
+    pub fn new(server: u64, event: EventOf<N>) -> Arc<Step<N>> {
+        Arc::new(Step { server, event })
+    }
+
+    /// Returns the step for an action of a search, or `None` for the loss of a message.
+    pub fn of(action: &Action<Nodes<N>>) -> Option<Arc<Step<N>>> {
+        let (actor, event) = match action {
+            ActorModelAction::Deliver { src, dst, msg } => {
+                let from = number(*src);
+                let message = msg.clone();
+                (dst, Event::Deliver { from, message })
+            }
+            ActorModelAction::Timeout(actor, Event::Read { input, .. }) => {
+                (actor, Event::Input(input.clone()))
+            }
+            ActorModelAction::Timeout(actor, event) => (actor, event.clone()),
+            _ => return None,
+        };
+        Some(Step::new(number(*actor), event))
+    }
+}
+
+impl<N: Node> PartialEq for Step<N> {
+    fn eq(&self, other: &Self) -> bool {
+        self.server == other.server && self.event == other.event
+    }
+}
+
+impl<N: Node> Eq for Step<N> {}
+
+// `derive` would demand that the node itself is `Clone`.
+impl<N: Node> Clone for Execution<'_, N> {
+    fn clone(&self) -> Self {
+        Execution {
+            cluster: self.cluster,
+            properties: Rc::clone(&self.properties),
+            servers: self.servers.clone(),
+            flights: self.flights.clone(),
+            path: self.path.clone(),
+            features: self.features.clone(),
+            budgets: self.budgets.clone(),
+            violated: self.violated.clone(),
+            reached: self.reached.clone(),
+        }
+    }
+}
+
+impl<N: Node> Clone for Server<N> {
+    fn clone(&self) -> Self {
+        Server {
+            state: Arc::clone(&self.state),
+            sent: Rc::clone(&self.sent),
+            running: RefCell::new(None),
+        }
+    }
+}
+
+impl<N: Node> Clone for Flight<N> {
+    fn clone(&self) -> Self {
+        Flight {
+            delivery: Arc::clone(&self.delivery),
+            ..*self
+        }
     }
 }

@@ -1,15 +1,27 @@
-//! The state that every Raft server has, on which the safety properties of any implementation are checked.
+//! The state that every Raft server has, and what is checked on it for any implementation.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use raftlab_viewer::stream::{EntryKind, LogEntry, ServerState};
 pub use raftlab_viewer::stream::{Progress, Role};
+use serde::Deserialize;
 
 use super::Node;
+pub use super::counterexample::{Confirmed, Finding};
+pub use super::purpose::Purpose;
 pub use super::raft_properties::{
-    ELECTION_SAFETY, LEADER_COMPLETENESS, LOG_MATCHING, NEXT_ABOVE_MATCH, STATE_MACHINE_SAFETY,
-    Seen, log_matching, state_machine_safety, violations,
+    ELECTION_SAFETY, LEADER_COMPLETENESS, LINEARIZABLE_READS, LOG_MATCHING, MATCH_IS_TRUE,
+    NEXT_ABOVE_MATCH, STATE_MACHINE_SAFETY, log_matching, state_machine_safety,
 };
+pub use super::recovery::PROGRESS;
+pub use super::rules::{
+    APPEND_ONLY, COMMIT_GROWS, COMMIT_IN_LOG, COMMIT_OWN_TERM, COMMIT_QUORUM, DURABLE,
+    ELECTION_QUORUM, LEARNER, MATCH_GROWS, MATCH_STARTS, ONE_CHANGE, ONE_VOTE, OVERLAP,
+    STALE_IS_IGNORED, STEPS_DOWN, TERM_GROWS, TRANSFER, UP_TO_DATE,
+};
+pub use super::walks::{Walked, Walks};
+use crate::api::error::ACTORS_MAX;
 
 /// A node that runs Raft.
 ///
@@ -18,9 +30,17 @@ pub use super::raft_properties::{
 /// - *Election Safety*: a term has at most one election with a winner.
 /// - *Log Matching*: if two logs ever have an entry with the same index and term, they are equal up to it.
 /// - *Leader Completeness*: a leader has all entries that were committed in earlier terms, or by itself.
-/// - *State Machine Safety*: different entries are never considered committed at the same index.
+/// - *State Machine Safety*: different entries are never considered committed at the same index, and servers that have
+///   applied the same entries have the same state.
+/// - *linearizable reads*: a [read](super::Nodes::reads) sees every command that was committed before it began.
+/// - *the logs match up to matchIndex*: a follower has the entries that its leader counts for it.
 /// - *nextIndex above matchIndex*: a leader does not send again what it knows a follower to have. A violation wastes
 ///   bandwidth, and is safe.
+///
+/// Each step of each server must also follow the rules that the constants of this module name, such as [`ONE_VOTE`]. A
+/// violation of one usually shows the cause of a bug, long before it does harm. Only [random walks](Walks) check
+/// [`ELECTION_QUORUM`], [`UP_TO_DATE`], [`DURABLE`] and [`PROGRESS`], and they need inputs with a known [`Purpose`].
+/// [`Nodes::skip`](super::Nodes::skip) leaves out a rule that your Raft changes on purpose.
 ///
 /// Each node is compared with the others, and with its own past, which it may have forgotten in a restart. So a sole
 /// voter that leads before its term is on disk can win that term twice: report it as a candidate until then.
@@ -57,7 +77,8 @@ pub trait Raft: Node {
 
 /// State that every Raft server has. Indexes start at 1. The [tutorial](crate::tutorial) fills it from a real library.
 ///
-/// The safety properties read `role`, `term`, `snapshot`, `log` and `commit`. `vote` and `leader` are only shown.
+/// The safety properties of the paper need `role`, `term`, `snapshot`, `log` and `commit`. Each other field that you fill lets
+/// more be checked, except `leader`, which is only shown.
 ///
 /// ```
 /// use raftlab_engine::raft::{Entry, Progress, RaftState, Role};
@@ -91,6 +112,37 @@ pub struct RaftState {
     /// matchIndex and nextIndex of each follower. They only matter if the node is the leader. Without them,
     /// "nextIndex above matchIndex" is reported as not checked.
     pub progress: BTreeMap<u64, Progress>,
+    /// Configuration that the server uses. `None` means that all nodes vote.
+    pub configuration: Option<Configuration>,
+    /// Server to which this leader is transferring its leadership.
+    pub transfer: Option<u64>,
+    /// The state machine.
+    pub applied: Option<Applied>,
+    /// One element for each read that a client has begun at this server, oldest first, also from before a restart. It is `None`
+    /// until the read is answered, and then the index of the last entry that the state machine had applied.
+    pub reads: Vec<Option<u64>>,
+}
+
+/// Members of a cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Configuration {
+    /// Voters. In a joint configuration, these are the new ones.
+    pub voters: BTreeSet<u64>,
+    /// Old voters of a joint configuration, of whom a majority is needed, too. Otherwise, this is empty.
+    pub outgoing: BTreeSet<u64>,
+    /// Members that receive entries, but do not vote.
+    pub learners: BTreeSet<u64>,
+}
+
+/// A state machine after some entries.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Applied {
+    /// Index of the last entry that was applied.
+    pub index: u64,
+    /// All that the entries up to there determine, such as the commands and the members, as text.
+    pub state: String,
 }
 
 /// A log entry.
@@ -98,13 +150,14 @@ pub struct RaftState {
 pub struct Entry {
     /// Term in which a leader created the entry.
     pub term: u64,
-    /// Command or configuration. Empty for the entry with which a leader begins its term.
+    /// The command. It is empty for the entry with which a leader begins its term, and begins with `change` for an entry that
+    /// changes the configuration.
     pub value: String,
 }
 
 /// History of a node since its first start. The node itself may have forgotten parts of it in a crash.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Record {
+pub(super) struct Record {
     /// Term of each election that the node won.
     pub(super) led: Vec<u64>,
     /// Entries that the node considered committed, from index 1. `None` if it had them only in a snapshot.
@@ -135,6 +188,41 @@ impl RaftState {
         self.log.get(usize::try_from(place).ok()?)
     }
 
+    /// Returns the index of the last entry, which may be in the snapshot.
+    pub fn last_index(&self) -> u64 {
+        self.snapshot + self.log.len() as u64
+    }
+
+    /// Returns whether two logs have different entries at some index.
+    pub fn conflicts_with(&self, other: &RaftState) -> bool {
+        (1..=self.last_index()).any(|index| self.differs_at(other, index))
+    }
+
+    pub(super) fn differs_at(&self, other: &RaftState, index: u64) -> bool {
+        let entries = self.entry(index).zip(other.entry(index));
+        entries.is_some_and(|(entry, other_entry)| entry != other_entry)
+    }
+
+    /// Returns the term and the index of the last entry, or `None` if that entry is only in the snapshot.
+    pub(super) fn log_end(&self) -> Option<(u64, u64)> {
+        match self.log.last() {
+            Some(entry) => Some((entry.term, self.last_index())),
+            None => (self.snapshot == 0).then_some((0, 0)),
+        }
+    }
+
+    pub(super) fn has_change_at(&self, index: u64) -> bool {
+        self.entry(index).is_some_and(Entry::is_change)
+    }
+
+    /// Returns the number of entries after commitIndex that change the configuration.
+    pub(super) fn uncommitted_changes(&self) -> usize {
+        let uncommitted = self.commit + 1..=self.last_index();
+        uncommitted
+            .filter(|index| self.has_change_at(*index))
+            .count()
+    }
+
     fn placed(&self) -> impl Iterator<Item = Placed<&str>> {
         (self.snapshot + 1..)
             .zip(&self.log)
@@ -151,6 +239,8 @@ impl RaftState {
         let name = |id: &u64| format!("n{id}");
         let entries = (self.snapshot + 1..).zip(&self.log);
         let progress = self.progress.iter().filter(|_| self.role == Role::Leader);
+        let members = self.configuration.clone().unwrap_or_default();
+        let answers = self.reads.iter().flatten();
 
         ServerState {
             role: self.role,
@@ -163,8 +253,78 @@ impl RaftState {
             log: entries.map(|(index, entry)| entry.show(index)).collect(),
             commit: self.commit,
             snapshot: (self.snapshot > 0).then_some(self.snapshot),
+            applied: self.applied.as_ref().map_or(0, |applied| applied.index),
+            executed: answers.map(|index| format!("a read at {index}")).collect(),
+            members: self.configuration.as_ref().map(Configuration::to_string),
+            voters: members.all_voters().map(|id| name(&id)).collect(),
+            learners: members.learners.iter().map(name).collect(),
             ..ServerState::default()
         }
+    }
+}
+
+impl Configuration {
+    /// Creates a configuration that has only these voters.
+    pub fn new(voters: impl IntoIterator<Item = u64>) -> Configuration {
+        Configuration {
+            voters: voters.into_iter().collect(),
+            ..Configuration::default()
+        }
+    }
+
+    /// Returns the old and the new voters, each once.
+    pub(super) fn all_voters(&self) -> impl Iterator<Item = u64> {
+        self.voters.union(&self.outgoing).copied()
+    }
+
+    pub(super) fn contains(&self, id: u64) -> bool {
+        self.learners.contains(&id) || self.all_voters().any(|voter| voter == id)
+    }
+
+    pub(super) fn is_learner(&self, id: u64) -> bool {
+        self.learners.contains(&id) && self.all_voters().all(|voter| voter != id)
+    }
+
+    pub(super) fn has_only_voters(&self, ids: impl Iterator<Item = u64>) -> bool {
+        self.outgoing.is_empty() && self.voters.iter().copied().eq(ids)
+    }
+
+    /// Returns whether the servers that agree are a majority of the voters, and of the outgoing ones, if there are any.
+    pub(super) fn has_majority(&self, agrees: impl Fn(u64) -> bool) -> bool {
+        let is_majority = |voters: &BTreeSet<u64>| {
+            let votes = voters.iter().filter(|id| agrees(**id)).count();
+            votes > voters.len() / 2
+        };
+        is_majority(&self.voters) && (self.outgoing.is_empty() || is_majority(&self.outgoing))
+    }
+
+    /// Returns whether every majority of this configuration has a server in common with every majority of the other.
+    pub(super) fn overlaps(&self, other: &Configuration) -> bool {
+        // Try each way to split the voters into two sides. A side is a set of bits, one for each id.
+        let highest = self.all_voters().chain(other.all_voters()).max();
+        let mut sides = 0..2_u64 << highest.unwrap_or(0).min(ACTORS_MAX as u64);
+        !sides.any(|side| {
+            let is_inside = |id: u64| id <= ACTORS_MAX as u64 && side >> id & 1 == 1;
+            self.has_majority(is_inside) && other.has_majority(|id| !is_inside(id))
+        })
+    }
+}
+
+/// Shows the voters, then the outgoing voters after `&`, and the learners after `|`: `{n1 n2 & n1 n3 | n4}`.
+impl fmt::Display for Configuration {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let names = |ids: &BTreeSet<u64>| {
+            let names: Vec<_> = ids.iter().map(|id| format!("n{id}")).collect();
+            names.join(" ")
+        };
+
+        write!(f, "{{{}", names(&self.voters))?;
+        for (sign, ids) in [('&', &self.outgoing), ('|', &self.learners)] {
+            if !ids.is_empty() {
+                write!(f, " {sign} {}", names(ids))?;
+            }
+        }
+        f.write_str("}")
     }
 }
 
@@ -177,9 +337,18 @@ impl Entry {
         }
     }
 
+    pub(super) fn is_change(&self) -> bool {
+        self.value.starts_with("change")
+    }
+
+    pub(super) fn is_command(&self) -> bool {
+        !self.value.is_empty() && !self.is_change()
+    }
+
     fn show(&self, index: u64) -> LogEntry {
         let (kind, value) = match self.value.as_str() {
             "" => (EntryKind::NoOp, "no-op"),
+            value if self.is_change() => (EntryKind::Configuration, value),
             value => (EntryKind::Command, value),
         };
         LogEntry {
@@ -231,6 +400,9 @@ impl Record {
     #[must_use]
     pub fn after(&self, before: &RaftState, now: &RaftState) -> Record {
         let mut record = self.clone();
+        if before == now {
+            return record;
+        }
 
         let was_already_leader = before.role == Role::Leader && before.term == now.term;
         if now.role == Role::Leader && !was_already_leader {

@@ -7,17 +7,19 @@ use std::collections::BTreeMap;
 use stateright::Expectation;
 use stateright::actor::Id;
 
+use super::actor::number;
 use super::raft::{Placed, RaftState, Record, Role};
+use super::rules::RULES;
 use super::{Node, NodeState, Nodes};
 use crate::api::system::{Property, Reads};
 
 /// A node's Raft state, and the record of its past.
-#[derive(Clone, Copy, Debug)]
-pub struct Seen<'a> {
-    /// Present state.
-    pub raft: &'a RaftState,
+#[derive(Clone, Copy)]
+struct Seen<'a> {
+    id: u64,
+    raft: &'a RaftState,
     /// Record of all states up to the present one.
-    pub record: &'a Record,
+    record: &'a Record,
 }
 
 /// Name of the property that a term has at most one election with a winner.
@@ -28,6 +30,10 @@ pub const LOG_MATCHING: &str = "Log Matching";
 pub const LEADER_COMPLETENESS: &str = "Leader Completeness";
 /// Name of the property that different entries are never committed at the same index.
 pub const STATE_MACHINE_SAFETY: &str = "State Machine Safety";
+/// Name of the property that a read sees every command that was committed before it began.
+pub const LINEARIZABLE_READS: &str = "linearizable reads";
+/// Name of the property that a follower has the entries that its leader counts for it.
+pub const MATCH_IS_TRUE: &str = "the logs match up to matchIndex";
 /// Name of the property that a leader does not send again what it knows a follower to have.
 pub const NEXT_ABOVE_MATCH: &str = "nextIndex above matchIndex";
 
@@ -39,7 +45,7 @@ struct Comparison {
     with_itself: fn(Seen) -> bool,
 }
 
-const COMPARISONS: [Comparison; 4] = [
+const COMPARISONS: [Comparison; 5] = [
     Comparison {
         name: ELECTION_SAFETY,
         with_other: election_safety,
@@ -57,8 +63,13 @@ const COMPARISONS: [Comparison; 4] = [
     },
     Comparison {
         name: STATE_MACHINE_SAFETY,
-        with_other: commits_match,
+        with_other: |node, other| commits_match(node, other) && state_machines_match(node, other),
         with_itself: |node| commits_match(node, node),
+    },
+    Comparison {
+        name: MATCH_IS_TRUE,
+        with_other: match_is_true,
+        with_itself: |_| true,
     },
 ];
 
@@ -149,27 +160,31 @@ fn commits_match(node: Seen, other: Seen) -> bool {
     state_machine_safety(committed.map(|(index, entry)| ((), index, entry))).is_ok()
 }
 
-fn next_above_match(node: Seen) -> bool {
-    let mut followers = node.raft.progress.values();
-    !is_leader(node) || followers.all(|progress| progress.next > progress.matched)
+fn state_machines_match(node: Seen, other: Seen) -> bool {
+    let both = node.raft.applied.as_ref().zip(other.raft.applied.as_ref());
+    both.is_none_or(|(first, second)| first.index != second.index || first.state == second.state)
 }
 
-/// Returns the names of the properties of [`Raft`](super::raft::Raft) that `node` violates, by itself or together with
-/// one of the `others`. This is for a caller that runs the nodes without the engine.
-pub fn violations(node: Seen, others: &[Seen]) -> Vec<&'static str> {
-    let mut violated = Vec::new();
-    for comparison in COMPARISONS {
-        let agree = comparison.with_other;
-        let agrees_with = |other: &Seen| agree(node, *other) && agree(*other, node);
-        if !(comparison.with_itself)(node) || !others.iter().all(agrees_with) {
-            violated.push(comparison.name);
-        }
+/// In a later term, another leader may have replaced the follower's entries.
+fn match_is_true(leader: Seen, follower: Seen) -> bool {
+    if !is_leader(leader) || follower.raft.term > leader.raft.term {
+        return true;
     }
 
-    if !next_above_match(node) {
-        violated.push(NEXT_ABOVE_MATCH);
-    }
-    violated
+    let progress = leader.raft.progress.get(&follower.id);
+    let matched = progress.map_or(0, |known| known.matched);
+    let both_reach_it = matched <= leader.raft.last_index().min(follower.raft.last_index());
+    both_reach_it && !(1..=matched).any(|index| leader.raft.differs_at(follower.raft, index))
+}
+
+fn tracks_followers(node: Seen) -> bool {
+    is_leader(node) && !node.raft.progress.is_empty()
+}
+
+fn next_above_match(node: Seen) -> bool {
+    let progress = node.raft.progress.iter();
+    let mut followers = progress.filter(|(id, _)| **id != node.id);
+    !is_leader(node) || followers.all(|(_, known)| known.next > known.matched)
 }
 
 /// Returns the properties that [`Raft`](super::raft::Raft) lists, for a cluster of `count` nodes.
@@ -186,8 +201,10 @@ pub(super) fn all<N: Node>(count: usize) -> Vec<Property<Nodes<N>>> {
             return of_one(Expectation::Always, name, with_itself);
         }
 
-        let holds = move |(_, node): (Id, &NodeState<N>), (_, other): (Id, &NodeState<N>)| {
-            with_itself(seen(node)) && with_other(seen(node), seen(other))
+        let holds = move |(id, node): (Id, &NodeState<N>),
+                          (other_id, other): (Id, &NodeState<N>)| {
+            let node = seen(id, node);
+            with_itself(node) && with_other(node, seen(other_id, other))
         };
         Property {
             expectation: Expectation::Always,
@@ -198,6 +215,12 @@ pub(super) fn all<N: Node>(count: usize) -> Vec<Property<Nodes<N>>> {
 
     let mut properties = Vec::from(COMPARISONS.map(compared));
     properties.extend([
+        of_state(Expectation::Always, LINEARIZABLE_READS, |state| {
+            state
+                .answered_reads()
+                .all(|(floor, answer)| answer >= floor)
+        }),
+        of_state(Expectation::Always, RULES, |state| state.broken.is_empty()),
         of_one(Expectation::Always, NEXT_ABOVE_MATCH, next_above_match),
         of_one(Expectation::Sometimes, "a leader is elected", is_leader),
         of_one(Expectation::Sometimes, "an entry is committed", |node| {
@@ -217,8 +240,10 @@ pub(super) fn preconditions<N: Node>() -> Vec<Property<Nodes<N>>> {
             is_leader(node) && knows_committed_entry(node)
         }),
         needs(STATE_MACHINE_SAFETY, knows_committed_entry),
-        needs(NEXT_ABOVE_MATCH, |node| {
-            is_leader(node) && !node.raft.progress.is_empty()
+        needs(MATCH_IS_TRUE, tracks_followers),
+        needs(NEXT_ABOVE_MATCH, tracks_followers),
+        of_state(Expectation::Sometimes, LINEARIZABLE_READS, |state| {
+            state.answered_reads().any(|(floor, _)| floor > 0)
         }),
     ]
 }
@@ -232,14 +257,27 @@ fn of_one<N: Node>(
     Property {
         expectation,
         name,
-        reads: Reads::One(Box::new(move |_, state| holds(seen(state)))),
+        reads: Reads::One(Box::new(move |id, state| holds(seen(id, state)))),
     }
 }
 
-fn seen<N: Node>(state: &NodeState<N>) -> Seen<'_> {
-    let raft = state.raft.as_ref();
+/// Returns a property that reads the whole state of one node at a time.
+fn of_state<N: Node>(
+    expectation: Expectation,
+    name: &'static str,
+    holds: fn(&NodeState<N>) -> bool,
+) -> Property<Nodes<N>> {
+    Property {
+        expectation,
+        name,
+        reads: Reads::One(Box::new(move |_, state| holds(state))),
+    }
+}
+
+fn seen<N: Node>(id: Id, state: &NodeState<N>) -> Seen<'_> {
     Seen {
-        raft: raft.expect("`Nodes::raft` sets how to read a view"),
+        id: number(id),
+        raft: state.raft(),
         record: &state.record,
     }
 }

@@ -1,10 +1,10 @@
 //! Writes the path to a violation as a test.
 
-use std::fmt::{Debug, Write};
+use std::fmt::Write;
+use std::sync::Arc;
 
-use stateright::actor::{ActorModelAction, Network};
-
-use super::actor::{happen, number};
+use super::actor::actor_id;
+use super::execution::{Execution, Flight, Step};
 use super::{Event, Node, Nodes};
 use crate::api::report::Discovery;
 
@@ -25,17 +25,6 @@ fn values(view: &str) -> String {
 }
 ";
 
-/// A message on its way.
-struct Flight<M> {
-    from: u64,
-    to: u64,
-    message: M,
-    /// Index of the step that sent it.
-    step: usize,
-    /// Position among the messages of that step to the same receiver.
-    position: usize,
-}
-
 /// One step of the test.
 struct TestStep {
     id: u64,
@@ -54,13 +43,6 @@ struct Checks {
     helpers: String,
 }
 
-/// Part of the test that is already written. The first steps start the nodes.
-struct Test<M> {
-    flights: Vec<Flight<M>>,
-    steps: Vec<TestStep>,
-    duplicates: bool,
-}
-
 /// Returns the source code of a test that repeats the path to a violation. See [`Nodes::regression_tests`].
 pub(super) fn write<N: Node>(
     cluster: &Nodes<N>,
@@ -68,55 +50,27 @@ pub(super) fn write<N: Node>(
     imports: &str,
     start: &str,
 ) -> String {
-    let duplicates = matches!(
-        cluster.model.init_network,
-        Network::UnorderedDuplicating(..)
-    );
-    let mut test = Test {
-        flights: Vec::new(),
-        steps: Vec::new(),
-        duplicates,
-    };
+    // The first steps of the test start the nodes.
+    let mut execution = Execution::start(cluster).without_properties();
+    let first_views = views(&execution);
+    let mut steps: Vec<_> = execution
+        .ids()
+        .map(|id| TestStep::new(id, String::new()))
+        .collect();
 
-    let mut nodes: Vec<N> = Vec::new();
-    for (id, actor) in (1..).zip(&cluster.model.actors) {
-        let (node, sent) = actor.start(id);
-        test.add(id, String::new(), &sent);
-        nodes.push(node);
-    }
-    let first_views = views(&nodes);
-
-    // Repeat the path, to learn which step sends each message that is delivered.
-    let ends_in_panic = violation.message.is_some();
-    for (position, action) in violation.path.iter().enumerate() {
-        let (id, event) = match action {
-            ActorModelAction::Deliver { src, dst, msg } => {
-                let from = number(*src);
-                let message = msg.clone();
-                (*dst, Event::Deliver { from, message })
-            }
-            ActorModelAction::Timeout(id, event) => (*id, event.clone()),
-            // The loss of a message needs no statement: the test simply never delivers it.
-            _ => continue,
-        };
-        let statement = test.statement(number(id), &event);
-
-        // A step that panics is written into the test, but not executed here.
-        let is_last = position + 1 == violation.path.len();
-        if is_last && ends_in_panic {
-            test.add(number(id), statement, &[]);
-        } else {
-            let place = usize::from(id);
-            let (node, sent) = happen(nodes.remove(place), &event);
-            nodes.insert(place, node);
-            test.add(number(id), statement, &sent);
+    // The loss of a message needs no statement: the test simply never delivers it. Nor does a step without an effect.
+    for step in violation.path.iter().filter_map(Step::of) {
+        let statement = statement(&step, &execution, &mut steps);
+        if execution.take(&step) != Ok(false) {
+            steps.push(TestStep::new(step.server, statement));
         }
     }
 
+    let ends_in_panic = violation.message.is_some();
     let checks = if ends_in_panic {
         Checks::of_panic()
     } else {
-        Checks::of_views(&first_views, &views(&nodes))
+        Checks::of_views(&first_views, &views(&execution))
     };
     let Checks {
         before,
@@ -124,9 +78,9 @@ pub(super) fn write<N: Node>(
         helpers,
     } = checks;
     // The first `count` steps start the nodes, and the others are the events.
-    let steps = test.steps.iter().enumerate();
+    let steps = steps.iter().enumerate();
     let lines: Vec<_> = steps.map(|(index, step)| step.write(index)).collect();
-    let count = nodes.len();
+    let count = execution.servers.len();
     format!(
         "//! {property}: violated after {steps} steps. Found by `raftlab-engine`.\n\n{imports}\n\n\
              #[test]\nfn {name}() {{\n    assert_eq!(execution(), None, \"{property}\");\n}}\n\n\
@@ -145,11 +99,40 @@ pub(super) fn write<N: Node>(
 }
 
 /// Returns the text of each node's view.
-fn views<N: Node>(nodes: &[N]) -> Vec<String> {
-    nodes
-        .iter()
-        .map(|node| format!("{:?}", node.view()))
-        .collect()
+fn views<N: Node>(execution: &Execution<N>) -> Vec<String> {
+    let states = execution.servers.iter().map(|server| &server.state);
+    states.map(|state| format!("{:?}", state.view)).collect()
+}
+
+/// Returns the statement for the next step of an execution. If it delivers a message, this marks the one of the `earlier`
+/// steps of the test that has sent it.
+fn statement<N: Node>(
+    step: &Arc<Step<N>>,
+    execution: &Execution<N>,
+    earlier: &mut [TestStep],
+) -> String {
+    let id = step.server;
+    match &step.event {
+        Event::Restart => format!("    n{id} = n{id}.restart();\n"),
+        Event::Input(input) | Event::Read { input, .. } => {
+            format!("    n{id}.input(&{input:?});\n")
+        }
+        Event::Deliver { from, message } => {
+            let flight = execution.flight_of(step);
+            let Flight {
+                sent_at, position, ..
+            } = flight.expect("only sent messages are delivered");
+            let sender = match sent_at {
+                0 => usize::from(actor_id(*from)),
+                _ => execution.servers.len() + sent_at - 1,
+            };
+
+            earlier[sender].is_used = true;
+            format!(
+                "    // {message:?}\n    n{id}.deliver({from}, message(&sent_{sender}, {id}, {position})?);\n"
+            )
+        }
+    }
 }
 
 /// Returns the name of a property as an identifier.
@@ -204,59 +187,15 @@ impl Checks {
     }
 }
 
-impl<M: Clone + PartialEq + Debug> Test<M> {
-    /// Adds a step of node `id`, and the messages that it sends.
-    fn add(&mut self, id: u64, statement: String, sent: &[(u64, M)]) {
-        let step = self.steps.len();
-        for (index, (to, message)) in sent.iter().enumerate() {
-            let position = sent[..index]
-                .iter()
-                .filter(|(other, _)| other == to)
-                .count();
-            self.flights.push(Flight {
-                from: id,
-                to: *to,
-                message: message.clone(),
-                step,
-                position,
-            });
-        }
-        self.steps.push(TestStep {
+impl TestStep {
+    fn new(id: u64, statement: String) -> TestStep {
+        TestStep {
             id,
             statement,
             is_used: false,
-        });
-    }
-
-    /// Returns the statement for an event at node `id`.
-    fn statement<I: Debug>(&mut self, id: u64, event: &Event<M, I>) -> String {
-        match event {
-            Event::Restart => format!("    n{id} = n{id}.restart();\n"),
-            Event::Input(input) => format!("    n{id}.input(&{input:?});\n"),
-            Event::Deliver { from, message } => {
-                let is_delivered = |other: &Flight<M>| {
-                    (other.from, other.to) == (*from, id) && other.message == *message
-                };
-                let index = self
-                    .flights
-                    .iter()
-                    .position(is_delivered)
-                    .expect("only sent messages are delivered");
-                let Flight { step, position, .. } = self.flights[index];
-
-                if !self.duplicates {
-                    self.flights.remove(index);
-                }
-                self.steps[step].is_used = true;
-                format!(
-                    "    // {message:?}\n    n{id}.deliver({from}, message(&sent_{step}, {id}, {position})?);\n"
-                )
-            }
         }
     }
-}
 
-impl TestStep {
     /// Returns the code of the step with this index.
     fn write(&self, index: usize) -> String {
         let TestStep {

@@ -68,12 +68,12 @@ impl Lifetimes {
 
 impl<N: Node> Nodes<N> {
     fn lifetimes(&self) -> &Lifetimes {
-        &self.model.actors[0].lifetimes
+        &self.actor().lifetimes
     }
 
     /// Notes that a message had an effect on a node with this view.
     pub(super) fn record_effect(&self, view: &N::View, message: &MessageOf<N>) {
-        let Some((raft, term)) = self.model.actors[0].raft.zip((self.term)(&message.value)) else {
+        let Some((raft, term)) = self.actor().raft.zip((self.actor().term)(&message.value)) else {
             return;
         };
         let age = Age::of(term, &raft(view));
@@ -87,7 +87,8 @@ impl<N: Node> Nodes<N> {
 
     /// Returns whether a message is older than any of its type that had an effect.
     pub(super) fn is_too_old(&self, state: &NodeState<N>, message: &MessageOf<N>) -> bool {
-        let Some((raft, term)) = state.raft.as_ref().zip((self.term)(&message.value)) else {
+        let Some((raft, term)) = state.raft.as_ref().zip((self.actor().term)(&message.value))
+        else {
             return false;
         };
         let lifetimes = self.lifetimes();
@@ -142,7 +143,7 @@ impl<N: Node> Nodes<N> {
         message: &MessageOf<N>,
     ) -> Option<N> {
         let deliver = || {
-            let node = unchanged.unwrap_or_else(|| self.model.actors[0].restore(id, state));
+            let node = unchanged.unwrap_or_else(|| self.actor().restore(id, state));
             let message = message.clone();
             let (node, sent) = happen(node, &Event::Deliver { from, message });
             (sent.is_empty() && node.view() == state.view).then_some(node)
@@ -206,7 +207,7 @@ impl<N: Node> Terms<Replay<N>> for Nodes<N> {
     }
 
     fn of_message(&self, message: &MessageOf<N>) -> u64 {
-        (self.term)(&message.value).unwrap_or(0)
+        (self.actor().term)(&message.value).unwrap_or(0)
     }
 
     fn enter(&self, id: Id, state: &mut Cow<NodeState<N>>, term: u64, out: &mut Out<Replay<N>>) {
@@ -217,7 +218,7 @@ impl<N: Node> Terms<Replay<N>> for Nodes<N> {
                 from: 0,
                 message: super::actor::message::<N>(message),
             };
-            self.model.actors[0].step(id, state, event, out);
+            self.actor().step(id, state, &event, out);
         }
 
         // The elections of earlier terms are over, so the record can forget which of them the node has won.

@@ -183,8 +183,9 @@ impl<'a, M: PlainModel> PlainSpace<'a, M> {
     fn with_notes(&self, mut report: Report<Plain<M>>) -> Report<Plain<M>> {
         // A checkpoint has no copies of states, so a resumed search cannot have compared all states with equal hashes.
         let is_resumed = report.assumptions.contains(&Assumption::SameModel);
+        let one_in = self.kept.one_in();
         report.assumptions.extend(applicable([
-            (Assumption::EqualHashes, is_resumed || !self.kept.has_all()),
+            (Assumption::EqualHashes { one_in }, is_resumed || one_in > 1),
             (Assumption::Representatives, self.representative.is_some()),
             (Assumption::ActorsAsPlain, has_actors::<M>()),
         ]));

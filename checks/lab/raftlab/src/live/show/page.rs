@@ -2,7 +2,7 @@
 //!
 //! | request | response |
 //! |---|---|
-//! | `GET /api/live/KNOWN` | the [`News`] after the first `KNOWN` events |
+//! | `GET /api/live/KNOWN` | the news after the first `KNOWN` events |
 //! | `POST /api/live` | the reply to a line of the scenario language, which is the body |
 //!
 //! Every user of this machine can reach the port, so both need a secret token, which only the page's address has.

@@ -4,11 +4,12 @@
 use std::hash::Hash;
 use std::sync::Arc;
 
-use raftlab_engine::walk::Rng;
-
-use crate::archive::hash;
-use crate::execution::{Execution, Flight, Step};
-use crate::protocol::{Input, Request};
+use super::actor::InputOf;
+use super::archive::hash;
+use super::execution::{Execution, Flight, Step};
+use super::purpose::Purpose;
+use super::{Event, Node};
+use crate::walk::Rng;
 
 /// Average number of steps for which a partition is held.
 const PARTITION_STEPS: usize = 24;
@@ -19,12 +20,16 @@ const RECENT_WEIGHTS: [usize; 4] = [128, 128, 128, 12];
 const INPUT_WEIGHTS: [usize; 3] = [1, 3, 9];
 /// Limits of which a walk draws one for each name of an input.
 const INPUT_LIMITS: [usize; 5] = [0, 1, 1, 2, 4];
+/// Weights of which a walk draws one for the disk of each server, and one for its state machine. Most are fast.
+const BACKGROUND_WEIGHTS: [usize; 6] = [256, 256, 256, 256, 8, 0];
+/// One in this many walks may use a given feature.
+const FEATURE_ONE_IN: u64 = 4;
 
 /// Steps, each with its weight.
-type Candidates = Vec<(Arc<Step>, usize)>;
+type Candidates<N> = Vec<(Arc<Step<N>>, usize)>;
 
 /// The habits of one walk.
-pub struct Swarm {
+pub(super) struct Swarm<N: Node> {
     /// Servers that can reach each other. The others stand still.
     pub connected: Vec<u64>,
     /// Number of steps for which a message counts as recent.
@@ -36,27 +41,37 @@ pub struct Swarm {
     recent_weight: usize,
     /// Weight of delivering a message that is late, or a duplicate.
     late_weight: usize,
+    /// True if the only late messages are duplicates. They tell no server of a term that it has missed.
+    only_duplicates: bool,
     /// Weight of delivering the last message once more.
     repeat_weight: usize,
     restart_weight: usize,
     /// Seed from which each name of an input gets its weight and its limit.
     input_seed: usize,
     /// Inputs that the walk has taken.
-    taken: Vec<Input>,
+    taken: Vec<InputOf<N>>,
     /// The last step, unless it has repeated the one before.
-    previous: Option<Arc<Step>>,
+    previous: Option<Arc<Step<N>>>,
 }
 
-impl Swarm {
+impl<N: Node> Swarm<N> {
     /// Draws the habits of a walk that goes on from `start`.
-    pub fn random(start: &Execution, rng: &mut Rng) -> Swarm {
+    pub fn random(start: &Execution<N>, rng: &mut Rng) -> Swarm<N> {
+        let has_duplicates = start.flights.iter().any(|flight| flight.has_arrived);
+        let only_duplicates = has_duplicates && rng.below(3) == 0;
+        let late_weights: &[usize] = if only_duplicates {
+            &[16]
+        } else {
+            &[0, 0, 2, 16]
+        };
         Swarm {
             connected: partition(start.servers.len(), rng),
             recent_steps: rng.one_of(&[4, 8, 32]),
             recent_from: rng.one_of(&[0, start.path.len() + 1]),
             keeps_order: rng.one_of(&[false, true]),
             recent_weight: rng.one_of(&RECENT_WEIGHTS),
-            late_weight: rng.one_of(&[0, 0, 2, 16]),
+            late_weight: rng.one_of(late_weights),
+            only_duplicates,
             repeat_weight: rng.one_of(&[0, 0, 96]),
             restart_weight: rng.one_of(&[0, 0, 1, 3]),
             input_seed: rng.below(1 << 30),
@@ -66,24 +81,30 @@ impl Swarm {
     }
 
     /// Returns a random step of a connected server, or `None` if no step has a weight.
-    pub fn choose(&mut self, execution: &Execution, rng: &mut Rng) -> Option<Arc<Step>> {
+    pub fn choose(&mut self, execution: &Execution<N>, rng: &mut Rng) -> Option<Arc<Step<N>>> {
         if rng.below(PARTITION_STEPS) == 0 {
             self.connected = partition(execution.servers.len(), rng);
         }
 
         let mut candidates = self.deliveries(execution, rng);
-        let restart = Step::new(rng.one_of(&self.connected), Request::Restart);
+        let restart = Step::new(rng.one_of(&self.connected), Event::Restart);
         candidates.push((restart, self.restart_weight));
         for &id in &self.connected {
-            for input in execution.server(id).last.view.inputs.iter().cloned() {
-                let weight = self.input_weight(&input);
-                candidates.push((Step::new(id, Request::Input { input }), weight));
+            // Inputs are sorted, so those with the same name are together. One of them stands for all.
+            let inputs = &execution.server(id).state.inputs;
+            for named in inputs.chunk_by(|input, next| input.first_word() == next.first_word()) {
+                let input = &named[rng.below(named.len())];
+                let weight = self.input_weight(id, input);
+                if weight > 0 {
+                    candidates.push((Step::new(id, Event::Input(input.clone())), weight));
+                }
             }
         }
+        candidates.retain(|(step, _)| execution.allows(step));
 
         let chosen = rng.weighted_index(candidates.iter().map(|(_, weight)| *weight))?;
         let (step, _) = candidates.swap_remove(chosen);
-        if let Request::Input { input } = &step.request {
+        if let Event::Input(input) = &step.event {
             self.taken.push(input.clone());
         }
         let is_repeated = self.previous.as_ref() == Some(&step);
@@ -92,18 +113,20 @@ impl Swarm {
     }
 
     /// Returns one candidate for each kind of delivery, so that its weight does not depend on the number of messages.
-    fn deliveries(&self, execution: &Execution, rng: &mut Rng) -> Candidates {
+    fn deliveries(&self, execution: &Execution<N>, rng: &mut Rng) -> Candidates<N> {
         let now = execution.path.len();
-        let can_arrive = |flight: &&Flight| self.connected.contains(&flight.delivery.server);
-        let is_recent = |flight: &&Flight| {
-            let is_new = |sent_at| sent_at >= self.recent_from && now - sent_at < self.recent_steps;
-            flight.sent_at.is_some_and(is_new) && self.connected.contains(&flight.from)
+        let can_arrive = |flight: &&Flight<N>| self.connected.contains(&flight.delivery.server);
+        let is_recent = |flight: &&Flight<N>| {
+            let sent_at = flight.sent_at;
+            let is_new = sent_at >= self.recent_from && now - sent_at < self.recent_steps;
+            is_new && !flight.has_arrived && self.connected.contains(&flight.from)
         };
         let flights = execution.flights.iter().filter(can_arrive);
-        let (recent, late): (Vec<_>, Vec<_>) = flights.partition(is_recent);
+        let (recent, mut late): (Vec<_>, Vec<_>) = flights.partition(is_recent);
+        late.retain(|flight| flight.has_arrived || !self.only_duplicates);
 
         let mut candidates = Candidates::new();
-        let mut add = |flight: &Flight, weight| {
+        let mut add = |flight: &Flight<N>, weight| {
             candidates.push((Arc::clone(&flight.delivery), weight));
         };
         match recent.first() {
@@ -112,7 +135,7 @@ impl Swarm {
             None => {}
         }
         if !late.is_empty() {
-            add(rng.one_of(&late), self.late_weight);
+            add(of_random_type(&late, rng), self.late_weight);
         }
 
         if let Some(last) = &self.previous
@@ -127,14 +150,40 @@ impl Swarm {
 
     /// Returns the weight of an input, which is 0 once the walk has reached its limit for that name. With few inputs, a
     /// walk stays near its start, where most steps are known, and a leader has time to act.
-    fn input_weight(&self, input: &Input) -> usize {
-        let name = input.name();
+    fn input_weight(&self, id: u64, input: &InputOf<N>) -> usize {
+        let name = input.first_word();
+        let purpose = Purpose::of(input);
+        if purpose.is_some_and(Purpose::is_background) {
+            return pick_by_hash(&BACKGROUND_WEIGHTS, (self.input_seed, name, id));
+        }
+        let allows_feature = hash((self.input_seed, name)).is_multiple_of(FEATURE_ONE_IN);
+        if purpose.is_some_and(Purpose::is_feature) && !allows_feature {
+            return 0;
+        }
+
         let weight = pick_by_hash(&INPUT_WEIGHTS, (self.input_seed, name, "weight"));
         let limit = pick_by_hash(&INPUT_LIMITS, (self.input_seed, name, "limit"));
 
-        let taken = self.taken.iter().filter(|other| other.name() == name);
+        let taken = self.taken.iter().filter(|other| other.first_word() == name);
         if taken.count() < limit { weight } else { 0 }
     }
+}
+
+/// Returns one of the `flights`, which must not be empty. Each type of message is equally likely, however rare it is.
+fn of_random_type<'a, N: Node>(flights: &[&'a Flight<N>], rng: &mut Rng) -> &'a Flight<N> {
+    let seed = rng.below(1 << 30);
+    let rank = |(position, flight): &(usize, &&Flight<N>)| match &flight.delivery.event {
+        Event::Deliver { message, .. } => {
+            (hash((seed, message.first_word())), hash((seed, position)))
+        }
+        _ => (0, 0),
+    };
+    let (_, flight) = flights
+        .iter()
+        .enumerate()
+        .min_by_key(rank)
+        .expect("a flight");
+    flight
 }
 
 /// Returns one of the `choices`, and always the same one for the same `key`.
@@ -143,10 +192,11 @@ fn pick_by_hash(choices: &[usize], key: impl Hash) -> usize {
     choices[usize::try_from(position).expect("a position in a slice")]
 }
 
-/// Returns the ids of the servers that stay connected: often a bare majority, and otherwise all.
+/// Returns the ids of the servers that stay connected: often a bare majority, otherwise all, and sometimes a
+/// single one, which then gets only inputs and late messages.
 fn partition(servers: usize, rng: &mut Rng) -> Vec<u64> {
     let majority = servers / 2 + 1;
-    let size = rng.one_of(&[majority, majority, servers]);
+    let size = rng.one_of(&[majority, majority, majority, majority, servers, servers, 1]);
 
     let mut connected: Vec<u64> = (1..).take(servers).collect();
     while connected.len() > size {

@@ -1,0 +1,48 @@
+#!/usr/bin/env bash
+# Repeats the findings in etcd's library, libraft and PySyncObj: with `check node`, and without it.
+# The argument is the path of the program `check`. Needs Go 1.26, pip, and what libraft/README.md installs.
+set -euo pipefail
+check=$(realpath "$1")
+out=$(mktemp -d)
+trap 'rm -rf "$out"' EXIT
+cd "$(dirname "$0")"
+
+# Arguments: a pattern that the output must match, and the arguments of `check node`.
+expect() {
+    local text
+    text=$("$check" node --quiet --dir "$out" --for 5m --keep-going 2s "${@:2}" 2>&1) || true
+    [[ $text =~ $1 ]] || { printf '%s\nexpected: %s\n' "$text" "$1"; exit 1; }
+    echo "found: $1"
+}
+
+echo "etcd's library"
+cp -r etcd-raft "$out/source"
+(cd "$out/source" && go build -mod=mod -o ../etcd . && go test -mod=mod ./standalone)
+expect 'Election Safety” is violated in step 13' --network bag --max timeout=2,propose=0,restart=1 -- "$out/etcd" -async
+expect 'reads” is violated in step 12' --servers 2 --network bag --max timeout=2,change=1,read=1 -- "$out/etcd"
+expect ' 44,392 states.*VERIFIED' --network bag --max timeout=2,propose=0,restart=1 -- "$out/etcd"
+expect ' 107,900 states.*VERIFIED' --network bag --max timeout=2,propose=0,change=1 -- "$out/etcd" -careful -spare 1
+
+echo 'PySyncObj'
+python3 -m pip install --quiet --target "$out/python" pysyncobj==0.3.17
+export PYTHONPATH=$out/python
+python3 pysyncobj/standalone.py
+pysyncobj=(python3 pysyncobj/server.py)
+expect 'Machine Safety” is violated in step 20' --network ordered --max timeout=2,heartbeat=2,compact=1 -- "${pysyncobj[@]}"
+expect 'Completeness” is violated in step 14' --network ordered --max timeout=2,propose=0,heartbeat=1,change=2,restart=1 \
+    -- "${pysyncobj[@]}" --careful
+expect 'Completeness” is violated in step 10' --network ordered --skip 'one change' --max timeout=2,propose=0,change=2 \
+    -- "${pysyncobj[@]}"
+
+echo 'libraft'
+if ! pkg-config --exact-version 0.22.1 raft; then
+    echo 'libraft 0.22.1 is not installed, and was not tested: Debian 13 has it'
+    exit
+fi
+cc -o "$out/standalone" libraft/standalone.c -l:libraft.a
+"$out/standalone"
+cc -O2 -o "$out/libraft" libraft/server.c -l:libraft.a -ljansson
+libraft=(--skip later --skip next -- "$out/libraft")
+expect 'Machine Safety” is violated in step 13' --servers 2 --network ordered --max timeout=2,propose=2,change=1 "${libraft[@]}"
+expect 'in step 14, the program ended' --max timeout=1,heartbeat=1,compact=1 "${libraft[@]}"
+expect 'decreases” is violated in step 19' --servers 2 --max timeout=1,propose=3,heartbeat=2 "${libraft[@]}"

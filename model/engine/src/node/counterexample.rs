@@ -1,0 +1,216 @@
+//! The way from an execution that violates a property to one that is shown: it is shrunk, and then confirmed.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::execution::{Execution, Flight, Path, Step};
+use super::recovery::{self, PROGRESS, Recovery};
+use super::{Event, Node, Nodes};
+use crate::api::report::{Discovery, PANIC};
+use crate::platform::Instant;
+use crate::walk::{self, Outcome, Walk, Walkable};
+
+/// Time after which the shrinking of one path stops.
+const SHRINK_TIME_MAX: Duration = Duration::from_secs(3);
+/// Number of steps that are shown of a recovery that stalls. The rest only repeats them.
+const STALLED_STEPS_SHOWN: usize = 16;
+
+/// Steps that violate a property.
+pub struct Finding<N: Node> {
+    /// Name of the property, or [`PANIC`] if a node panics in the last step.
+    pub property: &'static str,
+    pub(super) path: Path<N>,
+    /// Servers that make no progress after the steps, if that is the violation. Otherwise, this is empty.
+    pub stalled: Vec<u64>,
+    /// True if no execution within the bounds of its search is shorter.
+    pub is_shortest: bool,
+}
+
+/// A violation that has been repeated.
+pub struct Confirmed<N: Node> {
+    /// The violation, in the form that can be shown. After a stall, its path has the first steps that the servers take in vain.
+    pub discovery: Discovery<Nodes<N>>,
+    /// Number of the step that violates the property, or after which the faults end.
+    pub step: usize,
+}
+
+impl<N: Node> Finding<N> {
+    /// Returns the steps of a violation that a search has found.
+    pub fn of(violation: &Discovery<Nodes<N>>) -> Finding<N> {
+        Finding {
+            property: violation.property,
+            path: violation.path.iter().filter_map(Step::of).collect(),
+            stalled: Vec::new(),
+            is_shortest: violation.is_shortest,
+        }
+    }
+
+    /// Returns the number of steps, without losses of messages.
+    pub fn steps(&self) -> usize {
+        self.path.len()
+    }
+
+    /// Removes the steps that the violation does not need.
+    pub(super) fn shrink(self, cluster: &Nodes<N>) -> Finding<N> {
+        let outcome = match self.property {
+            PANIC => Outcome::Panic(String::new()),
+            _ => Outcome::Findings(1),
+        };
+        let goal = Goal {
+            start: Execution::start(cluster),
+            finding: &self,
+        };
+        let whole = Walk {
+            actions: self.path.iter().cloned().map(Similar).collect(),
+            outcome,
+        };
+
+        let began = Instant::now();
+        let has_time = || began.elapsed() < SHRINK_TIME_MAX;
+        let shrunk = walk::shrink(&goal, &goal.start, 0, whole, has_time);
+
+        let mut execution = goal.start;
+        for similar in &shrunk.actions {
+            // Only the last step can panic, and it is in the path nevertheless.
+            let _ = execution.take(&similar.resolve(&execution));
+        }
+        let path = execution.path;
+        Finding { path, ..self }
+    }
+
+    /// Repeats the steps in a cluster. Returns `None` if they do not violate the property there.
+    pub fn confirm(&self, cluster: &Nodes<N>) -> Option<Confirmed<N>> {
+        let mut execution = Execution::start(cluster);
+        let mut discovery = Discovery::violation(self.property, Vec::new());
+        discovery.is_shortest = self.is_shortest;
+
+        for step in &self.path {
+            if discovery.message.is_some() || !execution.offers(step) {
+                return None;
+            }
+            repeat(step, &mut execution, &mut discovery);
+        }
+        let step = discovery.path.len();
+
+        let is_repeated = if discovery.message.is_some() {
+            self.property == PANIC
+        } else if self.property == PROGRESS {
+            let in_vain = stall(&execution, &self.stalled);
+            for step in in_vain.iter().flatten().take(STALLED_STEPS_SHOWN) {
+                repeat(step, &mut execution, &mut discovery);
+            }
+            in_vain.is_some()
+        } else {
+            execution.violated.contains(&self.property)
+        };
+        is_repeated.then_some(Confirmed { discovery, step })
+    }
+}
+
+/// Takes a step, and adds it to the `discovery`.
+pub(super) fn repeat<N: Node>(
+    step: &Arc<Step<N>>,
+    execution: &mut Execution<N>,
+    discovery: &mut Discovery<Nodes<N>>,
+) {
+    discovery.path.extend(execution.actions_of(step));
+    discovery.message = execution.take(step).err();
+}
+
+/// Returns the steps that the `connected` servers take once the faults end, if they make no progress.
+fn stall<N: Node>(execution: &Execution<N>, connected: &[u64]) -> Option<Path<N>> {
+    // Without some steps, these servers may no longer be a majority of every configuration.
+    if recovery::participants(execution, connected).len() != connected.len() {
+        return None;
+    }
+
+    let mut later = execution.clone();
+    let mut take =
+        |execution: &mut Execution<N>, step: &Arc<Step<N>>| execution.take(step).map(drop);
+    let outcome = Recovery::new(&mut later, connected, &mut take).run();
+    let is_stalled = outcome == Ok(recovery::Outcome::Stalled);
+    is_stalled.then(|| later.path.split_off(execution.path.len()))
+}
+
+/// A step that may deliver another message instead, of the same type and on the same link.
+///
+/// Without an election or an entry, all later messages have other terms and indexes. So a path would not get shorter if
+/// it had to deliver the very same ones.
+struct Similar<N: Node>(Arc<Step<N>>);
+
+impl<N: Node> Similar<N> {
+    /// Returns the step itself if it is possible. Otherwise, returns the oldest similar delivery that has not happened, or
+    /// else the newest one that has.
+    fn resolve(&self, execution: &Execution<N>) -> Arc<Step<N>> {
+        let Similar(step) = self;
+        if execution.offers(step) {
+            return Arc::clone(step);
+        }
+
+        let mut similar = execution.flights.iter();
+        let is_similar = |flight: &&Flight<N>| *self == Similar(Arc::clone(&flight.delivery));
+        let fresh = similar
+            .clone()
+            .filter(is_similar)
+            .find(|flight| !flight.has_arrived);
+        let flight = fresh.or_else(|| similar.rfind(is_similar));
+        Arc::clone(&flight.expect("a possible step").delivery)
+    }
+}
+
+impl<N: Node> PartialEq for Similar<N> {
+    fn eq(&self, other: &Self) -> bool {
+        fn outline<N: Node>(step: &Step<N>) -> Option<(u64, u64, &str)> {
+            match &step.event {
+                Event::Deliver { from, message } => {
+                    Some((*from, step.server, message.first_word()))
+                }
+                _ => None,
+            }
+        }
+
+        let outline_of_self = outline(&self.0);
+        self.0 == other.0 || outline_of_self.is_some() && outline_of_self == outline(&other.0)
+    }
+}
+
+impl<N: Node> Clone for Similar<N> {
+    fn clone(&self) -> Self {
+        Similar(Arc::clone(&self.0))
+    }
+}
+
+/// The violation of one property, as a model whose walks can be shrunk.
+struct Goal<'a, N: Node> {
+    start: Execution<'a, N>,
+    finding: &'a Finding<N>,
+}
+
+impl<'a, N: Node> Walkable for Goal<'a, N> {
+    type State = Execution<'a, N>;
+    type Action = Similar<N>;
+
+    fn starts(&self) -> Vec<(usize, Self::State)> {
+        vec![(0, self.start.clone())]
+    }
+
+    fn choices(&self, state: &Self::State) -> Vec<Similar<N>> {
+        state.choices().into_iter().map(Similar).collect()
+    }
+
+    fn take(&self, state: &Self::State, step: &Self::Action) -> Option<Self::State> {
+        let mut next = state.hand_over();
+        match next.take(&step.resolve(state)) {
+            Ok(has_effect) => has_effect.then_some(next),
+            Err(message) => std::panic::resume_unwind(Box::new(message)),
+        }
+    }
+
+    fn judge(&self, _: &Self::State, after: &Self::State, _: u64) -> u64 {
+        let is_violated = match self.finding.property {
+            PROGRESS => stall(after, &self.finding.stalled).is_some(),
+            property => after.violated.contains(&property),
+        };
+        is_violated.into()
+    }
+}

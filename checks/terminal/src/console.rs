@@ -157,10 +157,7 @@ pub fn log_to_stderr(common: &Common) {
         .and_then(|filter| filter.parse::<Targets>().ok());
     let filter = asked.unwrap_or_else(|| default.parse().unwrap_or_default());
 
-    let ansi = common.color.is_used_on(&std::io::stderr());
-    let lines = tracing_subscriber::fmt::layer()
-        .with_writer(std::io::stderr)
-        .with_ansi(ansi);
+    let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr);
     tracing_subscriber::registry()
         .with(lines.with_filter(filter))
         .init();

@@ -13,7 +13,7 @@ mod remedy;
 mod watch;
 
 use std::ffi::OsString;
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, Write};
 use std::net::TcpListener;
 use std::process::ExitCode;
 use std::sync::{Arc, OnceLock};
@@ -84,9 +84,7 @@ fn start_logging(flags: &Flags, writer: NonBlocking) {
         .and_then(|filter| filter.parse::<Targets>().ok());
     let filter = variable.unwrap_or_else(|| flags.log_level.clone());
     let subscriber = tracing_subscriber::registry().with(filter);
-    let lines = tracing_subscriber::fmt::layer()
-        .with_writer(writer)
-        .with_ansi(io::stderr().is_terminal());
+    let lines = tracing_subscriber::fmt::layer().with_writer(writer);
 
     // This fails only if a program that embeds this one has already set up logging. Its setup then stays in use.
     let _ = match flags.log_format {

@@ -122,6 +122,12 @@ fn the_solver_finds_a_counterexample_without_each_obligation() {
             continue;
         }
 
+        if name == "replies-of-this-round" {
+            // The obligation `promises-of-this-round` implies this one. Both stay, so that reads can be understood without leases.
+            assert_eq!(prove("1"), 0, "{name}");
+            continue;
+        }
+
         // The seed decides whether the solver finds a counterexample within its time. Exit code 3 says that it has not.
         let decided = ["1", "2", "3"]
             .into_iter()

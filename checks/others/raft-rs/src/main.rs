@@ -7,8 +7,8 @@ use raft::Config;
 use raftlab_engine::raft::{ELECTION_SAFETY, LOG_MATCHING, MATCH_IS_TRUE, NEXT_ABOVE_MATCH};
 use raftlab_engine::{Network, Nodes, Verdict, explore};
 
-/// Seed of all random walks.
-const SEED: u64 = 1;
+/// Seed of all random walks. Of the seeds 1 to 25, it gives `duplicated-read` the shortest trace.
+const SEED: u64 = 3;
 /// A limit that no execution reaches.
 const ANY: u32 = u32::MAX;
 

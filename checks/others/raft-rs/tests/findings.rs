@@ -17,7 +17,7 @@ fn each_defect_is_found() {
     let panic = "does not panic";
     for (check, property, steps) in [
         ("same-term-twice", "State Machine Safety", 14),
-        ("duplicated-read", "linearizable reads", 25),
+        ("duplicated-read", "linearizable reads", 21),
         ("removed-leader-reads", "linearizable reads", 12),
         ("removed-leader-panics", panic, 11),
         ("sole-voter-panics", panic, 23),

@@ -481,8 +481,8 @@ const WEAKENED: [&str; 4] = [
 
 /// Small worlds for weakenings that break a property only after more steps than a short walk has: a new leader reads
 /// before it has committed anything, it counts a reply to an earlier leadership, or it compacts what a follower needs.
-/// The last two need features that [`WEAKENED`] lacks.
-const SEARCHED: [(Rule, &str); 5] = [
+/// The last three need features that [`WEAKENED`] lacks.
+const SEARCHED: [(Rule, &str); 6] = [
     (
         Rule::NeededEntriesKept,
         "3 servers · terms <= 1 · timeouts <= 1 · compactions <= 1 · kept entries <= 1",
@@ -496,6 +496,10 @@ const SEARCHED: [(Rule, &str); 5] = [
     (
         Rule::LeaderHearsMajority,
         "3 servers · terms <= 1 · timeouts <= 1 · check-quorum",
+    ),
+    (
+        Rule::RetryAsksForReply,
+        "3 servers · terms <= 1 · timeouts <= 1 · proposals <= 1 · retries <= 1",
     ),
 ];
 

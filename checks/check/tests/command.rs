@@ -502,7 +502,8 @@ fn a_search_can_continue_on_disk() {
 #[cfg(feature = "distributed")]
 #[test]
 fn two_processes_can_share_a_search() {
-    let world = ["run", "pipelining", "--world", "1", "-w", "json"];
+    // Processes divide a search only once a level has 10,000 states.
+    let world = ["run", "crash-5", "--world", "1", "-w", "json"];
     let complete = json(&check("shared", &world))["checks"][0].clone();
     assert_eq!(complete["reductions"]["term_order"], true);
     let free = || TcpListener::bind("127.0.0.1:0").expect("a free port");

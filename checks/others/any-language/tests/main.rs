@@ -350,6 +350,20 @@ fn the_rules_about_terms_are_checked() {
 }
 
 #[test]
+fn a_vote_may_change_to_the_leader_but_to_no_other_candidate() {
+    let records_leader = (
+        r#"self.send(sender, "Appended","#,
+        r#"self.vote = sender if ok else self.vote; self.send(sender, "Appended","#,
+    );
+    let flags = "--max timeout=2,propose=1 --audit 5 --term-order off";
+    assert_result(&[FIX, records_leader], flags, 0, &["VERIFIED"]);
+
+    let votes_twice = ("self.vote in (None, sender) and ", "");
+    let rule = "votedFor lasts exactly one term";
+    assert_breaks(votes_twice, "timeout=2,propose=0", rule);
+}
+
+#[test]
 fn the_rules_about_commits_are_checked() {
     let figure_8 = (r#" and self.term_at(m["last"]) == self.term"#, "");
     let rule = "a commit needs an entry of the leader's term";

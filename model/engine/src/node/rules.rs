@@ -25,7 +25,7 @@ pub const COMMIT_OWN_TERM: &str = "a commit needs an entry of the leader's term"
 pub const ELECTION_QUORUM: &str = "an election needs a majority";
 /// Name of the election restriction (§5.4.1).
 pub const UP_TO_DATE: &str = "a vote needs an up-to-date log";
-/// Name of the rule that a vote does not change within a term, and is not carried into the next.
+/// Name of the rule that a vote does not change within a term, except to its leader, and is not carried into the next.
 pub const ONE_VOTE: &str = "votedFor lasts exactly one term";
 /// Name of the rule that a restart right after sending keeps the term, the vote and a follower's log.
 pub const DURABLE: &str = "a server saves its state before it sends";
@@ -68,6 +68,15 @@ struct Delivery<'a> {
     /// Type of the message.
     kind: &'a str,
     term: u64,
+}
+
+impl Delivery<'_> {
+    /// Returns whether the type of the message is named like one that only a leader sends.
+    fn is_from_leader(&self) -> bool {
+        let kind = self.kind.to_lowercase();
+        let words = ["append", "heartbeat", "snap"];
+        words.iter().any(|word| kind.contains(word))
+    }
 }
 
 type Rule = fn(&Change) -> bool;
@@ -233,7 +242,11 @@ fn commit_is_of_own_term(step: &Change) -> bool {
 fn vote_lasts_one_term(step: &Change) -> bool {
     let Change { before, after, .. } = step;
     if before.term == after.term {
-        return before.vote.is_none() || before.vote == after.vote;
+        // Some libraries keep the leader of the term in votedFor. That is harmless, because the election is over.
+        let names_leader = step
+            .delivery
+            .is_some_and(|message| message.is_from_leader() && after.vote == Some(message.from));
+        return before.vote.is_none() || before.vote == after.vote || names_leader;
     }
 
     // In a term that a server has just learned of, it can only have voted for the sender.

@@ -38,7 +38,7 @@ pub enum KeyError {
         "the key file {path} does not exist. If the cluster has a key, copy it from another server. If not, create one with \
          `(umask 077; mkdir -p {dir}; od -An -tx1 -N32 /dev/urandom | tr -d ' \\n' > {path})`, and copy it to every server",
         path = quoted(&.0.to_string_lossy()),
-        dir = quoted(&.0.parent().filter(|dir| *dir != "").unwrap_or(Path::new(".")).to_string_lossy())
+        dir = quoted(&.0.parent().filter(|dir| *dir != Path::new("")).unwrap_or(Path::new(".")).to_string_lossy())
     )]
     Missing(PathBuf),
     /// Other users can read or write the file.

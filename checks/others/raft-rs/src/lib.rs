@@ -65,7 +65,7 @@ pub enum Edit {
     Leave,
 }
 
-/// What the transport knows about a follower.
+/// A report of the transport about a follower.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum News {
     SnapshotSent(u64),
@@ -105,10 +105,10 @@ struct Write {
 pub struct Server {
     raw: RawNode<Store>,
     settings: Settings,
-    /// What survives a crash.
+    /// The log on disk, which survives a crash.
     disk: Log,
     unsynced: VecDeque<Write>,
-    /// Committed entries that the state machine has not got to.
+    /// Committed entries that are not applied yet.
     unapplied: VecDeque<Entry>,
     clients: Clients,
     outbox: Vec<Message>,
@@ -381,7 +381,7 @@ impl Node for Server {
         }
     }
 
-    /// Does all that the library asks for, as far as the disk and the state machine keep up.
+    /// Handles every `Ready`, and applies committed entries unless the state machine is slow.
     fn take_messages(&mut self) -> Vec<(u64, Message)> {
         loop {
             if self.raw.has_ready() {

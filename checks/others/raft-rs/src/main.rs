@@ -22,7 +22,7 @@ struct Check {
     walks: Option<u64>,
     /// Properties that are known to be violated.
     skipped: &'static [&'static str],
-    /// Depth to which the search goes on after a violation that would hide a later one.
+    /// If given, the search ends at this depth, and not at the first violation.
     depth: Option<u32>,
     elections: u32,
     commands: u32,

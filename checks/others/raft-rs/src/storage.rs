@@ -1,4 +1,4 @@
-//! What a server keeps: its log, in memory and on disk, and its state machine.
+//! A server's log, in memory and on disk, and its state machine.
 
 use raft::prelude::*;
 use raft::{Error, GetEntriesContext, Result, StorageError};
@@ -11,7 +11,7 @@ pub struct Log {
     pub entries: Vec<Entry>,
 }
 
-/// What the library reads.
+/// The `Storage` from which the library reads.
 pub struct Store {
     /// The log with all writes, also those that are not on disk yet.
     pub log: Log,

@@ -12,7 +12,7 @@ use crate::{Read, Server};
 /// The part of a server's state that can influence its future.
 #[derive(Clone, Debug, PartialEq)]
 pub struct View {
-    /// What the properties read.
+    /// The variables that the properties read.
     raft: RaftState,
     /// The other variables of the library.
     library: String,

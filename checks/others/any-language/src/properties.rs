@@ -4,7 +4,7 @@ use raftlab_engine::PANIC;
 use raftlab_engine::raft::{self, RaftState, Role};
 
 /// All properties, the gravest first. A crash of the program is last, because it often follows from a violation.
-pub const GRAVEST_FIRST: [&str; 27] = [
+pub const GRAVEST_FIRST: [&str; 28] = [
     raft::STATE_MACHINE_SAFETY,
     raft::LEADER_COMPLETENESS,
     raft::LINEARIZABLE_READS,
@@ -17,6 +17,7 @@ pub const GRAVEST_FIRST: [&str; 27] = [
     raft::COMMIT_OWN_TERM,
     raft::ELECTION_QUORUM,
     raft::UP_TO_DATE,
+    raft::NO_SECOND_VOTE,
     raft::ONE_VOTE,
     raft::DURABLE,
     raft::STALE_IS_IGNORED,
@@ -35,14 +36,15 @@ pub const GRAVEST_FIRST: [&str; 27] = [
 ];
 
 /// Properties that only walks check.
-pub const ONLY_IN_WALKS: [&str; 4] = [
+pub const ONLY_IN_WALKS: [&str; 5] = [
     raft::ELECTION_QUORUM,
     raft::UP_TO_DATE,
+    raft::NO_SECOND_VOTE,
     raft::DURABLE,
     raft::PROGRESS,
 ];
 /// Properties that cannot be checked if views have no `vote`.
-pub const NEED_VOTE: [&str; 2] = [raft::UP_TO_DATE, raft::ONE_VOTE];
+pub const NEED_VOTE: [&str; 3] = [raft::UP_TO_DATE, raft::NO_SECOND_VOTE, raft::ONE_VOTE];
 /// Properties that cannot be checked if views have no `progress`.
 pub const NEED_PROGRESS: [&str; 6] = [
     raft::MATCH_IS_TRUE,

@@ -14,6 +14,11 @@ const FIX: (&str, &str) = (
 const WINS: &str = r#"self.become("leader")"#;
 const NEWER_TERM: &str = r#"if m["term"] > self.term:"#;
 const SMALL: &str = "--max timeout=2";
+/// An edit that makes the program too slow for `VERIFIED` on any machine.
+const SLOW: (&str, &str) = (
+    "    is_view =",
+    "    __import__('time').sleep(0.001)\n    is_view =",
+);
 
 /// Path of Python's interpreter, if there is one. The tests start it thousands of times, and `python3` may be a slow script
 /// that only looks for it. For the same reason, they leave out Python's site packages with `-S`.
@@ -294,12 +299,7 @@ for line in lines():"#;
 #[test]
 fn too_little_work_is_not_verified() {
     let phrases = ["VERDICT INCOMPLETE", "10,000 random walks"];
-    // This makes the program too slow on any machine.
-    let slow = (
-        "    is_view =",
-        "    __import__('time').sleep(0.001)\n    is_view =",
-    );
-    assert_result(&[FIX, slow], "--for 8s --audit 1", 3, &phrases);
+    assert_result(&[FIX, SLOW], "--for 8s --audit 1", 3, &phrases);
 }
 
 #[test]
@@ -341,6 +341,12 @@ fn the_rules_about_terms_are_checked() {
     );
     assert_breaks(keeps_vote, elections, "votedFor lasts exactly one term");
 
+    let clears_vote = (
+        "sender if granted else self.vote",
+        "sender if granted else None",
+    );
+    assert_breaks(clears_vote, elections, "votedFor lasts exactly one term");
+
     let keeps_role = ("None\n            self.become(\"follower\")", "None");
     assert_breaks(
         keeps_role,
@@ -350,17 +356,18 @@ fn the_rules_about_terms_are_checked() {
 }
 
 #[test]
-fn a_vote_may_change_to_the_leader_but_to_no_other_candidate() {
+fn a_vote_may_change_to_the_leader_whatever_its_messages_are_called() {
     let records_leader = (
         r#"self.send(sender, "Appended","#,
         r#"self.vote = sender if ok else self.vote; self.send(sender, "Appended","#,
     );
+    let edits = [FIX, records_leader, (r#""Append""#, r#""Replicate""#)];
     let flags = "--max timeout=2,propose=1 --audit 5 --term-order off";
-    assert_result(&[FIX, records_leader], flags, 0, &["VERIFIED"]);
+    assert_result(&edits, flags, 0, &["VERIFIED"]);
 
-    let votes_twice = ("self.vote in (None, sender) and ", "");
-    let rule = "votedFor lasts exactly one term";
-    assert_breaks(votes_twice, "timeout=2,propose=0", rule);
+    // The walks have too little time for a verdict, but enough to see a vote change.
+    let edits = [&edits[..], &[SLOW]].concat();
+    assert_result(&edits, "--for 8s --seed 1 --audit 1", 3, &["INCOMPLETE"]);
 }
 
 #[test]
@@ -413,6 +420,15 @@ const UP_TO_DATE: &str = r#"m["last"] >= [self.term_at(len(self.log)), len(self.
 fn finds_a_majority_that_is_wrong_for_four_servers() {
     let bug = ("len(nodes) // 2 + 1", "(len(nodes) + 1) // 2");
     assert_found_as(&[bug], ONLY_ELECTIONS, "“an election needs a majority”");
+}
+
+#[test]
+fn finds_a_second_vote() {
+    let bug = ("self.vote in (None, sender) and ", "");
+    assert_breaks(bug, "timeout=2,propose=0", "Election Safety");
+
+    let flags = format!("{ONLY_ELECTIONS} --skip majority");
+    assert_found_as(&[bug], &flags, "“no second vote in a term”");
 }
 
 #[test]

@@ -25,7 +25,9 @@ pub const COMMIT_OWN_TERM: &str = "a commit needs an entry of the leader's term"
 pub const ELECTION_QUORUM: &str = "an election needs a majority";
 /// Name of the election restriction (§5.4.1).
 pub const UP_TO_DATE: &str = "a vote needs an up-to-date log";
-/// Name of the rule that a vote does not change within a term, except to its leader, and is not carried into the next.
+/// Name of the rule that a server which has voted gives no vote to another candidate of that term.
+pub const NO_SECOND_VOTE: &str = "no second vote in a term";
+/// Name of the rule that a vote is not cleared within a term, and is not carried into the next.
 pub const ONE_VOTE: &str = "votedFor lasts exactly one term";
 /// Name of the rule that a restart right after sending keeps the term, the vote and a follower's log.
 pub const DURABLE: &str = "a server saves its state before it sends";
@@ -68,15 +70,6 @@ struct Delivery<'a> {
     /// Type of the message.
     kind: &'a str,
     term: u64,
-}
-
-impl Delivery<'_> {
-    /// Returns whether the type of the message is named like one that only a leader sends.
-    fn is_from_leader(&self) -> bool {
-        let kind = self.kind.to_lowercase();
-        let words = ["append", "heartbeat", "snap"];
-        words.iter().any(|word| kind.contains(word))
-    }
 }
 
 type Rule = fn(&Change) -> bool;
@@ -152,6 +145,9 @@ impl<'a> Change<'a> {
         }
         if !vote_is_for_up_to_date_log(self, execution) {
             broken.push(UP_TO_DATE);
+        }
+        if !vote_changes_only_to_leader(self, execution) {
+            broken.push(NO_SECOND_VOTE);
         }
         if !restart_keeps_promises(self, previous) {
             broken.push(DURABLE);
@@ -242,11 +238,7 @@ fn commit_is_of_own_term(step: &Change) -> bool {
 fn vote_lasts_one_term(step: &Change) -> bool {
     let Change { before, after, .. } = step;
     if before.term == after.term {
-        // Some libraries keep the leader of the term in votedFor. That is harmless, because the election is over.
-        let names_leader = step
-            .delivery
-            .is_some_and(|message| message.is_from_leader() && after.vote == Some(message.from));
-        return before.vote.is_none() || before.vote == after.vote || names_leader;
+        return before.vote.is_none() || after.vote.is_some();
     }
 
     // In a term that a server has just learned of, it can only have voted for the sender.
@@ -399,6 +391,19 @@ fn vote_is_for_up_to_date_log<N: Node>(step: &Change, execution: &Execution<N>) 
 
     let ends = candidate.log_end().zip(after.log_end());
     ends.is_none_or(|(of_candidate, of_voter)| of_candidate >= of_voter)
+}
+
+/// Some libraries keep the leader of the term in votedFor. That is not a second vote, because the election is over.
+fn vote_changes_only_to_leader<N: Node>(step: &Change, execution: &Execution<N>) -> bool {
+    let Change { before, after, .. } = step;
+    let has_voted = !step.is_restart && before.term == after.term && before.vote.is_some();
+    let is_changed = has_voted && before.vote != after.vote;
+    let Some(id) = after.vote.filter(|id| is_changed && *id <= step.servers) else {
+        return true;
+    };
+
+    let terms_led = &execution.server(id).state.record.led;
+    terms_led.contains(&after.term)
 }
 
 /// Tests that currentTerm, votedFor and the log were on disk when the server last sent a message. A server is exempt while

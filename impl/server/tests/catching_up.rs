@@ -126,6 +126,7 @@ fn servers_write_their_damaged_snapshots_again() {
         put(&cluster, key);
     }
 
+    let mut damaged = Vec::new();
     for at in 0..2 {
         let snapshot = wait_for("the last snapshot", || {
             let status = cluster.status(at)?;
@@ -139,6 +140,7 @@ fn servers_write_their_damaged_snapshots_again() {
         });
         let file = std::fs::File::options().write(true).open(snapshot.path());
         file.unwrap().write_all_at(b"rot", 1000).unwrap();
+        damaged.push(snapshot.path());
     }
 
     cluster.start_one(2);
@@ -148,8 +150,17 @@ fn servers_write_their_damaged_snapshots_again() {
         });
     };
     has_all_keys(&cluster, 2);
-    for at in 0..2 {
+
+    // No server stops before both are repaired: an election appends an entry, which can make a new snapshot due anyway.
+    for (at, path) in damaged.iter().enumerate() {
         cluster.wait_for_log(at, "found its snapshot damaged");
+        wait_for("the repair", || {
+            let bytes = std::fs::read(path).unwrap_or_default();
+            (bytes.get(1000..1003) != Some(b"rot")).then_some(())
+        });
+    }
+
+    for at in 0..2 {
         assert_eq!(cluster.terminate(at), Some(0));
         cluster.start_one(at);
         has_all_keys(&cluster, at);

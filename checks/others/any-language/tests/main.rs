@@ -371,6 +371,23 @@ fn a_vote_may_change_to_the_leader_whatever_its_messages_are_called() {
 }
 
 #[test]
+fn a_new_vote_in_a_new_term_is_not_a_carried_one() {
+    let abstains = (
+        r#"self.vote = m["term"], None"#,
+        r#"self.vote = m["term"], self.me if self.vote is None and m["type"] == "Append" else None"#,
+    );
+    let flags = "--max timeout=2,propose=1 --audit 5 --term-order off";
+    assert_result(&[FIX, abstains], flags, 0, &["VERIFIED"]);
+}
+
+#[test]
+fn a_vote_counts_although_the_voter_has_restarted_since() {
+    let abstains = ("self.commit = 0", "self.commit, self.vote = 0, self.me");
+    let flags = "--for 8s --seed 1 --audit 1 --skip saves";
+    assert_result(&[FIX, abstains, SLOW], flags, 3, &["INCOMPLETE"]);
+}
+
+#[test]
 fn the_rules_about_commits_are_checked() {
     let figure_8 = (r#" and self.term_at(m["last"]) == self.term"#, "");
     let rule = "a commit needs an entry of the leader's term";

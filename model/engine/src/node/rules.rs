@@ -241,10 +241,10 @@ fn vote_lasts_one_term(step: &Change) -> bool {
         return before.vote.is_none() || after.vote.is_some();
     }
 
-    // In a term that a server has just learned of, it can only have voted for the sender.
+    // A server that learns of a term may vote for the same candidate again, if that is the sender.
     match step.delivery {
         Some(Delivery { from, term, .. }) if term == after.term => {
-            after.vote.is_none_or(|vote| vote == from)
+            after.vote != before.vote || after.vote.is_none_or(|vote| vote == from)
         }
         _ => true,
     }
@@ -356,13 +356,19 @@ fn election_has_majority<N: Node>(step: &Change, execution: &Execution<N>) -> bo
 
     let leader = step.after;
     let may_have_voted = |id: u64| {
-        // A voter may have moved on to a later term since, and views need not show votes.
+        // Views need not show votes, and a later term or a restart may have changed the vote since.
         let voter = execution.server(id).raft();
-        let agrees = voter.term > leader.term || leader.vote.is_none() || voter.vote == leader.vote;
+        let has_moved_on = voter.term > leader.term || has_restarted(execution, id);
+        let agrees = has_moved_on || leader.vote.is_none() || voter.vote == leader.vote;
         id == step.id || agrees && has_delivered(execution, id, step.id, leader.term)
     };
     let quorum = step.quorum();
     quorum.is_none_or(|quorum| quorum.has_majority(may_have_voted))
+}
+
+fn has_restarted<N: Node>(execution: &Execution<N>, id: u64) -> bool {
+    let mut steps = execution.path.iter();
+    steps.any(|step| step.server == id && step.event == Event::Restart)
 }
 
 /// Returns whether a message from `sender` has reached `receiver` that has this term, or none.

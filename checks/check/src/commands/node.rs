@@ -8,7 +8,7 @@ use raftlab_common::{Failure, Verdict};
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::{fit, open_in_browser};
 use raftlab_terminal::rundir::RunDir;
-use raftlab_viewer::stream::Stream;
+use raftlab_viewer::stream::{ServerState, Stream};
 use serde_json::{Value, json};
 
 use super::Context;
@@ -106,20 +106,7 @@ fn show(violation: &Confirmed, stream: &Stream, page: &Path, context: &Context) 
     for event in &stream.events {
         lines.push(format!("{:4}  {}", event.at, event.label));
         for (name, state) in &event.after {
-            let log: Vec<_> = state
-                .log
-                .iter()
-                .map(|entry| format!("{}@{}", entry.index, entry.term))
-                .collect();
-            let mut facts = vec![
-                state.role.name().to_string(),
-                format!("term {}", state.term),
-                format!("log [{}]", log.join(" ")),
-                format!("commit {}", state.commit),
-            ];
-            facts.extend(state.members.clone());
-            facts.extend(state.executed.iter().cloned());
-            lines.push(format!("        {name}: {}", facts.join(", ")));
+            lines.push(format!("        {name}: {}", describe(state)));
         }
     }
 
@@ -130,6 +117,23 @@ fn show(violation: &Confirmed, stream: &Stream, page: &Path, context: &Context) 
         page.display()
     );
     context.print(WriteOut::Table, &text);
+}
+
+/// Returns the main variables of a server as one line.
+fn describe(state: &ServerState) -> String {
+    let entries = state.log.iter();
+    let log: Vec<_> = entries
+        .map(|entry| format!("{}@{}", entry.index, entry.term))
+        .collect();
+
+    let mut facts = vec![state.role.name().to_string()];
+    facts.push(format!("term {}", state.term));
+    facts.extend(state.vote.as_ref().map(|vote| format!("voted for {vote}")));
+    facts.push(format!("log [{}]", log.join(" ")));
+    facts.push(format!("commit {}", state.commit));
+    facts.extend(state.members.clone());
+    facts.extend(state.executed.iter().cloned());
+    facts.join(", ")
 }
 
 fn violation_json(violation: &Confirmed) -> Value {

@@ -93,7 +93,9 @@ fn assert_result(edits: &[(&str, &str)], flags: &str, exit: i32, phrases: &[&str
 fn the_example_has_the_bug_that_the_specification_shows() {
     let cause = "“stale messages change nothing” is violated in step 4";
     assert!(EXAMPLE.lines().count() <= 100 && include_str!("../README.md").contains(cause));
-    assert_result(&[], SMALL, 12, &[cause]);
+    let state = "n2: leader, term 2, voted for n2, log [], commit 0";
+    assert!(include_str!("../README.md").contains(state));
+    assert_result(&[], SMALL, 12, &[cause, "leader, term 2, voted for n"]);
 
     let verdict = "“Election Safety” is violated in step 7";
     let flags = "--max timeout=3 --term-order off --keep-going 1ms --skip stale --skip majority";

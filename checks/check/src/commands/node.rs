@@ -42,6 +42,7 @@ pub(super) fn node(args: &NodeArgs, context: &Context) -> Result<u8, Failure> {
         }
         Some(gravest) => {
             lines.extend(failure.map(|why| format!("note    the check has ended early: {why}")));
+            lines.extend(Confirmed::caveats(&violations));
             json["violation"] = violation_json(gravest);
             json["violations"] = violations.iter().map(violation_json).collect();
             (

@@ -2,13 +2,21 @@
 
 use raftlab_common::Failure;
 use raftlab_engine::catch_panic;
-use raftlab_engine::raft::{self, PROGRESS};
+use raftlab_engine::raft::{self, PROGRESS, STEPS_DOWN};
 use raftlab_viewer::stream::Stream;
 
 use crate::Options;
 use crate::findings::Found;
 use crate::program::{Identity, Program};
+use crate::properties::GUARANTEES;
 use crate::remote::{Remote, Setup};
+
+/// Note for a check that has found no violation of the [`GUARANTEES`].
+const ONLY_RULES: &str = "only rules are broken so far. The harm usually takes more steps. If your Raft changes a rule on \
+                          purpose, pass --skip and a part of its name";
+/// Note for a violation of [`STEPS_DOWN`], which knows its exceptions by the type of a message.
+const NAMES_OF_VOTES: &str = "a leader may ignore a later term only in a message with `vote` in its type, and a candidate \
+                              only in one with `prevote`. If yours have other names, rename them";
 
 /// A violation that new processes have repeated.
 pub struct Confirmed {
@@ -38,6 +46,19 @@ pub fn confirm(found: &Found, options: &Options) -> Result<(Confirmed, Stream), 
 }
 
 impl Confirmed {
+    /// Returns lines about what these violations do not prove.
+    pub fn caveats(violations: &[Confirmed]) -> Vec<String> {
+        let violated: Vec<_> = violations.iter().map(Confirmed::property).collect();
+        let mut notes = Vec::new();
+        if !violated.iter().any(|name| GUARANTEES.contains(name)) {
+            notes.push(ONLY_RULES);
+        }
+        if violated.contains(&STEPS_DOWN) {
+            notes.push(NAMES_OF_VOTES);
+        }
+        notes.iter().map(|note| format!("note    {note}")).collect()
+    }
+
     /// Returns the name of the violated property.
     pub fn property(&self) -> &'static str {
         self.repeated.discovery.property

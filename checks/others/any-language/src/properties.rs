@@ -35,6 +35,16 @@ pub const GRAVEST_FIRST: [&str; 28] = [
     PANIC,
 ];
 
+/// Properties whose violation is itself a harm. The others are rules, which a safe Raft may replace with its own.
+pub const GUARANTEES: [&str; 7] = [
+    raft::STATE_MACHINE_SAFETY,
+    raft::LEADER_COMPLETENESS,
+    raft::LINEARIZABLE_READS,
+    raft::LOG_MATCHING,
+    raft::ELECTION_SAFETY,
+    raft::PROGRESS,
+    PANIC,
+];
 /// Properties that only walks check.
 pub const ONLY_IN_WALKS: [&str; 5] = [
     raft::ELECTION_QUORUM,

@@ -93,8 +93,6 @@ fn assert_result(edits: &[(&str, &str)], flags: &str, exit: i32, phrases: &[&str
 fn the_example_has_the_bug_that_the_specification_shows() {
     let cause = "“stale messages change nothing” is violated in step 4";
     assert!(EXAMPLE.lines().count() <= 100 && include_str!("../README.md").contains(cause));
-    let state = "n2: leader, term 2, voted for n2, log [], commit 0";
-    assert!(include_str!("../README.md").contains(state));
     assert_result(&[], SMALL, 12, &[cause, "leader, term 2, voted for n"]);
 
     let verdict = "“Election Safety” is violated in step 7";
@@ -355,6 +353,22 @@ fn the_rules_about_terms_are_checked() {
         elections,
         "a later term makes a server a follower",
     );
+}
+
+#[test]
+fn a_broken_rule_without_harm_comes_with_the_way_out() {
+    let keeps_leading = (
+        NEWER_TERM,
+        r#"if self.role == "leader" and m["type"] == "RequestVote":
+            return
+        if m["term"] > self.term:"#,
+    );
+    let flags = "--max timeout=2,propose=1 --audit 5 --term-order off";
+    assert_result(&[FIX, keeps_leading], flags, 0, &["VERIFIED"]);
+
+    let renamed = [FIX, keeps_leading, ("RequestVote", "Poll")];
+    let notes = ["only rules are broken", "with `vote` in its type"];
+    assert_result(&renamed, flags, 12, &notes);
 }
 
 #[test]

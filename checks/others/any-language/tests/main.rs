@@ -476,11 +476,16 @@ fn finds_a_leader_that_never_steps_back() {
         "progress[\"next\"] -= 1\n            self.replicate(peer)",
         "pass",
     );
-    assert_found_as(
-        &[bug],
-        "",
-        "“progress once the faults end” is violated: after step",
+    let marks_mismatch = (
+        "ok=ok,",
+        r#"ok=ok, mismatch=m["term"] == self.term and not ok,"#,
     );
+    let edits = [FIX, bug, marks_mismatch];
+
+    let stall = "“progress once the faults end” is violated: after step";
+    let ignored_rejection = "mismatch=true";
+    let flags = "--seed 1 --audit 5 --keep-going 1ms";
+    assert_result(&edits, flags, 12, &[stall, ignored_rejection]);
 }
 
 #[test]

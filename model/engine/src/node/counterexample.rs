@@ -13,7 +13,7 @@ use crate::walk::{self, Outcome, Walk, Walkable};
 /// Time after which the shrinking of one path stops.
 const SHRINK_TIME_MAX: Duration = Duration::from_secs(3);
 /// Number of steps that are shown of a recovery that stalls. The rest only repeats them.
-const STALLED_STEPS_SHOWN: usize = 16;
+const STALLED_STEPS_SHOWN: usize = 24;
 
 /// Steps that violate a property.
 pub struct Finding<N: Node> {
@@ -124,12 +124,17 @@ fn stall<N: Node>(execution: &Execution<N>, connected: &[u64]) -> Option<Path<N>
         return None;
     }
 
+    // The path of an execution lacks the steps without effect. But a message that is ignored may be the very cause.
+    let mut steps = Path::new();
+    let mut take = |execution: &mut Execution<N>, step: &Arc<Step<N>>| {
+        steps.push(Arc::clone(step));
+        execution.take(step).map(drop)
+    };
+
     let mut later = execution.clone();
-    let mut take =
-        |execution: &mut Execution<N>, step: &Arc<Step<N>>| execution.take(step).map(drop);
     let outcome = Recovery::new(&mut later, connected, &mut take).run();
     let is_stalled = outcome == Ok(recovery::Outcome::Stalled);
-    is_stalled.then(|| later.path.split_off(execution.path.len()))
+    is_stalled.then_some(steps)
 }
 
 /// A step that may deliver another message instead, of the same type and on the same link.

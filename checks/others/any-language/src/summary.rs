@@ -67,6 +67,7 @@ impl Summary<'_> {
                 "        all inputs and restarts, up to term {} and logs of {} entries",
                 walked.highest_term, walked.longest_log
             ));
+            lines.push(format!("seed    {}", self.options.seed));
         }
         lines
     }
@@ -256,6 +257,9 @@ impl Summary<'_> {
     /// Returns the searches and walks for `report.json`.
     pub fn json(&self) -> Value {
         let mut json = json!({"schema": "raftlab-node/1", "walks": self.walked});
+        if self.walked.is_some() {
+            json["seed"] = json!(self.options.seed);
+        }
         if let Some(search) = &self.search {
             json["servers"] = json!(self.servers);
             json["bounds"] = json!(search.bounds.0);

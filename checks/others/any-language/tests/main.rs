@@ -442,7 +442,7 @@ fn assert_found(bug: &[(&str, &str)]) {
 fn assert_found_as(bug: &[(&str, &str)], flags: &str, phrase: &str) {
     let edits = [&[FIX], bug].concat();
     let flags = format!("--seed 1 --audit 5 --keep-going 1ms {flags}");
-    assert_result(&edits, &flags, 12, &[phrase]);
+    assert_result(&edits, &flags, 12, &[phrase, "seed 1"]);
 }
 
 /// Flags that leave out the properties which a wrong election goes on to violate.

@@ -22,7 +22,7 @@ jobs:
         if: github.ref_type == 'tag'
         run: grep -qF "content=\"raftlab ${GITHUB_REF_NAME#v}\"" checks/course/raftlab.html
       # One at a time: built together, the server would get the feature that disables rules.
-      - run: for path in checks/check checks/lab/raftlab impl/server; do cargo install --locked --path "$path" --root dist --target-dir target; done
+      - run: for path in checks/check checks/raftlab impl/server; do cargo install --locked --path "$path" --root dist --target-dir target; done
       - name: Try the programs outside the checkout
         run: |
           PATH="$PWD/dist/bin:$PATH" && cd "$RUNNER_TEMP"

@@ -128,7 +128,7 @@ impl Lab {
     /// Uses the file in the repository, which is what people download.
     pub fn committed() -> Lab {
         let program = Path::new(env!("CARGO_MANIFEST_DIR"));
-        Lab::at(&program.join("../../course/raftlab.html"))
+        Lab::at(&program.join("../course/raftlab.html"))
     }
 
     fn at(file: &Path) -> Lab {
@@ -295,7 +295,7 @@ impl Page {
     /// Checks that axe-core, which `.ci/page` installs, finds no serious flaw in the light or the dark colours.
     pub fn check_accessibility(&self) {
         let program = Path::new(env!("CARGO_MANIFEST_DIR"));
-        let file = program.join("../../course/node_modules/axe-core/axe.min.js");
+        let file = program.join("../course/node_modules/axe-core/axe.min.js");
         let axe = std::fs::read_to_string(file).expect("axe-core is installed: run .ci/page first");
         self.devtools("Runtime.evaluate", &json!({ "expression": axe }));
 

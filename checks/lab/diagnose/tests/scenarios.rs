@@ -23,7 +23,7 @@ fn fresh(name: &str) -> PathBuf {
 }
 
 fn fixtures() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../diagnose/tests/fixtures")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../lab/diagnose/tests/fixtures")
 }
 
 /// Runs `raftlab`.

@@ -9,7 +9,7 @@ use std::sync::OnceLock;
 /// The lab's files. The package of the program `raftlab` builds these tests.
 const LAB: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
-    "/../../others/mit-lab/tests/lab"
+    "/../others/mit-lab/tests/lab"
 );
 const ADAPTER: &str = include_str!("lab/raft/raft.go");
 

@@ -2,10 +2,10 @@
 
 /// Clusters that record journals.
 #[expect(dead_code, reason = "the tests of `raftlab-judge` use the rest")]
-#[path = "../../judge/tests/journals/manual_cluster.rs"]
+#[path = "../../lab/judge/tests/journals/manual_cluster.rs"]
 mod manual_cluster;
 #[expect(dead_code, reason = "the tests of `raftlab-judge` use the rest")]
-#[path = "../../judge/tests/journals/world.rs"]
+#[path = "../../lab/judge/tests/journals/world.rs"]
 mod world;
 
 use std::path::Path;

@@ -19,7 +19,7 @@ use std::process::Command;
 
 /// Returns the repository's directory.
 fn repository() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
 /// Returns the command `raftlab`, run in a temporary directory, where it may write files.

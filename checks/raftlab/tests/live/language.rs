@@ -62,7 +62,7 @@ fn every_verb_and_condition_is_in_a_scenario_for_real_processes() {
 
 #[test]
 fn a_distant_learner_is_promoted_under_load() {
-    let script = include_str!("../../../runner/tests/promote-distant.scenario");
+    let script = include_str!("../../../lab/runner/tests/promote-distant.scenario");
     run_script(
         &fresh_dir("promote-distant"),
         "promote-distant",
@@ -104,8 +104,8 @@ fn a_power_cut_loses_an_unsynced_write_and_a_kill_does_not() {
 /// Returns the block of shell commands in the guides that contains `text`.
 fn readme_block(text: &str) -> &'static str {
     let guides = concat!(
-        include_str!("../../../README.md"),
-        include_str!("../../../../../impl/README.md")
+        include_str!("../../../lab/README.md"),
+        include_str!("../../../../impl/README.md")
     );
     let blocks = guides.split("```sh\n").skip(1);
     let mut blocks = blocks.filter_map(|rest| rest.split("```").next());

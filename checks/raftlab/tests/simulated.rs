@@ -391,7 +391,7 @@ fn missing_and_unexpected_violations_fail_a_run() {
         );
     }
 
-    let bypassed = include_str!("../../scenario/scenarios/bypassed.scenario");
+    let bypassed = include_str!("../../lab/scenario/scenarios/bypassed.scenario");
     for (undeclared, exit) in [("violates safety", 12), ("violates linearizability", 12)] {
         let file =
             std::env::temp_dir().join(format!("unsaid-{exit}-{}.scenario", std::process::id()));

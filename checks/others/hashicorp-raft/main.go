@@ -91,8 +91,6 @@ func main() {
 	names.EnableHostname = false
 	_, err = metrics.NewGlobal(names, sink)
 	check(err)
-	// Without it, a diagnosis assumes Consul's default.
-	metrics.SetGauge([]string{"raft", "election_timeout_seconds"}, float32(election.Seconds()))
 
 	check(os.MkdirAll(*dir, 0o755))
 	disk, err := openStore(*dir, *journal, config.Logger)
@@ -213,7 +211,6 @@ func (s *state) Apply(entry *raft.Log) interface{} {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
 	s.disk.setCommit(entry.Index)
-	metrics.SetGauge([]string{"raft", "applied_index"}, float32(entry.Index))
 	if command.Op == "open" {
 		s.Sessions[entry.Index] = answered{}
 		return object{"session": entry.Index}

@@ -10,7 +10,6 @@
 mod assignment;
 pub(crate) mod clean;
 mod compare;
-pub mod diagnose;
 mod drill;
 mod grade;
 mod help;
@@ -86,8 +85,6 @@ enum Command {
     Down,
     /// Read from, write to and administer a cluster, like etcdctl
     Client,
-    /// Find the cause of an incident from its metrics
-    Diagnose(diagnose::DiagnoseArgs),
     /// Practise diagnosing an incident from its metrics
     Drill(drill::DrillArgs),
     /// Inject random faults under load, and check that Raft recovers
@@ -136,7 +133,6 @@ pub fn main() -> Result<u8, Failure> {
         Command::Do { line } | Command::Other(line) => live::execute(&line, common, console),
         Command::Status => live::send(crate::live::control::STATUS, common, console),
         Command::Down => live::send("down", common, console),
-        Command::Diagnose(args) => diagnose::diagnose(&args, common, console),
         Command::Drill(args) => drill::drill(&args, common, console),
         Command::Random(args) if args.on != BackendKind::Sim => live::soak(&args, common, console),
         Command::Random(args) => random::random(&args, common, console),

@@ -112,10 +112,6 @@ fn control_characters_do_not_reach_the_terminal() {
         ),
         ("a run", printed(run(&home, &scenario, &["--dir", "run"]))),
         ("JSON", printed(run(&home, &scenario, &["-w", "json"]))),
-        (
-            "a log",
-            printed(lab(&home, &["diagnose", &format!("n1{ESCAPES}.log")])),
-        ),
         ("a report", printed(lab(&home, &["report", "run"]))),
     ] {
         let text = String::from_utf8(text).expect("text");

@@ -1,4 +1,4 @@
-//! `raftlab run`, `random`, `compare` and `drill` in the simulator.
+//! `raftlab run`, `random` and `compare` in the simulator.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -268,9 +268,7 @@ fn output_fits_80_columns() {
         &["do", "--help"],
         &["run", "truncated", "--dir", run],
         &["report", run],
-        &["diagnose", run],
         &["compare", "truncated", "survives", "--dir", compared],
-        &["drill", "--on", "etcd"],
         &["random", "--seeds", "2", "--seed", "1", "--for", "2s"],
     ] {
         let text = all_output(
@@ -494,7 +492,7 @@ fn shards_share_all_seeds() {
 #[test]
 fn help_fits_on_two_screens_and_the_manual_has_the_rest() {
     let program = env!("CARGO_BIN_EXE_raftlab");
-    let commands = "serve assignment grade test run compare random demo up do status down client diagnose drill report clean";
+    let commands = "serve assignment grade test run compare random demo up do status down client drill report clean";
     raftlab_testing::assert_brief_help(program, &[]);
     for command in commands.split(' ') {
         raftlab_testing::assert_brief_help(program, &[command]);

@@ -1,24 +1,20 @@
 //! A cluster as monitoring sees it: samples of its metrics, the events in its logs, and the throughput of its clients.
 //!
-//! The record of a run contains a [`Monitoring`], and a diagnosis is made from nothing else. This crate has no files,
-//! threads or clock.
+//! The record of a run contains a [`Monitoring`]. This crate has no files, threads or clock.
 
 pub mod metrics;
 pub mod roles;
 mod sample;
-mod simulated;
 mod span;
-mod systems;
 
 use std::fmt;
 
 use raftlab_common::format::duration;
-use raftlab_replica::event::{Event, EventKind};
+use raftlab_replica::event::Event;
 use serde::{Deserialize, Serialize};
 
 pub use self::sample::{PeerSample, Role, Sample};
 pub use self::span::{Span, seconds};
-pub use self::systems::{Profile, System};
 
 /// Everything that monitoring has recorded of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -29,16 +25,6 @@ pub struct Monitoring {
     pub events: Vec<EventLine>,
     /// Operations of the clients, second by second.
     pub load: Vec<Second>,
-}
-
-impl Monitoring {
-    /// Removes the events in which servers report injected faults. A system in production has none.
-    #[must_use]
-    pub fn without_faults(mut self) -> Monitoring {
-        self.events
-            .retain(|line| !matches!(line.event.kind, EventKind::Fault { .. }));
-        self
-    }
 }
 
 /// An event reported by a server.

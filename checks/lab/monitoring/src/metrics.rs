@@ -1,7 +1,7 @@
 //! Metrics in Prometheus' text format: a parser, and the pages of several servers combined into one.
 //!
-//! The parser is our own, because a run on real servers parses a page per server every 200 ms. It borrows from the text and
-//! allocates one list; `prometheus-parse`, the usual library, runs regular expressions and copies every label.
+//! The parser is our own, because a run on real servers parses a page per server every 200 ms. It borrows from the text;
+//! `prometheus-parse`, the usual library, runs regular expressions and copies every label.
 
 use std::collections::BTreeMap;
 use std::iter;
@@ -19,10 +19,6 @@ struct Line<'a> {
 /// The labels of a value.
 #[derive(Clone, Copy, Debug)]
 pub struct Labels<'a>(&'a str);
-
-/// A parsed page of metrics.
-#[derive(Clone, Debug, Default)]
-pub struct Page<'a>(Vec<Line<'a>>);
 
 impl<'a> Line<'a> {
     /// Parses a line. Returns `None` for comments, and for anything else that is not a value.
@@ -92,91 +88,6 @@ impl<'a> Labels<'a> {
         iter::successors(Label::first_in(self.0), |label| {
             Label::first_in(label.after)
         })
-    }
-}
-
-impl<'a> Page<'a> {
-    /// Parses a page. Lines that are not values are skipped.
-    pub fn new(text: &'a str) -> Page<'a> {
-        Page(text.lines().filter_map(Line::parse).collect())
-    }
-
-    /// Creates a page of values without labels.
-    pub fn of(values: &'a [(String, f64)]) -> Page<'a> {
-        Page(
-            values
-                .iter()
-                .map(|(name, value)| Line {
-                    name,
-                    labels: Labels(""),
-                    value: *value,
-                })
-                .collect(),
-        )
-    }
-
-    /// Returns the name of each value.
-    pub fn names(&self) -> impl Iterator<Item = &'a str> {
-        self.0.iter().map(|line| line.name)
-    }
-
-    /// Returns all values of a metric, with their labels.
-    pub fn values(&self, name: &str) -> impl Iterator<Item = (Labels<'a>, f64)> {
-        self.0
-            .iter()
-            .filter(move |line| line.name == name)
-            .map(|line| (line.labels, line.value))
-    }
-
-    /// Returns the first value of a metric that has these labels. It may have others, too.
-    pub fn value(&self, name: &str, with: &[(&str, &str)]) -> Option<f64> {
-        let has_all = |labels: Labels<'_>| {
-            with.iter()
-                .all(|(label, value)| labels.get(label) == Some(value))
-        };
-        self.values(name)
-            .find(|(labels, _)| has_all(*labels))
-            .map(|(_, value)| value)
-    }
-
-    /// Returns the upper bound of the histogram bucket in which the quantile `share` lies. `buckets` is the name of the
-    /// histogram's `_bucket` metric. `None` if the histogram is empty, or if that bucket has no upper bound.
-    pub fn quantile(&self, buckets: &str, share: f64) -> Option<f64> {
-        let total = self
-            .values(buckets)
-            .map(|(_, below)| below)
-            .reduce(f64::max)
-            .filter(|all| *all > 0.0)?;
-        let reached = self
-            .values(buckets)
-            .filter(|(_, below)| *below >= total * share);
-        let bounds = reached.filter_map(|(labels, _)| labels.get("le")?.parse().ok());
-        bounds.reduce(f64::min).filter(|bound| bound.is_finite())
-    }
-
-    /// Removes these prefixes from the names of the metrics.
-    #[must_use]
-    pub fn without(mut self, prefixes: &[&str]) -> Page<'a> {
-        for Line { name, .. } in &mut self.0 {
-            *name = prefixes
-                .iter()
-                .find_map(|prefix| name.strip_prefix(prefix))
-                .unwrap_or(name);
-        }
-        self
-    }
-
-    /// Splits a combined page by the label `instance`. Without that label, there is one page of an unknown server.
-    pub fn by_instance(self) -> BTreeMap<Option<&'a str>, Page<'a>> {
-        let mut pages = BTreeMap::<_, Page<'a>>::new();
-        for line in self.0 {
-            pages
-                .entry(line.labels.get("instance"))
-                .or_default()
-                .0
-                .push(line);
-        }
-        pages
     }
 }
 

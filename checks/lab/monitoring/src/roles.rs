@@ -3,9 +3,6 @@
 //! The role and term of a server come from two sources: its events, and samples of its status. An event has the exact
 //! time, but may be lost with the connection. A sample is never lost, but up to 200 ms late. So a sample counts if it
 //! shows a newer term, or if there was no event for a while.
-//!
-//! A run's report also knows from the injected faults when a process was down. A diagnosis does not: it has to infer
-//! outages from missing answers, and passes them as [`Observation::Lost`].
 
 use crate::{EventLine, Role, Sample, Span};
 
@@ -18,7 +15,7 @@ const RESTARTED_US: u64 = 1_000_000;
 /// State of a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
-    /// Unknown: the server has not been heard since its start, or since contact was lost.
+    /// Unknown: the server has not been heard since its start.
     Unheard,
     /// The process does not run.
     Down,
@@ -69,8 +66,6 @@ pub enum Observation<'a> {
     Ended(u64),
     /// The process was started at this time.
     Started(u64),
-    /// Contact was lost at this time: nothing is known from here on, until the next event or sample.
-    Lost(u64),
     /// The server took this role in this term at this time, according to an event or its log.
     Role(u64, Role, u64),
     /// Result of a status request. The server may not have answered.
@@ -87,7 +82,6 @@ impl Observation<'_> {
         match self {
             Observation::Ended(at_us)
             | Observation::Started(at_us)
-            | Observation::Lost(at_us)
             | Observation::Role(at_us, ..) => *at_us,
             Observation::Sample(sample) => sample.at_us,
         }
@@ -224,7 +218,6 @@ impl Builder {
                 }
                 self.change(at_us, State::Unheard);
             }
-            Observation::Lost(at_us) => self.change(at_us, State::Unheard),
             // Events from before a kill may arrive after it, so ignore them while the server is down.
             Observation::Role(..) if self.state == State::Down => {}
             Observation::Role(at_us, role, term) => {

@@ -78,7 +78,7 @@ pub struct Setup {
     pub scenario: Option<Scenario>,
 }
 
-/// Samples that are taken of servers at regular times. Real servers support only `All` and `Scrapes`.
+/// Samples that are taken of servers at regular times. Real servers support only `All`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Samples {
@@ -88,8 +88,6 @@ pub enum Samples {
     Status,
     /// Status and metrics.
     All,
-    /// Metrics pages and logs, saved as files while clients work, as monitoring does in production. Real servers only.
-    Scrapes,
 }
 
 /// A fact, and when it was recorded.

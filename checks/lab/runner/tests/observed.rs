@@ -59,8 +59,7 @@ fn report(writes: &[&[DiskWrite]]) -> Report {
         voters: Some(record.server_names()),
         peers: Some(vec![PeerSample {
             server: "n1".into(),
-            lag: Some(0),
-            ..PeerSample::default()
+            lag: 0,
         }]),
         ..sample(at_ms, server, role, number, number)
     }));

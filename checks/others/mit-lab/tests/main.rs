@@ -7,10 +7,7 @@ use std::process::Command;
 use std::sync::OnceLock;
 
 /// The lab's files. The package of the program `raftlab` builds these tests.
-const LAB: &str = concat!(
-    env!("CARGO_MANIFEST_DIR"),
-    "/../others/mit-lab/tests/lab"
-);
+const LAB: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../others/mit-lab/tests/lab");
 const ADAPTER: &str = include_str!("lab/raft/raft.go");
 
 /// Edits of the library. It gets our import paths and a switch for the bug of Figure 8, and it loses the no-op of a new

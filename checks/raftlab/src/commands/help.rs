@@ -10,22 +10,24 @@ use raftlab_terminal::console::{fit, wrap_words};
 use crate::scenario::{Syntax, library, syntax};
 
 /// Headings of the help text with their commands, the most used first.
-const GROUPS: [(&str, &[&str]); 5] = [
-    ("Learn and teach", &["serve", "assignment", "grade", "test"]),
+const GROUPS: [(&str, &[&str]); 4] = [
+    (
+        "Learn and teach",
+        &["serve", "drill", "assignment", "grade", "test"],
+    ),
     ("Scenarios", &["run", "compare", "random"]),
     (
         "Live cluster",
         &["demo", "up", "do", "status", "down", "client"],
     ),
-    ("Incidents", &["diagnose", "drill"]),
     ("Old runs", &["report", "clean"]),
 ];
 
 const EXAMPLES: &str = "\
 Examples:
-  raftlab serve                    Break a cluster in your browser
-  raftlab run truncated            See a leader lose an uncommitted entry
-  raftlab diagnose 10.0.0.1:2379   Find out what is wrong with your etcd
+  raftlab serve           Break a cluster in your browser
+  raftlab run truncated   See a leader lose an uncommitted entry
+  raftlab demo            Watch real servers survive a crash
 
 The model checker is the program `check`. `raftlab man` prints the manual.";
 
@@ -37,8 +39,7 @@ Exit codes:
   12  VIOLATED: a property is broken  70  ERROR: the run could not continue
   15  VACUOUS: too little happened    74  File or network error
 
-13 is VIOLATED because the cluster did not recover. `diagnose` exits with 1 if
-it finds a fault.
+13 is VIOLATED because the cluster did not recover.
 
 `raftlab completions bash` prints a completion script for your shell.";
 

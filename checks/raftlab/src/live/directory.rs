@@ -34,9 +34,6 @@ pub const RECORD: &str = "record.jsonl";
 /// Subdirectory for the servers' journals.
 pub const JOURNALS: &str = "journals";
 
-/// Subdirectory for the metrics and logs of [`Samples::Scrapes`](raftlab_runner::record::Samples::Scrapes).
-pub const SCRAPES: &str = "scrapes";
-
 /// File with the report for programs.
 pub const REPORT: &str = "report.json";
 

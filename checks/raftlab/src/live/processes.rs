@@ -45,7 +45,7 @@ use raftlab_runner::backend::{
 };
 use raftlab_runner::cluster::Cluster;
 use raftlab_runner::play::procedures::only_simulated;
-use raftlab_runner::record::{Fact, Samples};
+use raftlab_runner::record::Fact;
 use raftlab_runner::recording::{Listener, Recording};
 use raftlab_runner::{Journals, Setup};
 use raftlab_scenario::{Expected, Injection, Load, Proposal, Scenario};
@@ -486,11 +486,8 @@ impl<S: System> Lifecycle for Processes<S> {
                 tokio::time::sleep(LOOKS_EVERY).await;
             }
 
-            if self.run.setup.samples != Samples::Scrapes {
-                // Take a sample now. If the server failed before its first regular sample, there would be nothing to
-                // check.
-                follow::take_sample(self, name, &mut connection).await;
-            }
+            // Take a sample now. If the server failed before its first regular sample, there would be nothing to check.
+            follow::take_sample(self, name, &mut connection).await;
             S::repeat(self, name).await
         })
     }

@@ -98,23 +98,6 @@ fn etcd_starts_while_it_is_cut_off() {
 }
 
 #[test]
-#[ignore = "waits for 15 s or more"]
-fn a_drill_on_etcd_leaves_enough_files_for_a_diagnosis() {
-    if can_run() {
-        let home = fresh_dir("etcd-drill");
-        let drill = run_lab(
-            &home,
-            &[
-                "drill", "7", "--on", "etcd", "--seed", "1", "--dir", "incident",
-            ],
-        );
-        assert!(drill.status.success(), "{}", all_output(&drill));
-        let diagnosis = all_output(&run_lab(&home, &["diagnose", "incident"]));
-        assert!(diagnosis.contains("DIAGNOSIS other-cluster"), "{diagnosis}");
-    }
-}
-
-#[test]
 fn etcd_ends_when_its_supervisor_is_killed() {
     if !can_run() {
         return;

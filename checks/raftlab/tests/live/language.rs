@@ -137,10 +137,7 @@ fn paste(cluster: &Lab, commands: &str) -> String {
 #[test]
 fn the_live_commands_of_the_readme_can_be_pasted_at_once() {
     let cluster = Lab::up_with("readme", &[]);
-    // The diagnosis names the leader's death, and so exits with 1.
-    let commands = readme_block("raftlab grow 5")
-        .replace("for 10s", "for 1s")
-        .replace("diagnose runs/latest", "diagnose runs/latest || [ $? = 1 ]");
+    let commands = readme_block("raftlab grow 5").replace("for 10s", "for 1s");
     paste(&cluster, &commands);
 }
 

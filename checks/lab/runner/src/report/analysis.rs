@@ -160,8 +160,8 @@ impl Analysis {
     }
 }
 
-/// Returns the roles of a server over time. Besides events and samples, which are all that a diagnosis has, it uses the
-/// recorded starts and ends of the server's process.
+/// Returns the roles of a server over time. Besides events and samples, it uses the recorded
+/// starts and ends of the server's process.
 fn timeline(record: &Record, server: &str) -> Timeline {
     let mut observations = Vec::new();
     for change in record.changes.iter().filter(|change| change.is_at(server)) {

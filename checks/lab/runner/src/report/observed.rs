@@ -325,7 +325,7 @@ fn advance(previous: Option<&Sample>, sample: &Sample, log: &Log<'_>) -> Option<
         let lag = if *voter == sample.server {
             0
         } else {
-            sample.peer(voter)?.lag?
+            sample.peer(voter)?.lag
         };
         matched.insert(voter.clone(), last.saturating_sub(lag));
     }

@@ -1,6 +1,6 @@
 //! Observation of running servers: several samples per second, and their events.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::Read;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,20 +12,16 @@ use raftlab_replica::event::Event;
 use futures_util::future::join_all;
 use raftlab_monitoring::EventLine;
 use raftlab_runner::backend::{Lifecycle, Monitor};
-use raftlab_runner::record::{ChangeKind, Fact, Samples, ServerFailure};
+use raftlab_runner::record::{ChangeKind, Fact, ServerFailure};
 use raftlab_runner::recording::SAMPLES_EVERY_US;
 
 use super::Processes;
 use super::incarnation::{self, Incarnation};
 use super::system::System;
 use crate::live::clock::Moment;
-use crate::live::directory::SCRAPES;
 
 /// Interval at which logs are read.
 const READS_EVERY: Duration = Duration::from_millis(50);
-
-/// Interval at which pages of metrics are saved.
-const SCRAPES_EVERY: Duration = Duration::from_secs(1);
 
 /// Starts to record a server's samples and events. This continues in the background until the run ends.
 pub fn follow<S: System>(processes: &Processes<S>, server: ServerId) {
@@ -132,13 +128,7 @@ async fn until_the_end<S: System>(processes: Processes<S>, work: impl Future<Out
 }
 
 async fn sample<S: System>(processes: Processes<S>, server: ServerId) {
-    let is_scraped = processes.run.setup.samples == Samples::Scrapes;
-    let every = if is_scraped {
-        SCRAPES_EVERY
-    } else {
-        Duration::from_micros(SAMPLES_EVERY_US)
-    };
-    let mut interval = tokio::time::interval(every);
+    let mut interval = tokio::time::interval(Duration::from_micros(SAMPLES_EVERY_US));
     interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let Ok(mut connection) = processes.connect(server) else {
         return;
@@ -151,31 +141,8 @@ async fn sample<S: System>(processes: Processes<S>, server: ServerId) {
             // The server was removed.
             return;
         }
-        if !is_scraped {
-            take_sample(&processes, server, &mut connection).await;
-        } else if run.has_load() {
-            // An error is ignored here. If a file cannot be written, the diagnosis later says what is missing.
-            let _ = scrape(&processes, server, &mut connection).await;
-        }
+        take_sample(&processes, server, &mut connection).await;
     }
-}
-
-/// Saves a server's metrics, and its log so far. If the server does not answer, the page is `up 0`, as in Prometheus.
-async fn scrape<S: System>(
-    processes: &Processes<S>,
-    server: ServerId,
-    connection: &mut ServerHandle,
-) -> std::io::Result<u64> {
-    let log = format!("{server}.log");
-    let page = connection
-        .metrics()
-        .await
-        .unwrap_or_else(|_| "up 0\n".into());
-    let dir = processes.dir.join(SCRAPES);
-    fs::create_dir_all(&dir)?;
-    let unix_ms = Moment::now().unix_us / 1000;
-    fs::write(dir.join(format!("{server}-{unix_ms}.prom")), page)?;
-    fs::copy(processes.dir.join(&log), dir.join(log))
 }
 
 /// Records the status and the metrics of a server.

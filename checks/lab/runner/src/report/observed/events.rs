@@ -349,8 +349,8 @@ impl Cursor<'_> {
 fn progress(sample: &Sample) -> BTreeMap<String, Progress> {
     let mut progress = BTreeMap::new();
     for peer in sample.peers.iter().flatten() {
-        if let (Some(last), Some(lag)) = (sample.last, peer.lag) {
-            let matched = last.saturating_sub(lag);
+        if let Some(last) = sample.last {
+            let matched = last.saturating_sub(peer.lag);
             progress.insert(peer.server.clone(), Progress::new(matched, matched + 1));
         }
     }

@@ -1,6 +1,7 @@
 //! The integration tests of `check`.
 
 mod command;
+mod explorer;
 mod prove;
 mod readme;
 mod report;

@@ -23,7 +23,7 @@ use serde::Serialize;
 use crate::{Cancel, Progress, Refused, session, snapshots};
 
 /// Maximum duration of a search on a server. In the browser, it runs until the person stops it.
-pub const DURATION_MAX: Duration = Duration::from_secs(30);
+const DURATION_MAX: Duration = Duration::from_secs(30);
 
 /// Maximum size of the tables of a search. Figure 8 needs more than 64 MiB.
 const BYTES_MAX: u64 = 256 << 20;
@@ -109,7 +109,7 @@ pub fn violation(
     })
 }
 
-/// Takes the steps of a [path](browse::path) in the [`model`].
+/// Takes the steps of a [path](browse::path) in the model of a scenario.
 ///
 /// # Errors
 ///
@@ -131,11 +131,7 @@ pub fn follow(
 
 /// Returns the model for browsing. It starts with a new cluster if the scenario is empty. If `rule` is empty, all rules
 /// are enabled.
-///
-/// # Errors
-///
-/// If there is no such rule, or the scenario cannot be played.
-pub fn model(scenario: &str, rule: &str, cancel: &Cancel) -> Result<RaftModel, Refused> {
+fn model(scenario: &str, rule: &str, cancel: &Cancel) -> Result<RaftModel, Refused> {
     let setup = if rule.is_empty() {
         Setup::new(Bounds {
             max_term: 2,
@@ -154,7 +150,7 @@ pub fn model(scenario: &str, rule: &str, cancel: &Cancel) -> Result<RaftModel, R
 
 /// Returns the maximum size of the tables of a search. They do not include the logs in the states of servers, so they
 /// must be smaller if the logs are long.
-pub fn bytes_max(setup: &Setup) -> u64 {
+fn bytes_max(setup: &Setup) -> u64 {
     BYTES_MAX / (1 + longest_history(&setup.start) / 64) as u64
 }
 

@@ -5,7 +5,6 @@
 //! | `GET /` | the page. Links on other sites may lead to it. |
 //! | `GET /api/progress` | the number of states that the running search has found |
 //! | `POST /api/CALL` | the result of a [`Call`], such as `play`. It touches no file. |
-//! | `POST /api/explorer` | the port of stateright's Explorer, in which a person can explore a counterexample or a session further |
 //! | `GET /api/runs` | the recorded runs |
 //! | `GET /api/runs/NAME` | the events of a recorded run, finished or not; the saved page if its journals were deleted |
 //!
@@ -13,7 +12,6 @@
 
 mod runs;
 
-use std::collections::VecDeque;
 use std::net::{AddrParseError, Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -26,14 +24,10 @@ use axum::middleware;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use clap::Args;
-use parking_lot::Mutex;
 use raftlab_common::Failure;
-use raftlab_course::{Call, Cancel, QUESTION_BYTES_MAX, Question, Refused, search};
-use raftlab_judge::journals::{decode_commands, describe_command, readable};
+use raftlab_course::{Call, Cancel, QUESTION_BYTES_MAX, Question, Refused};
 use raftlab_server::http::guard::{self, Access};
 use raftlab_terminal::console::Console;
-use raftlab_worlds::execution::Execution;
-use raftlab_worlds::explorer::{Commands, Explorer, Limits, World};
 use tokio::sync::Semaphore;
 
 use crate::live::directory::is_run;
@@ -43,15 +37,6 @@ const RUNS: &str = "runs";
 
 /// Maximum duration of a request, after it has got its turn.
 const DURATION_MAX: Duration = Duration::from_secs(90);
-
-/// Time without a request after which the page of an Explorer counts as closed.
-const ABSENCE: Duration = Duration::from_secs(12);
-
-/// Maximum number of Explorers. Each has a thread, and a new one replaces the oldest.
-const EXPLORERS_MAX: usize = 8;
-
-/// The Explorers that are running, newest first.
-static EXPLORERS: Mutex<VecDeque<RunningExplorer>> = Mutex::new(VecDeque::new());
 
 /// Permits for simulations: one for each core.
 static SIMULATIONS: LazyLock<Semaphore> =
@@ -78,13 +63,6 @@ pub struct ServeArgs {
     /// Do not open a browser
     #[arg(long)]
     pub no_open: bool,
-}
-
-/// An Explorer on a thread of its own. It stops when this value is dropped.
-struct RunningExplorer {
-    question: Question,
-    port: u16,
-    _stop: CancelOnDrop,
 }
 
 /// A flag that is set when this value is dropped.
@@ -135,9 +113,6 @@ pub fn serve(args: &ServeArgs, console: &Console) -> Result<u8, Failure> {
         raftlab_terminal::console::open_in_browser(url);
     }
 
-    // If the working directory has a subdirectory `ui`, stateright's Explorer (a web page for browsing the states of a
-    // model) serves those files in place of its own. So leave the user's directory.
-    std::env::set_current_dir("/")?;
     let access = Access {
         hosts: args.host_whitelist.clone(),
         ..Access::default()
@@ -181,13 +156,10 @@ fn page_and_calls() -> axum::Router {
         let headers = [(X_FRAME_OPTIONS, "DENY")];
         (headers, text("text/html", raftlab_course::page()))
     };
-    let explore =
-        async |Json(question)| compute(&SIMULATIONS, |cancel| explorer(question, cancel)).await;
     let progress = async || Json(STATES.load(Ordering::Relaxed));
 
     axum::Router::new()
         .route("/api/{call}", post(call))
-        .route("/api/explorer", post(explore))
         .route("/api/progress", get(progress))
         .route("/", get(page))
 }
@@ -275,52 +247,4 @@ async fn compute(
         Err(_) => Err(Refused::too_large()),
     };
     result.map_err(Json).into_response()
-}
-
-/// Responds with the port of the Explorer for a question. Starts one if there is none yet.
-fn explorer(question: Question, cancel: &Cancel) -> Result<Response, Refused> {
-    if let Some(running) = EXPLORERS
-        .lock()
-        .iter()
-        .find(|running| running.question == question)
-    {
-        return Ok(Json(running.port).into_response());
-    }
-
-    let model = search::model(&question.scenario, &question.rule, cancel)?;
-    let limits = Limits {
-        time: search::DURATION_MAX,
-        bytes: search::bytes_max(model.setup()),
-        absence: ABSENCE,
-    };
-    let mut explorer = Explorer::bind("127.0.0.1:0")?;
-    // Make the Explorer show the commands of the key-value store in readable form.
-    explorer.commands = Some(Commands {
-        stream: |execution, violated| {
-            let described = Execution {
-                describe: describe_command,
-                ..execution.clone()
-            };
-            let mut stream = described.stream("", violated);
-            decode_commands(&mut stream);
-            stream
-        },
-        text: readable,
-    });
-
-    let world = World::new(model.setup().clone());
-    let port = explorer.address().port();
-    let guard = CancelOnDrop::default();
-    let stop = guard.0.clone();
-    std::thread::spawn(move || explorer.serve(&[world], limits, &stop));
-
-    // Make room for the new Explorer. Dropping the oldest one stops its thread.
-    let mut running = EXPLORERS.lock();
-    running.truncate(EXPLORERS_MAX - 1);
-    running.push_front(RunningExplorer {
-        question,
-        port,
-        _stop: guard,
-    });
-    Ok(Json(port).into_response())
 }

@@ -159,19 +159,9 @@ fn a_click_opens_no_file_and_starts_no_process() {
 #[test]
 fn a_request_that_is_too_large_is_refused() {
     let server = WebLab::start();
-    for call in ["/api/play", "/api/explorer"] {
-        let response = server.post(
-            call,
-            &json!({"scenario": "up 1\nskew n1 10000%\nwait 900s"}),
-        );
-        assert_eq!(response["is_too_large"], true, "{response}");
-    }
-    assert!(server.post("/api/play", &json!({"scenario": "up 3\nwait 1s"}))["stream"].is_object());
-    let long = json!({"scenario": "#".repeat(raftlab_course::QUESTION_BYTES_MAX)}).to_string();
-    assert_eq!(
-        receive(send(server.port, "POST /api/play", OWN, &long)).0,
-        413
-    );
+    let scenario = "up 1\nskew n1 10000%\nwait 900s";
+    let response = server.post("/api/play", &json!({ "scenario": scenario }));
+    assert_eq!(response["is_too_large"], true, "{response}");
 }
 
 /// The search would take 30 seconds.
@@ -204,73 +194,4 @@ fn pages_of_other_sites_are_refused() {
         assert_eq!(status, 403);
         wording(&why);
     }
-}
-
-#[test]
-fn the_explorer_continues_a_session_and_refuses_other_sites() {
-    let server = WebLab::start();
-    let port = server.post(
-        "/api/explorer",
-        &json!({"scenario": "up 3\nput x 1 as w1\nwait 1ms\n", "rule": ""}),
-    );
-    let port = serde_json::from_value(port).expect("a port");
-    let ask = |request, headers| receive(send(port, request, headers, ""));
-
-    let (_, steps) = ask("GET /.states/0", OWN);
-    assert!(steps.contains("\"action\":\"crash n2\""), "{steps}");
-    // The leader has just received the write, and has committed nothing but its no-op.
-    assert!(steps.contains("n3@1 L 1 [1@1 2@1"), "{steps}");
-    assert!(
-        steps.contains("2@1=session") && !steps.contains("0x"),
-        "commands are text: {steps}"
-    );
-    assert!(
-        !steps.contains("fill its window"),
-        "the leader keeps the window of the simulator: {steps}"
-    );
-
-    assert_eq!(
-        ask("GET /", "Host: 127.0.0.1\r\nSec-Fetch-Site: same-site").0,
-        200,
-        "the web lab opens it"
-    );
-    assert!(ask("GET /app.js", OWN).1.contains("'.status'"));
-    for request in [
-        "GET /",
-        "GET /.states/0",
-        "GET /.status",
-        "POST /.runtocompletion",
-    ] {
-        for headers in [
-            "Host: evil.example",
-            "Host: localhost\r\nOrigin: http://evil.example",
-        ] {
-            assert_eq!(ask(request, headers).0, 403, "{request} {headers}");
-        }
-    }
-}
-
-#[test]
-fn the_search_of_the_explorer_finds_a_violation() {
-    let server = WebLab::start();
-    let port = server.post(
-        "/api/explorer",
-        &json!({"scenario": "", "rule": "persist-vote"}),
-    );
-    let port = serde_json::from_value(port).expect("a port");
-    let ask = |request: &str| receive(send(port, request, OWN, ""));
-    ask("POST /.runtocompletion");
-    let status = eventually(|| {
-        serde_json::from_str::<Value>(&ask("GET /.status").1)
-            .ok()
-            .filter(|status| status["is_searching"] == false)
-    });
-    let path = status["properties"][0][2]
-        .as_str()
-        .expect("a counterexample");
-    assert_eq!(
-        (path.split('/').count(), &status["done"]),
-        (1 + 7, &json!(false))
-    );
-    assert_eq!(ask(&format!("GET /.states/{path}")).0, 200);
 }

@@ -17,7 +17,6 @@ use raftlab_common::untrusted::foreign;
 use raftlab_engine::{Discovery, Limit, Progress, explore};
 use raftlab_model::{Property, RaftModel, label};
 use raftlab_viewer::draw;
-use raftlab_viewer::stream::Stream;
 use serde::Serialize;
 use serde_json::{Value, json};
 use stateright::{Expectation, Model};
@@ -30,6 +29,10 @@ use crate::execution::Execution;
 /// Maximum duration of a search for a violation that the gallery has already.
 const KNOWN_VIOLATION_TIME: Duration = Duration::from_secs(1);
 
+/// Time without a request after which the page counts as closed, and its search ends. A browser lets a page in the
+/// background ask for the status only once a minute.
+const ABSENCE: Duration = Duration::from_secs(150);
+
 /// An Explorer that has its port.
 pub struct Explorer {
     server: Server,
@@ -37,28 +40,6 @@ pub struct Explorer {
     /// Host name in the address that was asked for.
     hosts: Vec<String>,
     files: BTreeMap<&'static str, String>,
-    /// Form in which commands are shown. By default they are text already, as those of the model are.
-    pub commands: Option<Commands>,
-}
-
-/// Functions that show encoded commands as text.
-#[derive(Clone, Copy, Debug)]
-pub struct Commands {
-    /// Returns the events of an execution.
-    pub stream: fn(&Execution, Option<&Property>) -> Stream,
-    /// Returns a text with each encoded command replaced.
-    pub text: fn(String) -> String,
-}
-
-/// Limits of the search that the button "Run to completion" starts.
-#[derive(Clone, Copy, Debug)]
-pub struct Limits {
-    /// Maximum duration.
-    pub time: Duration,
-    /// Maximum size of the tables.
-    pub bytes: u64,
-    /// Time without a request after which the page counts as closed. It asks for the status twice a second.
-    pub absence: Duration,
 }
 
 /// Status of the search, with the names that the page expects.
@@ -138,7 +119,6 @@ impl Explorer {
             hosts: Vec::from_iter(host),
             address: listener.local_addr().map_err(|error| failed(&error))?,
             server: Server::from_listener(listener, None).map_err(|error| failed(&error))?,
-            commands: None,
             files: page::files().map_err(|error| failed(&error))?,
         })
     }
@@ -148,9 +128,9 @@ impl Explorer {
         self.address
     }
 
-    /// Answers requests until `stop` is set. The flag is read when a request arrives, or after [`Limits::absence`]
-    /// without any request. Each world is at `/NAME/`, and the first one also at `/`.
-    pub fn serve(&self, worlds: &[World], limits: Limits, stop: &AtomicBool) {
+    /// Answers requests until the process ends. Each world is at `/NAME/`, and the first one also at `/`. The tables of
+    /// a search, which the button "Run to completion" starts, may take up to `bytes_max`.
+    pub fn serve(&self, worlds: &[World], bytes_max: u64) {
         let tabs: Vec<_> = worlds
             .iter()
             .map(|world| Tab {
@@ -161,15 +141,11 @@ impl Explorer {
             .collect();
 
         std::thread::scope(|scope| {
-            while let Ok(request) = self.server.recv_timeout(limits.absence) {
-                let must_stop = stop.load(Ordering::Relaxed);
-                if must_stop || request.is_none() {
+            while let Ok(request) = self.server.recv_timeout(ABSENCE) {
+                let Some(request) = request else {
                     tabs.iter().for_each(Tab::abandon);
-                }
-                if must_stop {
-                    break;
-                }
-                let Some(request) = request else { continue };
+                    continue;
+                };
 
                 let (tab, file) = route(&tabs, request.url());
                 let (code, body) = match (request.method(), file) {
@@ -183,7 +159,7 @@ impl Explorer {
                             // Only one search runs at a time, because each may use all the memory that is allowed.
                             tabs.iter().for_each(Tab::abandon);
                             tab.is_abandoned.store(false, Ordering::Relaxed);
-                            scope.spawn(move || search(tab, limits));
+                            scope.spawn(move || search(tab, bytes_max));
                         }
                         (200, String::new())
                     }
@@ -203,7 +179,7 @@ impl Explorer {
     fn content(&self, worlds: &[World], tab: &Tab<'_>, file: &str) -> Option<String> {
         if let Some(path) = file.strip_prefix("/.states") {
             let properties = json!(tab.status.lock().properties);
-            let steps = steps(&tab.world.model, path, &properties, self.commands)?;
+            let steps = steps(&tab.world.model, path, &properties)?;
             return Some(steps.to_string());
         }
         match file {
@@ -216,11 +192,6 @@ impl Explorer {
     /// Returns whether a request may come from another web site.
     fn is_foreign(&self, request: &Request) -> bool {
         let header = |name: &str| {
-            // The web lab opens the page from another port, so this header is ignored for the page itself. That is
-            // harmless: the page alone reveals nothing, and starts nothing.
-            if request.url() == "/" && name == "sec-fetch-site" {
-                return None;
-            }
             let mut headers = request.headers().iter();
             let found =
                 headers.find(|header| header.field.as_str().as_str().eq_ignore_ascii_case(name))?;
@@ -248,28 +219,18 @@ fn relative(path: &str) -> String {
 }
 
 /// Returns the steps that are possible after a [path](browse::path), or `None` if the path is not possible.
-fn steps(
-    model: &RaftModel,
-    path: &str,
-    properties: &Value,
-    commands: Option<Commands>,
-) -> Option<Value> {
+fn steps(model: &RaftModel, path: &str, properties: &Value) -> Option<Value> {
     let execution = browse::follow(model, path)?;
-    let plain = Commands {
-        stream: |execution, violated| execution.stream("", violated),
-        text: |text| text,
-    };
-    let Commands { stream, text } = commands.unwrap_or(plain);
 
     // Describes the last state of an execution, as the page expects it.
     let describe = |index: usize, execution: &Execution| {
         let mut safety = Property::all().filter(|property| !property.is_liveness());
         let violated = safety.find(|property| execution.violation(property).is_some());
-        let stream = stream(execution, violated);
+        let stream = execution.stream("", violated);
         json!({
             "actionIndex": index,
-            "outcome": text(words::outcome(execution)),
-            "state": text(format!("{:#?}", execution.last())),
+            "outcome": words::outcome(execution),
+            "state": format!("{:#?}", execution.last()),
             "svg": draw::svg(&stream),
             "properties": properties,
         })
@@ -285,21 +246,21 @@ fn steps(
         let mut next = execution.clone();
         let label = next.push(model, action)?.label.clone();
         let mut step = describe(index, &next);
-        step["action"] = text(label).into();
+        step["action"] = label.into();
         steps.push(step);
     }
     Some(steps.into())
 }
 
 /// Searches until the first violation or a limit, and keeps `status` up to date.
-fn search(tab: &Tab<'_>, limits: Limits) {
+fn search(tab: &Tab<'_>, bytes_max: u64) {
     let Tab { world, status, .. } = tab;
     let model = &world.model;
     let reduced = RaftModel::new(world.setup.clone());
     let time = if world.is_violated {
         KNOWN_VIOLATION_TIME
     } else {
-        limits.time
+        Duration::MAX
     };
 
     let show_progress = |progress: &Progress| {
@@ -315,7 +276,7 @@ fn search(tab: &Tab<'_>, limits: Limits) {
         .interrupt(&tab.is_abandoned)
         .on_progress(show_progress)
         .timeout(time)
-        .max_memory(limits.bytes.try_into().unwrap_or(usize::MAX))
+        .max_memory(bytes_max.try_into().unwrap_or(usize::MAX))
         .run();
     if let Ok(report) = &result {
         show_progress(&report.progress);

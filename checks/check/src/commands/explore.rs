@@ -2,14 +2,13 @@
 
 use std::net::ToSocketAddrs;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::sync::atomic::Ordering;
 
 use raftlab_common::Failure;
 use raftlab_model::Setup;
 use raftlab_terminal::console::open_for_person;
 use raftlab_worlds::browse::path;
-use raftlab_worlds::explorer::{Explorer, Limits, World};
+use raftlab_worlds::explorer::{Explorer, World};
 use raftlab_worlds::search::INTERRUPTED;
 use raftlab_worlds::trace::Trace;
 use raftlab_worlds::{catalogue, gallery, memory};
@@ -53,14 +52,7 @@ pub(super) fn explore(args: &ExploreArgs, context: &Context) -> Result<(), Failu
     // The first Ctrl-C normally only sets this flag, but the Explorer never looks at it. If the flag is already set,
     // Ctrl-C ends the program.
     INTERRUPTED.store(true, Ordering::Relaxed);
-    let limits = Limits {
-        time: Duration::MAX,
-        bytes: memory::sensible_limit().unwrap_or(u64::MAX),
-        // This must be well above a minute: a browser lets a page in the background ask for the status only that often.
-        absence: Duration::from_secs(150),
-    };
-    let never_stop = AtomicBool::new(false);
-    explorer.serve(&worlds, limits, &never_stop);
+    explorer.serve(&worlds, memory::sensible_limit().unwrap_or(u64::MAX));
     Ok(())
 }
 

@@ -15,8 +15,6 @@ import { plainText } from "#viewer/words.js";
 /** The path of the model's first state. Each step adds its number to it, as in `/0/3/1`. */
 const START_PATH = "/0";
 
-const LOCAL_HOSTS = ["localhost", "127.0.0.1", "[::1]"];
-
 /**
  * Shows the end of a scenario, and starts a search from there without a rule.
  * @param {Lab} lab
@@ -164,10 +162,6 @@ export async function offerNextSteps(lab, server = null) {
 
   if (server) {
     actions.push({ label: "Show its state", action: () => lab.viewer.inspect(server) });
-  } else if (lab.engine.hasServer && LOCAL_HOSTS.includes(location.hostname)) {
-    // The Explorer listens only on the server's own machine.
-    const label = "Open this state in stateright’s Explorer (new tab)";
-    actions.push({ label, action: () => openExplorer(lab) });
   }
 
   let note = "";
@@ -201,21 +195,4 @@ function stateOnStage({ session, viewer }) {
   // Keep the start of the path, and one segment for each step up to the moment that is shown.
   const segments = START_PATH.split("/").length + viewer.moment;
   return { ...origin, path: origin.path.split("/").slice(0, segments).join("/") };
-}
-
-/**
- * Opens stateright's Explorer at the state on the stage.
- * @param {Lab} lab
- */
-async function openExplorer(lab) {
-  // Browsers open new windows only during a click, so open it before the port is known.
-  const tab = window.open("about:blank");
-  try {
-    const { scenario, rule, path } = stateOnStage(lab);
-    const port = await lab.engine.call("explorer", { scenario, rule });
-    tab.location = `http://127.0.0.1:${port}/#/steps${path}`;
-  } catch (error) {
-    tab.close();
-    showError(error);
-  }
 }

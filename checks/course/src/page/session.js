@@ -33,7 +33,7 @@ const SAVE_DELAY_MS = 300;
 
 /**
  * The origin of an execution of the model checker: the scenario from whose end it starts, the
- * disabled rule, and the steps taken, as a path of stateright's Explorer.
+ * disabled rule, and the steps taken, as a path such as `/0/2/1`.
  * @typedef {{ scenario: string, rule: string, path: string | null }} ModelOrigin
  */
 

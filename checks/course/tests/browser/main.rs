@@ -79,7 +79,7 @@ fn a_server_has_the_same_page_and_recorded_runs() {
         page.click("lesson");
         page.see("12. Flapping, and two remedies");
         page.click("What else can happen next?");
-        page.see("stateright’s Explorer");
+        page.see("The model checker continues from this state");
         page.visit(&lab.url);
         the_checker_finds_figure_8_when_the_rule_is_disabled(lab, page);
     });

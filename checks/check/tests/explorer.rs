@@ -1,0 +1,123 @@
+//! `check explore`, through the requests that its page sends.
+
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpStream;
+use std::process::{Child, Stdio};
+use std::time::Duration;
+
+use raftlab_worlds::main_properties::MAIN_PROPERTIES;
+use serde_json::Value;
+
+/// Header of a request from the Explorer's own page.
+const OWN_HOST: &str = "Host: localhost";
+
+/// A running `check explore`. It ends when this value is dropped.
+struct Explorer {
+    process: Child,
+    address: String,
+}
+
+impl Explorer {
+    fn start(arguments: &[&str]) -> Explorer {
+        let mut command = crate::check();
+        command.args(["explore", "--addr", "0"]).args(arguments);
+        let mut process = command.stdout(Stdio::piped()).spawn().expect("check runs");
+
+        let stdout = BufReader::new(process.stdout.as_mut().expect("stdout"));
+        let mut lines = stdout.lines().map_while(Result::ok);
+        let address = lines.find_map(|line| {
+            let (_, url) = line.split_once("http://")?;
+            Some(url.trim_end_matches('/').to_string())
+        });
+        let address = address.expect("an address");
+        Explorer { process, address }
+    }
+
+    /// Sends a request such as `GET /`, and returns the status code and the body of the response.
+    fn ask(&self, request: &str, headers: &str) -> (u16, String) {
+        let mut server = TcpStream::connect(&self.address).expect("the Explorer");
+        write!(server, "{request} HTTP/1.0\r\n{headers}\r\n\r\n").expect("a request");
+
+        let mut response = String::new();
+        server.read_to_string(&mut response).expect("a response");
+        let (head, body) = response.split_once("\r\n\r\n").expect("a body");
+        let code = head.split(' ').nth(1).expect("a status code");
+        (code.parse().expect("a number"), body.to_string())
+    }
+
+    fn get(&self, path: &str) -> String {
+        let (code, body) = self.ask(&format!("GET {path}"), OWN_HOST);
+        assert_eq!(code, 200, "{path}");
+        body
+    }
+
+    /// Returns the description of a world, and whether the state at which it opens is drawn with a violation.
+    fn open(&self, world: &str) -> (String, bool) {
+        let page = self.get(&format!("/{world}/"));
+        let (_, rest) = page.split_once("'#/steps").expect("a start");
+        let (path, _) = rest.split_once('\'').expect("its end");
+
+        let (before, _) = path.rsplit_once('/').expect("a step");
+        let last_steps = self.get(&format!("/{world}/.states{before}"));
+        (page, last_steps.contains(r#"class=\"violation\""#))
+    }
+}
+
+impl Drop for Explorer {
+    fn drop(&mut self) {
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
+
+#[test]
+fn requests_of_other_sites_are_refused() {
+    let explorer = Explorer::start(&["election"]);
+    for request in [
+        "GET /",
+        "GET /.states/0",
+        "GET /.status",
+        "POST /.runtocompletion",
+    ] {
+        for foreign in [
+            "Host: evil.example",
+            "Host: localhost\r\nOrigin: http://evil.example",
+        ] {
+            assert_eq!(explorer.ask(request, foreign).0, 403, "{request} {foreign}");
+        }
+        assert_eq!(explorer.ask(request, OWN_HOST).0, 200, "{request}");
+    }
+}
+
+#[test]
+fn each_main_property_has_a_world_with_its_rule_off_and_on() {
+    let explorer = Explorer::start(&[]);
+    for property in &MAIN_PROPERTIES {
+        let rule = property.rule;
+        let (about, is_violated) = explorer.open(&format!("without-{rule}"));
+        assert!(about.contains(&format!("Disabled: {rule}")) && is_violated);
+
+        let (about, is_violated) = explorer.open(&format!("with-{rule}"));
+        assert!(about.contains(&format!("Enabled: {rule}")) && !is_violated);
+    }
+}
+
+#[test]
+fn the_search_finds_a_violation() {
+    // With four servers, the gallery's counterexample is not possible, so the search has to find another.
+    let explorer = Explorer::start(&["--without", "one-vote-per-term", "--servers", "4"]);
+    explorer.ask("POST /.runtocompletion", OWN_HOST);
+
+    let status = loop {
+        let status: Value = serde_json::from_str(&explorer.get("/.status")).expect("a status");
+        if status["is_searching"] == false {
+            break status;
+        }
+        std::thread::sleep(Duration::from_millis(20));
+    };
+    assert_eq!(status["recent_path"], "stopped at the first violation");
+    assert_eq!(status["done"], false);
+
+    let path = status["properties"][0][2].as_str();
+    explorer.get(&format!("/.states/{}", path.expect("a counterexample")));
+}

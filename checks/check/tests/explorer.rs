@@ -54,8 +54,8 @@ impl Explorer {
     /// Returns the description of a world, and whether the state at which it opens is drawn with a violation.
     fn open(&self, world: &str) -> (String, bool) {
         let page = self.get(&format!("/{world}/"));
-        let (_, rest) = page.split_once("'#/steps").expect("a start");
-        let (path, _) = rest.split_once('\'').expect("its end");
+        let (_, rest) = page.split_once("data-start=\"").expect("a start");
+        let (path, _) = rest.split_once('"').expect("its end");
 
         let (before, _) = path.rsplit_once('/').expect("a step");
         let last_steps = self.get(&format!("/{world}/.states{before}"));

@@ -1,7 +1,6 @@
 //! `check explore`: stateright's web Explorer, with our step labels and our pictures.
 
 use std::net::ToSocketAddrs;
-use std::path::Path;
 use std::sync::atomic::Ordering;
 
 use raftlab_common::Failure;
@@ -30,13 +29,8 @@ pub(super) fn explore(args: &ExploreArgs, context: &Context) -> Result<(), Failu
         )));
     }
 
-    // If the working directory has a directory `ui`, stateright serves the files in it in place of its own page. So
-    // leave such a working directory.
-    if Path::new("ui").exists() {
-        let elsewhere =
-            std::env::temp_dir().join(format!("raftlab-explore-{}", std::process::id()));
-        enter_deleted_directory(&elsewhere).map_err(|error| Failure::at(&elsewhere, &error))?;
-    }
+    // If the working directory has a directory `ui`, stateright serves the files in it in place of its own page.
+    std::env::set_current_dir("/")?;
 
     let explorer = Explorer::bind(&address)?;
     if let [only] = &worlds[..] {
@@ -54,13 +48,6 @@ pub(super) fn explore(args: &ExploreArgs, context: &Context) -> Result<(), Failu
     INTERRUPTED.store(true, Ordering::Relaxed);
     explorer.serve(&worlds, memory::sensible_limit().unwrap_or(u64::MAX));
     Ok(())
-}
-
-/// Changes the working directory to one that can have no files.
-fn enter_deleted_directory(path: &Path) -> std::io::Result<()> {
-    std::fs::create_dir(path)?;
-    std::env::set_current_dir(path)?;
-    std::fs::remove_dir(path)
 }
 
 /// Returns the worlds to browse: that of the trace, of the disabled rule or of the check, or else those of the four

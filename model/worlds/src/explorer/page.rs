@@ -1,61 +1,51 @@
-//! The files of the page of stateright's Explorer.
+//! The page of stateright's Explorer, with our additions.
 //!
-//! stateright hands them out only through its own web server. So that server runs for a moment, with an empty model.
+//! We change nothing in stateright's files, and only append to them. stateright hands these files out only through its
+//! own web server, so that server runs beside ours with an empty model, and we download them from it.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::panic::resume_unwind;
 use std::thread::{sleep, spawn};
 use std::time::Duration;
 
-use raftlab_model::catch_panic;
 use raftlab_viewer::escape;
-use stateright::{Model, Path};
+use stateright::Model;
 
 use super::World;
 
-const FILES: [&str; 4] = ["/", "/app.css", "/app.js", "/knockout-3.5.0.js"];
-
-/// Additions to the style sheet.
-const STYLE: &str = include_str!("additions.css");
-
-/// Explanation of the notation, for the end of the page.
-const LEGEND: &str = include_str!("legend.html");
-
-/// Replacements in the script. It must ask its own world instead of the root, and for the status more often.
-/// Nothing is searched until the user asks for that.
-const SCRIPT_EDITS: [(&str, &str); 4] = [
-    ("🔎 Searching: ", "No violation so far: "),
-    ("'/.", "'."),
-    ("`/.", "`."),
-    ("refreshStatus, 5000", "refreshStatus, 500"),
+/// Files of the page, each with the text that we append to it.
+const FILES: [(&str, &str); 4] = [
+    ("/", include_str!("legend.html")),
+    ("/app.css", include_str!("additions.css")),
+    ("/app.js", ""),
+    ("/knockout-3.5.0.js", include_str!("additions.js")),
 ];
 
-/// Replacements in the page: keys can scroll the diagram, and the path has the same numbers as the diagram.
-const PAGE_EDITS: [(&str, &str); 3] = [
-    ("en_US", "en"),
-    ("data-bind=\"html:", "tabindex=\"0\" data-bind=\"html:"),
-    ("class=\"path-list\"", "class=\"path-list\" start=\"-1\""),
-];
+/// Returns the contents of the files, by their paths.
+pub fn files() -> io::Result<BTreeMap<&'static str, String>> {
+    let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+    spawn(move || drop(Empty.checker().serve(address)));
+    wait_for(address)?;
 
-/// Returns stateright's `page` for one of the worlds, with links to the others, its description, and the legend.
+    let mut files = BTreeMap::new();
+    for (path, addition) in FILES {
+        files.insert(path, download(address, path)? + addition);
+    }
+    Ok(files)
+}
+
+/// Returns the `page` for the world `shown`: with its description, links to the other worlds, and the state to open.
 pub fn of_world(page: &str, worlds: &[World], shown: &World) -> String {
     let about = escape(&shown.about);
+    let start = &shown.start;
     let links = if worlds.len() > 1 {
         links(worlds, shown)
     } else {
         String::new()
     };
-    let start = format!(
-        "<script>if (!location.hash) history.replaceState(null, '', '#/steps{}');</script>",
-        shown.start
-    );
-
-    let top = format!("</header><section class=\"world\">{links}<p>{about}</p></section>{start}");
-    let page = page.replacen("</section>", &format!("{LEGEND}</section>"), 1);
-    page.replacen("</header>", &top, 1)
+    format!("{page}<section class=\"world\" data-start=\"{start}\">{links}<p>{about}</p></section>")
 }
 
 fn links(worlds: &[World], shown: &World) -> String {
@@ -74,18 +64,6 @@ fn links(worlds: &[World], shown: &World) -> String {
     html + "</nav>"
 }
 
-/// Returns the contents of the files, by their paths.
-pub fn files() -> io::Result<BTreeMap<&'static str, String>> {
-    let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
-    spawn(move || catch_panic(|| drop(Empty.checker().serve(address))));
-    wait_for(address)?;
-
-    let files = download(address);
-    // This request ends the server, so it may get no response.
-    let _ = get(address, "/.states");
-    files
-}
-
 /// Waits for up to ten seconds until the server listens.
 fn wait_for(address: SocketAddr) -> io::Result<()> {
     for _ in 0..1000 {
@@ -97,27 +75,7 @@ fn wait_for(address: SocketAddr) -> io::Result<()> {
     Err(io::ErrorKind::TimedOut.into())
 }
 
-fn download(address: SocketAddr) -> io::Result<BTreeMap<&'static str, String>> {
-    let mut files = BTreeMap::new();
-    for path in FILES {
-        let mut file = get(address, path)?;
-        let edits: &[_] = match path {
-            "/" => &PAGE_EDITS,
-            "/app.js" => &SCRIPT_EDITS,
-            _ => &[],
-        };
-        for (old, new) in edits {
-            file = file.replace(old, new);
-        }
-        if path == "/app.css" {
-            file += STYLE;
-        }
-        files.insert(path, file);
-    }
-    Ok(files)
-}
-
-fn get(address: SocketAddr, path: &str) -> io::Result<String> {
+fn download(address: SocketAddr, path: &str) -> io::Result<String> {
     let mut server = TcpStream::connect(address)?;
     // In HTTP/1.0, the body has no chunks, and ends with the connection.
     write!(server, "GET {path} HTTP/1.0\r\n\r\n")?;
@@ -130,7 +88,7 @@ fn get(address: SocketAddr, path: &str) -> io::Result<String> {
     Ok(body.to_string())
 }
 
-/// A model with one state.
+/// A model without any state.
 struct Empty;
 
 impl Model for Empty {
@@ -138,17 +96,12 @@ impl Model for Empty {
     type Action = ();
 
     fn init_states(&self) -> Vec<()> {
-        vec![()]
+        Vec::new()
     }
 
     fn actions(&self, (): &(), _: &mut Vec<()>) {}
 
     fn next_state(&self, (): &(), (): ()) -> Option<()> {
         None
-    }
-
-    /// Ends the thread of the web server, which closes its port. stateright has no other way to stop it.
-    fn as_svg(&self, _: Path<(), ()>) -> Option<String> {
-        resume_unwind(Box::new(()))
     }
 }

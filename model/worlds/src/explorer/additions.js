@@ -1,0 +1,35 @@
+
+// Our additions to the page of stateright's Explorer. They come with its first script, so they run before its `app.js`.
+
+// The page sends its requests to the root, but each of our worlds has a path of its own.
+const fetchFromRoot = window.fetch;
+window.fetch = (path, options) => fetchFromRoot(`.${path}`, options);
+
+document.addEventListener("DOMContentLoaded", () => {
+  const world = document.querySelector(".world");
+  document.querySelector("header").after(world);
+  document.querySelector(".main-flex-right").append(document.querySelector(".legend"));
+  document.documentElement.lang = "en";
+
+  // Let keys scroll the diagram, and give the path the same numbers as the diagram.
+  document.querySelector(".hscroll").tabIndex = 0;
+  document.querySelector(".path-list").start = -1;
+
+  if (!location.hash) location.replace(`#/steps${world.dataset.start}`);
+
+  // The page says "Searching" until a search has ended, but ours begins only when the user asks for it.
+  const describe = window.getProperty;
+  window.getProperty = (property, isDone) => {
+    const described = describe(property, isDone);
+    const isUndecided = !isDone && !described.discoveryPath;
+    return isUndecided ? { ...described, summary: "No violation so far: " } : described;
+  };
+
+  // By itself, the page asks for the status only every five seconds.
+  const refresh = async () => {
+    const status = await (await fetch("/.status")).json();
+    window.app.status(new window.Status(status));
+    if (!status.done) setTimeout(refresh, 500);
+  };
+  refresh();
+});

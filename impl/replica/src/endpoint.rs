@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use raftlab_core::{Body, LogId, Message, ServerId, Span, Time};
+use raftlab_core::{Body, Message, ServerId, Span, Time};
 
 use self::routes::Routes;
 use self::stream::{Pace, Progress};
@@ -44,8 +44,7 @@ pub struct Endpoint {
     election: Span,
     /// Addresses that this server advertises.
     address: Address,
-    /// Last entry and leader of the replica, after its last turn.
-    last: LogId,
+    /// Leader of the replica, after its last turn.
     leader: Option<ServerId>,
     /// Time at which all members are next greeted.
     announces_at: Time,
@@ -63,8 +62,6 @@ struct Contact {
     receiver: stream::Receiver,
     /// Time of the last datagram that was admitted.
     heard_at: Option<Time>,
-    /// Last entry of the peer, according to its last greeting.
-    last: LogId,
     /// Time of the last challenge, and the incarnation that it was for.
     challenged: Option<(Time, u64)>,
 }
@@ -149,7 +146,6 @@ impl Endpoint {
             guard,
             election: replica.timing().election(),
             address,
-            last: replica.raft().log().last(),
             leader: None,
             announces_at: Time(0),
             routes,
@@ -179,13 +175,11 @@ impl Endpoint {
         &self.routes.book
     }
 
-    /// Returns the servers that this one has heard from at `since` or later, each with the last entry that it has announced.
-    pub fn heard_from(&self, since: Time) -> BTreeMap<ServerId, LogId> {
+    /// Returns the servers that this one has heard from at `since` or later.
+    pub fn heard_from(&self, since: Time) -> Vec<ServerId> {
         let contacts = self.contacts.iter();
         let recent = contacts.filter(|(_, contact)| contact.heard_at >= Some(since));
-        recent
-            .map(|(server, contact)| (*server, contact.last))
-            .collect()
+        recent.map(|(server, _)| *server).collect()
     }
 
     /// Takes the addresses that the host name of a server resolves to. Returns whether any is new.
@@ -228,7 +222,6 @@ impl Endpoint {
     ) -> Result<(), OtherCluster> {
         let raft = replica.raft();
         let store = replica.store();
-        self.last = raft.log().last();
         self.leader = raft.leader();
 
         if let Some(stored) = store.founding_id() {
@@ -515,7 +508,6 @@ impl Endpoint {
         now: Time,
         effects: &mut Effects,
     ) {
-        self.contact(from).last = announcement.last;
         if announcement.election.0 / 2 > self.election.0 {
             self.notify(
                 from,
@@ -578,7 +570,6 @@ impl Endpoint {
         let followed = self.leader.filter(|leader| *leader != self.own);
         let announcement = Announcement {
             address: self.address.clone(),
-            last: self.last,
             election: self.election,
             leader: followed.and_then(|leader| Some((leader, self.routes.get(leader)?))),
         };

@@ -29,8 +29,6 @@ pub struct Status {
     pub applied: Index,
     /// Index of the last entry in the log.
     pub last: Index,
-    /// Term of that entry.
-    pub last_term: Term,
     /// Index of the last entry covered by a snapshot.
     pub base: Index,
     /// Configuration that this server uses: the latest one in its log, committed or not.
@@ -90,7 +88,6 @@ impl Status {
             commit: raft.commit(),
             applied: replica.store().applied().index,
             last: log.last().index,
-            last_term: log.last().term,
             founding_id: replica.store().founding_id(),
             base: log.base().index,
             membership: raft.membership().clone(),

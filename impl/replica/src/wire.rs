@@ -42,7 +42,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use postcard::ser_flavors::Size;
-use raftlab_core::{Limits, LogId, Message, ServerId, Span};
+use raftlab_core::{Limits, Message, ServerId, Span};
 use serde::{Deserialize, Serialize};
 
 pub use self::arrivals::{Arrival, Arrivals, WINDOW};
@@ -152,8 +152,6 @@ pub struct Part {
 pub struct Announcement {
     /// Addresses that it advertises. They tell its peers that it has moved.
     pub address: Address,
-    /// Last entry of its log. After a majority is lost, this shows which survivor has the latest data.
-    pub last: LogId,
     /// Its election timeout. A server with a much longer one holds up every election.
     pub election: Span,
     /// Leader that it follows, and where it reaches that leader. A receiver without a leader greets it there.

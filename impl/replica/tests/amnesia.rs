@@ -1,6 +1,6 @@
 //! Who may accuse a server of having lost data, and whom a new server believes.
 
-use raftlab_core::{LogId, Membership, ServerId, Span, Time, Timing, Voters};
+use raftlab_core::{Membership, ServerId, Span, Time, Timing, Voters};
 use raftlab_replica::amnesia::{AmnesiaGuard, Claims, GuardError, WriteId};
 use raftlab_replica::disk::MemoryDisk;
 use raftlab_replica::kv::FoundingId;
@@ -74,7 +74,6 @@ fn announcement() -> Announcement {
     };
     Announcement {
         address,
-        last: LogId::ZERO,
         election: Span(1000),
         leader: None,
     }

@@ -34,7 +34,6 @@ mod shared;
 mod snapshot_threads;
 mod transport;
 
-use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::net::{SocketAddr, UdpSocket};
@@ -45,7 +44,7 @@ use std::sync::{Arc, Weak};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use raftlab_core::{Config, DiskIo, Durable, LogId, Message, ServerId, Span, Time};
+use raftlab_core::{Config, DiskIo, Durable, Message, ServerId, Span, Time};
 use raftlab_replica::amnesia::{Amnesia, AmnesiaGuard};
 use raftlab_replica::chaos::{ChaosRequest, DiskFault, FaultCounters};
 use raftlab_replica::clock::TRUE_RATE_PPM;
@@ -53,7 +52,6 @@ use raftlab_replica::disk::{Directory, SharedDiskFault, create_durably};
 use raftlab_replica::endpoint::Endpoint;
 use raftlab_replica::event::EventKind;
 use raftlab_replica::journal::Journal;
-use raftlab_replica::kv::FoundingId;
 use raftlab_replica::peers::{Address, AddressBook, Peers, server_name};
 use raftlab_replica::quota::Quota;
 use raftlab_replica::replica::{Observer, Replica, Reply, Request, Settings};
@@ -586,14 +584,9 @@ impl Handle {
         self.shared.endpoint().address_book().clone()
     }
 
-    /// Returns the founding id of the cluster, if the server has learned it.
-    pub fn founding_id(&self) -> Option<FoundingId> {
-        self.shared.endpoint().guard.founding_id()
-    }
-
-    /// Returns the servers of this cluster that this one has heard from within `period`, each with the last entry of its
-    /// log. A running member greets it once per election timeout.
-    pub fn heard_from(&self, period: Span) -> BTreeMap<ServerId, LogId> {
+    /// Returns the servers of this cluster that this one has heard from within `period`. A running member greets it
+    /// once per election timeout.
+    pub fn heard_from(&self, period: Span) -> Vec<ServerId> {
         let since = self.shared.micros().saturating_sub(period.0);
         self.shared.endpoint().heard_from(Time(since))
     }

@@ -127,7 +127,7 @@ fn run(flags: &Flags, arguments: &[OsString]) -> Result<(), Failure> {
 
     let handle = process.handle().clone();
     let _ = server_cell.set(handle.clone());
-    watch::spawn(handle.clone(), remedies.clone(), flags.log_format);
+    watch::spawn(handle.clone(), remedies.clone());
 
     let app = App {
         handle: handle.clone(),

@@ -6,7 +6,7 @@ use raftlab::commands::start::BackendKind;
 use raftlab::scenario::{Scenario, library, syntax};
 use serde_json::Value;
 
-use crate::support::{Lab, all_output, fresh_dir, run_script};
+use crate::support::{Lab, all_output, fresh_dir, guide_block, run_script};
 
 const EVERY_LINE: &str = include_str!("every-line.scenario");
 
@@ -101,19 +101,6 @@ fn a_power_cut_loses_an_unsynced_write_and_a_kill_does_not() {
     }
 }
 
-/// Returns the block of shell commands in the guides that contains `text`.
-fn readme_block(text: &str) -> &'static str {
-    let guides = concat!(
-        include_str!("../../../lab/README.md"),
-        include_str!("../../../../impl/README.md")
-    );
-    let blocks = guides.split("```sh\n").skip(1);
-    let mut blocks = blocks.filter_map(|rest| rest.split("```").next());
-    blocks
-        .find(|block| block.contains(text))
-        .expect("a guide has the block")
-}
-
 /// Runs shell commands beside a cluster. All of them must succeed.
 fn paste(cluster: &Lab, commands: &str) -> String {
     let script = format!("set -e\nraftlab() {{ \"$LAB\" \"$@\"; }}\n{commands}");
@@ -137,7 +124,7 @@ fn paste(cluster: &Lab, commands: &str) -> String {
 #[test]
 fn the_live_commands_of_the_readme_can_be_pasted_at_once() {
     let cluster = Lab::up_with("readme", &[]);
-    let commands = readme_block("raftlab grow 5").replace("for 10s", "for 1s");
+    let commands = guide_block("raftlab grow 5").replace("for 10s", "for 1s");
     paste(&cluster, &commands);
 }
 
@@ -150,7 +137,7 @@ fn the_curl_command_of_the_readme_works_at_every_server() {
     // After a write, the followers have heard from the leader.
 
     cluster.run_ok(&["put", "greeting", "first"]);
-    let put = readme_block("/v1/kv").lines().next().expect("a command");
+    let put = guide_block("/v1/kv").lines().next().expect("a command");
     for server in cluster.status()["servers"].as_array().expect("servers") {
         let response = paste(
             &cluster,

@@ -1,4 +1,5 @@
-//! Recovery on real processes. Every command that a program prints is run as printed, and the data is compared afterwards.
+//! Recovery on real processes. The commands of the programs and of the guide are run as printed, and the data is
+//! compared afterwards.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -8,7 +9,7 @@ use serde_json::json;
 use crate::operator::{
     Machine, Shell, ask_leader, commands_in, fill, initial_cluster, machines, wait_for,
 };
-use crate::support::all_output;
+use crate::support::{all_output, guide_block};
 
 const TIMEOUTS: &str = "--heartbeat-interval 30ms --election-timeout 300ms";
 
@@ -118,40 +119,34 @@ fn wait_for_ten_election_timeouts(machine: Machine) {
     });
 }
 
-/// Follows the steps that a survivor logs after the majority is lost.
-fn recover_as_logged(shell: &mut Shell, survivor: &str) {
-    shell.expect_log(survivor, "4. Start each server with the command");
-    let steps = shell.expect_log(survivor, "1. Stop all servers");
-    follow_recovery(shell, &steps);
-}
-
-fn follow_recovery(shell: &mut Shell, steps: &str) {
+/// Follows the guide's steps for a lost majority, of which n3 is the survivor. Only the ports differ from the guide's.
+fn recover_as_the_guide_says(shell: &mut Shell, cluster: &Cluster) {
     shell.kill_all();
+    shell.run(guide_block("snapshot save backup --data-dir"));
 
-    let commands = commands_in(steps);
-    shell.run(&commands[0]);
-    let starts: Vec<String> = commands[1..]
-        .iter()
-        .map(|restore| shell.run(restore))
-        .collect();
-    for (index, start) in starts.iter().enumerate() {
-        shell.start(&format!("restored-{index}"), start);
+    let mut restore = guide_block("snapshot restore backup --name $name").to_string();
+    for (number, Machine { peer, http }) in (1..).zip(&cluster.machines) {
+        let in_guide = format!("127.0.0.1:700{number}@127.0.0.1:900{number}");
+        restore = restore.replace(&in_guide, &format!("127.0.0.1:{peer}@127.0.0.1:{http}"));
+    }
+    shell.run(&restore);
+
+    for name in ["n1", "n2", "n3"] {
+        let start = shell.run(&format!("cat start-{name}.sh"));
+        shell.start(&format!("restored-{name}"), &start);
     }
 }
 
 #[test]
 fn a_lost_majority_is_recovered_from_the_survivor() {
     let mut shell = Shell::new("majority");
-    let cluster = Cluster {
-        has_wal_dirs: true,
-        ..Cluster::of(3)
-    };
+    let cluster = Cluster::of(3);
     cluster.start(&mut shell, &[1, 2, 3]);
     cluster.fill("old", &[1, 2, 3]);
     cluster.make_leader(&shell, 3);
     let data = cluster.fill("acknowledged", &[1, 2, 3]);
     shell.kill_all();
-    shell.run("rm -r data/n1 data/n2 wal-data/n1 wal-data/n2");
+    shell.run("rm -r data/n1 data/n2");
 
     cluster.start(&mut shell, &[3]);
     wait_for("n3", || cluster.machines[2].status());
@@ -163,26 +158,15 @@ fn a_lost_majority_is_recovered_from_the_survivor() {
         "step 1 fails without a majority"
     );
 
-    recover_as_logged(&mut shell, "data-n3");
+    recover_as_the_guide_says(&mut shell, &cluster);
     cluster.expect_data(&data);
     cluster.fill("after the recovery", &[1, 2, 3]);
 
-    // The old steps must not remove a member of the new cluster, and the old commands must not lead to a second recovery.
+    // The old steps must not remove a member of the new cluster.
     assert_eq!(
         shell.try_run(&commands_in(&refusal)[0]).status.code(),
         Some(65)
     );
-    shell.kill_all();
-    cluster.start(&mut shell, &[1, 3]);
-    for log in [
-        shell.expect_refusal("data-n1"),
-        shell.expect_log("data-n3", "no majority"),
-    ] {
-        assert!(
-            log.contains("An earlier recovery") && commands_in(&log).is_empty(),
-            "{log}"
-        );
-    }
 }
 
 #[test]
@@ -198,28 +182,27 @@ fn empty_servers_that_start_first_do_not_touch_the_survivor() {
     let other_data = cluster.fill("of the empty servers", &[1, 2]);
     cluster.start(&mut shell, &[3]);
     shell.expect_log("data-n1", "have formed a new, empty cluster");
-    shell.expect_log("data-n3", "no majority");
+    shell.expect_log("data-n3", "n3 cannot reach n1");
     cluster.machines[0].expect_data(&other_data);
 
-    recover_as_logged(&mut shell, "data-n3");
+    recover_as_the_guide_says(&mut shell, &cluster);
     cluster.expect_data(&data);
 }
 
 #[test]
-fn a_survivor_that_lags_points_to_the_one_with_the_latest_data() {
-    let mut shell = Shell::new("two-survivors");
-    let cluster = Cluster::of(5);
-    cluster.start(&mut shell, &[1, 2, 3, 4, 5]);
-    cluster.fill("old", &[1, 2, 3, 4, 5]);
-    shell.kill("data-n1");
-    let data = cluster.fill("acknowledged", &[2]);
-    shell.kill_all();
-
+fn a_server_names_the_wrong_address_at_which_it_looks_for_a_member() {
+    let mut shell = Shell::new("wrong-address");
+    let cluster = Cluster::of(3);
     cluster.start(&mut shell, &[1, 2]);
-    let advice = shell.expect_log("data-n1", "follow the steps in the log of n2");
-    assert!(commands_in(&advice).is_empty(), "{advice}");
-    recover_as_logged(&mut shell, "data-n2");
-    cluster.expect_data(&data);
+
+    // Nothing listens at the address of n3.
+    let address = format!("127.0.0.1:{}", cluster.machines[2].peer);
+    let log = shell.expect_log("data-n1", &format!("n1 cannot reach n3 at {address}: "));
+    assert!(commands_in(&log).is_empty(), "{log}");
+
+    let section = log.rsplit('"').nth(1).expect("a section of the guide");
+    let guide = include_str!("../../../../impl/README.md");
+    assert!(guide.contains(&format!("## {section}\n")), "{section}");
 }
 
 #[test]
@@ -254,6 +237,15 @@ fn a_server_that_has_lost_its_data_is_replaced() {
         // The replacement votes: the cluster survives the next failure.
         shell.kill("data-n1");
         cluster.fill("later", &[2, 3]);
+
+        // The old command must not lead to a second replacement.
+        shell.kill("replacement");
+        cluster.start(&mut shell, &[2]);
+        let refusal = shell.expect_refusal("data-n2");
+        assert!(
+            refusal.contains("An earlier recovery") && commands_in(&refusal).is_empty(),
+            "{refusal}"
+        );
     }
 }
 
@@ -280,7 +272,7 @@ fn a_wiped_founder_is_stopped_by_the_servers_that_joined_later() {
 }
 
 #[test]
-fn a_removed_server_that_boots_again_advises_no_recovery() {
+fn a_removed_server_that_boots_again_misses_no_member() {
     let mut shell = Shell::new("removed");
     let cluster = Cluster::of(3);
     cluster.start(&mut shell, &[1, 2, 3]);
@@ -293,24 +285,21 @@ fn a_removed_server_that_boots_again_advises_no_recovery() {
     shell.kill("data-n3");
     cluster.fill("acknowledged", &[1, 2]);
 
-    // Nobody is left to tell n3 again. A member would log the steps after five election timeouts.
+    // Nobody is left to tell n3 again. A member would warn after five election timeouts.
     shell.kill_all();
     cluster.start(&mut shell, &[3]);
     wait_for_ten_election_timeouts(cluster.machines[2]);
     assert!(
-        !shell.log("data-n3").contains("no majority"),
+        !shell.log("data-n3").contains("cannot reach"),
         "{}",
         shell.log("data-n3")
     );
 }
 
 #[test]
-fn the_steps_work_behind_proxies_and_with_a_log_in_json() {
+fn the_steps_work_behind_proxies() {
     let mut shell = Shell::new("proxies");
-    let cluster = Cluster {
-        flags: "--log-format json",
-        ..Cluster::of(3)
-    };
+    let cluster = Cluster::of(3);
     let start = |shell: &mut Shell, number: usize| {
         // Nothing listens there, which is as useless to the client as a proxy that demands TLS.
         let proxy = cluster.machines[number - 1].http + 30_000;
@@ -330,13 +319,6 @@ fn the_steps_work_behind_proxies_and_with_a_log_in_json() {
     start(&mut shell, 3);
     let refusal = shell.expect_refusal("data-n3");
     shell.paste("replacement", &commands_in(&refusal));
-    cluster.expect_data(&data);
-
-    shell.kill("replacement");
-    shell.kill("data-n2");
-    shell.expect_log("data-n1", "recovery.txt says what to do");
-    let steps = fs::read_to_string(shell.dir.join("data/n1/recovery.txt")).unwrap();
-    follow_recovery(&mut shell, &steps);
     cluster.expect_data(&data);
 }
 
@@ -628,20 +610,15 @@ fn one_server_moves_and_its_old_machine_boots_again() {
     shell.expect_refusal("data-n2");
     after.fill("n2 still counts", &[1, 2]);
 
-    // The flags of n1 still have the old address of n2, but neither a restart nor its steps must go back to it.
+    // The flags of n1 still have the old address of n2, but a restart must not go back to it.
     shell.kill("data-n1");
     before.start(&mut shell, &[1]);
-    let data = after.fill("after a restart", &[1, 2]);
+    after.fill("after a restart", &[1, 2]);
     assert!(!shell.log("data-n1").contains("although --initial-cluster"));
     shell.kill_all();
     before.start(&mut shell, &[1]);
-    recover_as_logged(&mut shell, "data-n1");
-    assert!(
-        !shell
-            .log("data-n1")
-            .contains(&format!("n2=127.0.0.1:{}", before.machines[1].peer))
-    );
-    after.expect_data(&data);
+    let new_address = format!("n2 at 127.0.0.1:{}", after.machines[1].peer);
+    shell.expect_log("data-n1", &new_address);
 }
 
 #[test]

@@ -257,3 +257,16 @@ pub fn wait_until(timeout: Duration, condition: impl Fn() -> bool) -> bool {
 pub fn all_output(output: &Output) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr)
 }
+
+/// Returns the block of shell commands in the guides that contains `text`.
+pub fn guide_block(text: &str) -> &'static str {
+    let guides = concat!(
+        include_str!("../../../lab/README.md"),
+        include_str!("../../../../impl/README.md")
+    );
+    let blocks = guides.split("```sh\n").skip(1);
+    let mut blocks = blocks.filter_map(|rest| rest.split("```").next());
+    blocks
+        .find(|block| block.contains(text))
+        .expect("a guide has the block")
+}

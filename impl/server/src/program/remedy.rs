@@ -1,4 +1,4 @@
-//! Commands that an operator can paste after a loss of data. They are made from this server's own command line.
+//! The commands that replace a server which has lost its data. They are made from this server's own command line.
 //!
 //! None of them removes or changes a directory that exists, so a remedy that was not needed destroys nothing.
 
@@ -21,8 +21,8 @@ use crate::process::Options;
 /// Name of the file in the data directory that lists the last known addresses. Only the remedies read it.
 const ADDRESSES_FILE: &str = "addresses.json";
 
-/// Name of the file in the data directory that has the steps of a recovery, if the log is JSON.
-const RECOVERY_FILE: &str = "recovery.txt";
+/// Section of the guide that says what to do if servers are down, have moved, or have lost their data.
+pub const GUIDE: &str = "the section \"Recovery\" of impl/README.md";
 
 /// Name of the empty file in the data directory of a server that was removed. Its log may lack that entry.
 const REMOVED_FILE: &str = "removed";
@@ -57,17 +57,6 @@ struct SavedAddresses {
     listed: Peers,
     /// Address at which each server was last known to be.
     latest: Peers,
-}
-
-/// A cluster of which this server hears no majority.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LostMajority {
-    /// All voters.
-    pub voters: Vec<ServerId>,
-    /// Voters that this server does not hear.
-    pub silent: Vec<ServerId>,
-    /// Server with the most up-to-date log, among this one and those that it hears.
-    pub best: ServerId,
 }
 
 /// Settings of this server from which the remedies are made. All paths are absolute.
@@ -130,13 +119,7 @@ impl Remedies {
     /// Returns a warning if an earlier remedy has made a directory that takes the place of this server's. Another remedy
     /// would undo it.
     fn superseded(&self) -> Option<String> {
-        let names = [
-            format!("{}-restored", self.server),
-            self.replacement().to_string(),
-        ];
-        let successor = names
-            .iter()
-            .find_map(|name| latest_after(&self.data_dir, name))?;
+        let successor = latest_after(&self.data_dir, &self.replacement().to_string())?;
         Some(format!(
             "An earlier recovery has replaced this directory by\n{}\n\
              Stop this server, and start that one with the command that was printed then.\n\
@@ -297,8 +280,8 @@ impl Remedies {
              2. Start {new}. From now on, this command replaces that of {old}.\n{} &\n\
              3. Add it.\n{}\n\n\
              Step 1 needs a majority. If it fails, go no further: first start the servers\n\
-             that are only down. If a majority has lost its data, start a server that still\n\
-             has its own. After a few seconds, it logs the steps that recover the cluster.",
+             that are only down. If a majority has lost its data, see\n\
+             {GUIDE}.",
             remove.indented(),
             self.start_of_replacement(new, &others).indented(),
             add.indented(),
@@ -334,115 +317,6 @@ impl Remedies {
             .flag("--initial-cluster-token", &self.token)
             .path("--cluster-key-file", &self.key_file)
             .words(&self.common_flags)
-    }
-
-    /// Returns a warning about a lost majority, with the steps that continue as a new cluster from this server's log.
-    pub fn recovery(&self, lost: &LostMajority, book: &AddressBook) -> String {
-        let silent: Vec<String> = lost.silent.iter().map(ServerId::to_string).collect();
-        let problem = format!(
-            "no majority: {} hears nothing from {}.\n\
-             If they are only down or cut off, bring them back, and nothing is lost.\n\
-             If they have moved, put their new addresses into --initial-cluster.\n",
-            self.server,
-            silent.join(", ")
-        );
-
-        if let Some(warning) = self.superseded() {
-            return format!("{problem}{warning}");
-        }
-        if lost.best != self.server {
-            return format!(
-                "{problem}If their data is gone for good, follow the steps in the log of {}.",
-                lost.best
-            );
-        }
-
-        let addresses = self.latest_addresses(book);
-        let mut members = Peers::default();
-        for voter in &lost.voters {
-            if let Some(address) = addresses.get(*voter) {
-                members.insert(*voter, without_http(address));
-            }
-        }
-
-        let file = unused_beside(&self.data_dir, &format!("{}-backup", self.server));
-        let log_dir = self.wal_dir.as_ref().unwrap_or(&self.data_dir);
-        let save = ShellCommand::new("raftlab client snapshot save")
-            .word(file.display())
-            .path("--data-dir", log_dir);
-        let restores: Vec<String> = members
-            .names()
-            .map(|member| self.restore(&file, member, &members, &addresses).indented())
-            .collect();
-
-        format!(
-            "{problem}Only if their data is gone for good, continue as a new cluster. It will lack\n\
-             the writes that never reached {}, and the learners. Go on only if no other\n\
-             server has a leader: this one may have been cut off, or removed.\n\
-             1. Stop all servers.\n\
-             2. Save a backup from this server's log, and copy it to every machine.\n{}\n\
-             3. Restore it for each server, on that server's machine.\n{}\n\
-             4. Start each server with the command that its restore has printed. From now\n\
-             on, that command replaces the old one, also in the server's service.",
-            self.server,
-            save.indented(),
-            restores.join("\n"),
-        )
-    }
-
-    /// Writes the text of a recovery to a file, and returns a line that points to it. No command can be pasted from a log
-    /// in JSON. Returns the text itself if the file cannot be written.
-    pub fn move_to_file(&self, recovery: String) -> String {
-        let path = self.data_dir.join(RECOVERY_FILE);
-        if fs::write(&path, format!("{recovery}\n")).is_err() {
-            return recovery;
-        }
-        let problem = recovery.lines().next().unwrap_or_default();
-        format!("{problem} {} says what to do", path.display())
-    }
-
-    /// Returns the command that restores `file` for one of `members`. Other machines are taken to be laid out like this one.
-    fn restore(
-        &self,
-        file: &Path,
-        member: ServerId,
-        members: &Peers,
-        addresses: &Peers,
-    ) -> ShellCommand {
-        let command = ShellCommand::new("raftlab client snapshot restore")
-            .word(file.display())
-            .flag("--name", member);
-        let command = self.with_new_directories(command, &format!("{member}-restored"));
-        let mut command = command.flag("--initial-cluster", members).word("--");
-
-        if member == self.server {
-            command = self.with_own_addresses(command);
-        } else if let Some(address) = addresses.get(member) {
-            if self.listen_peer.ip().is_unspecified() {
-                let listen_peer = SocketAddr::new(self.listen_peer.ip(), address.peer.port());
-                command = command.flag("--listen-peer", listen_peer);
-            }
-            command = self.with_client_address_like_ours(command, &address);
-        }
-        command
-            .path("--cluster-key-file", &self.key_file)
-            .words(&self.common_flags)
-    }
-
-    /// Appends the flags for the client address of another server, which listens in the same way as this one.
-    fn with_client_address_like_ours(
-        &self,
-        command: ShellCommand,
-        theirs: &Address,
-    ) -> ShellCommand {
-        let Some(listen_http) = self.listen_http_like_ours(theirs) else {
-            return command;
-        };
-        let command = command.flag("--listen-http", listen_http);
-        match &theirs.http {
-            Some(proxy) if self.is_behind_proxy() => command.flag("--advertise-http", proxy),
-            _ => command,
-        }
     }
 
     /// Appends the flags for directories that do not exist yet, beside this server's own.

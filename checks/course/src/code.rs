@@ -29,7 +29,7 @@ pub fn preventing(bug: HostBug) -> Option<Code> {
         Bug::LeaderCountsUnsynced | Bug::NoopNotSynced => (raft, "*own_match = "),
         Bug::RestartAppliesLog => (raft, "commit: log.base().index"),
         Bug::RequestVoteBeforeSync => (election, "send_after_writes(peer, Body::RequestVote"),
-        Bug::VoteComparesIndexOnly => (election, "last >= self.last_log_id()"),
+        Bug::VoteComparesIndexOnly => (election, "last.term > own.term"),
         Bug::VoteCheckTornFromGrant => (election, "let granted = "),
         Bug::AckBeforeSync => (replication, "send_after_writes(leader, reply"),
         Bug::AckReportsLastIndex | Bug::ProbeAdvancesMatch => (replication, "Ok(entries.last().map_or(prev.index"),

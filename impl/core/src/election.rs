@@ -11,15 +11,16 @@
 //! 1. it has not voted for another candidate in this term (at most one leader per term), and
 //! 2. the candidate's log is at least as up-to-date as its own (a leader has all committed entries).
 //!
-//! Logs are compared by the term of their last entry, then by length. That is how [`LogId`]s are ordered.
+//! Logs are compared by the term of their last entry, then by length.
 //!
 //! **Example.** n1 leads term 1. Its entry 2 is committed, because n1 and n2 have stored it; n3 has only entry 1. Then
 //! n1 crashes. If n3 starts an election, n2 refuses, because its own log is longer. n2 starts the next one, gets the
 //! vote of n3, and leads with entry 2 in its log.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 
 use crate::effects::{Effects, Timer};
+use crate::flow::Progress;
 use crate::leader::{QuorumCheck, Reads};
 use crate::log::Payload;
 use crate::message::Body;
@@ -100,24 +101,30 @@ impl Raft {
         matches!(&self.role, Role::Candidate { votes } if votes.contains(&self.id()) && self.is_majority(votes))
     }
 
-    /// Becomes leader, and replicates a no-op entry.
+    /// Becomes leader, appends a no-op entry, and sends it to all other servers (Figure 2, "Leaders").
     ///
     /// The no-op announces the new leader. Once it is committed, so are all entries from earlier terms (§5.4.2, §8;
     /// dissertation 6.4).
     fn become_leader(&mut self, effects: &mut Effects) {
-        let reads = Reads::at_election(self.config.lease().is_some(), self.commit);
+        // The leader knows nothing of the other logs yet. It hopes that they equal its own, and counts on no entry.
+        let next_index = self.log.last().index.next();
+        let progress = Progress::new(next_index, self.config.limits());
         self.role = Role::Leader {
             own_match: Index(0),
-            peers: BTreeMap::new(),
+            peers: self.peers().map(|peer| (peer, progress)).collect(),
             kept: None,
             quorum: QuorumCheck::default(),
             transfer: None,
-            reads,
+            reads: Reads::at_election(self.config.lease().is_some(), self.commit),
         };
-
         effects.restart.extend(self.timers());
-        // Appending also sends the entry to each server that the leader has no nextIndex for yet, which is all.
+
+        // The first `AppendEntries` carries the no-op, and tests that hope.
         self.append(Payload::Noop, effects);
+        for peer in self.followers() {
+            let has_entries = true;
+            self.send_entries(peer, has_entries, effects);
+        }
     }
 
     /// Returns whether `servers` contain a majority of the voters. Learners do not count (dissertation 4.2.1).
@@ -143,31 +150,28 @@ impl Raft {
 impl Raft {
     /// Handles `RequestVote` in the current term: grants the vote to the first candidate whose log is up-to-date
     /// (Figure 2).
-    ///
-    /// This server does not check whether it or the candidate is a voter, because its own list of members may be outdated
-    /// (dissertation 4.1). That is the rule `NonVotersVote`.
     pub(crate) fn handle_request_vote(
         &mut self,
         candidate: ServerId,
         last: LogId,
         effects: &mut Effects,
     ) {
+        // This server does not check whether it or the candidate is a voter, because its own list of members may be
+        // outdated (dissertation 4.1).
+        rule!(self, NonVotersVote(candidate, effects));
+
         let may_vote = guard!(
             self,
             OneVotePerTerm,
             self.voted_for.is_none_or(|vote| vote == candidate)
         );
-        let granted = rule!(
-            self,
-            NonVotersVote,
-            may_vote && self.is_candidate_up_to_date(last)
-        );
+        let granted = may_vote && self.is_candidate_up_to_date(last);
 
         if guard!(self, RefusalKeepsTimer, granted) {
             effects.restart.push(Timer::Election);
         }
         if granted {
-            // `step` adds the disk write for this vote, and the reply waits for that write.
+            // `step` adds the disk write for this vote.
             self.voted_for = Some(candidate);
             if matches!(self.role, Role::PreCandidate { .. }) {
                 // Late pre-votes must not start an election against the candidate that just got this vote.
@@ -175,16 +179,16 @@ impl Raft {
             }
         }
 
+        // The host sends the reply once the vote is on disk. In our server, `carry_out` in `core_thread.rs` does that.
         self.send_after_writes(candidate, Body::VoteReply { granted }, effects);
     }
 
     /// Returns whether a candidate whose log ends in `last` is at least as up-to-date as this server (§5.4.1).
     pub(crate) fn is_candidate_up_to_date(&self, last: LogId) -> bool {
-        guard!(
-            self,
-            UpToDateLog,
-            rule!(self, LaterTermWins(last), last >= self.last_log_id())
-        )
+        let own = self.last_log_id();
+        let wins_by_term = rule!(self, LaterTermWins(last), last.term > own.term);
+        let is_long_enough = last.term == own.term && last.index >= own.index;
+        guard!(self, UpToDateLog, wins_by_term || is_long_enough)
     }
 
     /// Returns lastLogTerm and lastLogIndex. If all entries are compacted, they come from the snapshot (§7).

@@ -124,6 +124,17 @@ impl Window {
 }
 
 impl Progress {
+    /// Returns the initial values of Figure 2: matchIndex is 0, and the leader tries the entry at `next_index` first.
+    pub(crate) fn new(next_index: Index, limits: &Limits) -> Progress {
+        Progress {
+            match_index: Index(0),
+            next_index,
+            flow: Flow::Probe,
+            window: Window::new(limits),
+            lacks_commit: false,
+        }
+    }
+
     /// Returns whether the leader waits for this follower to acknowledge something.
     pub fn awaits_reply(&self) -> bool {
         !matches!(self.flow, Flow::Replicate { .. }) || self.next_index > self.match_index.next()
@@ -132,19 +143,6 @@ impl Progress {
 
 /// Methods of a leader.
 impl Raft {
-    /// Starts to replicate to `peer`, with the initial values of Figure 2: matchIndex is 0, and nextIndex is the entry
-    /// that the leader has just appended.
-    pub(crate) fn add_follower(&mut self, peer: ServerId, effects: &mut Effects) {
-        let progress = Progress {
-            match_index: Index(0),
-            next_index: self.log.last().index,
-            flow: Flow::Probe,
-            window: Window::new(self.config.limits()),
-            lacks_commit: false,
-        };
-        self.probe(peer, progress, effects);
-    }
-
     /// Sends new entries to each follower whose window is open.
     pub(crate) fn replicate(&mut self, effects: &mut Effects) {
         for peer in self.followers() {

@@ -20,6 +20,7 @@ use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 
 use crate::effects::{Answer, Effects};
+use crate::flow::Progress;
 use crate::log::Payload;
 use crate::membership::{Change, Membership, Refusal, Standing};
 use crate::message::{Body, Message};
@@ -92,6 +93,8 @@ impl Raft {
         let answer = match self.check_change(change) {
             Ok(membership) => {
                 let id = self.append(Payload::Membership(Arc::new(membership)), effects);
+                // A new configuration applies as soon as it is in the log.
+                self.update_peers(effects);
                 self.reset_lease();
                 self.replicate(effects);
                 Answer::Proposed(id)
@@ -173,27 +176,20 @@ impl Raft {
 
     /// Makes the leader replicate to exactly the other servers of its configuration.
     ///
-    /// For a new server, nextIndex starts at the last entry: the configuration that added it, or a new leader's no-op.
+    /// For a new server, nextIndex starts at the last entry: the configuration that added it.
     pub(crate) fn update_peers(&mut self, effects: &mut Effects) {
-        if !self.is_leader()
-            || self.peers().count() == self.all_progress().count() && self.has_all_peers()
-        {
-            return;
-        }
-
         let members: BTreeSet<ServerId> = self.peers().collect();
-        if let Role::Leader { peers, .. } = &mut self.role {
-            peers.retain(|peer, _| members.contains(peer));
-        }
+        let Role::Leader { peers, .. } = &mut self.role else {
+            return;
+        };
+        peers.retain(|peer, _| members.contains(peer));
+
         for peer in members {
             if self.progress(peer).is_none() {
-                self.add_follower(peer, effects);
+                let progress = Progress::new(self.log.last().index, self.config.limits());
+                self.probe(peer, progress, effects);
             }
         }
-    }
-
-    fn has_all_peers(&self) -> bool {
-        self.peers().all(|peer| self.progress(peer).is_some())
     }
 
     /// Tells a server that its removal was just committed. If the leader itself is no longer a voter, it steps down

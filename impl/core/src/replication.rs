@@ -370,8 +370,6 @@ impl Raft {
             after,
             entries: entries.to_vec(),
         });
-        // A new configuration applies as soon as it is in the log.
-        self.update_peers(effects);
     }
 
     /// Sets commitIndex, and hands the newly committed entries to the state machine.

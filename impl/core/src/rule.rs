@@ -31,7 +31,7 @@ macro_rules! guard {
 /// In `rule!(self, Name(context), value)`, only a disabled rule looks at `context`.
 #[cfg(not(feature = "weaken"))]
 macro_rules! rule {
-    ($raft:ident, $rule:ident $(($context:expr))?) => {};
+    ($raft:ident, $rule:ident $(($($context:expr),+))?) => {};
     ($raft:ident, $rule:ident $(($($context:expr),+))?, $value:expr) => {
         $value
     };

@@ -33,9 +33,9 @@ macro_rules! guard {
 }
 
 macro_rules! rule {
-    ($raft:ident, $rule:ident $(($context:expr))?) => {
+    ($raft:ident, $rule:ident $(($($context:expr),+))?) => {
         if $raft.is_disabled($crate::Rule::$rule) {
-            $crate::weaken::disabled!($rule $(($context))?, $raft);
+            $crate::weaken::disabled!($rule $(($($context),+))?, $raft);
         }
     };
     ($raft:ident, $rule:ident $(($($context:expr),+))?, $value:expr) => {
@@ -63,7 +63,11 @@ macro_rules! disabled {
     (VotersElect($votes:expr), $raft:ident, $value:expr) => {
         $votes.len() >= $raft.membership().voters().majority()
     };
-    (NonVotersVote, $raft:ident, $value:expr) => { $value && $raft.is_voter() };
+    (NonVotersVote($candidate:expr, $effects:expr), $raft:ident) => {
+        if !$raft.is_voter() {
+            return $raft.send_after_writes($candidate, $crate::Body::VoteReply { granted: false }, $effects);
+        }
+    };
     (PreVotePromisesNothing($message:expr), $raft:ident, $value:expr) => { $message.term.next() };
     (PreVotesAreNoVotes, $raft:ident, $value:expr) => { $raft.pre_votes() };
     (RepliesUpdateTerm($message:expr), $raft:ident, $value:expr) => {
@@ -328,6 +332,7 @@ impl Raft {
         let base = self.log.base();
         if self.log.last() > base {
             self.write_log(base.index, &[], effects);
+            self.update_peers(effects);
         }
     }
 }

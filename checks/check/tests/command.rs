@@ -8,7 +8,7 @@ use std::process::{Command, Output, Stdio};
 use raftlab_testing::wording;
 use raftlab_worlds::catalogue::CHECKS;
 use raftlab_worlds::gallery;
-use raftlab_worlds::main_properties::MAIN_PROPERTIES;
+use raftlab_worlds::main_checks::{MAIN_CHECKS, MainCheck};
 use raftlab_worlds::trace::Trace;
 
 /// Creates a directory for a test.
@@ -1158,8 +1158,8 @@ fn the_default_check_ends_with_one_screen() {
     assert!(screen.lines().all(|line| line.chars().count() <= 80));
 
     // Each main property fails after as many steps as in the gallery.
-    for property in &MAIN_PROPERTIES {
-        let trace = gallery::named(property.rule).expect("an entry").trace;
+    for MainCheck { property, rule, .. } in &MAIN_CHECKS {
+        let trace = gallery::named(rule).expect("an entry").trace;
         let execution = Trace::parse(trace).and_then(|trace| trace.replay());
         let steps = execution.expect("a trace that replays").steps.len();
 

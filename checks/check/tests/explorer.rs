@@ -5,7 +5,7 @@ use std::net::TcpStream;
 use std::process::{Child, Stdio};
 use std::time::Duration;
 
-use raftlab_worlds::main_properties::MAIN_PROPERTIES;
+use raftlab_worlds::main_checks::MAIN_CHECKS;
 use serde_json::Value;
 
 /// Header of a request from the Explorer's own page.
@@ -92,8 +92,8 @@ fn requests_of_other_sites_are_refused() {
 #[test]
 fn each_main_property_has_a_world_with_its_rule_off_and_on() {
     let explorer = Explorer::start(&[]);
-    for property in &MAIN_PROPERTIES {
-        let rule = property.rule;
+    for check in &MAIN_CHECKS {
+        let rule = check.rule;
         let (about, is_violated) = explorer.open(&format!("without-{rule}"));
         assert!(about.contains(&format!("Disabled: {rule}")) && is_violated);
 

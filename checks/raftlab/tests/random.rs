@@ -231,7 +231,9 @@ fn a_failure_is_a_file_that_run_repeats() {
     let scenario = Scenario::parse("file", &std::fs::read_to_string(&file).unwrap()).unwrap();
     let run = simulate(Setup::new(scenario)).unwrap();
     let verdict = Report::new(run.record, &run.journals).verdict;
-    let violated = verdict.of_check(&Check::Property("commit rule")).unwrap();
+    let violated = verdict
+        .of_check(&Check::Property("current-term commit rule"))
+        .unwrap();
     assert_eq!(violated.verdict, Verdict::Violated);
 
     let again = crate::lab()

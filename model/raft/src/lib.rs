@@ -17,8 +17,8 @@
 //!
 //! # Where to start
 //!
-//! Read `event.rs` (what can happen), `server.rs` (the state of a server), `adapter.rs` (one step), and `property.rs`
-//! (what must hold), in this order.
+//! Read `adapter/actor.rs` (a server as an actor), `main_properties.rs` (what must hold), and `examples/election.rs`
+//! (a search), in this order.
 //!
 //! | file | contents |
 //! |---|---|
@@ -29,6 +29,7 @@
 //! | `bounds.rs`, `budgets.rs` | how large the world is; what has been used up of these limits |
 //! | `stable.rs` | a start from a stable leader |
 //! | `state_machine.rs`, `snapshot.rs` | the replicated state machine with its client sessions; its state as bytes |
+//! | `main_properties.rs` | the four main properties |
 //! | `property.rs` | the list of all properties |
 //! | `property/` | the functions that check them, one file per group |
 //! | `witness.rs` | situations that a search must reach, or its result means nothing |
@@ -59,6 +60,7 @@ mod engine;
 mod event;
 mod host_bug;
 mod listed;
+pub mod main_properties;
 mod meters;
 mod property;
 mod server;
@@ -78,9 +80,9 @@ pub use event::{Action, Event, Fault, Label, Reconfiguration, Sent, Tick};
 pub use host_bug::{HostBug, replaces};
 pub use meters::{Counters, Kind};
 pub use property::{
-    COMPACTION, CONFIGURATIONS_OVERLAP, COUNT, Check, CheckResult, CoreStep, DERIVED_STATE,
-    LIVENESS, Length, LongLogs, MEMBERSHIP, NO_PANIC, PROOF_OBLIGATIONS, PROPERTIES, Phase,
-    Property, SESSIONS, Schedule, Stopwatch, Timeouts, restart_meets_obligations,
+    COMPACTION, COUNT, Check, CheckResult, CoreStep, DERIVED_STATE, LIVENESS, Length, LongLogs,
+    MEMBERSHIP, NO_PANIC, PROOF_OBLIGATIONS, PROPERTIES, Phase, Property, SESSIONS, Schedule,
+    Stopwatch, Timeouts, restart_meets_obligations,
 };
 pub use raftlab_engine::{catch_panic, panic_message};
 pub use raftlab_proof::ConfigScan;

@@ -1,6 +1,7 @@
 //! The properties: what must hold in every state or step.
 //!
 //! Each property is written once. All search engines check it, and so does the replay of journals from real processes.
+//! The four main ones are in `main_properties.rs`.
 
 mod causes;
 mod compaction;
@@ -9,7 +10,7 @@ mod flow;
 mod impossible;
 mod interface;
 mod liveness;
-mod membership;
+pub(crate) mod membership;
 mod progress;
 mod safety;
 mod sessions;
@@ -21,6 +22,9 @@ pub use self::interface::CoreStep;
 pub(crate) use self::interface::{broken_interface, transfer_target, unanswered};
 pub use self::liveness::{LIVENESS, Length, LongLogs, Phase, Schedule, Stopwatch, Timeouts};
 pub use self::safety::restart_meets_obligations;
+use crate::main_properties::{
+    CURRENT_TERM_COMMIT_RULE, ELECTION_SAFETY, LEADER_COMPLETENESS, SINGLE_STEP_MEMBERSHIP,
+};
 use crate::server::{Observed, Server, StepViolation};
 
 /// The result of checking a property. An error explains what violates it.
@@ -81,21 +85,13 @@ pub const NO_PANIC: &str = "no panic";
 /// Name of the property that each derived field equals its definition.
 pub const DERIVED_STATE: &str = "derived state is correct";
 
-/// Name of the property that the majorities of consecutive configurations in a log overlap.
-pub const CONFIGURATIONS_OVERLAP: &str = "configurations overlap";
-
 /// Name of the property that each step meets those in `OBLIGATIONS.md`.
 pub const PROOF_OBLIGATIONS: &str = "the proof obligations";
 
 /// Properties that apply to every search: the five of Figure 3 in the Raft paper, then the invariants that they follow
 /// from.
 pub const PROPERTIES: &[Property] = &[
-    Property {
-        name: "Election Safety",
-        section: "§5.2, Figure 3",
-        statement: "at most one leader is elected in a term",
-        check: Check::Pair(safety::election_safety),
-    },
+    ELECTION_SAFETY,
     Property {
         name: "Leader Append-Only",
         section: "§5.3, Figure 3",
@@ -110,12 +106,7 @@ pub const PROPERTIES: &[Property] = &[
         statement: "two logs that hold an entry with the same index and term are equal up to it",
         check: Check::Pair(safety::log_matching),
     },
-    Property {
-        name: "Leader Completeness",
-        section: "§5.4, Figure 3",
-        statement: "a leader has every entry that any server considered committed in an earlier term",
-        check: Check::Pair(safety::leader_completeness),
-    },
+    LEADER_COMPLETENESS,
     Property {
         name: "State Machine Safety",
         section: "§5.4.3, Figure 3",
@@ -128,12 +119,7 @@ pub const PROPERTIES: &[Property] = &[
         statement: "every committed entry is on the disks of a majority",
         check: Check::All(safety::committed_on_a_quorum),
     },
-    Property {
-        name: "commit rule",
-        section: "§5.4.2, Figure 2",
-        statement: "a leader advances commitIndex only to an entry of its own term that a majority's matchIndex covers",
-        check: Check::Step(safety::commit_rule),
-    },
+    CURRENT_TERM_COMMIT_RULE,
     Property {
         name: "matchIndex is correct",
         section: "§5.3, Figure 2",
@@ -280,12 +266,7 @@ pub const MEMBERSHIP: &[Property] = &[
         statement: "no two disjoint sets of servers could each elect a leader",
         check: Check::All(membership::electing_quorums_overlap),
     },
-    Property {
-        name: CONFIGURATIONS_OVERLAP,
-        section: "D 4.1, Figure 4.3",
-        statement: "in any log, every majority of a configuration overlaps with every majority of the next one",
-        check: Check::One(membership::configurations_overlap),
-    },
+    SINGLE_STEP_MEMBERSHIP,
     Property {
         name: "leaders are voters",
         section: "D 4.2.1, 4.2.2",

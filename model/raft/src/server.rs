@@ -400,6 +400,15 @@ impl Observed<'_> {
             .map(|counted| &counted.members)
     }
 
+    /// Returns the position in [`entries`](Observed::entries) of the entry at `index`, or `usize::MAX` if it comes before
+    /// all of them.
+    pub(crate) fn position(&self, index: Index) -> usize {
+        if index <= self.after {
+            return usize::MAX;
+        }
+        usize::try_from(index.0 - self.after.0 - 1).unwrap_or(usize::MAX)
+    }
+
     /// Returns the log entries after index `after`. If `after` is 0, they include the entries that a snapshot replaced.
     pub fn entries(&self) -> Cow<'_, [Entry]> {
         if self.after > Index(0) {

@@ -78,7 +78,7 @@ const NEGATIVE_CONTROLS: &[(&str, Weakening, &str)] = &[
         "",
     ),
     (
-        "commit rule",
+        "current-term commit rule",
         Weakening::Rule(Rule::CommitOwnTerm),
         "terms <= 2 · timeouts <= 2",
     ),
@@ -193,7 +193,7 @@ const NEGATIVE_CONTROLS: &[(&str, Weakening, &str)] = &[
         "timeouts <= 1 · changes <= 1",
     ),
     (
-        "configurations overlap",
+        "single-step membership",
         Weakening::Rule(Rule::OneServerAtATime),
         "timeouts <= 1 · changes <= 1",
     ),

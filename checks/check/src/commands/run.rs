@@ -17,7 +17,7 @@ use raftlab_terminal::console::fit;
 use raftlab_terminal::rundir::RunDir;
 use raftlab_viewer::{BYTES_MAX, page_within};
 use raftlab_worlds::catalogue::{self, CHECKS, Check, Tier};
-use raftlab_worlds::main_properties::{MAIN_PROPERTIES, MainProperty};
+use raftlab_worlds::main_checks::{MAIN_CHECKS, MainCheck};
 use raftlab_worlds::one_server::{Ending, ServerCheck, ServerResult};
 use raftlab_worlds::search::{Engine, INTERRUPTED, Plan, Violation, search};
 use raftlab_worlds::trace::{NO_RULE, Trace};
@@ -38,7 +38,7 @@ struct Task {
 /// One piece of work of a run.
 enum Job {
     Server(ServerCheck),
-    Refute(&'static MainProperty),
+    Refute(&'static MainCheck),
     World(Box<Task>),
 }
 
@@ -138,7 +138,7 @@ fn search_worlds(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
     let mut jobs = Vec::new();
     if is_whole {
         jobs.extend(ServerCheck::all(args.tier).into_iter().map(Job::Server));
-        jobs.extend(MAIN_PROPERTIES.iter().map(Job::Refute));
+        jobs.extend(MAIN_CHECKS.iter().map(Job::Refute));
     }
     let small_jobs = jobs.len();
     jobs.extend(tasks.into_iter().map(|task| Job::World(task.into())));

@@ -9,7 +9,7 @@ use raftlab_model::Bounds;
 use raftlab_proof::OBLIGATIONS;
 use raftlab_terminal::console::{wrap_list, wrap_words};
 use raftlab_worlds::catalogue::Tier;
-use raftlab_worlds::main_properties::MainProperty;
+use raftlab_worlds::main_checks::MainCheck;
 use raftlab_worlds::one_server::ServerCheck;
 use raftlab_worlds::search::{Assumption, Engine, SearchResult};
 use serde_json::{Value, json};
@@ -23,7 +23,7 @@ const WORLD_WIDTH: usize = 31;
 
 /// Result of the search for a counterexample of a main property, without its rule.
 pub(crate) struct Refutation {
-    pub property: &'static MainProperty,
+    pub property: &'static MainCheck,
     pub engine: Engine,
     pub result: SearchResult,
 }
@@ -31,9 +31,9 @@ pub(crate) struct Refutation {
 impl Refutation {
     /// Returns VACUOUS if the property holds without its rule, because it then proves nothing about that rule.
     pub fn verdict(&self) -> Verdict {
-        if self.result.violation.is_some() {
+        if self.property.is_violated_in(&self.result) {
             Verdict::Verified
-        } else if self.result.is_complete() {
+        } else if self.result.is_complete() || self.result.violation.is_some() {
             Verdict::Vacuous
         } else {
             Verdict::Incomplete
@@ -56,7 +56,7 @@ impl Refutation {
 
 impl Suite {
     /// Returns the world with the most states among those that show a property to hold.
-    fn largest_world(&self, property: &MainProperty) -> Option<&SearchResult> {
+    fn largest_world(&self, property: &MainCheck) -> Option<&SearchResult> {
         let showing = self
             .results()
             .into_iter()
@@ -81,7 +81,7 @@ impl Suite {
             rows.push(format!(
                 "{} {:NAME_WIDTH$} {world:WORLD_WIDTH$} {}",
                 mark(verdict),
-                property.name,
+                property.property.name,
                 refutation.outcome()
             ));
         }
@@ -199,7 +199,7 @@ impl Suite {
             let property = refutation.property;
             let largest = self.largest_world(property);
             json!({
-                "name": property.name,
+                "name": property.property.name,
                 "holds_in": largest.map(|result| result.setup.bounds.to_string()),
                 "rule": property.rule,
                 "fails_after": refutation.steps(),

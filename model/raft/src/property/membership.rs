@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use raftlab_core::{Membership, Raft, ServerId, Standing, Voters};
+use raftlab_core::{Membership, Raft, ServerId, Standing};
 
 use super::CheckResult;
 use crate::server::Observed;
@@ -92,7 +92,7 @@ impl<'a> Electable<'a> {
 
 /// Returns the configuration in force before the first change in the log: that of the snapshot, or else the initial
 /// one.
-pub(super) fn members_below(raft: &Raft) -> &Membership {
+pub fn members_below(raft: &Raft) -> &Membership {
     match raft.snapshot() {
         Some(snapshot) => &snapshot.membership,
         None => raft.config().initial_membership(),
@@ -107,44 +107,16 @@ pub(super) fn previous_members(raft: &Raft) -> &Membership {
     }
 }
 
-/// Checks that every majority of a configuration overlaps with every majority of the next one in the log.
-pub fn configurations_overlap(server: Observed) -> CheckResult {
-    let first = members_below(server.raft);
-    let mut before = first.voters();
-    for (index, members) in server.raft.log().changes() {
-        let after = members.voters();
-        // A server that joins starts without a configuration: the first one in its log has no predecessor.
-        if !before.is_empty() && !majorities_overlap(before, after) {
-            return Err(format!(
-                "{}'s log changes from {before:?} to {members} at {index}: their majorities need not overlap",
-                server.id()
-            ));
-        }
-        before = after;
-    }
-    Ok(())
-}
-
-/// Returns whether every majority of `a` overlaps with every majority of `b`.
-fn majorities_overlap(a: &Voters, b: &Voters) -> bool {
-    let shared = a.iter().filter(|voter| b.contains(*voter)).count();
-    let majority = |voters: &Voters| Quorum {
-        available: voters.len(),
-        needed: voters.majority(),
-    };
-    !can_be_disjoint(majority(a), majority(b), shared)
-}
-
 /// A choice of `needed` servers from a set of `available` ones.
 #[derive(Clone, Copy)]
-struct Quorum {
-    available: usize,
-    needed: usize,
+pub struct Quorum {
+    pub available: usize,
+    pub needed: usize,
 }
 
 /// Returns whether two quorums can be chosen so that no server is in both. `shared` is the number of servers that are
 /// available to both.
-fn can_be_disjoint(first: Quorum, second: Quorum, shared: usize) -> bool {
+pub fn can_be_disjoint(first: Quorum, second: Quorum, shared: usize) -> bool {
     // Each quorum first takes the servers that only it can have.
     let needs_of_shared = |quorum: Quorum| {
         let exclusive = quorum.available.saturating_sub(shared);

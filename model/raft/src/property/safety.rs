@@ -1,36 +1,10 @@
 //! The functions behind [`PROPERTIES`](crate::PROPERTIES). On a violation, each returns what it found.
 
-use raftlab_core::{Entry, Index, Membership, Raft, Role, Voters};
+use raftlab_core::{Entry, Membership, Raft, Role, Voters};
 use raftlab_proof::{ProofObligation, Transition};
 
 use super::{CheckResult, CoreStep};
 use crate::server::{Observed, StaleRead};
-
-/// Returns the position of the entry at `index` in a window that starts after `beyond`, or `usize::MAX` if the entry
-/// comes before that window.
-fn position(index: Index, beyond: Index) -> usize {
-    if index <= beyond {
-        return usize::MAX;
-    }
-    usize::try_from(index.0 - beyond.0 - 1).unwrap_or(usize::MAX)
-}
-
-pub fn election_safety(first: Observed, second: Observed) -> CheckResult {
-    if first.id() == second.id() {
-        return Ok(());
-    }
-
-    for term in &first.ghosts.led_terms {
-        if second.ghosts.led_terms.contains(term) {
-            return Err(format!(
-                "{} and {} both led term {term}",
-                first.id(),
-                second.id()
-            ));
-        }
-    }
-    Ok(())
-}
 
 /// Checks a proof obligation that needs only the states before and after a step.
 pub fn obeys(obligation: &ProofObligation, before: Observed, after: Observed) -> CheckResult {
@@ -72,6 +46,7 @@ fn meets_obligations(step: &Transition) -> CheckResult {
     ))
 }
 
+/// Checks that two logs are equal up to the last entry that has the same index and term in both.
 pub fn log_matching(first: Observed, second: Observed) -> CheckResult {
     let first_log = first.entries();
     let second_log = second.entries();
@@ -93,33 +68,6 @@ pub fn log_matching(first: Observed, second: Observed) -> CheckResult {
         first.raft.log(),
         second.raft.log()
     ))
-}
-
-pub fn leader_completeness(leader: Observed, server: Observed) -> CheckResult {
-    if !leader.raft.is_leader() {
-        return Ok(());
-    }
-    has_committed(leader, server)?;
-    // An entry may be known as committed only to the leader itself, from before a crash.
-    has_committed(leader, leader)
-}
-
-/// Checks that `leader` has the entries that `server` considered committed in earlier terms.
-fn has_committed(leader: Observed, server: Observed) -> CheckResult {
-    let term = leader.raft.term();
-    let log = leader.entries();
-
-    for (entry, committed_in) in server.committed() {
-        if committed_in < term && log.get(position(entry.id.index, leader.after)) != Some(entry) {
-            return Err(format!(
-                "{} leads term {term} with log {}, but {} considered {entry} committed in term {committed_in}",
-                leader.id(),
-                leader.raft.log(),
-                server.id()
-            ));
-        }
-    }
-    Ok(())
 }
 
 /// Checks that no server has applied an entry out of order or in place of another, and that all servers have applied
@@ -197,40 +145,6 @@ pub fn initial_voters<'a>(servers: &[Observed<'a>]) -> &'a Voters {
         .expect("a world has servers")
 }
 
-/// Checks that a leader advances commitIndex only to an entry of its own term that a majority has acknowledged.
-pub fn commit_rule(before: Observed, after: Observed) -> CheckResult {
-    let leader = after.raft;
-    let from = before.raft.commit();
-    let to = leader.commit();
-    if !before.raft.is_leader() || before.raft.term() != leader.term() || to <= from {
-        return Ok(());
-    }
-
-    let voters = leader.membership().voters();
-    let has_entry = |id| match leader.role() {
-        Role::Leader { own_match, .. } if id == leader.id() => *own_match >= to,
-        Role::Leader { peers, .. } => peers
-            .get(&id)
-            .is_some_and(|progress| progress.match_index >= to),
-        // The leader has committed its own removal and stepped down, so it has no matchIndex left to check. Other
-        // properties check that the entry is on enough disks.
-        _ => true,
-    };
-    let is_current_term = leader.log().term_at(to) == Some(leader.term());
-    if is_current_term && voters.majority_satisfies(has_entry) {
-        return Ok(());
-    }
-
-    let holders = voters.iter().filter(|id| has_entry(*id)).count();
-    let all = voters.len();
-    Err(format!(
-        "{}@{} advanced commitIndex from {from} to {to}: {holders} of {all} voters match, log {}",
-        leader.id(),
-        leader.term(),
-        leader.log()
-    ))
-}
-
 /// Checks that the disk of a follower in the leader's term has the leader's entries up to its matchIndex.
 pub fn match_is_correct(leader: Observed, follower: Observed) -> CheckResult {
     let Some(progress) = leader.raft.progress(follower.id()) else {
@@ -260,6 +174,7 @@ pub fn match_is_correct(leader: Observed, follower: Observed) -> CheckResult {
     ))
 }
 
+/// Checks that a leader's nextIndex for each follower is above its matchIndex.
 pub fn next_above_match(leader: Observed) -> CheckResult {
     let Role::Leader { peers, .. } = leader.raft.role() else {
         return Ok(());
@@ -278,6 +193,7 @@ pub fn next_above_match(leader: Observed) -> CheckResult {
     Ok(())
 }
 
+/// Checks that a step within one term lowers no follower's matchIndex.
 pub fn match_monotone(before: Observed, after: Observed) -> CheckResult {
     if before.raft.term() != after.raft.term() {
         return Ok(());
@@ -299,6 +215,7 @@ pub fn match_monotone(before: Observed, after: Observed) -> CheckResult {
     Ok(())
 }
 
+/// Checks that the server has answered no read with data older than what was acknowledged before that read.
 pub fn linearizable_reads(server: Observed) -> CheckResult {
     let Some(StaleRead { known, shown }) = server.ghosts.stale else {
         return Ok(());

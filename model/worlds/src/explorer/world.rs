@@ -5,7 +5,7 @@ use raftlab_model::{RaftModel, Setup};
 
 use crate::browse;
 use crate::gallery::{self, Counterexample, End, Searched};
-use crate::main_properties::MAIN_PROPERTIES;
+use crate::main_checks::MAIN_CHECKS;
 use crate::search::counted;
 use crate::trace::Trace;
 
@@ -56,10 +56,10 @@ impl World {
     /// If the gallery lacks one of the rules.
     pub fn of_main_properties() -> Result<Vec<World>, Failure> {
         let mut worlds = Vec::new();
-        for property in &MAIN_PROPERTIES {
-            let entry = gallery::find(property.rule)?;
+        for check in &MAIN_CHECKS {
+            let entry = gallery::find(check.rule)?;
             for world in [World::without(entry, entry.setup()), World::with(entry)] {
-                let group = property.name;
+                let group = check.property.name;
                 worlds.push(World { group, ..world });
             }
         }

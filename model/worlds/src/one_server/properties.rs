@@ -5,9 +5,9 @@
 use std::sync::Arc;
 
 use raftlab_core::{Apply, Entry, Index, Input, LogId, Payload};
+use raftlab_model::main_properties::SINGLE_STEP_MEMBERSHIP;
 use raftlab_model::{
-    CONFIGURATIONS_OVERLAP, Check, CoreStep, DERIVED_STATE, Ghosts, Observed, PROOF_OBLIGATIONS,
-    Property, StateMachine,
+    Check, CoreStep, DERIVED_STATE, Ghosts, Observed, PROOF_OBLIGATIONS, Property, StateMachine,
 };
 
 use super::Broken;
@@ -71,7 +71,7 @@ pub(super) fn broken_by_step(before: Observed, input: &Input, after: Observed) -
     broken(|property| match property.check {
         // A follower copies whatever its leader sends, and here that can be any configuration. So this property is asked
         // only of those that an operator makes the server append.
-        Check::One(check) if property.name == CONFIGURATIONS_OVERLAP => {
+        Check::One(check) if property.name == SINGLE_STEP_MEMBERSHIP.name => {
             let is_own_change = matches!(input, Input::Reconfigure(_)) && check(before).is_ok();
             if is_own_change { check(after) } else { Ok(()) }
         }

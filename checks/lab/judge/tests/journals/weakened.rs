@@ -105,7 +105,11 @@ fn committing_an_entry_from_an_earlier_term_is_found() {
         "the committed entries and reads differ: the core produced restored None committed []",
     );
     let report = cluster.validate(Some(rule));
-    assert_finding(&report, VIOLATED, "VIOLATED commit rule: n1, incarnation 2");
+    assert_finding(
+        &report,
+        VIOLATED,
+        "VIOLATED current-term commit rule: n1, incarnation 2",
+    );
     assert_finding(
         &report,
         VIOLATED,
@@ -126,7 +130,7 @@ fn committing_without_a_majority_is_found() {
     let report = cluster.validate(Some(rule));
     assert_finding(&report, VIOLATED, "VIOLATED committed on a quorum: n1");
     assert_finding(&report, VIOLATED, "but only 1 of 3 disks have it");
-    assert_finding(&report, VIOLATED, "VIOLATED commit rule: n1");
+    assert_finding(&report, VIOLATED, "VIOLATED current-term commit rule: n1");
 }
 
 /// n2 has an entry that the others have replaced. The new leader's heartbeat makes n2 commit it.

@@ -1,22 +1,25 @@
-//! The four properties that define the project. `check` shows that each one holds, and that it fails without its rule.
+//! The searches by which `check` shows that each main property holds, and that it fails without its rule.
 
 use raftlab_common::Failure;
 use raftlab_engine::Reductions;
+use raftlab_model::main_properties::{
+    CURRENT_TERM_COMMIT_RULE, ELECTION_SAFETY, LEADER_COMPLETENESS, SINGLE_STEP_MEMBERSHIP,
+};
 use raftlab_model::witness::{
     CHANGE_COMMITTED, COMMAND_COMMITTED, OLDER_TERM_NOT_COMMITTED, RIVAL_CANDIDATES, SECOND_LEADER,
 };
-use raftlab_model::{RaftModel, Witness};
+use raftlab_model::{Property, RaftModel, Setup, Witness};
 
 use crate::gallery::{self, Counterexample};
 use crate::search::{Engine, Plan, SearchResult, search};
 use crate::trace::Trace;
 use crate::walk;
 
-/// A guarantee of Raft, with the rule that it needs.
+/// A main property, with the rule that it needs.
 #[derive(Debug)]
-pub struct MainProperty {
-    /// Name in the verdict.
-    pub name: &'static str,
+pub struct MainCheck {
+    /// The property.
+    pub property: &'static Property,
     /// Name of the entry in the gallery that disables its rule.
     pub rule: &'static str,
     /// Situations that a world must reach to put the guarantee to the test.
@@ -26,35 +29,35 @@ pub struct MainProperty {
 }
 
 /// All four.
-pub const MAIN_PROPERTIES: [MainProperty; 4] = [
-    MainProperty {
-        name: "Election Safety",
+pub const MAIN_CHECKS: [MainCheck; 4] = [
+    MainCheck {
+        property: &ELECTION_SAFETY,
         rule: "one-vote-per-term",
         witnesses: &[RIVAL_CANDIDATES],
         prefix: 0,
     },
-    MainProperty {
-        name: "Leader Completeness",
+    MainCheck {
+        property: &LEADER_COMPLETENESS,
         rule: "up-to-date-log",
         witnesses: &[COMMAND_COMMITTED, SECOND_LEADER],
         prefix: 0,
     },
-    MainProperty {
-        name: "current-term commit rule",
+    MainCheck {
+        property: &CURRENT_TERM_COMMIT_RULE,
         rule: "commit-own-term",
         witnesses: &[OLDER_TERM_NOT_COMMITTED],
         // After these steps, three terms have had a leader, and the one of term 3 has an entry from term 1.
         prefix: 11,
     },
-    MainProperty {
-        name: "single-step membership",
+    MainCheck {
+        property: &SINGLE_STEP_MEMBERSHIP,
         rule: "one-server-at-a-time",
         witnesses: &[CHANGE_COMMITTED, SECOND_LEADER],
         prefix: 0,
     },
 ];
 
-impl MainProperty {
+impl MainCheck {
     /// Returns whether a search has visited all states of a world in which this guarantee was at stake.
     pub fn is_shown_by(&self, result: &SearchResult) -> bool {
         let is_reached = |wanted: &&Witness| {
@@ -108,6 +111,31 @@ impl MainProperty {
             }
         }
         Ok(result)
+    }
+
+    /// Returns whether the property's own function objects to the execution that [`refute`](MainCheck::refute) has found.
+    ///
+    /// That search goes on to the harm: without the commit rule, for example, until a committed entry is lost.
+    pub fn is_violated_in(&self, refutation: &SearchResult) -> bool {
+        let Some(violation) = &refutation.violation else {
+            return false;
+        };
+        let model = RaftModel::new(Setup {
+            focus: Some(self.property),
+            ..refutation.setup.clone()
+        });
+
+        let mut state = model.initial();
+        for step in &violation.execution.steps {
+            let Some(next) = model.next(&state, step.action.clone()) else {
+                return false;
+            };
+            state = next;
+            if self.property.holds(&state.servers()).is_err() {
+                return true;
+            }
+        }
+        false
     }
 
     fn first_actions(&self, entry: &Counterexample) -> Result<Vec<raftlab_model::Action>, Failure> {

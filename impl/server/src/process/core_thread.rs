@@ -1,4 +1,13 @@
 //! Main loop of the core thread, the only thread that touches the Raft state.
+//!
+//! The [`Replica`] contains the Raft core and the key-value store. It does no I/O, and only says what is to be done. For example,
+//! a vote takes this way onto UDP:
+//!
+//! 1. A `RequestVote` arrives. `handle` steps the core with it, and the core grants the vote (`election.rs`).
+//! 2. `carry_out` gets a batch with that vote from the replica, and hands it to the disk. The core holds its reply back.
+//! 3. The disk has synced the batch. `handle` tells the core, as `Input::Written`, and that releases the `VoteReply`.
+//! 4. `carry_out` gets the reply among the messages, and gives it to the port. There, `send_through_link` encodes it, and
+//!    sends it on the UDP socket (`transport.rs`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,7 @@
-//! A server as a stateright actor. This only converts between stateright's types and [`ServerActor::react`].
+//! A server as a stateright actor.
+//!
+//! stateright chooses what happens next: a message arrives, a timer fires, or a fault strikes. Each becomes an [`Event`], which
+//! [`ServerActor::react`] (in `adapter.rs`) gives to the real core. This file only converts between the types of the two.
 
 use std::borrow::Cow;
 
@@ -12,15 +15,50 @@ use crate::server::Server;
 /// Name of the stateright choice that injects faults.
 const FAULT: &str = "fault";
 
-/// Returns the server that an actor represents. stateright counts actors from 0, Raft names servers from 1.
-pub fn server_id(id: Id) -> ServerId {
-    ServerId(usize::from(id) as u64 + 1)
-}
+impl Actor for ServerActor {
+    /// The messages of the real core.
+    type Msg = Message;
+    /// Anything that may happen to a server at any moment: a timeout, a client's request, the end of a disk write.
+    type Timer = Tick;
+    /// The real core, its disk, and what properties need to know of its past.
+    type State = Server;
+    /// Not used, because the disk is part of the state.
+    type Storage = ();
+    /// A crash, or another fault. The checker tries each one that is offered.
+    type Random = Fault;
 
-/// Returns the actor that represents a server.
-pub fn actor_id(server: ServerId) -> Id {
-    let number = usize::try_from(server.0).unwrap_or(usize::MAX);
-    Id::from(number.wrapping_sub(1))
+    fn on_start(&self, _id: Id, _storage: &Option<()>, out: &mut Out<Self>) -> Server {
+        let server = self.start();
+        for tick in self.armed(&server) {
+            out.set_timer(tick, model_timeout());
+        }
+        out.choose_random(FAULT, self.faults(&server));
+        server
+    }
+
+    fn on_msg(
+        &self,
+        _id: Id,
+        state: &mut Cow<Server>,
+        src: Id,
+        message: Message,
+        out: &mut Out<Self>,
+    ) {
+        let from = server_id(src);
+        self.handle(state, &Event::Deliver { from, message }, out);
+    }
+
+    fn on_timeout(&self, _id: Id, state: &mut Cow<Server>, tick: &Tick, out: &mut Out<Self>) {
+        self.handle(state, &Event::Tick(*tick), out);
+    }
+
+    fn on_random(&self, _id: Id, state: &mut Cow<Server>, fault: &Fault, out: &mut Out<Self>) {
+        self.handle(state, &Event::Fault(*fault), out);
+    }
+
+    fn name(&self) -> String {
+        self.config.id().to_string()
+    }
 }
 
 impl ServerActor {
@@ -71,43 +109,13 @@ impl ServerActor {
     }
 }
 
-impl Actor for ServerActor {
-    type Msg = Message;
-    type Timer = Tick;
-    type State = Server;
-    type Storage = ();
-    type Random = Fault;
+/// Returns the server that an actor represents. stateright counts actors from 0, Raft names servers from 1.
+pub fn server_id(id: Id) -> ServerId {
+    ServerId(usize::from(id) as u64 + 1)
+}
 
-    fn on_start(&self, _id: Id, _storage: &Option<()>, out: &mut Out<Self>) -> Server {
-        let server = self.start();
-        for tick in self.armed(&server) {
-            out.set_timer(tick, model_timeout());
-        }
-        out.choose_random(FAULT, self.faults(&server));
-        server
-    }
-
-    fn on_msg(
-        &self,
-        _id: Id,
-        state: &mut Cow<Server>,
-        src: Id,
-        message: Message,
-        out: &mut Out<Self>,
-    ) {
-        let from = server_id(src);
-        self.handle(state, &Event::Deliver { from, message }, out);
-    }
-
-    fn on_timeout(&self, _id: Id, state: &mut Cow<Server>, tick: &Tick, out: &mut Out<Self>) {
-        self.handle(state, &Event::Tick(*tick), out);
-    }
-
-    fn on_random(&self, _id: Id, state: &mut Cow<Server>, fault: &Fault, out: &mut Out<Self>) {
-        self.handle(state, &Event::Fault(*fault), out);
-    }
-
-    fn name(&self) -> String {
-        self.config.id().to_string()
-    }
+/// Returns the actor that represents a server.
+pub fn actor_id(server: ServerId) -> Id {
+    let number = usize::try_from(server.0).unwrap_or(usize::MAX);
+    Id::from(number.wrapping_sub(1))
 }

@@ -23,7 +23,7 @@ use raftlab_worlds::search::{Engine, Plan, SearchResult, Violation, counted};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-pub(crate) use self::main_properties::Refutation;
+pub(crate) use self::main_properties::{FAULTS, MainResult};
 use crate::cli::engine_name;
 
 /// Column in which the text of a line starts, after a label such as `search`.
@@ -42,8 +42,8 @@ pub(crate) struct Suite {
     pub worlds: Vec<WorldReport>,
     /// Results of the checks of one server. Empty unless the run has all checks, with their own bounds.
     pub servers: Vec<ServerResult>,
-    /// Counterexamples of the main properties, under the same condition.
-    pub refutations: Vec<Refutation>,
+    /// Results of the main properties, under the same condition.
+    pub main: Vec<MainResult>,
     /// True if the run has ended before all its checks were made.
     pub is_cut_short: bool,
     pub seconds: f64,
@@ -52,6 +52,8 @@ pub(crate) struct Suite {
 /// Result of one world.
 pub(crate) struct WorldReport {
     pub check: &'static Check,
+    /// Position among all worlds of the run.
+    pub position: usize,
     pub bounds: String,
     /// The result, or the bug that ended the search.
     pub result: Result<SearchResult, Failure>,
@@ -101,10 +103,10 @@ impl Suite {
         };
         let of_worlds = self.worlds.iter().map(WorldReport::verdict);
         let of_servers = self.servers.iter().map(ServerResult::verdict);
-        let of_refutations = self.refutations.iter().map(Refutation::verdict);
+        let of_main = self.main.iter().map(|result| result.verdict);
         of_worlds
             .chain(of_servers)
-            .chain(of_refutations)
+            .chain(of_main)
             .fold(start, Verdict::worse)
     }
 
@@ -124,7 +126,7 @@ impl Suite {
             "states_full": totals.full_states,
             "checks": checks,
             "steps": self.servers.iter().map(one_server::json).collect::<Value>(),
-            "main_properties": self.main_json(),
+            "main_properties": self.main.iter().map(MainResult::json).collect::<Value>(),
         })
     }
 
@@ -143,30 +145,26 @@ impl Suite {
         table(["check", "worlds", "states", "seconds", "verdict"], rows)
     }
 
-    /// Returns the verdict of all checks. After a whole run without a violation, the four main properties come first.
+    /// Returns the verdict of all checks, and its limits. After a whole run, this follows the rows of the main properties.
     pub fn summary(&self, console: &Console) -> String {
         let verdict = self.verdict();
-        let shows_main = !self.refutations.is_empty() && verdict != Verdict::Violated;
+        let painted = paint(verdict, console);
+        let mut lines = Vec::new();
 
-        // The rows have their own columns, so they must not be wrapped.
-        let mut rows = String::new();
-        if shows_main {
-            rows = self.main_rows(|verdict| mark(verdict, console)).join("\n") + "\n\n";
+        if verdict == Verdict::Verified && !self.main.is_empty() {
+            let mark = mark(verdict, console);
+            for result in self.other_results() {
+                lines.push(format!("{mark} {result}"));
+            }
+            lines.push(format!("\nVERDICT {painted}  {}", self.main_explanation()));
+            lines.extend(self.main_limits());
+        } else {
+            lines.push(format!("VERDICT {painted}  {}", self.explanation()));
+            if verdict == Verdict::Verified {
+                lines.extend(self.limits());
+            }
         }
-
-        let mut lines = vec![format!(
-            "VERDICT {}  {}",
-            paint(verdict, console),
-            self.explanation()
-        )];
-        if verdict == Verdict::Verified {
-            lines.extend(if shows_main {
-                self.main_limits()
-            } else {
-                self.limits()
-            });
-        }
-        rows + &fit(&(lines.join("\n") + "\n"))
+        fit(&(lines.join("\n") + "\n"))
     }
 
     /// Explains the verdict in one sentence.
@@ -245,10 +243,15 @@ impl Suite {
             ..Part::default()
         }];
 
-        if !self.refutations.is_empty() && verdict != Verdict::Violated {
+        if !self.main.is_empty() && verdict != Verdict::Violated {
+            let rows = self
+                .main
+                .iter()
+                .map(|result| result.row(symbol(result.verdict)));
+            let table = MainResult::heading() + &rows.collect::<String>() + FAULTS;
             parts.push(Part {
                 title: "The four main properties".to_string(),
-                evidence: self.main_rows(|verdict| symbol(verdict).to_string()),
+                evidence: table.lines().map(String::from).collect(),
                 has_columns: true,
                 ..Part::default()
             });

@@ -1172,6 +1172,17 @@ fn the_default_check_ends_with_one_screen() {
         );
     }
 
+    // The rows come first, and hide no limit of their worlds.
+    assert!(
+        screen.contains("3 servers, 2 terms, 2 timeouts"),
+        "{screen}"
+    );
+    let line_with = |text| screen.lines().position(|line| line.contains(text));
+    assert!(
+        line_with("Faults: ").expect("the faults")
+            < line_with("more properties").expect("the others")
+    );
+
     let page = fs::read_to_string(scratch("default").join("report/index.html")).expect("a report");
     assert!(page.contains("The four main properties"));
 }

@@ -10,6 +10,7 @@ use raftlab_model::witness::{
 };
 use raftlab_model::{Property, RaftModel, Setup, Witness};
 
+use crate::catalogue::Tier;
 use crate::gallery::{self, Counterexample};
 use crate::search::{Engine, Plan, SearchResult, search};
 use crate::trace::Trace;
@@ -22,8 +23,12 @@ pub struct MainCheck {
     pub property: &'static Property,
     /// Name of the entry in the gallery that disables its rule.
     pub rule: &'static str,
-    /// Situations that a world must reach to put the guarantee to the test.
-    witnesses: &'static [&'static Witness],
+    /// Bounds of the catalogue's world in which the property is shown to hold, in the quick tier.
+    quick: &'static str,
+    /// The same for the deep tier.
+    deep: &'static str,
+    /// Situations that put the property to the test. Both worlds have them among their witnesses.
+    pub witnesses: &'static [&'static Witness],
     /// Number of steps of the gallery's trace from which stateright starts, because a whole search would take too long.
     prefix: usize,
 }
@@ -33,18 +38,24 @@ pub const MAIN_CHECKS: [MainCheck; 4] = [
     MainCheck {
         property: &ELECTION_SAFETY,
         rule: "one-vote-per-term",
+        quick: "5 servers · terms <= 2",
+        deep: "5 servers · terms <= 3 · timeouts <= 3",
         witnesses: &[RIVAL_CANDIDATES],
         prefix: 0,
     },
     MainCheck {
         property: &LEADER_COMPLETENESS,
         rule: "up-to-date-log",
+        quick: "3 servers · terms <= 2 · proposals <= 2",
+        deep: "5 servers · terms <= 2 · timeouts <= 2 · proposals <= 1",
         witnesses: &[COMMAND_COMMITTED, SECOND_LEADER],
         prefix: 0,
     },
     MainCheck {
         property: &CURRENT_TERM_COMMIT_RULE,
         rule: "commit-own-term",
+        quick: "3 servers · terms <= 4",
+        deep: "3 servers · terms <= 5",
         witnesses: &[OLDER_TERM_NOT_COMMITTED],
         // After these steps, three terms have had a leader, and the one of term 3 has an entry from term 1.
         prefix: 11,
@@ -52,19 +63,20 @@ pub const MAIN_CHECKS: [MainCheck; 4] = [
     MainCheck {
         property: &SINGLE_STEP_MEMBERSHIP,
         rule: "one-server-at-a-time",
+        quick: "3 servers · terms <= 2 · timeouts <= 2 · changes <= 2 · entries per message <= 2",
+        deep: "4 servers · terms <= 2 · timeouts <= 2 · changes <= 2",
         witnesses: &[CHANGE_COMMITTED, SECOND_LEADER],
         prefix: 0,
     },
 ];
 
 impl MainCheck {
-    /// Returns whether a search has visited all states of a world in which this guarantee was at stake.
-    pub fn is_shown_by(&self, result: &SearchResult) -> bool {
-        let is_reached = |wanted: &&Witness| {
-            let mut reached = result.witnesses.iter().filter(|(_, depth)| depth.is_some());
-            reached.any(|(name, _)| *name == wanted.name)
-        };
-        result.is_complete() && self.witnesses.iter().all(is_reached)
+    /// Returns the bounds of the world in which the property is shown to hold, as the catalogue writes them.
+    pub fn world(&self, tier: Tier) -> &'static str {
+        match tier {
+            Tier::Quick => self.quick,
+            Tier::Deep => self.deep,
+        }
     }
 
     /// Returns the number of steps that an engine is given before it searches.

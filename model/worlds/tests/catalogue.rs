@@ -6,6 +6,7 @@ use raftlab_common::Verdict;
 use raftlab_core::Index;
 use raftlab_model::{Disk, NetworkKind, RaftModel, Seen, Setup, WITNESSES};
 use raftlab_worlds::catalogue::{CHECKS, Check, Scope, Tier, named, replaced};
+use raftlab_worlds::main_checks::MAIN_CHECKS;
 use raftlab_worlds::search::{Plan, search};
 
 #[test]
@@ -128,5 +129,32 @@ fn the_deep_tier_has_the_worlds_of_figure_8_and_of_the_membership_bug_of_2015() 
         "4 servers · terms <= 2 · timeouts <= 2 · changes <= 2",
     ] {
         assert!(deep.iter().any(|scope| scope.bounds == bounds), "{bounds}");
+    }
+}
+
+/// `check` prints these worlds in its rows, and says below them which faults they have.
+#[test]
+fn the_world_of_each_main_property_puts_it_to_the_test() {
+    for main in &MAIN_CHECKS {
+        for tier in [Tier::Quick, Tier::Deep] {
+            let mut scopes = CHECKS.iter().flat_map(|check| check.scopes(tier));
+            let scope = scopes.find(|scope| scope.bounds == main.world(tier));
+            let setup = scope.expect("the catalogue has the world").setup();
+
+            let name = main.property.name;
+            assert!(setup.judged().any(|judged| judged.name == name), "{name}");
+            for wanted in main.witnesses {
+                let mut witnesses = setup.witnesses.iter();
+                assert!(
+                    witnesses.any(|witness| witness.name == wanted.name),
+                    "{name}: {}",
+                    wanted.name
+                );
+            }
+
+            assert_eq!(setup.bounds.to_string(), main.world(tier));
+            assert_eq!(setup.bounds.network, NetworkKind::Set, "{name}");
+            assert_eq!(setup.bounds.max_crashes, 0, "{name}");
+        }
     }
 }

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
+use parking_lot::Mutex;
 use raftlab_common::suggest::unknown;
 use raftlab_common::{Failure, Verdict, exit};
 use raftlab_engine::{Mode, Progress};
@@ -19,34 +20,37 @@ use raftlab_viewer::{BYTES_MAX, page_within};
 use raftlab_worlds::catalogue::{self, CHECKS, Check, Tier};
 use raftlab_worlds::main_checks::{MAIN_CHECKS, MainCheck};
 use raftlab_worlds::one_server::{Ending, ServerCheck, ServerResult};
-use raftlab_worlds::search::{Engine, INTERRUPTED, Plan, Violation, search};
+use raftlab_worlds::search::{Engine, INTERRUPTED, Plan, SearchResult, Violation, search};
 use raftlab_worlds::trace::{NO_RULE, Trace};
 use rayon::prelude::*;
 
 use super::Context;
 use crate::cli::{BoundsArgs, RunArgs};
-use crate::report::{self, Refutation, Suite, WorldReport, describe};
+use crate::report::{self, FAULTS, MainResult, Suite, WorldReport, describe};
 
 /// One world to explore.
 struct Task {
     check: &'static Check,
     /// Position in the check's list of worlds, counted from 1.
     world: usize,
+    /// Position among all worlds of the run, counted from 0.
+    position: usize,
     setup: Setup,
+    /// Main property that this world shows to hold. Only a run of everything has those.
+    main: Option<&'static MainCheck>,
 }
 
 /// One piece of work of a run.
 enum Job {
     Server(ServerCheck),
-    Refute(&'static MainCheck),
     World(Box<Task>),
 }
 
 /// The result of a [`Job`].
 enum Done {
     Server(ServerResult),
-    Refute(Refutation),
-    World(WorldReport),
+    /// A world, and the result for its main property, if it has one that holds there.
+    World(Box<WorldReport>, Option<MainResult>),
 }
 
 /// The result of a check that can end a run.
@@ -68,12 +72,14 @@ struct Run<'a> {
     /// Number of jobs that have started, and of all.
     started: AtomicUsize,
     jobs: usize,
+    /// Number of rows of main properties that have been printed.
+    rows: Mutex<usize>,
 }
 
 /// Runs all checks of the quick tier.
 pub(super) fn suite(context: &Context) -> Result<u8, Failure> {
-    let welcome = "Checking the Raft core: first one server, then every state of small clusters.\n\
-                   This takes up to a minute on two cores. Ctrl-C shows the results so far.\n\n";
+    let welcome =
+        "Checking the Raft core takes up to a minute. Ctrl-C shows the results so far.\n\n";
     context.print(WriteOut::Table, welcome);
 
     let args = RunArgs {
@@ -122,7 +128,7 @@ fn refuse_options(
 
 /// Searches all states of the worlds of one check, or of all checks.
 fn search_worlds(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
-    let tasks = tasks(args)?;
+    let mut tasks = tasks(args)?;
     for task in &tasks {
         context.warn_if_trivial(&task.setup.bounds);
     }
@@ -135,23 +141,35 @@ fn search_worlds(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
         && args.world.is_none()
         && has_own_bounds
         && plan.engine == Engine::Raftlab;
-    let mut jobs = Vec::new();
+    let mut small_jobs = Vec::new();
     if is_whole {
-        jobs.extend(ServerCheck::all(args.tier).into_iter().map(Job::Server));
-        jobs.extend(MAIN_CHECKS.iter().map(Job::Refute));
+        small_jobs.extend(ServerCheck::all(args.tier).into_iter().map(Job::Server));
+        assign_main_checks(&mut tasks, args.tier)?;
     }
-    let small_jobs = jobs.len();
-    jobs.extend(tasks.into_iter().map(|task| Job::World(task.into())));
 
     // Small worlds keep only one thread busy, so several are searched at once. So are all worlds of stateright's engines.
     // A large world gets all threads, and all memory.
     let is_small = args.tier == Tier::Quick && has_own_bounds;
     let has_resources = args.search.threads.is_some() || args.search.common.max_memory.is_some();
+    let job_count = small_jobs.len() + tasks.len();
     let overlaps =
-        jobs.len() > 1 && (plan.engine != Engine::Raftlab || (is_small && !has_resources));
+        job_count > 1 && (plan.engine != Engine::Raftlab || (is_small && !has_resources));
     if overlaps && plan.engine == Engine::Raftlab {
         plan.threads = 1;
     }
+
+    // The main properties come first if they take only seconds. One server comes next, because it finds the most bugs.
+    let main_count = tasks.iter().filter(|task| task.main.is_some()).count();
+    let mut worlds: Vec<_> = tasks
+        .into_iter()
+        .map(|task| Job::World(task.into()))
+        .collect();
+    let (together, alone) = if overlaps {
+        worlds.splice(main_count..main_count, small_jobs);
+        (worlds, Vec::new())
+    } else {
+        (small_jobs, worlds)
+    };
 
     let run = Run {
         context,
@@ -160,12 +178,12 @@ fn search_worlds(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
         dir: RunDir::create(context.common.dir.as_deref(), "run")?,
         is_brief,
         started: AtomicUsize::new(0),
-        jobs: jobs.len(),
+        jobs: job_count,
+        rows: Mutex::new(0),
     };
     let start = Instant::now();
-    let (together, alone) = jobs.split_at(if overlaps { jobs.len() } else { small_jobs });
-    let mut done = run_until_decided(together, true, |job| run.carry_out(job))?;
-    done.extend(run_until_decided(alone, false, |job| run.carry_out(job))?);
+    let mut done = run_until_decided(&together, true, |job| run.carry_out(job))?;
+    done.extend(run_until_decided(&alone, false, |job| run.carry_out(job))?);
 
     let suite = run.collect(done, start);
     run.print(&suite, is_whole)?;
@@ -175,6 +193,20 @@ fn search_worlds(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
         suite.verdict(),
         args.allow_incomplete,
     )
+}
+
+/// Gives each main property its world, and moves these worlds to the front.
+fn assign_main_checks(tasks: &mut [Task], tier: Tier) -> Result<(), Failure> {
+    for (place, main) in MAIN_CHECKS.iter().enumerate() {
+        let bounds = main.world(tier);
+        let found = tasks
+            .iter()
+            .position(|task| task.setup.bounds.to_string() == bounds)
+            .ok_or_else(|| Failure::internal(format!("the catalogue has no world `{bounds}`")))?;
+        tasks[found].main = Some(main);
+        tasks[place..=found].rotate_right(1);
+    }
+    Ok(())
 }
 
 /// Runs the jobs, in parallel if they may overlap, and returns their results in the order of the jobs.
@@ -238,16 +270,14 @@ impl Outcome for Done {
     fn verdict(&self) -> Verdict {
         match self {
             Done::Server(result) => result.verdict(),
-            Done::Refute(refutation) => refutation.verdict(),
-            Done::World(report) => report.verdict(),
+            Done::World(report, _) => report.verdict(),
         }
     }
 
     fn is_endless(&self) -> bool {
         match self {
             Done::Server(result) => result.is_endless(),
-            Done::Refute(_) => false,
-            Done::World(report) => report.result.as_ref().is_ok_and(|result| result.is_endless),
+            Done::World(report, _) => report.result.as_ref().is_ok_and(|result| result.is_endless),
         }
     }
 }
@@ -315,10 +345,12 @@ fn tasks(args: &RunArgs) -> Result<Vec<Task>, Failure> {
             tasks.push(Task {
                 check,
                 world,
+                position: tasks.len(),
                 setup: Setup {
                     bounds,
                     ..scope.setup()
                 },
+                main: None,
             });
         }
     }
@@ -330,35 +362,69 @@ impl Run<'_> {
         let number = self.started.fetch_add(1, Ordering::Relaxed) + 1;
         let position = format!("{number} of {}", self.jobs);
         let console = &self.context.console;
-        let on_one_thread = Plan {
-            threads: 1,
-            ..self.plan.clone()
-        };
 
         match job {
             Job::Server(check) => {
                 console.progress(|| format!("{position} · one server · {check}"));
-                check.run(None, &on_one_thread).map(Done::Server)
+                check.run(None, &self.on_one_thread()).map(Done::Server)
             }
-            Job::Refute(property) => {
-                console.progress(|| format!("{position} · without {}", property.rule));
-
-                // The deep tier has time for a second opinion.
-                let engine = match self.tier {
-                    Tier::Quick => Engine::Raftlab,
-                    Tier::Deep => Engine::StaterightBfs,
+            Job::World(task) => {
+                let report = self.explore(task, &position)?;
+                let main = match (task.main, &report.result) {
+                    (Some(main), Ok(world)) if report.verdict() == Verdict::Verified => {
+                        console.progress(|| format!("{position} · without {}", main.rule));
+                        Some(self.refute(main, world)?)
+                    }
+                    _ => None,
                 };
-                let result = property.refute(&Plan {
-                    engine,
-                    ..on_one_thread
-                })?;
-                Ok(Done::Refute(Refutation {
-                    property,
-                    engine,
-                    result,
-                }))
+                Ok(Done::World(report.into(), main))
             }
-            Job::World(task) => self.explore(task, &position).map(Done::World),
+        }
+    }
+
+    fn on_one_thread(&self) -> Plan {
+        Plan {
+            threads: 1,
+            ..self.plan.clone()
+        }
+    }
+
+    /// Searches for a counterexample without the rule of a main property that holds in `world`, and prints its row.
+    fn refute(
+        &self,
+        main: &'static MainCheck,
+        world: &SearchResult,
+    ) -> Result<MainResult, Failure> {
+        // The deep tier has time for a second opinion.
+        let engine = match self.tier {
+            Tier::Quick => Engine::Raftlab,
+            Tier::Deep => Engine::StaterightBfs,
+        };
+        let refutation = main.refute(&Plan {
+            engine,
+            ..self.on_one_thread()
+        })?;
+        let result = MainResult::new(main, world, engine, &refutation);
+
+        // Another job may have ended this one, and then its violation is what matters.
+        if result.verdict != Verdict::Incomplete {
+            self.print_row(&result);
+        }
+        Ok(result)
+    }
+
+    /// Prints the row of a main property. The first row brings the heading, and the last one the faults of all.
+    fn print_row(&self, result: &MainResult) {
+        let show = |text: &str| self.context.print(WriteOut::Table, text);
+        let mut rows = self.rows.lock();
+        *rows += 1;
+
+        if *rows == 1 {
+            show(&MainResult::heading());
+        }
+        show(&result.row(&report::mark(result.verdict, &self.context.console)));
+        if *rows == MAIN_CHECKS.len() {
+            show(FAULTS);
         }
     }
 
@@ -390,6 +456,7 @@ impl Run<'_> {
 
         Ok(WorldReport {
             check,
+            position: task.position,
             bounds: setup.bounds.to_string(),
             result,
             trace,
@@ -413,7 +480,7 @@ impl Run<'_> {
             tier: self.tier,
             worlds: Vec::new(),
             servers: Vec::new(),
-            refutations: Vec::new(),
+            main: Vec::new(),
             is_cut_short: done.len() < self.jobs,
             seconds: start.elapsed().as_secs_f64(),
         };
@@ -421,10 +488,13 @@ impl Run<'_> {
         for result in done {
             match result {
                 Done::Server(result) => suite.servers.push(result),
-                Done::Refute(refutation) => suite.refutations.push(refutation),
-                Done::World(report) => suite.worlds.push(report),
+                Done::World(report, main) => {
+                    suite.worlds.push(*report);
+                    suite.main.extend(main);
+                }
             }
         }
+        suite.worlds.sort_by_key(|report| report.position);
         suite
     }
 
@@ -436,6 +506,9 @@ impl Run<'_> {
         let show = |text: &str| context.print(WriteOut::Table, text);
         let is_problem = |verdict| !matches!(verdict, Verdict::Verified | Verdict::Incomplete);
 
+        if *self.rows.lock() > 0 {
+            show("\n");
+        }
         for result in &suite.servers {
             if !self.is_brief || is_problem(result.verdict()) || result.is_endless() {
                 show(&report::one_server::text(result, console));

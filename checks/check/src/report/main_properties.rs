@@ -1,4 +1,4 @@
-//! The last screen of `check`: the four main properties, and the limits of the verdict. It fits into 80 × 24.
+//! The screen of `check`: a row for each main property, and the limits of the verdict. It fits into 80 × 24.
 
 use std::borrow::Borrow;
 use std::collections::BTreeSet;
@@ -14,92 +14,128 @@ use raftlab_worlds::one_server::ServerCheck;
 use raftlab_worlds::search::{Assumption, Engine, SearchResult};
 use serde_json::{Value, json};
 
-use super::{Suite, TEXT_COLUMN, premises};
+use super::{Suite, WorldReport, premises};
 use crate::cli::engine_name;
 
-/// Widths of the columns with the name of a property, and with its largest world.
+/// Widths of the columns with the name of a property, and with its world.
 const NAME_WIDTH: usize = 24;
-const WORLD_WIDTH: usize = 31;
+const WORLD_WIDTH: usize = 32;
 
-/// Result of the search for a counterexample of a main property, without its rule.
-pub(crate) struct Refutation {
-    pub property: &'static MainCheck,
-    pub engine: Engine,
-    pub result: SearchResult,
+/// Width of the labels of the lines below the verdict.
+const LABEL_WIDTH: usize = 13;
+
+/// The faults in the worlds of the rows, and the limits that all of them share. A test compares this with their bounds.
+pub(crate) const FAULTS: &str =
+    "  Faults: lost, late, reordered and duplicated messages, and timeouts at any
+  moment, but no crashes. A message has one entry, unless the row says more.
+";
+
+/// Result for a main property: whether it holds in its world, and whether it fails without its rule.
+pub(crate) struct MainResult {
+    check: &'static MainCheck,
+    bounds: Bounds,
+    /// Checker that has searched without the rule.
+    engine: Engine,
+    /// Length of the counterexample without the rule, or `None` if none was found.
+    steps: Option<usize>,
+    /// VACUOUS if the property holds even without its rule, because it then proves nothing about that rule.
+    pub verdict: Verdict,
 }
 
-impl Refutation {
-    /// Returns VACUOUS if the property holds without its rule, because it then proves nothing about that rule.
-    pub fn verdict(&self) -> Verdict {
-        if self.property.is_violated_in(&self.result) {
+impl MainResult {
+    /// Combines the search of a `world` that shows the property to hold with the search without its rule.
+    pub fn new(
+        check: &'static MainCheck,
+        world: &SearchResult,
+        engine: Engine,
+        refutation: &SearchResult,
+    ) -> MainResult {
+        let violation = refutation.violation.as_ref();
+        let steps = violation
+            .filter(|_| check.is_violated_in(refutation))
+            .map(|violation| violation.execution.steps.len());
+        let verdict = if steps.is_some() {
             Verdict::Verified
-        } else if self.result.is_complete() || self.result.violation.is_some() {
+        } else if violation.is_some() || refutation.is_complete() {
             Verdict::Vacuous
         } else {
             Verdict::Incomplete
+        };
+
+        MainResult {
+            check,
+            bounds: world.setup.bounds.clone(),
+            engine,
+            steps,
+            verdict,
         }
     }
 
-    fn steps(&self) -> Option<usize> {
-        let violation = self.result.violation.as_ref()?;
-        Some(violation.execution.steps.len())
+    /// Returns the line above the rows.
+    pub fn heading() -> String {
+        format!(
+            "  {:NAME_WIDTH$} {:WORLD_WIDTH$} without its rule\n",
+            "property", "holds in all states of"
+        )
     }
 
-    fn outcome(&self) -> String {
-        match self.steps() {
+    /// Returns the row, which starts with `mark`. It has a second line if its world needs one.
+    pub fn row(&self, mark: &str) -> String {
+        let outcome = match self.steps {
             Some(steps) => format!("fails after {steps} steps"),
-            None if self.result.is_complete() => "does not fail".into(),
+            None if self.verdict == Verdict::Vacuous => "does not fail".into(),
             None => "not finished".into(),
+        };
+
+        let name = self.check.property.name;
+        let world = in_lines(&limits(&self.bounds));
+        let mut row = format!(
+            "{mark} {name:NAME_WIDTH$} {:WORLD_WIDTH$} {outcome}\n",
+            world[0]
+        );
+        for line in &world[1..] {
+            row.extend([&" ".repeat(NAME_WIDTH + 3), line, "\n"]);
         }
+        row
+    }
+
+    pub(super) fn json(&self) -> Value {
+        json!({
+            "name": self.check.property.name,
+            "holds_in": self.bounds.to_string(),
+            "rule": self.check.rule,
+            "fails_after": self.steps,
+            "engine": engine_name(self.engine),
+            "given_steps": self.check.given_steps(self.engine),
+        })
     }
 }
 
 impl Suite {
-    /// Returns the world with the most states among those that show a property to hold.
-    fn largest_world(&self, property: &MainCheck) -> Option<&SearchResult> {
-        let showing = self
-            .results()
-            .into_iter()
-            .filter(|result| property.is_shown_by(result));
-        showing.max_by_key(|result| result.report.full_states)
+    /// Returns a sentence about each result of a verified run besides the main properties.
+    pub(super) fn other_results(&self) -> Vec<String> {
+        let results = self.results();
+        let judged = results.iter().flat_map(|result| result.setup.judged());
+        let names: BTreeSet<_> = judged.map(|property| property.name).collect();
+
+        vec![format!(
+            "{} more properties hold, and so do the {} conditions that our proof needs",
+            names.len().saturating_sub(self.main.len()),
+            OBLIGATIONS.len()
+        )]
     }
 
-    /// Returns a row for each main property, and a line about all others. `mark` gives the symbol that starts a row.
-    pub(super) fn main_rows(&self, mark: impl Fn(Verdict) -> String) -> Vec<String> {
-        let head = format!(
-            "  {:NAME_WIDTH$} {:WORLD_WIDTH$} without its rule",
-            "property", "holds in all states of"
-        );
-        let mut rows = vec![head];
-
-        for refutation in &self.refutations {
-            let property = refutation.property;
-            let (verdict, world) = match self.largest_world(property) {
-                Some(result) => (refutation.verdict(), brief(&result.setup.bounds)),
-                None => (Verdict::Incomplete, "no world that is finished".into()),
-            };
-            rows.push(format!(
-                "{} {:NAME_WIDTH$} {world:WORLD_WIDTH$} {}",
-                mark(verdict),
-                property.property.name,
-                refutation.outcome()
-            ));
-        }
-
-        if self.verdict() == Verdict::Verified {
-            let judged = self
-                .results()
-                .into_iter()
-                .flat_map(|result| result.setup.judged());
-            let names: BTreeSet<_> = judged.map(|property| property.name).collect();
-            rows.push(format!(
-                "{} {} other properties and {} proof obligations hold, too",
-                mark(Verdict::Verified),
-                names.len().saturating_sub(self.refutations.len()),
-                OBLIGATIONS.len()
-            ));
-        }
-        rows
+    /// Returns the sentence that explains the verdict of a verified run.
+    pub(super) fn main_explanation(&self) -> String {
+        let states = grouped(WorldReport::total(&self.worlds).states);
+        let with_crashes = self.results().into_iter();
+        let with_crashes = with_crashes.filter(|result| result.setup.bounds.max_crashes > 0);
+        format!(
+            "{states} states of {} clusters, {} with crashes, in {:.0} s",
+            self.worlds.len(),
+            with_crashes.count(),
+            self.seconds
+        )
     }
 
     /// Returns the lines that say what was only sampled or assumed, and what was not covered at all.
@@ -110,7 +146,7 @@ impl Suite {
             .flat_map(|result| result.assumptions())
             .collect();
 
-        let mut lines = vec![labelled("sampled", &self.sampled(&assumptions))];
+        let mut lines = vec![labelled("spot checks", &self.sampled(&assumptions))];
         let assumed: Vec<_> = assumptions
             .iter()
             .filter_map(|assumption| premises::untested(*assumption))
@@ -118,32 +154,30 @@ impl Suite {
         if !assumed.is_empty() {
             lines.push(labelled("assumed", &assumed));
         }
-        lines.push(labelled("lacks", &self.gaps()));
+        lines.push(labelled("not checked", &self.gaps()));
         lines.extend(self.second_opinion());
         lines
     }
 
-    fn sampled(&self, assumptions: &BTreeSet<Assumption>) -> Vec<String> {
-        let guided = self
+    /// Returns what was tested only on a sample.
+    fn sampled(&self, assumptions: &BTreeSet<Assumption>) -> Vec<&'static str> {
+        let subject = |check| match check {
+            ServerCheck::Sample(_) => Some("one server with all features on"),
+            ServerCheck::Bursts(_) => Some("large clusters"),
+            ServerCheck::LongLogs => Some("long logs"),
+            ServerCheck::Sessions => Some("clients that retry"),
+            ServerCheck::Row(_) => None,
+        };
+        let mut parts: Vec<_> = self
             .servers
             .iter()
-            .filter(|result| matches!(result.check, ServerCheck::Sample(_)));
-        let steps = grouped(guided.map(|result| result.count).sum());
-        let mut parts = vec![format!("one server with all features on ({steps} steps)")];
+            .filter_map(|result| subject(result.check))
+            .collect();
+        parts.dedup();
 
-        for result in &self.servers {
-            match result.check {
-                ServerCheck::Bursts(_) => parts.push("large clusters and long queues".into()),
-                ServerCheck::LongLogs => parts.push("the repair of long logs".into()),
-                ServerCheck::Sessions => parts.push("sessions".into()),
-                ServerCheck::Sample(_) | ServerCheck::Row(_) => {}
-            }
-        }
-        if assumptions
-            .iter()
-            .any(|assumption| premises::untested(*assumption).is_none())
-        {
-            parts.push("the premises of the reductions".into());
+        let is_sampled = |assumption: &Assumption| premises::untested(*assumption).is_none();
+        if assumptions.iter().any(is_sampled) {
+            parts.push("the shortcuts of the search");
         }
         parts
     }
@@ -158,81 +192,97 @@ impl Suite {
             .max()
             .unwrap_or(0);
 
-        let mut gaps = vec![format!("worlds beyond {servers} servers or {terms} terms")];
+        let mut gaps = vec![format!("more than {servers} servers or {terms} terms")];
         gaps.push(match self.tier {
-            Tier::Quick => "most pairs of features in a cluster".into(),
-            Tier::Deep => "most triples of features in a cluster".into(),
+            Tier::Quick => "most pairs of features".into(),
+            Tier::Deep => "most triples of features".into(),
         });
         if all_bounds().any(Bounds::has_one_election) {
-            gaps.push("split votes where a stable leader is replaced (one election)".into());
+            gaps.push("split votes in some clusters".into());
         }
-        gaps.push("the server around the core".into());
+        gaps.push("real disks and networks".into());
         gaps
     }
 
     /// Returns a line about the counterexamples, if stateright has found them.
     fn second_opinion(&self) -> Option<String> {
-        let engine = self.refutations.first()?.engine;
+        let engine = self.main.first()?.engine;
         if engine == Engine::Raftlab {
             return None;
         }
 
         let mut line = format!(
-            "{} found the four failures, without reductions",
+            "{} found the four failures, without shortcuts",
             engine_name(engine)
         );
-        for Refutation { property, .. } in &self.refutations {
-            let given = property.given_steps(engine);
+        for MainResult { check, .. } in &self.main {
+            let given = check.given_steps(engine);
             if given > 0 {
                 line = format!(
                     "{line}; it was given the first {given} steps of counterexamples/{}.trace",
-                    property.rule
+                    check.rule
                 );
             }
         }
-        let text = wrap_words(&line, TEXT_COLUMN);
-        Some(format!("{:TEXT_COLUMN$}{text}", "checker"))
-    }
-
-    pub(super) fn main_json(&self) -> Value {
-        let row = |refutation: &Refutation| {
-            let property = refutation.property;
-            let largest = self.largest_world(property);
-            json!({
-                "name": property.property.name,
-                "holds_in": largest.map(|result| result.setup.bounds.to_string()),
-                "rule": property.rule,
-                "fails_after": refutation.steps(),
-                "engine": engine_name(refutation.engine),
-                "given_steps": property.given_steps(refutation.engine),
-            })
-        };
-        self.refutations.iter().map(row).collect()
+        let text = wrap_words(&line, LABEL_WIDTH);
+        Some(format!("{:LABEL_WIDTH$}{text}", "checker"))
     }
 }
 
 /// Returns a label and a list, wrapped so that the items stay clear of the labels' column.
 fn labelled(label: &str, items: &[impl Borrow<str>]) -> String {
-    let list = wrap_list(&items.join(" · "), TEXT_COLUMN);
-    format!("{label:TEXT_COLUMN$}{list}")
+    let list = wrap_list(&items.join(" · "), LABEL_WIDTH);
+    format!("{label:LABEL_WIDTH$}{list}")
 }
 
-/// Describes a world by as many of its main bounds as fit into the column, such as `3 servers, 2 terms, 1 crash`.
-fn brief(bounds: &Bounds) -> String {
-    let counts = [
-        (bounds.max_term, "term", "terms"),
-        (bounds.max_config_changes.into(), "change", "changes"),
-        (bounds.max_proposals.into(), "write", "writes"),
-        (bounds.max_crashes.into(), "crash", "crashes"),
-    ];
+/// Returns every limit of a world in words, such as `3 servers` and `2 terms`.
+fn limits(bounds: &Bounds) -> Vec<String> {
+    // No limit may be left out. So a world with one that has no words here is written in the notation of traces.
+    let with_words = Bounds {
+        servers: bounds.servers,
+        max_term: bounds.max_term,
+        max_timeouts: bounds.max_timeouts,
+        max_proposals: bounds.max_proposals,
+        max_config_changes: bounds.max_config_changes,
+        max_entries: bounds.max_entries,
+        ..Bounds::default()
+    };
+    if with_words != *bounds {
+        return vec![bounds.to_string()];
+    }
 
-    let mut text = format!("{} servers", bounds.servers);
-    for (count, singular, plural) in counts {
-        let noun = if count == 1 { singular } else { plural };
-        let longer = format!("{text}, {count} {noun}");
-        if count > 0 && longer.len() <= WORLD_WIDTH {
-            text = longer;
+    let mut limits = vec![
+        format!("{} servers", bounds.servers),
+        format!("{} terms", bounds.max_term),
+    ];
+    let counts = [
+        (bounds.max_timeouts.unwrap_or(0), "timeout"),
+        (bounds.max_proposals, "write"),
+        (bounds.max_config_changes, "change"),
+    ];
+    for (count, noun) in counts {
+        match count {
+            0 => {}
+            1 => limits.push(format!("1 {noun}")),
+            _ => limits.push(format!("{count} {noun}s")),
         }
     }
-    text
+    if bounds.max_entries > 1 {
+        limits.push(format!("{} entries per message", bounds.max_entries));
+    }
+    limits
+}
+
+/// Joins limits with commas, into lines that fit into the column of worlds.
+fn in_lines(limits: &[String]) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for limit in limits {
+        match lines.last_mut() {
+            Some(line) if line.len() + ", ".len() + limit.len() <= WORLD_WIDTH => {
+                line.extend([", ", limit]);
+            }
+            _ => lines.push(limit.clone()),
+        }
+    }
+    lines
 }

@@ -82,10 +82,8 @@ fn describe(assumption: Assumption, results: &[&SearchResult]) -> (&'static str,
 /// Returns the text of an assumption that is not tested at all. Returns `None` for one that is tested on a sample.
 pub(super) fn untested(assumption: Assumption) -> Option<&'static str> {
     match assumption {
-        Assumption::NoReturn => Some("no removed server is added again"),
-        Assumption::RetriesTogether => {
-            Some("a leader retries all its followers at the same moment")
-        }
+        Assumption::NoReturn => Some("no removed server returns"),
+        Assumption::RetriesTogether => Some("a leader retries all followers at once"),
         Assumption::TermOrder | Assumption::Symmetry | Assumption::EventsWait => None,
     }
 }

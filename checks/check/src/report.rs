@@ -19,6 +19,7 @@ use raftlab_viewer::draw;
 use raftlab_viewer::overview::{self, Part};
 use raftlab_worlds::catalogue::{Check, Tier};
 use raftlab_worlds::one_server::ServerResult;
+use raftlab_worlds::recount::{self, Recount};
 use raftlab_worlds::search::{Engine, Plan, SearchResult, Violation, counted};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -44,6 +45,8 @@ pub(crate) struct Suite {
     pub servers: Vec<ServerResult>,
     /// Results of the main properties, under the same condition.
     pub main: Vec<MainResult>,
+    /// Comparison with stateright's own checker, under the same condition.
+    pub recount: Option<Recount>,
     /// True if the run has ended before all its checks were made.
     pub is_cut_short: bool,
     pub seconds: f64,
@@ -107,6 +110,7 @@ impl Suite {
         of_worlds
             .chain(of_servers)
             .chain(of_main)
+            .chain(self.recount.map(|recount| recount.verdict()))
             .fold(start, Verdict::worse)
     }
 
@@ -126,6 +130,11 @@ impl Suite {
             "states_full": totals.full_states,
             "checks": checks,
             "steps": self.servers.iter().map(one_server::json).collect::<Value>(),
+            "recount": self.recount.map(|counts| json!({
+                "bounds": recount::WORLD,
+                "states": counts.ours,
+                "stateright_states": counts.stateright,
+            })),
             "main_properties": self.main.iter().map(MainResult::json).collect::<Value>(),
         })
     }
@@ -176,6 +185,17 @@ impl Suite {
             return format!(
                 "no violation in {count} worlds with {states} states, in {:.0} s",
                 self.seconds
+            );
+        }
+
+        if self
+            .recount
+            .is_some_and(|recount| recount.verdict() == Verdict::Error)
+            && verdict == Verdict::Error
+        {
+            return format!(
+                "our engine and stateright's own checker disagree about the world `{}`. This is a bug in raftlab: please report it",
+                recount::WORLD
             );
         }
 

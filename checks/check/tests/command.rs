@@ -1183,6 +1183,8 @@ fn the_default_check_ends_with_one_screen() {
             < line_with("more properties").expect("the others")
     );
 
+    assert!(screen.contains("counts the same 3,586 states"), "{screen}");
+
     let page = fs::read_to_string(scratch("default").join("report/index.html")).expect("a report");
     assert!(page.contains("The four main properties"));
 }

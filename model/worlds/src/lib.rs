@@ -8,6 +8,7 @@
 //! | [`catalogue`] | the checks: small clusters, and what a search of them must show |
 //! | [`one_server`] | the checks of a single server, under any input |
 //! | [`main_checks`] | the searches behind the four rows of `check` |
+//! | [`recount`] | one world, counted again by stateright's own checker |
 //! | [`gallery`] | the rules of Raft that can be disabled, and what breaks without each of them |
 //! | [`search`], [`walk`], [`mod@shrink`] | exhaustive search, random walks, and how to shorten what they find |
 //! | [`execution`], [`trace`] | one execution, step by step, and the file that records it |
@@ -23,6 +24,7 @@ pub mod gallery;
 pub mod main_checks;
 pub use raftlab_engine::memory;
 pub mod one_server;
+pub mod recount;
 pub mod search;
 pub mod shrink;
 pub mod stream;

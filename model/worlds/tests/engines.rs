@@ -1,11 +1,13 @@
 //! The engine and stateright have the same results in all small worlds: verdict, states, steps, depth, witnesses and
 //! actions.
 
+use raftlab_common::Verdict;
 use raftlab_engine::{Mode, PROPERTIES_MAX};
 use raftlab_model::{Setup, WITNESSES, Witness};
 use raftlab_testing::{Share, long_test};
 use raftlab_worlds::catalogue::{CHECKS, Scope};
 use raftlab_worlds::gallery;
+use raftlab_worlds::recount::{self, Recount};
 use raftlab_worlds::search::{Engine, Plan, SearchResult, search};
 
 fn searched(scope: &Scope, plan: &Plan) -> SearchResult {
@@ -127,4 +129,21 @@ fn a_world_can_have_more_properties_than_the_engine_takes() {
         few.is_some() && Setup::new(entry.bounds.clone()).judged().count() + 15 > PROPERTIES_MAX
     );
     assert_eq!(violated(&WITNESSES[..15]), few);
+}
+
+#[test]
+fn only_two_equal_counts_pass_the_recount() {
+    let real = Recount::run(&Plan::default()).expect("two searches");
+    assert_eq!(real.verdict(), Verdict::Verified, "{real:?}");
+
+    let verdict_with = |stateright| Recount { stateright, ..real }.verdict();
+    assert_eq!(
+        verdict_with(real.ours.map(|states| states + 1)),
+        Verdict::Error
+    );
+    assert_eq!(verdict_with(None), Verdict::Incomplete);
+
+    // The catalogue has the same world, and reports a violation in it with its trace.
+    let mut scopes = CHECKS.iter().flat_map(|check| check.quick);
+    assert!(scopes.any(|scope| scope.bounds == recount::WORLD));
 }

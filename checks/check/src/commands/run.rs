@@ -1,5 +1,5 @@
-//! `check` and `check run`: explores the worlds of the catalogue. A run of all checks also tests one server, and finds
-//! a counterexample of each main property.
+//! `check` and `check run`: explores the worlds of the catalogue. A run of all checks also tests one server, finds
+//! a counterexample of each main property, and lets stateright count one world again.
 
 pub(super) mod one_server;
 mod walks;
@@ -20,6 +20,7 @@ use raftlab_viewer::{BYTES_MAX, page_within};
 use raftlab_worlds::catalogue::{self, CHECKS, Check, Tier};
 use raftlab_worlds::main_checks::{MAIN_CHECKS, MainCheck};
 use raftlab_worlds::one_server::{Ending, ServerCheck, ServerResult};
+use raftlab_worlds::recount::Recount;
 use raftlab_worlds::search::{Engine, INTERRUPTED, Plan, SearchResult, Violation, search};
 use raftlab_worlds::trace::{NO_RULE, Trace};
 use rayon::prelude::*;
@@ -43,12 +44,14 @@ struct Task {
 /// One piece of work of a run.
 enum Job {
     Server(ServerCheck),
+    Recount,
     World(Box<Task>),
 }
 
 /// The result of a [`Job`].
 enum Done {
     Server(ServerResult),
+    Recount(Recount),
     /// A world, and the result for its main property, if it has one that holds there.
     World(Box<WorldReport>, Option<MainResult>),
 }
@@ -144,6 +147,7 @@ fn search_worlds(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
     let mut small_jobs = Vec::new();
     if is_whole {
         small_jobs.extend(ServerCheck::all(args.tier).into_iter().map(Job::Server));
+        small_jobs.push(Job::Recount);
         assign_main_checks(&mut tasks, args.tier)?;
     }
 
@@ -270,6 +274,7 @@ impl Outcome for Done {
     fn verdict(&self) -> Verdict {
         match self {
             Done::Server(result) => result.verdict(),
+            Done::Recount(recount) => recount.verdict(),
             Done::World(report, _) => report.verdict(),
         }
     }
@@ -277,6 +282,7 @@ impl Outcome for Done {
     fn is_endless(&self) -> bool {
         match self {
             Done::Server(result) => result.is_endless(),
+            Done::Recount(_) => false,
             Done::World(report, _) => report.result.as_ref().is_ok_and(|result| result.is_endless),
         }
     }
@@ -367,6 +373,10 @@ impl Run<'_> {
             Job::Server(check) => {
                 console.progress(|| format!("{position} · one server · {check}"));
                 check.run(None, &self.on_one_thread()).map(Done::Server)
+            }
+            Job::Recount => {
+                console.progress(|| format!("{position} · stateright's own checker"));
+                Recount::run(&self.on_one_thread()).map(Done::Recount)
             }
             Job::World(task) => {
                 let report = self.explore(task, &position)?;
@@ -481,6 +491,7 @@ impl Run<'_> {
             worlds: Vec::new(),
             servers: Vec::new(),
             main: Vec::new(),
+            recount: None,
             is_cut_short: done.len() < self.jobs,
             seconds: start.elapsed().as_secs_f64(),
         };
@@ -488,6 +499,7 @@ impl Run<'_> {
         for result in done {
             match result {
                 Done::Server(result) => suite.servers.push(result),
+                Done::Recount(recount) => suite.recount = Some(recount),
                 Done::World(report, main) => {
                     suite.worlds.push(*report);
                     suite.main.extend(main);

@@ -118,11 +118,18 @@ impl Suite {
         let judged = results.iter().flat_map(|result| result.setup.judged());
         let names: BTreeSet<_> = judged.map(|property| property.name).collect();
 
-        vec![format!(
+        let mut sentences = vec![format!(
             "{} more properties hold, and so do the {} conditions that our proof needs",
             names.len().saturating_sub(self.main.len()),
             OBLIGATIONS.len()
-        )]
+        )];
+        if let Some(states) = self.recount.and_then(|recount| recount.stateright) {
+            sentences.push(format!(
+                "stateright's own checker counts the same {} states in one cluster",
+                grouped(states)
+            ));
+        }
+        sentences
     }
 
     /// Returns the sentence that explains the verdict of a verified run.

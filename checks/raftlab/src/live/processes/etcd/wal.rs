@@ -1,117 +1,27 @@
 //! etcd's write-ahead log.
 //!
-//! Each record is a length in 8 bytes, a protobuf message, and padding. The messages are `walpb.Record`, and inside of it
-//! `raftpb.Entry`, `raftpb.HardState` or `walpb.Snapshot`.
+//! Each record is a length in 8 bytes, a protobuf message, and padding.
+
+mod messages;
 
 use std::hash::{DefaultHasher, Hasher};
 use std::io;
 use std::path::{Path, PathBuf};
 
 use fs_err as fs;
+use prost::Message;
 use raftlab_common::Failure;
-
 use raftlab_judge::journals::is_generated;
 use raftlab_runner::record::disk_log::{DiskWrite, KeyWrite};
 use raftlab_viewer::stream::EntryKind;
 
+use self::messages::{ConfChange, Entry, HardState, Operation, Record, Request, Snapshot};
+
 /// Maximum length of an entry's text, in characters.
 const VALUE_MAX: usize = 60;
 
-/// The fields of `walpb.Record`, and the values of its type.
-mod record {
-    pub const TYPE: u64 = 1;
-    pub const DATA: u64 = 3;
-
-    pub const ENTRY_TYPE: u64 = 2;
-    pub const STATE_TYPE: u64 = 3;
-    pub const SNAPSHOT_TYPE: u64 = 5;
-}
-
-/// The fields of `raftpb.Entry`.
-mod entry {
-    /// Its value is 0 for a command, and higher for a configuration change.
-    pub const TYPE: u64 = 1;
-    pub const TERM: u64 = 2;
-    pub const INDEX: u64 = 3;
-    pub const DATA: u64 = 4;
-}
-
-/// The fields of `raftpb.HardState`.
-mod hard_state {
-    pub const TERM: u64 = 1;
-    pub const VOTE: u64 = 2;
-    pub const COMMIT: u64 = 3;
-}
-
-/// The fields of `walpb.Snapshot`.
-mod snapshot {
-    pub const INDEX: u64 = 1;
-    pub const TERM: u64 = 2;
-}
-
-/// The fields of `raftpb.ConfChange`.
-mod conf_change {
-    pub const TYPE: u64 = 2;
-    pub const NODE_ID: u64 = 3;
-}
-
-/// The fields of `etcdserverpb.InternalRaftRequest`.
-mod request {
-    /// A request of the old API, which etcd uses for the names and versions of members.
-    pub const V2: u64 = 2;
-    pub const PUT: u64 = 4;
-    pub const DELETE: u64 = 5;
-    pub const TRANSACTION: u64 = 6;
-    pub const ALARM: u64 = 10;
-    pub const AUTH_ENABLE: u64 = 1000;
-}
-
-/// The fields of `PutRequest` and `DeleteRangeRequest`.
-mod key_value {
-    pub const KEY: u64 = 1;
-    pub const VALUE: u64 = 2;
-    pub const RANGE_END: u64 = 2;
-    pub const LEASE: u64 = 3;
-    pub const IGNORE_VALUE: u64 = 5;
-}
-
-/// The fields of `TxnRequest`. Each is a list of `RequestOp`.
-mod transaction {
-    pub const SUCCESS: u64 = 2;
-    pub const FAILURE: u64 = 3;
-}
-
-/// The numbers of the fields in which a message has each kind of write.
-struct WriteFields {
-    put: u64,
-    delete: u64,
-    transaction: u64,
-}
-
-/// The writes in an `InternalRaftRequest`.
-const IN_REQUEST: WriteFields = WriteFields {
-    put: request::PUT,
-    delete: request::DELETE,
-    transaction: request::TRANSACTION,
-};
-
-/// The writes in a `RequestOp`, which is a part of a transaction.
-const IN_OPERATION: WriteFields = WriteFields {
-    put: 2,
-    delete: 3,
-    transaction: 4,
-};
-
-/// The fields of a protobuf message, each with its number. Numbers and bytes that are missing count as 0 and empty.
-struct Message<'a>(Vec<(u64, Field<'a>)>);
-
-enum Field<'a> {
-    Number(u64),
-    Bytes(&'a [u8]),
-}
-
 /// Reads the log in `dir`, and returns its writes in order: each record, followed by the keys that its command writes.
-/// `name` looks up the server that has a given member id.
+/// `name` looks up the server that has a given member id. A file ends before its first incomplete record.
 ///
 /// # Errors
 ///
@@ -122,32 +32,33 @@ pub fn read(dir: &Path, name: &dyn Fn(u64) -> Option<String>) -> Result<Vec<Disk
     for path in segments(dir)? {
         let bytes = fs::read(&path)?;
         let mut rest = &bytes[..];
-        while let Some(record) = next_record(&mut rest) {
-            let record = Message::parse(record);
+        while let Some(Ok(record)) = next_record(&mut rest).map(Record::decode) {
             writes.extend(disk_write(&record, name));
-
-            // Only commands of the current API write keys.
-            let entry = Message::parse(record.bytes(record::DATA));
-            let request = Message::parse(entry.bytes(entry::DATA));
-            let is_command =
-                record.number(record::TYPE) == record::ENTRY_TYPE && entry.number(entry::TYPE) == 0;
-            if !is_command || !request.bytes(request::V2).is_empty() {
+            let Some((entry, request)) = request_in(&record) else {
                 continue;
-            }
+            };
 
             // After an alarm, or with authentication, etcd may refuse a write that is already in its log. So from such
             // an entry on, it is unknown whether a write has any effect.
-            if request.has(request::ALARM) || request.has(request::AUTH_ENABLE) {
+            if request.alarm.is_some() || request.auth_enable.is_some() {
                 is_certain = false;
             }
             let template = KeyWrite {
-                index: entry.number(entry::INDEX),
-                term: entry.number(entry::TERM),
+                index: entry.index,
+                term: entry.term,
                 has_effect: is_certain.then_some(true),
                 ..KeyWrite::default()
             };
-            let keys = key_writes(&request, &IN_REQUEST, &template);
-            writes.extend(keys.into_iter().map(DiskWrite::Key));
+            let operation = Operation {
+                put: request.put,
+                delete: request.delete,
+                transaction: request.transaction,
+            };
+            writes.extend(
+                key_writes(&operation, &template)
+                    .into_iter()
+                    .map(DiskWrite::Key),
+            );
         }
     }
     Ok(writes)
@@ -185,86 +96,99 @@ fn next_record<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
 }
 
 /// Returns the entry, the state or the snapshot in a record. `None` for other records, such as checksums.
-fn disk_write(record: &Message<'_>, name: &dyn Fn(u64) -> Option<String>) -> Option<DiskWrite> {
-    let data = Message::parse(record.bytes(record::DATA));
-    match record.number(record::TYPE) {
-        record::ENTRY_TYPE => Some(entry_write(&data, name)),
-        record::STATE_TYPE => Some(DiskWrite::State {
-            term: data.number(hard_state::TERM),
-            vote: name(data.number(hard_state::VOTE)),
-            commit: data.number(hard_state::COMMIT),
-        }),
-        record::SNAPSHOT_TYPE => Some(DiskWrite::Snapshot {
-            index: data.number(snapshot::INDEX),
-            term: data.number(snapshot::TERM),
-        }),
+fn disk_write(record: &Record, name: &dyn Fn(u64) -> Option<String>) -> Option<DiskWrite> {
+    let data = &record.data[..];
+    match record.kind {
+        Record::ENTRY => Some(entry_write(&Entry::decode(data).ok()?, name)),
+        Record::HARD_STATE => {
+            let HardState { term, vote, commit } = HardState::decode(data).ok()?;
+            let vote = name(vote);
+            Some(DiskWrite::State { term, vote, commit })
+        }
+        Record::SNAPSHOT => {
+            let Snapshot { index, term } = Snapshot::decode(data).ok()?;
+            Some(DiskWrite::Snapshot { index, term })
+        }
         _ => None,
     }
 }
 
-fn entry_write(entry: &Message<'_>, name: &dyn Fn(u64) -> Option<String>) -> DiskWrite {
-    let data = entry.bytes(entry::DATA);
-    let is_change = entry.number(entry::TYPE) > 0;
+/// Returns the entry in a record and its request, if it has one that can write keys.
+fn request_in(record: &Record) -> Option<(Entry, Request)> {
+    if record.kind != Record::ENTRY {
+        return None;
+    }
+    let entry = Entry::decode(&record.data[..]).ok()?;
+    let request = current_request(&entry.data).filter(|_| entry.kind == 0)?;
+    Some((entry, request))
+}
+
+/// Decodes a command. Returns `None` for one of the old API, which etcd stores with or without a `Request` around it.
+fn current_request(command: &[u8]) -> Option<Request> {
+    Request::decode(command)
+        .ok()
+        .filter(|request| request.v2.is_empty())
+}
+
+fn entry_write(entry: &Entry, name: &dyn Fn(u64) -> Option<String>) -> DiskWrite {
+    let is_change = entry.kind > 0;
     let (kind, description) = if is_change {
-        (EntryKind::Configuration, change(data, name))
+        (EntryKind::Configuration, change(&entry.data, name))
     } else {
-        command(data)
+        command(&entry.data)
     };
 
     let mut hasher = DefaultHasher::new();
-    hasher.write(data);
+    hasher.write(&entry.data);
     DiskWrite::Entry {
-        index: entry.number(entry::INDEX),
-        term: entry.number(entry::TERM),
+        index: entry.index,
+        term: entry.term,
         kind,
         value: description.chars().take(VALUE_MAX).collect(),
         digest: hasher.finish(),
     }
 }
 
-/// Returns the writes of keys in an `InternalRaftRequest` or a `RequestOp`. `fields` has the field numbers of that type
-/// of message. Each write starts as a copy of `template`, which has what the caller knows, such as index and term.
-fn key_writes(request: &Message<'_>, fields: &WriteFields, template: &KeyWrite) -> Vec<KeyWrite> {
+/// Returns the writes of keys in an operation. Each starts as a copy of `template`, which has what the caller knows, such
+/// as index and term.
+fn key_writes(operation: &Operation, template: &KeyWrite) -> Vec<KeyWrite> {
     let mut writes = Vec::new();
 
-    let put = Message::parse(request.bytes(fields.put));
-    if !put.is_empty() {
+    if let Some(put) = &operation.put {
         let mut write = KeyWrite {
-            key: text(put.bytes(key_value::KEY)),
+            key: text(&put.key),
             ..template.clone()
         };
         // A put with a lease fails if the lease is gone, so its effect is unknown. The key is also deleted whenever the
         // lease ends, so record a possible deletion too: a write without a value.
-        if put.number(key_value::LEASE) != 0 {
+        if put.lease != 0 {
             write.has_effect = None;
             writes.push(write.clone());
         }
-        if put.number(key_value::IGNORE_VALUE) == 0 {
-            write.value = Some(text(put.bytes(key_value::VALUE)));
+        if !put.ignore_value {
+            write.value = Some(text(&put.value));
             writes.push(write);
         }
     }
 
-    let delete = Message::parse(request.bytes(fields.delete));
-    if !delete.is_empty() {
-        let range_end = text(delete.bytes(key_value::RANGE_END));
+    if let Some(delete) = &operation.delete {
+        let range_end = text(&delete.range_end);
         writes.push(KeyWrite {
-            key: text(delete.bytes(key_value::KEY)),
+            key: text(&delete.key),
             until: (!range_end.is_empty()).then_some(range_end),
             ..template.clone()
         });
     }
 
     // The log does not show which branch of a transaction is taken, so record the writes of both as uncertain.
-    let in_branch = KeyWrite {
-        is_conditional: true,
-        has_effect: None,
-        ..template.clone()
-    };
-    for field in Message::parse(request.bytes(fields.transaction)).0 {
-        if let (transaction::SUCCESS | transaction::FAILURE, Field::Bytes(operation)) = field {
-            let operation = Message::parse(operation);
-            writes.extend(key_writes(&operation, &IN_OPERATION, &in_branch));
+    if let Some(transaction) = &operation.transaction {
+        let in_branch = KeyWrite {
+            is_conditional: true,
+            has_effect: None,
+            ..template.clone()
+        };
+        for operation in transaction.success.iter().chain(&transaction.failure) {
+            writes.extend(key_writes(operation, &in_branch));
         }
     }
     writes
@@ -274,24 +198,30 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-/// Describes a `raftpb.ConfChange`.
+/// Describes an encoded [`ConfChange`].
 fn change(bytes: &[u8], name: &dyn Fn(u64) -> Option<String>) -> String {
-    let change = Message::parse(bytes);
-    let verb = match change.number(conf_change::TYPE) {
+    let Ok(change) = ConfChange::decode(bytes) else {
+        return "a change of the members".into();
+    };
+    let verb = match change.kind {
         0 => "add voter",
         1 => "remove",
         2 => "update",
         _ => "add learner",
     };
-    let server = name(change.number(conf_change::NODE_ID)).unwrap_or_default();
+    let server = name(change.node_id).unwrap_or_default();
     format!("{verb} {server}")
 }
 
-/// Describes an `etcdserverpb.InternalRaftRequest`.
+/// Describes an encoded [`Request`].
 fn command(bytes: &[u8]) -> (EntryKind, String) {
-    let request = Message::parse(bytes);
-    let put = Message::parse(request.bytes(request::PUT));
-    let delete = Message::parse(request.bytes(request::DELETE));
+    if bytes.is_empty() {
+        return (EntryKind::NoOp, "no-op".into());
+    }
+    let Some(request) = current_request(bytes) else {
+        return (EntryKind::Routine, "members' data".into());
+    };
+
     let kind = |key| {
         if is_generated(key) {
             EntryKind::Routine
@@ -299,95 +229,16 @@ fn command(bytes: &[u8]) -> (EntryKind, String) {
             EntryKind::Command
         }
     };
-
-    if bytes.is_empty() {
-        (EntryKind::NoOp, "no-op".into())
-    } else if !request.bytes(request::V2).is_empty() {
-        (EntryKind::Routine, "members' data".into())
-    } else if !put.is_empty() {
-        let key = put.bytes(key_value::KEY);
-        let value = put.bytes(key_value::VALUE);
-        (kind(key), format!("{}={}", text(key), text(value)))
-    } else if !delete.is_empty() {
-        let key = delete.bytes(key_value::KEY);
-        (kind(key), format!("delete {}", text(key)))
-    } else if !request.bytes(request::TRANSACTION).is_empty() {
+    if let Some(put) = &request.put {
+        (
+            kind(&put.key),
+            format!("{}={}", text(&put.key), text(&put.value)),
+        )
+    } else if let Some(delete) = &request.delete {
+        (kind(&delete.key), format!("delete {}", text(&delete.key)))
+    } else if request.transaction.is_some() {
         (EntryKind::Routine, "transaction".into())
     } else {
         (EntryKind::Routine, "other".into())
     }
-}
-
-impl<'a> Message<'a> {
-    /// Parses a message, up to the first mistake.
-    fn parse(mut bytes: &'a [u8]) -> Message<'a> {
-        let mut fields = Vec::new();
-        while let Some(tag) = varint(&mut bytes) {
-            // A tag has the field's number, and in its lowest three bits the type of its value. Type 0 is a varint.
-            let number = tag >> 3;
-            let wire_type = tag & 7;
-            if wire_type == 0 {
-                if let Some(value) = varint(&mut bytes) {
-                    fields.push((number, Field::Number(value)));
-                }
-                continue;
-            }
-
-            // The other types are 64 bits, a length with its bytes, and 32 bits.
-            let length = match wire_type {
-                1 => Some(8),
-                2 => varint(&mut bytes).and_then(|length| usize::try_from(length).ok()),
-                5 => Some(4),
-                _ => None,
-            };
-            let Some(value) = length.and_then(|length| bytes.split_off(..length)) else {
-                break;
-            };
-            fields.push((number, Field::Bytes(value)));
-        }
-        Message(fields)
-    }
-
-    fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    fn has(&self, field: u64) -> bool {
-        self.get(field).is_some()
-    }
-
-    fn get(&self, field: u64) -> Option<&Field<'a>> {
-        self.0
-            .iter()
-            .rfind(|(number, _)| *number == field)
-            .map(|(_, field)| field)
-    }
-
-    fn number(&self, field: u64) -> u64 {
-        if let Some(Field::Number(number)) = self.get(field) {
-            *number
-        } else {
-            0
-        }
-    }
-
-    fn bytes(&self, field: u64) -> &'a [u8] {
-        if let Some(Field::Bytes(bytes)) = self.get(field) {
-            bytes
-        } else {
-            &[]
-        }
-    }
-}
-
-fn varint(bytes: &mut &[u8]) -> Option<u64> {
-    let mut number = 0;
-    for shift in (0..64).step_by(7) {
-        let byte = bytes.split_off_first()?;
-        number |= u64::from(byte & 0x7f) << shift;
-        if byte & 0x80 == 0 {
-            return Some(number);
-        }
-    }
-    None
 }

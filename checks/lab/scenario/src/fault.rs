@@ -480,6 +480,25 @@ impl Fault {
         }
     }
 
+    /// Returns the server that the fault is about. `None` for a fault between servers, or of all of them.
+    pub fn subject(&self) -> Option<ServerId> {
+        match self {
+            Fault::Partition { .. } | Fault::Link { .. } => None,
+            Fault::EditCluster { server, .. } => Some(*server),
+            _ => self.servers().first().copied(),
+        }
+    }
+
+    /// Returns the duration of a fault that ends by itself. `None` for any other.
+    pub fn fixed_duration(&self) -> Option<Duration> {
+        match self {
+            Fault::Pause { duration, .. } => Some(*duration),
+            // A clock jumps once, and then runs on at its rate.
+            Fault::Jump { .. } => Some(Duration::ZERO),
+            _ => None,
+        }
+    }
+
     /// Returns the servers that the fault names.
     pub fn servers(&self) -> Vec<ServerId> {
         // `start` and `propose` name a server directly, not as a target. `propose add` is left out, because its server

@@ -69,24 +69,7 @@ pub async fn inject(
             initial_voters,
         } => cluster.edit(*server, initial_voters)?,
         Fault::Propose(Proposal::Add(server)) => cluster.add(*server)?,
-        Fault::Kill(_)
-        | Fault::Stop(_)
-        | Fault::CutPower(_)
-        | Fault::Pause { .. }
-        | Fault::Partition { .. }
-        | Fault::Isolate(_)
-        | Fault::Link { .. }
-        | Fault::Disk { .. }
-        | Fault::FailWrite(_)
-        | Fault::Skew { .. }
-        | Fault::Jump { .. }
-        | Fault::MoveLog { .. }
-        | Fault::Data(..)
-        | Fault::Deliver { .. }
-        | Fault::Drop { .. }
-        | Fault::Timeout(_)
-        | Fault::Propose(_)
-        | Fault::Heal => {}
+        _ => {}
     }
     carry_out(cluster, &fault, insistence).await
 }

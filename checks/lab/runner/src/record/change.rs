@@ -73,27 +73,7 @@ impl Change {
 
     /// Creates the change for an injected fault. Its targets must be servers, not roles.
     pub fn injected(at_us: u64, fault: Fault, details: Option<String>) -> Change {
-        let server = match &fault {
-            Fault::Partition { .. } | Fault::Link { .. } => None,
-            Fault::EditCluster { server, .. } => Some(*server),
-            Fault::Kill(_)
-            | Fault::Stop(_)
-            | Fault::Start(_)
-            | Fault::CutPower(_)
-            | Fault::Pause { .. }
-            | Fault::Isolate(_)
-            | Fault::Disk { .. }
-            | Fault::FailWrite(_)
-            | Fault::Skew { .. }
-            | Fault::Jump { .. }
-            | Fault::MoveLog { .. }
-            | Fault::Data(..)
-            | Fault::Deliver { .. }
-            | Fault::Drop { .. }
-            | Fault::Timeout(_)
-            | Fault::Propose(_)
-            | Fault::Heal => fault.servers().first().copied(),
-        };
+        let server = fault.subject();
         Change {
             at_us,
             server,

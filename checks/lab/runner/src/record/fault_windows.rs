@@ -1,7 +1,5 @@
 //! Fault windows: when each fault was in force.
 
-use std::time::Duration;
-
 use raftlab_common::micros;
 use raftlab_core::ServerId;
 use raftlab_monitoring::Span;
@@ -106,7 +104,7 @@ pub fn fault_windows(record: &Record) -> Vec<FaultWindow> {
         let Some(kind) = change.fault_kind() else {
             continue;
         };
-        let until_us = if let Some(duration) = change.fault().and_then(fixed_duration) {
+        let until_us = if let Some(duration) = change.fault().and_then(Fault::fixed_duration) {
             change.at_us.saturating_add(micros(duration))
         } else {
             open.push(windows.len());
@@ -125,33 +123,6 @@ pub fn fault_windows(record: &Record) -> Vec<FaultWindow> {
 
     windows.retain(|window| window.span.from_us < record.end_us);
     windows
-}
-
-/// Returns the duration of a fault that ends by itself.
-fn fixed_duration(fault: &Fault) -> Option<Duration> {
-    match fault {
-        Fault::Pause { duration, .. } => Some(*duration),
-        // A clock jumps once, and then runs on at its rate.
-        Fault::Jump { .. } => Some(Duration::ZERO),
-        Fault::Kill(_)
-        | Fault::Stop(_)
-        | Fault::Start(_)
-        | Fault::CutPower(_)
-        | Fault::Partition { .. }
-        | Fault::Isolate(_)
-        | Fault::Link { .. }
-        | Fault::Disk { .. }
-        | Fault::FailWrite(_)
-        | Fault::Skew { .. }
-        | Fault::MoveLog { .. }
-        | Fault::Data(..)
-        | Fault::EditCluster { .. }
-        | Fault::Deliver { .. }
-        | Fault::Drop { .. }
-        | Fault::Timeout(_)
-        | Fault::Propose(_)
-        | Fault::Heal => None,
-    }
 }
 
 impl FaultWindow {

@@ -330,22 +330,7 @@ impl<'a> Election<'a> {
                 // Scale the heartbeat interval, which is taken to be a tenth of the election timeout.
                 return factor * float(self.timeout_us) / 10.0;
             }
-            Fault::Kill(_)
-            | Fault::Stop(_)
-            | Fault::Start(_)
-            | Fault::CutPower(_)
-            | Fault::Pause { .. }
-            | Fault::Partition { .. }
-            | Fault::Isolate(_)
-            | Fault::FailWrite(_)
-            | Fault::MoveLog { .. }
-            | Fault::Data(..)
-            | Fault::EditCluster { .. }
-            | Fault::Deliver { .. }
-            | Fault::Drop { .. }
-            | Fault::Timeout(_)
-            | Fault::Propose(_)
-            | Fault::Heal => 0.0,
+            _ => 0.0,
         };
         delay_ms * 1000.0
     }

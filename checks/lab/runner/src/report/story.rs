@@ -419,15 +419,7 @@ fn label(change: &Change) -> String {
         }
         Fault::Propose(Proposal::Remove(server)) => format!("an operator asks to remove {server}"),
 
-        Fault::Start(_)
-        | Fault::CutPower(_)
-        | Fault::Link { .. }
-        | Fault::Disk { .. }
-        | Fault::FailWrite(_)
-        | Fault::Jump { .. }
-        | Fault::Data(..)
-        | Fault::EditCluster { .. }
-        | Fault::Propose(_) => change.to_string(),
+        _ => change.to_string(),
     }
 }
 
@@ -620,22 +612,7 @@ fn tag(fault: &Fault) -> Option<String> {
         }
         Fault::Link { fault, .. } if fault.duplicate > 0.0 => "duplicates".into(),
         Fault::Link { fault, .. } => format!("delay {:.0}ms", fault.delay_ms + fault.jitter_ms),
-        Fault::Kill(_)
-        | Fault::Stop(_)
-        | Fault::Start(_)
-        | Fault::CutPower(_)
-        | Fault::Pause { .. }
-        | Fault::Partition { .. }
-        | Fault::FailWrite(_)
-        | Fault::Jump { .. }
-        | Fault::MoveLog { .. }
-        | Fault::Data(..)
-        | Fault::EditCluster { .. }
-        | Fault::Deliver { .. }
-        | Fault::Drop { .. }
-        | Fault::Timeout(_)
-        | Fault::Propose(_)
-        | Fault::Heal => return None,
+        _ => return None,
     })
 }
 

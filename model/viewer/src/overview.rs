@@ -18,14 +18,14 @@ pub struct Part {
     /// True if the evidence is a table or a drawing. Its lines are then not wrapped.
     pub has_columns: bool,
     /// Rows of a table. The first is its head.
-    pub table: Vec<Row>,
+    pub table: Vec<Comparison>,
     /// Links to other pages: text and address.
     pub links: Vec<(String, String)>,
 }
 
 /// A row of a table that compares two runs: a name, and a value for each run.
 #[derive(Clone, Debug, Default)]
-pub struct Row {
+pub struct Comparison {
     /// The name and both values.
     pub cells: [String; 3],
     /// True if the difference matters. The row is then highlighted.
@@ -121,7 +121,7 @@ fn evidence(part: &Part) -> String {
     }
 }
 
-fn table(rows: &[Row]) -> String {
+fn table(rows: &[Comparison]) -> String {
     let [head, body @ ..] = rows else {
         return String::new();
     };
@@ -131,7 +131,7 @@ fn table(rows: &[Row]) -> String {
 }
 
 /// Returns a row whose cells are elements with this `tag`.
-fn table_row(tag: &str, row: &Row) -> String {
+fn table_row(tag: &str, row: &Comparison) -> String {
     let class = if row.differs {
         " class=\"differs\""
     } else {

@@ -41,7 +41,7 @@ use self::bursts::BurstViolation;
 pub use self::event::{Event, describe_features};
 use self::host::Host;
 pub use self::host::{Broken, StepDetails};
-use self::rows::Row;
+use self::rows::ServerBounds;
 use self::sample::Campaign;
 use crate::catalogue::Tier;
 use crate::search::Plan;
@@ -93,7 +93,7 @@ pub enum ServerCheck {
     /// Guided random inputs, with all features on.
     Sample(Campaign),
     /// Every input, within the bounds of a row.
-    Row(Row),
+    Exhaustive(ServerBounds),
     /// This many walks with long bursts of inputs.
     Bursts(u64),
     /// Every case of [`LongLogs`].
@@ -159,14 +159,14 @@ impl ServerCheck {
         if tier == Tier::Quick {
             checks.extend([ServerCheck::Sessions, ServerCheck::LongLogs]);
         }
-        checks.extend(rows.iter().copied().map(ServerCheck::Row));
+        checks.extend(rows.iter().copied().map(ServerCheck::Exhaustive));
         checks.push(ServerCheck::Bursts(walks));
         checks
     }
 
     /// Returns whether the check tries only a sample of what can happen.
     pub fn is_sample(self) -> bool {
-        !matches!(self, ServerCheck::Row(_))
+        !matches!(self, ServerCheck::Exhaustive(_))
     }
 
     /// Runs the check, optionally with a disabled rule of the core. It obeys the plan's timeout and interrupt. The limit
@@ -182,7 +182,7 @@ impl ServerCheck {
 
         let (count, ending) = match self {
             ServerCheck::Sample(campaign) => campaign.run(without, &must_stop),
-            ServerCheck::Row(row) => row.search(without, plan)?,
+            ServerCheck::Exhaustive(row) => row.search(without, plan)?,
             ServerCheck::Bursts(walks) => bursts::run(walks, without, &must_stop),
             ServerCheck::LongLogs => check_long_logs(without, &must_stop),
             ServerCheck::Sessions => sessions::run(&must_stop),
@@ -289,7 +289,7 @@ impl fmt::Display for ServerCheck {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             ServerCheck::Sample(campaign) => write!(f, "sampled: all features · {campaign}"),
-            ServerCheck::Row(row) => write!(f, "{row}"),
+            ServerCheck::Exhaustive(row) => write!(f, "{row}"),
             ServerCheck::Bursts(_) => write!(
                 f,
                 "sampled: {} voters · bursts of {} inputs",

@@ -7,7 +7,7 @@ use raftlab_core::{
 };
 use raftlab_proof::OBLIGATIONS;
 use raftlab_worlds::catalogue::Tier;
-use raftlab_worlds::one_server::rows::{Extra, Row};
+use raftlab_worlds::one_server::rows::{Extra, ServerBounds};
 use raftlab_worlds::one_server::{Ending, ServerCheck, ServerResult};
 use raftlab_worlds::search::Plan;
 
@@ -112,7 +112,7 @@ fn long_bursts_notice_a_missing_guard() {
 #[test]
 fn a_row_has_the_same_states_on_any_number_of_threads() {
     for with in [&[Extra::Queue][..], &[Extra::Changes]] {
-        let check = ServerCheck::Row(Row::new(3, 2, 1, with));
+        let check = ServerCheck::Exhaustive(ServerBounds::new(3, 2, 1, with));
 
         let counts = [1, 4].map(|threads| {
             let plan = Plan {

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 /// The conditions that the runs in one row share.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Row {
+struct Conditions {
     medium: String,
     operation: String,
     clients: u64,
@@ -25,11 +25,11 @@ const PAIRS: [(&str, &str, usize); 4] = [
 
 /// Prints the table for lines of JSON.
 pub fn print(lines: &str) -> Result<(), serde_json::Error> {
-    let mut rows: BTreeMap<Row, Runs> = BTreeMap::new();
+    let mut rows: BTreeMap<Conditions, Runs> = BTreeMap::new();
     for line in lines.lines().filter(|line| !line.trim().is_empty()) {
         let run: Value = serde_json::from_str(line)?;
         let text = |name: &str| run[name].as_str().unwrap_or_default().to_string();
-        let row = Row {
+        let row = Conditions {
             medium: text("medium"),
             operation: text("operation"),
             clients: run["clients"].as_u64().unwrap_or(0),
@@ -54,13 +54,13 @@ pub fn print(lines: &str) -> Result<(), serde_json::Error> {
     Ok(())
 }
 
-fn print_row(row: &Row, runs: &Runs) {
+fn print_row(row: &Conditions, runs: &Runs) {
     let value = |system: &str, field: &str| {
         let of_system = runs.get(system).into_iter().flatten();
         median(of_system.filter_map(|run| run[field].as_f64()))
     };
 
-    let Row {
+    let Conditions {
         medium,
         operation,
         clients,

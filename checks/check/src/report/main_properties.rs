@@ -173,7 +173,7 @@ impl Suite {
             ServerCheck::Bursts(_) => Some("large clusters"),
             ServerCheck::LongLogs => Some("long logs"),
             ServerCheck::Sessions => Some("clients that retry"),
-            ServerCheck::Row(_) => None,
+            ServerCheck::Exhaustive(_) => None,
         };
         let mut parts: Vec<_> = self
             .servers

@@ -22,7 +22,7 @@ const EVENT_CHARS_MAX: usize = 160;
 pub(crate) fn effort(result: &ServerResult) -> String {
     let unit = match result.check {
         ServerCheck::Sample(_) | ServerCheck::Bursts(_) | ServerCheck::Sessions => "steps",
-        ServerCheck::Row(_) => "states",
+        ServerCheck::Exhaustive(_) => "states",
         ServerCheck::LongLogs => "cases",
     };
     format!("{} {unit}", grouped(result.count))

@@ -38,7 +38,7 @@ const TABLE_ROWS_MAX: usize = 10;
 const CHARTED_RUNS: usize = 2;
 
 /// A task as it is printed: one that is required or has a solution.
-struct Row<'a> {
+struct PrintedTask<'a> {
     /// Letter by which the evidence refers to the write-up. A number would be taken for that of a lesson.
     letter: char,
     task: &'a Task<'a>,
@@ -109,7 +109,7 @@ pub fn write(review: &Review<'_>) -> String {
 }
 
 /// Returns the tasks that are printed: first those of the assignment, and then the optional ones.
-fn rows<'a>(review: &'a Review<'a>, checklist: &'a Checklist) -> Vec<Row<'a>> {
+fn rows<'a>(review: &'a Review<'a>, checklist: &'a Checklist) -> Vec<PrintedTask<'a>> {
     let mut printed: Vec<_> = zip(&review.tasks, &checklist.tasks)
         .filter(|(task, item)| item.is_required || task.solution.is_some())
         .collect();
@@ -117,7 +117,7 @@ fn rows<'a>(review: &'a Review<'a>, checklist: &'a Checklist) -> Vec<Row<'a>> {
 
     let lettered = zip('A'.., printed);
     lettered
-        .map(|(letter, (task, item))| Row { letter, task, item })
+        .map(|(letter, (task, item))| PrintedTask { letter, task, item })
         .collect()
 }
 
@@ -125,7 +125,7 @@ fn is_basic(task: &Task<'_>) -> bool {
     task.name.is_some_and(|name| REQUIRED.contains(&name))
 }
 
-impl<'a> Row<'a> {
+impl<'a> PrintedTask<'a> {
     fn evidence(&self) -> Option<&'a Evidence<'a>> {
         self.task.evidence.as_ref()
     }
@@ -141,7 +141,9 @@ impl<'a> Row<'a> {
 }
 
 /// Returns the rows whose behaviours are shown, each with its evidence.
-fn shown<'a>(rows: &'a [Row<'a>]) -> impl Iterator<Item = (&'a Row<'a>, &'a Evidence<'a>)> {
+fn shown<'a>(
+    rows: &'a [PrintedTask<'a>],
+) -> impl Iterator<Item = (&'a PrintedTask<'a>, &'a Evidence<'a>)> {
     rows.iter().filter_map(|row| Some((row, row.evidence()?)))
 }
 
@@ -166,7 +168,7 @@ fn summary(checklist: &Checklist) -> String {
 }
 
 /// Returns the largest size of type, in points, at which the write-up is estimated to fit on one page.
-fn type_size(rows: &[Row<'_>]) -> f64 {
+fn type_size(rows: &[PrintedTask<'_>]) -> f64 {
     let height = |size: f64| {
         // The heading and the meanings of the guarantees are as high as 16 lines.
         let mut lines = 16.0;
@@ -192,7 +194,7 @@ fn type_size(rows: &[Row<'_>]) -> f64 {
         .unwrap_or(smallest)
 }
 
-fn write_up_row(row: &Row<'_>) -> String {
+fn write_up_row(row: &PrintedTask<'_>) -> String {
     let item = row.item;
     let mut title = row.title();
     if item.status != Status::Shown {
@@ -245,8 +247,8 @@ fn missing(checklist: &Checklist) -> String {
 
 // The evidence for behaviours
 
-fn behaviours(rows: &[Row<'_>]) -> String {
-    let section = |row: &Row<'_>| {
+fn behaviours(rows: &[PrintedTask<'_>]) -> String {
+    let section = |row: &PrintedTask<'_>| {
         if row.task.name == Some(GROWTH) {
             format!(
                 "<h3>{}</h3>\n<p class=\"origin\">See Part 3.</p>\n",
@@ -262,7 +264,7 @@ fn behaviours(rows: &[Row<'_>]) -> String {
         .collect()
 }
 
-fn further_tasks(rows: &[Row<'_>]) -> String {
+fn further_tasks(rows: &[PrintedTask<'_>]) -> String {
     let recordings: String = rows
         .iter()
         .filter(|row| !is_basic(row.task))
@@ -275,7 +277,7 @@ fn further_tasks(rows: &[Row<'_>]) -> String {
 }
 
 /// Returns the section about one run: where it comes from, and the logs at the moment of each goal.
-fn recording(row: &Row<'_>) -> String {
+fn recording(row: &PrintedTask<'_>) -> String {
     let mut html = format!("<section>\n<h3>{}</h3>\n", row.title());
     let Some(evidence) = row.evidence() else {
         let why = match &row.item.status {
@@ -317,7 +319,7 @@ fn recording(row: &Row<'_>) -> String {
 }
 
 /// Returns a paragraph about where a recorded run comes from. A session has none.
-fn origin(row: &Row<'_>) -> String {
+fn origin(row: &PrintedTask<'_>) -> String {
     match (
         row.task.solution.map(|solution| &solution.run),
         &row.item.recorded_on,
@@ -333,7 +335,7 @@ fn origin(row: &Row<'_>) -> String {
 
 // The evidence for the invariants
 
-fn invariants(rows: &[Row<'_>]) -> String {
+fn invariants(rows: &[PrintedTask<'_>]) -> String {
     if shown(rows).next().is_none() {
         return "<p class=\"missing\">No run was handed in.</p>\n".into();
     }
@@ -346,7 +348,7 @@ fn invariants(rows: &[Row<'_>]) -> String {
     .concat()
 }
 
-fn findings_table(rows: &[Row<'_>]) -> String {
+fn findings_table(rows: &[PrintedTask<'_>]) -> String {
     let mut html = String::from("<section>\n<table class=\"facts\">\n<tr><th>Run");
     for invariant in Invariant::ALL {
         let _ = write!(html, "<th>{}", invariant.statement());
@@ -367,7 +369,7 @@ fn findings_table(rows: &[Row<'_>]) -> String {
 }
 
 /// Returns the charts of a few runs. The tables cover all of them.
-fn charts(rows: &[Row<'_>]) -> String {
+fn charts(rows: &[PrintedTask<'_>]) -> String {
     let mut html = String::from(
         "<h3>Term, commitIndex and matchIndex over time</h3>\n\
          <p class=\"origin\">These are the runs with the most terms. The upper chart has the term of each server, with a gap \
@@ -411,7 +413,7 @@ fn charts(rows: &[Row<'_>]) -> String {
 }
 
 /// Returns the advances of commitIndex in one run: that of Figure 8 if possible, where the leader's term matters.
-fn commits_table(rows: &[Row<'_>]) -> String {
+fn commits_table(rows: &[PrintedTask<'_>]) -> String {
     let with_commits =
         shown(rows).filter(|(_, evidence)| !evidence.observed.figures.commits.is_empty());
     let Some((row, evidence)) =
@@ -461,7 +463,7 @@ fn commit_row(commit: &Commit) -> String {
 }
 
 /// Returns the applied entries of one run: that with the minority if possible, where the logs have differed.
-fn applied_table(rows: &[Row<'_>]) -> String {
+fn applied_table(rows: &[PrintedTask<'_>]) -> String {
     let Some((row, evidence)) =
         shown(rows).min_by_key(|(row, _)| row.task.name != Some("minority"))
     else {
@@ -497,7 +499,7 @@ fn applied_table(rows: &[Row<'_>]) -> String {
 
 // The transcript of growing
 
-fn growth(rows: &[Row<'_>]) -> String {
+fn growth(rows: &[PrintedTask<'_>]) -> String {
     let Some(row) = rows.iter().find(|row| row.task.name == Some(GROWTH)) else {
         return String::new();
     };

@@ -1,9 +1,9 @@
 //! Measurements: their means, and the cost of reads in the simulator.
 
-use raftlab_runner::record::measured::{Costs, Interval, Measured, Row, Sample};
+use raftlab_runner::record::measured::{Costs, Interval, Measured, Measurement, Sample};
 use raftlab_scenario::{Load, Measure};
 
-fn speed(row: &Row) -> Interval {
+fn speed(row: &Measurement) -> Interval {
     row.interval(|sample| Some(sample.operations_per_second))
         .unwrap()
 }
@@ -126,8 +126,9 @@ fn read_modes_cost_what_theory_predicts() {
 
 /// Returns the mean costs in the read-only measurement with this name and number of clients.
 fn mean_costs(measured: &Measured, name: &str, clients: u32) -> Costs {
-    let is_wanted =
-        |row: &&Row| row.name == name && row.load.reads == (1, 0) && row.load.clients == clients;
+    let is_wanted = |row: &&Measurement| {
+        row.name == name && row.load.reads == (1, 0) && row.load.clients == clients
+    };
     let row = measured.rows.iter().find(is_wanted).unwrap();
     let rounds = row.interval(|sample| Some(sample.costs?.rounds_per_read));
     let fsyncs = row.interval(|sample| Some(sample.costs?.fsyncs_per_read));

@@ -14,7 +14,7 @@ use crate::checkout::{Checkout, Edition};
 use crate::judge::Problem;
 use crate::random::Extra;
 use crate::record::{Entry, Record};
-use crate::search::{FailedRun, Finding, Part, Results, Row};
+use crate::search::{FailedRun, Finding, Part, Results, TestResults};
 use crate::stage::{Reach, Stage};
 use crate::trace::name;
 
@@ -79,7 +79,7 @@ fn reach(Reach { stage, is_broken }: Reach) -> &'static str {
 }
 
 /// Returns a line for each kind of problem of a row, and one for its unfinished runs.
-fn row_lines(row: &Row) -> String {
+fn row_lines(row: &TestResults) -> String {
     let mut text = String::new();
     let mut listed: Vec<&Problem> = Vec::new();
     for FailedRun { seed, problem, .. } in &row.failures {
@@ -237,7 +237,7 @@ fn reason(results: &Results) -> String {
 
 /// Returns the results for other programs.
 pub fn json(results: &Results) -> Value {
-    let row = |row: &Row| {
+    let row = |row: &TestResults| {
         let failures = row
             .failures
             .iter()

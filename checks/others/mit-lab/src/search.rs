@@ -76,7 +76,7 @@ pub enum Part {
 }
 
 /// A test, a scenario or the random faults, and the results of its runs.
-pub struct Row {
+pub struct TestResults {
     pub part: Part,
     pub name: String,
     scenario: Option<Scenario>,
@@ -105,7 +105,7 @@ pub struct Results {
     pub(crate) reach: Reach,
     /// Number of tests and scenarios that were left out, because they need a later stage.
     pub(crate) skipped: usize,
-    pub(crate) rows: Vec<Row>,
+    pub(crate) rows: Vec<TestResults>,
     pub(crate) has_extras: bool,
     /// The calls in a loop that polls without blocking. It is no failure, but it is slow on a real machine.
     pub(crate) polling: Option<Vec<Place>>,
@@ -141,7 +141,7 @@ struct Search<'a> {
     first_seed: u64,
     limit: Limit,
     start: Instant,
-    rows: Mutex<Vec<Row>>,
+    rows: Mutex<Vec<TestResults>>,
     polling: Mutex<Option<Vec<Place>>>,
     only_run: Mutex<Option<Record>>,
     interrupted: &'a AtomicBool,
@@ -228,20 +228,27 @@ fn select(
     solution: &Solution,
     stage: Stage,
     selection: Option<&str>,
-) -> Result<(Vec<Row>, usize), Failure> {
+) -> Result<(Vec<TestResults>, usize), Failure> {
     let parse = |name, text: &str| {
         Scenario::parse(name, text).map_err(|error| Failure::data(error.to_string()))
     };
     if let Some(file) = selection.filter(|name| Path::new(name).is_file()) {
         let scenario = parse(file, &fs::read_to_string(file)?)?;
         let name = scenario.name.clone();
-        return Ok((vec![Row::new(Part::Scenarios, &name, Some(scenario))], 0));
+        return Ok((
+            vec![TestResults::new(Part::Scenarios, &name, Some(scenario))],
+            0,
+        ));
     }
 
     let mut rows = Vec::new();
     if solution.checkout().edition != Edition::Of2026 {
         let tests = solution.tests()?;
-        rows.extend(tests.iter().map(|name| Row::new(Part::Course, name, None)));
+        rows.extend(
+            tests
+                .iter()
+                .map(|name| TestResults::new(Part::Course, name, None)),
+        );
     } else if selection.is_some_and(|name| name == Part::Course.name() || name.starts_with("Test"))
     {
         return Err(Failure::usage(
@@ -249,9 +256,13 @@ fn select(
         ));
     }
     for (name, text) in SCENARIOS {
-        rows.push(Row::new(Part::Scenarios, name, Some(parse(name, text)?)));
+        rows.push(TestResults::new(
+            Part::Scenarios,
+            name,
+            Some(parse(name, text)?),
+        ));
     }
-    rows.push(Row::new(Part::Random, "random", None));
+    rows.push(TestResults::new(Part::Random, "random", None));
 
     let is_part = |name: &&str| Part::ALL.iter().any(|part| part.name() == *name);
     if let Some(name) = selection.filter(|name| !is_part(name)) {
@@ -267,9 +278,9 @@ fn select(
 }
 
 /// Returns the row with this name, or else the tests whose names contain it, as `go test -run` would.
-fn select_by_name(rows: Vec<Row>, name: &str) -> Result<Vec<Row>, Failure> {
+fn select_by_name(rows: Vec<TestResults>, name: &str) -> Result<Vec<TestResults>, Failure> {
     let is_exact = rows.iter().any(|row| row.name == name);
-    let is_meant = |row: &Row| {
+    let is_meant = |row: &TestResults| {
         if is_exact {
             row.name == name
         } else {
@@ -287,7 +298,7 @@ fn select_by_name(rows: Vec<Row>, name: &str) -> Result<Vec<Row>, Failure> {
 }
 
 /// Returns one failure of each of the course's tests, and one of each kind of problem in our own runs.
-fn worth_explaining(rows: &[Row]) -> Vec<(&Row, &FailedRun)> {
+fn worth_explaining(rows: &[TestResults]) -> Vec<(&TestResults, &FailedRun)> {
     let tests = rows.iter().filter(|row| row.part == Part::Course);
     let of_tests = tests.filter_map(|row| Some((row, *row.shortest_failures().first()?)));
 
@@ -298,7 +309,7 @@ fn worth_explaining(rows: &[Row]) -> Vec<(&Row, &FailedRun)> {
     }
     candidates.sort_by_key(|(_, run)| run.has_extras);
 
-    let mut own: Vec<(&Row, &FailedRun)> = Vec::new();
+    let mut own: Vec<(&TestResults, &FailedRun)> = Vec::new();
     for (row, run) in candidates {
         if !own
             .iter()
@@ -368,7 +379,7 @@ impl Search<'_> {
 
     /// Returns the position of the row that runs next, a copy of it without results, and the seed. The row is from the
     /// part that has had the least of its share of the time.
-    fn next_job(&self) -> Option<(usize, Row, u64)> {
+    fn next_job(&self) -> Option<(usize, TestResults, u64)> {
         let mut rows = self.rows.lock();
         let runs_max = match self.limit {
             _ if self.solution.is_stopped() => 0,
@@ -395,13 +406,13 @@ impl Search<'_> {
         row.runs += 1;
         Some((
             position,
-            Row::new(row.part, &row.name, row.scenario.clone()),
+            TestResults::new(row.part, &row.name, row.scenario.clone()),
             seed,
         ))
     }
 
     /// Returns the scenario that a row plays with a seed. The course's tests have none.
-    fn scenario(&self, row: &Row, seed: u64) -> Option<Scenario> {
+    fn scenario(&self, row: &TestResults, seed: u64) -> Option<Scenario> {
         if row.part == Part::Random {
             return Some(random::scenario(seed, self.stage, self.has_extras));
         }
@@ -444,7 +455,7 @@ impl Search<'_> {
     }
 
     /// Shrinks a failed run if that is possible, and repeats it with a detailed record. Returns `None` if it passes now.
-    fn explain(&self, row: &Row, run: &FailedRun) -> Result<Option<Finding>, Failure> {
+    fn explain(&self, row: &TestResults, run: &FailedRun) -> Result<Option<Finding>, Failure> {
         let scenario = self.scenario(row, run.seed);
         let is_shrunk = self.can_shrink(row, &run.problem);
         let scenario = match scenario {
@@ -488,7 +499,7 @@ impl Search<'_> {
     }
 
     /// Returns the virtual microsecond from which a failed test is recorded in detail. For long logs, that is slow.
-    fn start_of_details(&self, row: &Row, run: &FailedRun) -> Result<u64, Failure> {
+    fn start_of_details(&self, row: &TestResults, run: &FailedRun) -> Result<u64, Failure> {
         let (outline, _) = self.test(&row.name, run.seed, Some(run.time + TEST_TAIL))?;
         let is_command = |(_, entry): &&(u64, Entry)| matches!(entry, Entry::Accepted { .. });
         let times: Vec<_> = outline
@@ -505,7 +516,7 @@ impl Search<'_> {
         Ok(before_last_commands.max(run.time.saturating_sub(TEST_TAIL)))
     }
 
-    fn can_shrink(&self, row: &Row, problem: &Problem) -> bool {
+    fn can_shrink(&self, row: &TestResults, problem: &Problem) -> bool {
         // A scenario with a seed of its own is a saved failure, which must be repeated as it is.
         let is_saved = row.scenario.as_ref().and_then(Scenario::seed).is_some();
 
@@ -536,9 +547,9 @@ impl Part {
     }
 }
 
-impl Row {
-    fn new(part: Part, name: &str, scenario: Option<Scenario>) -> Row {
-        Row {
+impl TestResults {
+    fn new(part: Part, name: &str, scenario: Option<Scenario>) -> TestResults {
+        TestResults {
             part,
             name: name.to_string(),
             scenario,

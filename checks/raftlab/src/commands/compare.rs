@@ -9,7 +9,7 @@ use raftlab_common::{Failure, exit};
 use raftlab_runner::{Report, Verdict};
 use raftlab_terminal::Common;
 use raftlab_terminal::console::{Console, columns, rerun, wrap_words};
-use raftlab_viewer::overview::{self, Part, Row};
+use raftlab_viewer::overview::{self, Comparison, Part};
 
 use self::figures::{capitalized, figures};
 use super::run::Variant;
@@ -208,12 +208,12 @@ fn conclusion(a: &Side, b: &Side) -> String {
 }
 
 /// Returns the rows of the table: the settings, the verdicts, and each figure that one of the runs has.
-fn rows(a: &Side, b: &Side) -> Vec<Row> {
-    let head = Row {
+fn rows(a: &Side, b: &Side) -> Vec<Comparison> {
+    let head = Comparison {
         cells: [String::new(), a.label.clone(), b.label.clone()],
         differs: false,
     };
-    let verdicts = Row {
+    let verdicts = Comparison {
         cells: [
             "verdict".into(),
             a.verdict().to_string(),
@@ -227,7 +227,7 @@ fn rows(a: &Side, b: &Side) -> Vec<Row> {
         if first.value.is_nothing() && second.value.is_nothing() {
             continue;
         }
-        rows.push(Row {
+        rows.push(Comparison {
             cells: [
                 first.name.to_string(),
                 first.value.to_string(),
@@ -240,7 +240,7 @@ fn rows(a: &Side, b: &Side) -> Vec<Row> {
 }
 
 /// Returns the cells of a row for the terminal, where a column of its own marks a difference.
-fn cells(row: &Row) -> Vec<String> {
+fn cells(row: &Comparison) -> Vec<String> {
     let [name, a, b] = row.cells.clone();
     let mark = if row.differs { "≠" } else { "" };
     vec![name, mark.into(), a, b]

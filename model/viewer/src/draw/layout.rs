@@ -44,7 +44,7 @@ pub struct Layout<'a> {
     pub top: i32,
     /// Horizontal center of each server's lane.
     pub lanes: Vec<i32>,
-    pub rows: Vec<Row<'a>>,
+    pub rows: Vec<StepRow<'a>>,
     /// Notes about the initial states, and about each change.
     pub notes: Vec<Note<'a>>,
     /// Bottom of the last row.
@@ -52,7 +52,7 @@ pub struct Layout<'a> {
 }
 
 /// Row of a step.
-pub struct Row<'a> {
+pub struct StepRow<'a> {
     pub frame: Frame<'a>,
     pub top: i32,
     /// Vertical position of the event.
@@ -195,7 +195,7 @@ impl<'a> Layout<'a> {
             self.notes.push(note);
         }
 
-        self.rows.push(Row {
+        self.rows.push(StepRow {
             frame,
             top,
             y,

@@ -11,8 +11,8 @@
 use std::collections::BTreeSet;
 
 use super::layout::{
-    BESIDE, LABEL, LEADING, Layout, MARGIN, Note, Row, SLOT_HEIGHT, SLOT_PITCH, SLOT_WIDTH,
-    SLOTS_MAX, chars_in, px, stub_depth, text_width,
+    BESIDE, LABEL, LEADING, Layout, MARGIN, Note, SLOT_HEIGHT, SLOT_PITCH, SLOT_WIDTH, SLOTS_MAX,
+    StepRow, chars_in, px, stub_depth, text_width,
 };
 use super::{Sent, initial, wrap};
 use crate::escape;
@@ -166,7 +166,7 @@ fn legend(layout: &Layout) -> String {
 }
 
 /// Draws a step's background, number, label and reasons, and the thin line to its lane.
-fn gutter(layout: &Layout, row: &Row) -> String {
+fn gutter(layout: &Layout, row: &StepRow) -> String {
     let step = row.frame.event.at;
     let mut drawn = String::new();
     if step.is_multiple_of(2) {
@@ -224,7 +224,7 @@ fn bar(layout: &Layout, lane: usize) -> String {
 }
 
 /// Draws a short line for each message of a row that is never delivered, one below the other.
-fn stubs(layout: &Layout, row: &Row) -> String {
+fn stubs(layout: &Layout, row: &StepRow) -> String {
     let mut drawn = String::new();
     for side in &row.lost {
         for (place, message) in (1..).zip(side) {
@@ -235,7 +235,7 @@ fn stubs(layout: &Layout, row: &Row) -> String {
 }
 
 /// Draws the start of a message that is never delivered, which ends `depth` below its event.
-fn stub(layout: &Layout, row: &Row, message: &Message, depth: i32) -> String {
+fn stub(layout: &Layout, row: &StepRow, message: &Message, depth: i32) -> String {
     let x = layout.x_of(&message.from);
     let direction = (layout.x_of(&message.to) - x).signum();
     let start = point(x + 5 * direction, row.y);
@@ -390,7 +390,7 @@ fn slot(corner: Point, entry: &LogEntry, is_committed: bool) -> String {
 }
 
 /// Draws the event on its lane: a cross for a crash, and otherwise a dot.
-fn event(layout: &Layout, Row { frame, y, .. }: &Row) -> Option<String> {
+fn event(layout: &Layout, StepRow { frame, y, .. }: &StepRow) -> Option<String> {
     let lane = frame.lane?;
     let x = layout.lanes[lane];
     let drawn = if frame.crashes(lane) {

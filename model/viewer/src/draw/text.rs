@@ -14,7 +14,7 @@ const STEP: usize = 7;
 const EVENT_MIN: usize = 32;
 
 /// An event and the servers after it.
-struct Row<'a> {
+struct EventRow<'a> {
     /// Number of the step. 0 is the initial state.
     step: u64,
     event: &'a str,
@@ -37,8 +37,8 @@ struct Columns {
 /// Returns the stream as text with at most `width` columns, unless a single state is wider.
 pub fn text(stream: &Stream, width: usize) -> String {
     let frames = frames(stream);
-    let mut rows = vec![Row::start(stream)];
-    rows.extend(frames.iter().map(Row::new));
+    let mut rows = vec![EventRow::start(stream)];
+    rows.extend(frames.iter().map(EventRow::new));
     let columns = Columns::new(&rows, stream.servers.len(), width);
 
     let mut lines = Vec::new();
@@ -67,7 +67,7 @@ pub fn text(stream: &Stream, width: usize) -> String {
 
 impl Columns {
     /// Makes each server's column as wide as its longest state, and gives the rest to the events.
-    fn new(rows: &[Row], server_count: usize, total: usize) -> Columns {
+    fn new(rows: &[EventRow], server_count: usize, total: usize) -> Columns {
         let mut servers = vec![0; server_count];
         let mut longest_event = 0;
         for row in rows {
@@ -103,11 +103,11 @@ impl Columns {
     }
 }
 
-impl<'a> Row<'a> {
+impl<'a> EventRow<'a> {
     /// Returns the row with the initial states.
-    fn start(stream: &Stream) -> Row<'a> {
+    fn start(stream: &Stream) -> EventRow<'a> {
         let cells = initial(stream).into_iter().map(cell).map(Some).collect();
-        Row {
+        EventRow {
             step: 0,
             event: "start",
             cells,
@@ -115,7 +115,7 @@ impl<'a> Row<'a> {
         }
     }
 
-    fn new(frame: &'a Frame) -> Row<'a> {
+    fn new(frame: &'a Frame) -> EventRow<'a> {
         let changed_cell = |lane: usize| {
             if frame.crashes(lane) {
                 return Some(format!("✗ {}", survived(frame.after[lane])));
@@ -123,7 +123,7 @@ impl<'a> Row<'a> {
             let after = cell(frame.after[lane]);
             (after != cell(frame.before[lane])).then_some(after)
         };
-        Row {
+        EventRow {
             step: frame.event.at,
             event: frame.label(),
             cells: (0..frame.after.len()).map(changed_cell).collect(),

@@ -12,7 +12,7 @@ use raftlab_core::{
 
 use super::host::reference;
 use super::rows::Extra::{Changes, Leases, PreVote, Queue, Reads, Snapshots};
-use super::rows::{READS_MAX, ROUNDS_MAX, Row};
+use super::rows::{READS_MAX, ROUNDS_MAX, ServerBounds};
 use super::{Event, LEASES, ME};
 
 /// Time to which a leader's clock can move. A lease that was earned at time 0 has just ended then.
@@ -26,7 +26,7 @@ const LONG_PROMISE: Span = Span(8);
 const RECORDS_MAX: usize = 4;
 
 /// Returns all events. A reply can come from any peer, and so can a request.
-pub(super) fn all(row: &Row) -> Vec<Event> {
+pub(super) fn all(row: &ServerBounds) -> Vec<Event> {
     let mut events = vec![Event::Sync, Event::Store, Event::FailToStore];
     // The state machine can survive a crash only in a row with `Queue`.
     for keeps_applied in [false, true] {
@@ -66,12 +66,12 @@ pub(super) fn all(row: &Row) -> Vec<Event> {
 }
 
 /// Returns the voters, and the server that can join.
-fn servers(row: &Row) -> impl Iterator<Item = ServerId> + use<> {
+fn servers(row: &ServerBounds) -> impl Iterator<Item = ServerId> + use<> {
     (1..=row.voters + u64::from(row.has(Changes))).map(ServerId)
 }
 
 /// Returns the timeouts, and the requests of clients, operators and the host.
-fn local_inputs(row: &Row) -> Vec<Input> {
+fn local_inputs(row: &ServerBounds) -> Vec<Input> {
     let timers = [
         Timer::Election,
         Timer::Heartbeat,
@@ -122,7 +122,7 @@ fn local_inputs(row: &Row) -> Vec<Input> {
 /// Returns the configurations that a leader can send. The first one is the initial configuration.
 ///
 /// With `Changes`, one more server can be a voter or a learner, and any one voter can be removed or demoted.
-fn configurations(row: &Row) -> Vec<Arc<Membership>> {
+fn configurations(row: &ServerBounds) -> Vec<Arc<Membership>> {
     let voters = || row.initial_voters();
     let initial = Membership::of(Voters::new(voters()));
     let mut configs = vec![initial.clone()];
@@ -140,7 +140,7 @@ fn configurations(row: &Row) -> Vec<Arc<Membership>> {
 }
 
 /// Returns the messages of a term.
-fn bodies(row: &Row, term: Term, configs: &[Arc<Membership>]) -> Vec<Body> {
+fn bodies(row: &ServerBounds, term: Term, configs: &[Arc<Membership>]) -> Vec<Body> {
     // These are all entries that a message of this term can refer to.
     let mut ids = vec![LogId::ZERO];
     for index in (1..=row.entries).map(Index) {
@@ -189,7 +189,7 @@ fn bodies(row: &Row, term: Term, configs: &[Arc<Membership>]) -> Vec<Body> {
 }
 
 /// Returns every reply to AppendEntries. The hint of a rejection is one of `ids`.
-fn append_replies(row: &Row, ids: &[LogId]) -> Vec<Body> {
+fn append_replies(row: &ServerBounds, ids: &[LogId]) -> Vec<Body> {
     let mut answers = Vec::new();
     for index in (0..=row.entries).map(Index) {
         answers.push(AppendResult::Accepted { matched: index });
@@ -216,7 +216,7 @@ fn append_replies(row: &Row, ids: &[LogId]) -> Vec<Body> {
     replies
 }
 
-fn append_requests(row: &Row, ids: &[LogId], configs: &[Arc<Membership>]) -> Vec<Body> {
+fn append_requests(row: &ServerBounds, ids: &[LogId], configs: &[Arc<Membership>]) -> Vec<Body> {
     // A follower only repeats the number of a round, so one number is enough.
     let round = Round(row.has(Reads).into());
     let changes = configs[1..].iter().cloned().map(Payload::Membership);

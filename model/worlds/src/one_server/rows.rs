@@ -1,6 +1,6 @@
 //! Searches all states of one real server, and checks each of its steps against the obligations.
 //!
-//! In each state, the server gets every well-formed input within the bounds of a [`Row`], and it can crash. A step that
+//! In each state, the server gets every well-formed input within the bounds of a [`ServerBounds`], and it can crash. A step that
 //! leaves the bounds is still checked, but the search does not go on from there. Peers with the same state count as
 //! one, because the core treats all names alike: the searches of whole clusters test that.
 
@@ -30,7 +30,7 @@ const WITNESS: &str = "a leader commits a full log";
 
 /// Bounds of one search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Row {
+pub struct ServerBounds {
     /// Number of voters at the start.
     pub voters: u64,
     /// Highest term.
@@ -41,7 +41,7 @@ pub struct Row {
     pub with: &'static [Extra],
 }
 
-/// Something that a [`Row`] allows beyond elections, replication and crashes.
+/// Something that a [`ServerBounds`] allows beyond elections, replication and crashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Extra {
     /// One more server can join, and any can leave.
@@ -60,36 +60,41 @@ pub enum Extra {
 }
 
 /// The rows of the default check.
-pub const QUICK: &[Row] = &[
-    Row::new(3, 3, 2, &[]),
-    Row::new(7, 2, 1, &[]),
-    Row::new(3, 1, 1, &[Reads, Leases]),
+pub const QUICK: &[ServerBounds] = &[
+    ServerBounds::new(3, 3, 2, &[]),
+    ServerBounds::new(7, 2, 1, &[]),
+    ServerBounds::new(3, 1, 1, &[Reads, Leases]),
 ];
 
 /// The rows of the deep tier.
-pub const DEEP: &[Row] = &[
-    Row::new(5, 3, 2, &[]),
-    Row::new(3, 2, 2, &[PreVote]),
-    Row::new(3, 2, 2, &[Queue]),
-    Row::new(3, 2, 2, &[Snapshots]),
-    Row::new(3, 1, 2, &[Changes]),
-    Row::new(1, 1, 2, &[Changes, Snapshots]),
-    Row::new(3, 2, 2, &[Reads]),
+pub const DEEP: &[ServerBounds] = &[
+    ServerBounds::new(5, 3, 2, &[]),
+    ServerBounds::new(3, 2, 2, &[PreVote]),
+    ServerBounds::new(3, 2, 2, &[Queue]),
+    ServerBounds::new(3, 2, 2, &[Snapshots]),
+    ServerBounds::new(3, 1, 2, &[Changes]),
+    ServerBounds::new(1, 1, 2, &[Changes, Snapshots]),
+    ServerBounds::new(3, 2, 2, &[Reads]),
     // With four voters, a majority has two followers, whose promises can differ.
-    Row::new(4, 1, 1, &[Reads, Leases]),
+    ServerBounds::new(4, 1, 1, &[Reads, Leases]),
 ];
 
 /// One server as a model. An action is the index of an event.
 struct OneServer {
-    row: Row,
+    row: ServerBounds,
     config: Arc<Config>,
     events: Vec<Event>,
 }
 
-impl Row {
+impl ServerBounds {
     /// Creates a row with these numbers of voters, terms and entries.
-    pub const fn new(voters: u64, terms: u64, entries: u64, with: &'static [Extra]) -> Row {
-        Row {
+    pub const fn new(
+        voters: u64,
+        terms: u64,
+        entries: u64,
+        with: &'static [Extra],
+    ) -> ServerBounds {
+        ServerBounds {
             voters,
             terms,
             entries,
@@ -183,7 +188,7 @@ impl Row {
     }
 }
 
-impl fmt::Display for Row {
+impl fmt::Display for ServerBounds {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let plural = if self.voters == 1 { "" } else { "s" };
         write!(

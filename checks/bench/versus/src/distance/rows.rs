@@ -15,27 +15,27 @@ pub const JOIN_MAX: Duration = Duration::from_secs(60);
 
 /// The rows in their order: title, decimal places, and goal.
 #[rustfmt::skip]
-const ROWS: [(Row, &str, usize, Goal); 15] = [
-    (Row::ManyClients, "25 ms each way, 512 clients, 1 KB: writes/s", 0, Goal::TimesEtcd(1.5)),
-    (Row::LargeValues, "25 ms each way, 64 clients, 16 KB: writes/s", 0, Goal::TimesEtcd(1.2)),
-    (Row::SmallValues, "25 ms each way, 64 clients, 1 KB: writes/s", 0, Goal::TimesEtcd(0.95)),
-    (Row::BytesSent, "the same: bytes sent per byte of value and follower", 2, Goal::AtMost(1.2)),
-    (Row::Lag, "one follower 25 ms away, 250 writes/s of 16 KB: its highest lag in entries", 0, Goal::Below(50.0)),
-    (Row::Outage, "then the near follower is killed: seconds without a write", 2, Goal::Below(0.3)),
-    (Row::WithoutLoss, "no delay, no loss, 64 clients, 1 KB: writes/s", 0, Goal::None),
-    (Row::WithLoss, "1 % loss, 64 clients, 1 KB: writes/s", 0, Goal::HalfOfLossless),
-    (Row::LargeWithLoss, "1 % loss, 64 clients, 16 KB: writes/s", 0, Goal::Progress),
-    (Row::LossElections, "the same: elections", 0, Goal::Zero),
-    (Row::StoreGap, "a store of {size} MB under load: longest gap between writes in seconds", 2, Goal::Below(0.5)),
-    (Row::StoreElections, "the same: elections", 0, Goal::Zero),
-    (Row::Memory, "the same: peak memory of a server in MB", 0, Goal::BelowTimesData(1.5)),
-    (Row::DiskBytes, "the same: bytes written to the leader's disk per byte of new values", 1, Goal::AtMost(6.0)),
-    (Row::Join, "an empty server joins that cluster under load: seconds", 1, Goal::NoSlowerThanEtcd),
+const ROWS: [(Quantity, &str, usize, Goal); 15] = [
+    (Quantity::ManyClients, "25 ms each way, 512 clients, 1 KB: writes/s", 0, Goal::TimesEtcd(1.5)),
+    (Quantity::LargeValues, "25 ms each way, 64 clients, 16 KB: writes/s", 0, Goal::TimesEtcd(1.2)),
+    (Quantity::SmallValues, "25 ms each way, 64 clients, 1 KB: writes/s", 0, Goal::TimesEtcd(0.95)),
+    (Quantity::BytesSent, "the same: bytes sent per byte of value and follower", 2, Goal::AtMost(1.2)),
+    (Quantity::Lag, "one follower 25 ms away, 250 writes/s of 16 KB: its highest lag in entries", 0, Goal::Below(50.0)),
+    (Quantity::Outage, "then the near follower is killed: seconds without a write", 2, Goal::Below(0.3)),
+    (Quantity::WithoutLoss, "no delay, no loss, 64 clients, 1 KB: writes/s", 0, Goal::None),
+    (Quantity::WithLoss, "1 % loss, 64 clients, 1 KB: writes/s", 0, Goal::HalfOfLossless),
+    (Quantity::LargeWithLoss, "1 % loss, 64 clients, 16 KB: writes/s", 0, Goal::Progress),
+    (Quantity::LossElections, "the same: elections", 0, Goal::Zero),
+    (Quantity::StoreGap, "a store of {size} MB under load: longest gap between writes in seconds", 2, Goal::Below(0.5)),
+    (Quantity::StoreElections, "the same: elections", 0, Goal::Zero),
+    (Quantity::Memory, "the same: peak memory of a server in MB", 0, Goal::BelowTimesData(1.5)),
+    (Quantity::DiskBytes, "the same: bytes written to the leader's disk per byte of new values", 1, Goal::AtMost(6.0)),
+    (Quantity::Join, "an empty server joins that cluster under load: seconds", 1, Goal::NoSlowerThanEtcd),
 ];
 
 /// A measured quantity. [`ROWS`] describes each one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Row {
+pub enum Quantity {
     ManyClients,
     LargeValues,
     SmallValues,
@@ -58,7 +58,7 @@ pub enum Row {
 pub struct Results(Vec<Measurement>);
 
 struct Measurement {
-    row: Row,
+    row: Quantity,
     system: System,
     value: f64,
 }
@@ -79,7 +79,7 @@ enum Goal {
 
 impl Results {
     /// Adds the value of one round.
-    pub fn add(&mut self, row: Row, system: System, value: f64) {
+    pub fn add(&mut self, row: Quantity, system: System, value: f64) {
         self.0.push(Measurement { row, system, value });
     }
 
@@ -104,10 +104,10 @@ impl Results {
     }
 
     /// Returns whether raftlab meets a goal. `None` if there is no goal, or a value is missing.
-    fn is_met(&self, row: Row, goal: Goal, store_mb: u64) -> Option<bool> {
+    fn is_met(&self, row: Quantity, goal: Goal, store_mb: u64) -> Option<bool> {
         let ours = self.median(row, System::Raftlab);
         let etcd = self.median(row, System::Etcd);
-        let lossless = self.median(Row::WithoutLoss, System::Raftlab);
+        let lossless = self.median(Quantity::WithoutLoss, System::Raftlab);
 
         // A missing value is NaN, which has no order.
         let compared_to = |limit: f64| ours.partial_cmp(&limit);
@@ -125,7 +125,7 @@ impl Results {
         Some(ours.is_finite() && is_within_limit)
     }
 
-    fn median(&self, row: Row, system: System) -> f64 {
+    fn median(&self, row: Quantity, system: System) -> f64 {
         let rounds = self
             .0
             .iter()
@@ -151,11 +151,11 @@ impl Goal {
 }
 
 /// Returns the text of a value.
-fn cell(row: Row, value: f64, places: usize) -> String {
+fn cell(row: Quantity, value: f64, places: usize) -> String {
     match row {
         _ if value.is_nan() => "-".into(),
-        Row::Outage if value.is_infinite() => format!("> {}", OUTAGE_MAX.as_secs()),
-        Row::Join if value.is_infinite() => format!("> {}", JOIN_MAX.as_secs()),
+        Quantity::Outage if value.is_infinite() => format!("> {}", OUTAGE_MAX.as_secs()),
+        Quantity::Join if value.is_infinite() => format!("> {}", JOIN_MAX.as_secs()),
         _ => format!("{value:.places$}"),
     }
 }

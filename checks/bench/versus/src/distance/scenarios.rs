@@ -10,7 +10,7 @@ use tokio::time::{sleep, timeout};
 use super::Flags;
 use super::cluster::{Cluster, POLL_INTERVAL, VOTERS, retry};
 use super::router::Links;
-use super::rows::{JOIN_MAX, OUTAGE_MAX, Results, Row};
+use super::rows::{JOIN_MAX, OUTAGE_MAX, Quantity, Results};
 use super::writes::{self, SHARED_CONNECTIONS, Writes, plan};
 use crate::system::System;
 
@@ -84,18 +84,21 @@ impl Run<'_> {
                 .await?;
             best = best.max(separate.per_second);
         }
-        self.record(Row::ManyClients, best);
+        self.record(Quantity::ManyClients, best);
 
         let large = self
             .throughput(Links::Distant, plan(64, LARGE), SHARED_CONNECTIONS)
             .await?;
-        self.record(Row::LargeValues, large.per_second);
+        self.record(Quantity::LargeValues, large.per_second);
 
         let small = self
             .throughput(Links::Distant, plan(64, SMALL), SHARED_CONNECTIONS)
             .await?;
-        self.record(Row::SmallValues, small.per_second);
-        self.record(Row::BytesSent, small.bytes_per_write / float(SMALL as u64));
+        self.record(Quantity::SmallValues, small.per_second);
+        self.record(
+            Quantity::BytesSent,
+            small.bytes_per_write / float(SMALL as u64),
+        );
         Ok(())
     }
 
@@ -121,7 +124,7 @@ impl Run<'_> {
             "  {:.0} writes/s",
             float(writes.count()) / start.elapsed().as_secs_f64()
         );
-        self.record(Row::Lag, float(lag));
+        self.record(Quantity::Lag, float(lag));
 
         ensure!(
             cluster.leader().await? == leader,
@@ -142,14 +145,14 @@ impl Run<'_> {
         } else {
             f64::INFINITY
         };
-        self.record(Row::Outage, outage);
+        self.record(Quantity::Outage, outage);
         Ok(())
     }
 
     async fn loss(&mut self) -> Result<()> {
         for (row, links) in [
-            (Row::WithoutLoss, Links::Near),
-            (Row::WithLoss, Links::Lossy),
+            (Quantity::WithoutLoss, Links::Near),
+            (Quantity::WithLoss, Links::Lossy),
         ] {
             let small = self
                 .throughput(links, plan(64, SMALL), SHARED_CONNECTIONS)
@@ -160,8 +163,8 @@ impl Run<'_> {
         let large = self
             .throughput(Links::Lossy, plan(64, LARGE), SHARED_CONNECTIONS)
             .await?;
-        self.record(Row::LargeWithLoss, large.per_second);
-        self.record(Row::LossElections, large.elections);
+        self.record(Quantity::LargeWithLoss, large.per_second);
+        self.record(Quantity::LossElections, large.elections);
         Ok(())
     }
 
@@ -194,16 +197,19 @@ impl Run<'_> {
             new_bytes >> 20,
             start.elapsed()
         );
-        self.record(Row::StoreGap, writes.longest_gap().as_secs_f64());
+        self.record(Quantity::StoreGap, writes.longest_gap().as_secs_f64());
         let written_bytes = disk_bytes()? - disk_before;
-        self.record(Row::DiskBytes, float(written_bytes) / float(new_bytes));
+        self.record(Quantity::DiskBytes, float(written_bytes) / float(new_bytes));
 
         let mut peak_kb = 0;
         for server in 0..VOTERS {
             peak_kb = peak_kb.max(cluster.process_counter(server, "status", "VmHWM:")?);
         }
-        self.record(Row::Memory, float(peak_kb) / 1024.0);
-        self.record(Row::StoreElections, float(cluster.term().await? - term));
+        self.record(Quantity::Memory, float(peak_kb) / 1024.0);
+        self.record(
+            Quantity::StoreElections,
+            float(cluster.term().await? - term),
+        );
 
         self.join(&mut cluster).await
     }
@@ -219,7 +225,7 @@ impl Run<'_> {
             Ok(()) => start.elapsed().as_secs_f64(),
             Err(_) => f64::INFINITY,
         };
-        self.record(Row::Join, seconds);
+        self.record(Quantity::Join, seconds);
         Ok(())
     }
 
@@ -269,7 +275,7 @@ impl Run<'_> {
         Duration::from_secs(self.flags.seconds)
     }
 
-    fn record(&mut self, row: Row, value: f64) {
+    fn record(&mut self, row: Quantity, value: f64) {
         eprintln!("  {row:?}: {value:.2}");
         self.results.add(row, self.system, value);
     }

@@ -14,7 +14,7 @@ use raftlab_workload::load::Report;
 use super::Cluster;
 use crate::backend::Work;
 use crate::record::Fact;
-use crate::record::measured::{Costs, Row, Sample};
+use crate::record::measured::{Costs, Measurement, Sample};
 
 /// Start of the keys that measurements use.
 pub const KEY_PREFIX: &str = "measure/";
@@ -103,7 +103,7 @@ pub async fn measure(cluster: &Cluster, measure: &Measure) -> Result<(), Failure
 
 /// Writes the keys of a load, unless an earlier measurement has. A read of a missing key would take less time.
 async fn write_missing_keys(cluster: &Cluster, load: &Load) -> Result<(), Failure> {
-    let covers_keys = |row: &Row| row.load.keys >= load.keys;
+    let covers_keys = |row: &Measurement| row.load.keys >= load.keys;
     let has_keys = cluster.run.record().measured.rows.iter().any(covers_keys);
     if !has_keys {
         let only_writes = Load {

@@ -53,12 +53,12 @@ pub struct Costs {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Measured {
     /// A row for each name, ratio and number of clients.
-    pub rows: Vec<Row>,
+    pub rows: Vec<Measurement>,
 }
 
 /// The samples of one measurement.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Row {
+pub struct Measurement {
     /// Name of the measurement.
     pub name: String,
     /// Load of its first window.
@@ -82,7 +82,7 @@ impl Measured {
     pub fn add(&mut self, measure: Measure, sample: Sample) {
         match self.rows.iter_mut().find(|row| row.includes(&measure)) {
             Some(row) => row.samples.push(sample),
-            None => self.rows.push(Row {
+            None => self.rows.push(Measurement {
                 name: measure.name,
                 load: measure.load,
                 samples: vec![sample],
@@ -133,7 +133,7 @@ impl Measured {
     }
 }
 
-impl Row {
+impl Measurement {
     /// Returns whether the sample of a measurement belongs in this row.
     pub fn includes(&self, Measure { name, load }: &Measure) -> bool {
         self.name == *name && self.load.reads == load.reads && self.load.clients == load.clients

@@ -11,7 +11,7 @@ use raftlab_workload::operation::Action;
 use super::failovers::Failover;
 use super::{Analysis, Replay};
 use crate::record::fault_windows::FaultWindow;
-use crate::record::measured::{Row, whole};
+use crate::record::measured::{Measurement, whole};
 use crate::record::{Change, ChangeKind, Record};
 
 /// Maximum time between a membership change and a server's report of the new
@@ -114,7 +114,7 @@ fn change_of_members(analysis: &Analysis) -> Option<String> {
 
 /// Lists the median latency of each read-only measurement with one client.
 fn read_latencies(record: &Record) -> Option<String> {
-    let median = |row: &Row| {
+    let median = |row: &Measurement| {
         let interval = row.interval(|sample| Some(sample.read_p50_ms))?;
         Some(latency(interval.mean * 1000.0))
     };
@@ -123,7 +123,7 @@ fn read_latencies(record: &Record) -> Option<String> {
 
 /// Lists the throughput of each read-only measurement with several clients.
 fn read_rates(record: &Record) -> Option<String> {
-    let rate = |row: &Row| {
+    let rate = |row: &Measurement| {
         let interval = row.interval(|sample| Some(sample.operations_per_second))?;
         Some(whole(interval.mean))
     };
@@ -136,7 +136,7 @@ fn measured(
     record: &Record,
     title: &str,
     is_wanted: fn(u32) -> bool,
-    figure: fn(&Row) -> Option<String>,
+    figure: fn(&Measurement) -> Option<String>,
 ) -> Option<String> {
     let mut figures = Vec::new();
     for row in &record.measured.rows {

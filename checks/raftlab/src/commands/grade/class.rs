@@ -63,7 +63,7 @@ const COLUMNS: [&str; 12] = [
 
 /// The result for one file.
 #[derive(Serialize)]
-struct Row {
+struct GradedFile {
     /// Path below the folder.
     file: String,
     outcome: Outcome,
@@ -99,7 +99,7 @@ pub fn grade(
             .unwrap_or_else(|failure| Outcome::Unreadable(failure.message));
         let count = done.fetch_add(1, Ordering::Relaxed) + 1;
         console.progress(|| format!("{count} of {} hand-ins", files.len()));
-        Row {
+        GradedFile {
             file: file
                 .strip_prefix(folder)
                 .unwrap_or(file)
@@ -217,13 +217,13 @@ fn check_in_process(file: &Path, required: &[String]) -> Result<Outcome, Failure
 }
 
 /// Adds a remark to each row that has a part in common with another row, or with the example.
-fn point_out_copies(rows: &mut [Row]) -> Result<(), Failure> {
+fn point_out_copies(rows: &mut [GradedFile]) -> Result<(), Failure> {
     let example = example::hand_in(example::NAME).map_err(assignment::data_error)?;
 
     // Hand-ins are told apart by their positions, because two names of files can look the same. The example is the last.
     let mut names: Vec<_> = rows.iter().map(|row| row.file.clone()).collect();
     names.push("raftlab's example".into());
-    let of_row = |row: &Row| {
+    let of_row = |row: &GradedFile| {
         row.grade()
             .map(|grade| grade.fingerprints.clone())
             .unwrap_or_default()
@@ -298,7 +298,7 @@ fn counted(count: usize, noun: &str) -> String {
     format!("{count} {noun}{ending}")
 }
 
-impl Row {
+impl GradedFile {
     fn grade(&self) -> Option<&Grade> {
         match &self.outcome {
             Outcome::Checked { grade, .. } => Some(grade),
@@ -370,8 +370,8 @@ impl Row {
 }
 
 /// Returns a line for each file, with its remarks below it.
-fn table(rows: &[Row]) -> String {
-    let cells = |row: &Row| {
+fn table(rows: &[GradedFile]) -> String {
+    let cells = |row: &GradedFile| {
         let mut cells = vec![
             shortened(&row.file, 24),
             shortened(row.name(), 18),
@@ -409,7 +409,7 @@ fn shortened(text: &str, length: usize) -> String {
     text.chars().take(length - 1).chain(['…']).collect()
 }
 
-fn totals(rows: &[Row]) -> String {
+fn totals(rows: &[GradedFile]) -> String {
     let mut parts = Vec::new();
     for (verdict, words) in [
         (Verdict::Verified, "complete"),
@@ -431,7 +431,7 @@ fn totals(rows: &[Row]) -> String {
 }
 
 /// Returns the text of the CSV file (RFC 4180).
-fn csv_text(rows: &[Row]) -> String {
+fn csv_text(rows: &[GradedFile]) -> String {
     let tasks: Vec<_> = hand_in::tasks().map(|(name, _)| name).collect();
     let mut head = COLUMNS.map(String::from).to_vec();
     for task in &tasks {
@@ -454,7 +454,7 @@ fn csv_text(rows: &[Row]) -> String {
     text
 }
 
-fn csv_record(row: &Row) -> Vec<String> {
+fn csv_record(row: &GradedFile) -> Vec<String> {
     let mut fields = vec![
         row.file.clone(),
         row.name().into(),

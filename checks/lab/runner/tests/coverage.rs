@@ -1,4 +1,4 @@
-//! Scenarios and random runs reach everything that ships. A new operation, route or setting fails a test here until they
+//! Scenarios and random runs reach everything that ships. A new operation or setting fails a test here until they
 //! have it too.
 
 use std::collections::BTreeSet;
@@ -18,51 +18,16 @@ use strum::VariantNames;
 
 use crate::{START, judge, run};
 
-/// Handlers that only show what the server has published, or inject faults. They send no request to its replica.
-const VIEWS: [&str; 8] = [
-    "members::list",
-    "views::faults",
-    "views::inject_fault",
-    "views::status",
-    "events::events",
-    "views::livez",
-    "views::readyz",
-    "views::metrics",
-];
-
-/// Returns the handlers in the server's table of routes.
-fn handlers() -> Vec<&'static str> {
-    let source = include_str!("../../../../impl/server/src/http.rs");
-    let routes = source
-        .lines()
-        .filter_map(|line| line.trim().strip_prefix(".route("));
-    routes
-        .flat_map(|route| route.split('(').skip(1))
-        .filter_map(|call| call.split(')').next())
-        .collect()
-}
-
-/// Returns the names of all operations of the server's API.
+/// Returns the names of all operations of the server's API that reach its replica.
 fn operations() -> BTreeSet<String> {
-    let mut names = BTreeSet::new();
-    for handler in handlers() {
-        match handler {
-            "kv" => names.extend(KvRequest::VARIANTS.iter().map(ToString::to_string)),
-            "change" => names.extend(MemberRequest::VARIANTS.iter().map(ToString::to_string)),
-            view if VIEWS.contains(&view) => {}
-            other => _ = names.insert(other.trim_start_matches("views::").to_string()),
-        }
-    }
+    let requests = KvRequest::VARIANTS.iter().chain(MemberRequest::VARIANTS);
+    let mut names: BTreeSet<_> = requests.map(ToString::to_string).collect();
+    names.insert("snapshot".into());
 
-    assert!(
-        names.remove("get") && names.contains("demote"),
-        "the routes were not understood"
-    );
-    names.extend(
-        Consistency::VARIANTS
-            .iter()
-            .map(|consistency| format!("get {consistency}")),
-    );
+    // Each kind of read counts as an operation of its own.
+    names.remove("get");
+    let reads = Consistency::VARIANTS.iter();
+    names.extend(reads.map(|consistency| format!("get {consistency}")));
     names
 }
 

@@ -448,25 +448,12 @@ impl Ticket {
             "it has not applied the entry",
         )?;
 
-        match (&self.request, applied) {
-            (
-                Request::Change(_) | Request::ForceRemoval(_) | Request::Add(..) | Request::Execute(Command::Prepare(_)),
-                Applied::Nothing,
-            )
-            | (Request::Execute(Command::Note { .. }), Applied::AddressSet)
-            // Only the client knows whether it still waits for this command.
-            | (Request::Execute(Command::Execute { request: Some(_), .. }), Applied::Discarded) => Ok(()),
-            (Request::Execute(Command::Open), Applied::Opened(session)) => {
-                require(*session == store.session_opened_at(entry.index), "another entry opened that session")
+        match &self.request {
+            Request::Execute(command) => check_outcome(command, applied, entry.index, store),
+            Request::Change(_) | Request::ForceRemoval(_) | Request::Add(..) => {
+                require(matches!(applied, Applied::Nothing), OTHER_OUTCOME)
             }
-            (Request::Execute(Command::Execute { request: Some(request), .. }), Applied::Expired) => {
-                require(!store.is_open(request.session), "the session is open")
-            }
-            (Request::Execute(Command::Execute { request, operation }), Applied::Done { response, is_repeated }) => {
-                require(request.is_some() || !is_repeated, "only a session remembers responses")?;
-                check_response(operation, response, entry.index, *is_repeated)
-            }
-            _ => Err("that is the outcome of another kind of entry"),
+            _ => Err(OTHER_OUTCOME),
         }
     }
 
@@ -482,6 +469,45 @@ impl Ticket {
 
     fn has_timed_out(&self, replica: &Replica, now: Time) -> bool {
         self.arrival.at.after(replica.limits().wait) <= now
+    }
+}
+
+/// Objection to an outcome that does not fit the kind of request.
+const OTHER_OUTCOME: &str = "that is the outcome of another kind of entry";
+
+/// Checks that `applied` is a possible outcome of the command in the entry at `index`.
+fn check_outcome(command: &Command, applied: &Applied, index: Index, store: &Store) -> Possible {
+    match (command, applied) {
+        (Command::Prepare(_), Applied::Nothing) | (Command::Note { .. }, Applied::AddressSet) => {
+            Ok(())
+        }
+        (Command::Open, Applied::Opened(session)) => {
+            let is_own_session = *session == store.session_opened_at(index);
+            require(is_own_session, "another entry opened that session")
+        }
+        (Command::Execute { request, operation }, _) => match (request, applied) {
+            // Only the client knows whether it still waits for this command.
+            (Some(_), Applied::Discarded) => Ok(()),
+            (Some(request), Applied::Expired) => {
+                require(!store.is_open(request.session), "the session is open")
+            }
+            (
+                _,
+                Applied::Done {
+                    response,
+                    is_repeated,
+                },
+            ) => {
+                let may_repeat = request.is_some();
+                require(
+                    may_repeat || !is_repeated,
+                    "only a session remembers responses",
+                )?;
+                check_response(operation, response, index, *is_repeated)
+            }
+            _ => Err(OTHER_OUTCOME),
+        },
+        _ => Err(OTHER_OUTCOME),
     }
 }
 

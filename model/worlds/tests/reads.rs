@@ -4,8 +4,30 @@
 use raftlab_model::{Bounds, Setup};
 use raftlab_worlds::search::{Plan, search};
 
+/// A lease and the clocks that it depends on. All values are in ticks.
+#[derive(Clone, Copy)]
+struct Lease {
+    /// Largest difference between two clocks.
+    skew: u32,
+    /// Time for which a follower elects no other leader.
+    promise: u32,
+    /// Time by which the lease is shorter than the promise.
+    drift: u32,
+}
+
+const SAFE: Lease = Lease {
+    skew: 1,
+    promise: 3,
+    drift: 2,
+};
+
 /// Returns the first property that is violated in this world, if any. Panics if the search is incomplete.
-fn violated_property(skew: u32, promise: u32, drift: u32) -> Option<&'static str> {
+fn violated_property(lease: Lease) -> Option<&'static str> {
+    let Lease {
+        skew,
+        promise,
+        drift,
+    } = lease;
     let ticks = promise;
     let bounds = format!(
         "3 servers · terms <= 2 · timeouts <= 2 · reads <= 1 · clock ticks <= {ticks} · skew <= {skew} · \
@@ -23,18 +45,18 @@ fn violated_property(skew: u32, promise: u32, drift: u32) -> Option<&'static str
 
 #[test]
 fn a_lease_tolerates_its_maximum_skew() {
-    assert_eq!(violated_property(1, 3, 2), None);
+    assert_eq!(violated_property(SAFE), None);
 }
 
 #[test]
 fn a_lease_does_not_tolerate_one_more_tick() {
     assert_eq!(
-        violated_property(2, 3, 2),
+        violated_property(Lease { skew: 2, ..SAFE }),
         Some("Linearizability of reads"),
         "the clocks are a tick further apart"
     );
     assert_eq!(
-        violated_property(1, 3, 1),
+        violated_property(Lease { drift: 1, ..SAFE }),
         Some("Linearizability of reads"),
         "the lease is a tick longer"
     );

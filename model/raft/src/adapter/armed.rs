@@ -53,33 +53,12 @@ impl ServerActor {
     fn plain_ticks(&self, server: &Server) -> Vec<Tick> {
         let bounds = &self.bounds;
         let raft = server.raft();
-        let mut armed = Vec::new();
-        let mut arm = |tick, is_possible| {
-            if is_possible {
-                armed.push(tick);
-            }
-        };
 
-        // The timers of the core. With leases, the leader-contact timer needs no tick of its own, because `Tick::Clock`
-        // fires it when it is due.
-        let has_next_term = bounds.allows_election_after(raft.term());
+        // With leases, the leader-contact timer needs no tick of its own, because `Tick::Clock` fires it when it is due.
         let has_leases = bounds.lease().is_some();
+        let has_next_term = bounds.allows_election_after(raft.term());
         let may_announce = bounds.max_announcements > 0;
-        arm(Tick::Election, raft.runs(Timer::Election) && has_next_term);
-        arm(
-            Tick::Heartbeat,
-            raft.is_leader() && bounds.max_heartbeats > 0,
-        );
-        arm(Tick::Retry, raft.is_leader() && bounds.max_retries > 0);
-        arm(Tick::Announce, raft.runs(Timer::Commit) && may_announce);
-        arm(
-            Tick::Contact,
-            raft.runs(Timer::LeaderContact) && !has_leases,
-        );
-        arm(Tick::Quorum, raft.runs(Timer::Quorum));
-        arm(Tick::Abandon, raft.runs(Timer::Transfer));
 
-        // Snapshots.
         let can_compact = if bounds.automatic_compaction {
             server.saving.is_some()
         } else {
@@ -87,28 +66,34 @@ impl ServerActor {
         };
         let has_chunks = !server.received.waiting().is_empty();
         let writes_snapshot = server.saving.is_some() || has_chunks;
-        arm(Tick::Compact, bounds.max_compactions > 0 && can_compact);
-        arm(Tick::Store, has_chunks);
-        arm(
-            Tick::FailSnapshot,
-            bounds.max_failed_snapshots > 0 && writes_snapshot,
-        );
 
-        // The host and its clients.
         let Clock { now, stopped, .. } = server.clock;
         let grants_late = self.bug() == Some(HostBug::VoteCheckTornFromGrant);
-        arm(
-            Tick::Group,
-            bounds.max_groups > 0 && server.group == Group::None,
-        );
-        arm(Tick::Propose, bounds.max_proposals > 0);
-        arm(
-            Tick::Clock,
-            has_leases && !stopped && now < bounds.max_ticks,
-        );
-        arm(Tick::Sync, server.writing.is_some());
-        arm(Tick::Grant, grants_late && server.postponed.is_some());
-        armed
+
+        // Each tick, with the condition under which it can happen.
+        #[rustfmt::skip]
+        let ticks = [
+            // The timers of the core.
+            (Tick::Election,     raft.runs(Timer::Election) && has_next_term),
+            (Tick::Heartbeat,    raft.is_leader() && bounds.max_heartbeats > 0),
+            (Tick::Retry,        raft.is_leader() && bounds.max_retries > 0),
+            (Tick::Announce,     raft.runs(Timer::Commit) && may_announce),
+            (Tick::Contact,      raft.runs(Timer::LeaderContact) && !has_leases),
+            (Tick::Quorum,       raft.runs(Timer::Quorum)),
+            (Tick::Abandon,      raft.runs(Timer::Transfer)),
+            // Snapshots.
+            (Tick::Compact,      bounds.max_compactions > 0 && can_compact),
+            (Tick::Store,        has_chunks),
+            (Tick::FailSnapshot, bounds.max_failed_snapshots > 0 && writes_snapshot),
+            // The host and its clients.
+            (Tick::Group,        bounds.max_groups > 0 && server.group == Group::None),
+            (Tick::Propose,      bounds.max_proposals > 0),
+            (Tick::Clock,        has_leases && !stopped && now < bounds.max_ticks),
+            (Tick::Sync,         server.writing.is_some()),
+            (Tick::Grant,        grants_late && server.postponed.is_some()),
+        ];
+        let possible = ticks.into_iter().filter(|(_, can_happen)| *can_happen);
+        possible.map(|(tick, _)| tick).collect()
     }
 
     /// Returns the indexes of the commands in a leader's log that a client may retry. A command that is in the log

@@ -115,13 +115,30 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             self.record_asymmetry("renaming a state and back changes it", by, local);
         }
 
-        // The properties must have the same results for the renamed actor state, and for the renamed message.
+        self.audit_renamed_properties(number, &permuted, event, by);
+        self.audit_renamed_answer(number, &permuted, event, answer, by);
+    }
+
+    /// Tests that the properties have the same results for the actor state `number` as for `permuted`, which is that state
+    /// renamed `by` a permutation. If the event is a message, the same goes for that.
+    fn audit_renamed_properties(
+        &self,
+        number: u32,
+        permuted: &Local<S>,
+        event: Event,
+        by: &Permutation,
+    ) {
         let findings = self
             .properties
             .of_local(Id::from(permuted.actor), &permuted.state);
         if findings != self.tables.locals.get(number).findings {
-            self.record_asymmetry("a property distinguishes between the actors", by, local);
+            self.record_asymmetry(
+                "a property distinguishes between the actors",
+                by,
+                self.local(number),
+            );
         }
+
         if let Some(message) = event.envelope() {
             let sent = self.envelope(message);
             let findings = self
@@ -132,15 +149,26 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
                 self.record_asymmetry(what, by, sent);
             }
         }
+    }
 
-        // Renaming the actor and then running its code must give the same result as running the code and then renaming.
-        let Some(permuted_event) = self.event_of_permuted(local, &permuted, event, by) else {
+    /// Tests that renaming an actor and then running its code gives the same result as running the code and then renaming.
+    fn audit_renamed_answer(
+        &self,
+        number: u32,
+        permuted: &Local<S>,
+        event: Event,
+        answer: &Answer<S>,
+        by: &Permutation,
+    ) {
+        let local = self.local(number);
+        let Some(permuted_event) = self.event_of_permuted(local, permuted, event, by) else {
             return self.record_asymmetry("a renamed actor lacks the renamed timer", by, local);
         };
+
         let envelope = self
             .envelope_of(event)
             .map(|envelope| self.permuted_envelope(envelope, by));
-        let actual = self.answer(&permuted, permuted_event, envelope.as_ref());
+        let actual = self.answer(permuted, permuted_event, envelope.as_ref());
         let expected = self.permuted_answer(answer, by);
         if !self.is_same(&expected, &actual) {
             let details = (

@@ -42,6 +42,20 @@ enum Sent {
     AsReply,
 }
 
+impl Sent {
+    /// Splits an `inbox`, whose messages are sorted by their terms, into those before and after the term of its actor.
+    ///
+    /// Messages of the actor's own term are left out if the search has delivered them. Otherwise they count as earlier.
+    fn split<M>(self, inbox: &[(u64, M)], actor_term: u64) -> [&[(u64, M)]; 2] {
+        let later_start = inbox.partition_point(|(term, _)| *term <= actor_term);
+        let earlier_end = match self {
+            Sent::InSearch => inbox.partition_point(|(term, _)| *term < actor_term),
+            Sent::AsReply => later_start,
+        };
+        [&inbox[..earlier_end], &inbox[later_start..]]
+    }
+}
+
 /// The actor states to check, and how.
 struct Sample {
     locals: Vec<u32>,
@@ -223,8 +237,8 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
                 inbox.push((key.term, envelope));
             }
         }
-        let locals = &sample.locals;
-        let begun_terms: BTreeSet<u64> = locals
+        let begun_terms: BTreeSet<u64> = sample
+            .locals
             .iter()
             .filter_map(|number| self.local(*number).current_term)
             .collect();
@@ -232,29 +246,21 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         let audit = |number: u32, replies: &mut Messages<S>| {
             let local = self.local(number);
             let actor_term = terms.of_state(&local.state);
-            let inbox = &inboxes[local.actor];
-
-            // Split the inbox into messages of earlier and of later terms. Those of the actor's own term are left out
-            // if the search has delivered them. Otherwise they are checked like the earlier ones.
-            let later_start = inbox.partition_point(|(term, _)| *term <= actor_term);
-            let earlier_end = match sent {
-                Sent::InSearch => inbox.partition_point(|(term, _)| *term < actor_term),
-                Sent::AsReply => later_start,
-            };
+            let [earlier, later] = sent.split(&inboxes[local.actor], actor_term);
 
             let key = self.tables.locals.key(number);
-            for (_, envelope) in sample.choose(&inbox[..earlier_end], key) {
+            for (_, envelope) in sample.choose(earlier, key) {
                 for reply in self.audit_earlier(local, envelope, sent) {
                     replies.insert(MessageKey::of(terms, &reply), reply);
                 }
             }
-            for (term, envelope) in sample.choose(&inbox[later_start..], key) {
+            for (term, envelope) in sample.choose(later, key) {
                 let between = begun_terms.range(actor_term + 1..*term);
                 self.audit_later(local, envelope, between.chain([term]));
             }
         };
 
-        let audit_all = |part: &[u32]| {
+        let audit_part = |part: &[u32]| {
             let mut replies = Messages::<S>::new();
             let audited = catch(|| {
                 for &number in part {
@@ -266,18 +272,11 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             }
             replies
         };
-
-        // Split the actor states into one part for each thread. The current thread checks the first part itself.
-        let mut parts = locals.chunks(locals.len().div_ceil(sample.threads).max(1));
-        let first_part = parts.next().unwrap_or_default();
-        std::thread::scope(|scope| {
-            let others: Vec<_> = parts.map(|part| scope.spawn(|| audit_all(part))).collect();
-            let mut replies = audit_all(first_part);
-            for thread in others {
-                replies.extend(thread.join().expect("panics are caught"));
-            }
-            replies
-        })
+        sample
+            .in_parallel(audit_part)
+            .into_iter()
+            .flatten()
+            .collect()
     }
 
     /// Checks premise 5 for a message that the search has dropped, and returns the replies.
@@ -409,6 +408,22 @@ impl MessageKey {
 }
 
 impl Sample {
+    /// Splits the actor states into one part for each thread, and returns the result of `audit` for each part.
+    fn in_parallel<R: Send>(&self, audit: impl Fn(&[u32]) -> R + Sync) -> Vec<R> {
+        let part_size = self.locals.len().div_ceil(self.threads).max(1);
+        let mut parts = self.locals.chunks(part_size);
+        let own_part = parts.next().unwrap_or_default();
+
+        std::thread::scope(|scope| {
+            let threads: Vec<_> = parts.map(|part| scope.spawn(|| audit(part))).collect();
+            let mut results = vec![audit(own_part)];
+            for thread in threads {
+                results.push(thread.join().expect("panics are caught"));
+            }
+            results
+        })
+    }
+
     /// Returns at most `size` of the messages, at equal distances. `key` decides which.
     fn choose<'m, T>(
         &self,

@@ -98,6 +98,7 @@ enum PropertyKind {
 }
 
 impl Suite {
+    /// Returns the worst verdict of all parts of the run. A run that was cut short is at best INCOMPLETE.
     pub fn verdict(&self) -> Verdict {
         let start = if self.is_cut_short {
             Verdict::Incomplete
@@ -120,6 +121,7 @@ impl Suite {
             .chunk_by(|world, next| world.check.name == next.check.name)
     }
 
+    /// Returns the contents of `report.json`. `plan` has the settings with which the worlds were searched.
     pub fn json(&self, plan: &Plan) -> Value {
         let totals = WorldReport::total(&self.worlds);
         let checks: Value = self.worlds.iter().map(|world| world.json(plan)).collect();
@@ -342,6 +344,7 @@ impl WorldReport {
             .map_or(Verdict::Error, SearchResult::verdict)
     }
 
+    /// Returns the worst verdict of these worlds, or VERIFIED if there are none.
     pub fn worst(worlds: &[WorldReport]) -> Verdict {
         worlds
             .iter()

@@ -47,6 +47,7 @@ impl Invariant {
         }
     }
 
+    /// Tests the invariant on what was observed of one run, and returns the evidence or the violation.
     pub fn examine(self, observed: &Observed) -> Finding {
         match self {
             Invariant::TermsGrow => terms_grow(observed),

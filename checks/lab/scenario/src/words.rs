@@ -50,6 +50,7 @@ pub struct Words<'a> {
 }
 
 impl<T> Form<T> {
+    /// Creates a form of a line from its usage, such as `kill SERVER`, its help text, and the parser of its values.
     pub const fn new(
         usage: &'static str,
         help: &'static str,

@@ -129,6 +129,7 @@ pub fn audit(program: &Program) -> Result<(), String> {
 }
 
 impl<'a> Searcher<'a> {
+    /// Creates a searcher that runs `program`, adds its results to `findings`, and tells `listener` of its progress.
     pub fn new(
         program: &'a Arc<Program>,
         findings: &'a Arc<Findings>,

@@ -53,6 +53,7 @@ pub struct Plan {
 }
 
 impl Plan {
+    /// Translates a scenario for the driver in Go. Fails if it has a line that this edition of the lab cannot play.
     pub fn new(scenario: &Scenario, edition: Edition, detail: Detail) -> Result<Plan, Failure> {
         let (servers, flags) = scenario.founding();
         let mut plan = Plan {

@@ -101,6 +101,7 @@ impl Dice {
         Dice(ChaCha8Rng::seed_from_u64(seed))
     }
 
+    /// Returns a random number from 0 to `limit - 1`.
     pub fn below(&mut self, limit: u64) -> u64 {
         self.0.next_u64() % limit
     }

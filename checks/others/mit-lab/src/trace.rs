@@ -206,6 +206,7 @@ impl Trace {
 }
 
 impl Step {
+    /// Returns the id of the message that this step delivers, if it delivers one.
     pub fn delivered(&self) -> Option<u64> {
         match self.cause {
             Cause::Message(id) => Some(id),

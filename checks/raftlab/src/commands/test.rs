@@ -43,6 +43,7 @@ pub struct TestArgs {
     go: Option<PathBuf>,
 }
 
+/// Builds a solution of the lab, runs it, and prints the report. Returns the exit code of the verdict.
 pub fn test(args: &TestArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
     let checkout = Checkout::find(&args.checkout)?;
     let interrupted = supervise::interrupted()?;

@@ -65,6 +65,7 @@ pub(crate) struct TypedModel<'a, S: System + ?Sized> {
 }
 
 impl<'a, S: System + ?Sized> TypedModel<'a, S> {
+    /// Creates the model of `system`, with empty tables. `group` has the permutations of its symmetry, the identity first.
     pub fn new(
         system: &'a S,
         rewrites: Option<&'a Rewrites<S::Actor, S::History>>,

@@ -57,6 +57,7 @@ impl<T: Hash> Frontier<T> {
         }
     }
 
+    /// Stores the state with this number until the search expands it.
     pub fn put(&self, number: u32, state: T) {
         let mut block = self.blocks.make(number / BLOCK).lock();
         let block = block.get_or_insert_with(|| {

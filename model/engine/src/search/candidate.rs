@@ -43,6 +43,8 @@ impl StepId {
         clippy::cast_possible_truncation,
         reason = "a row has fewer than four million steps, and there are at most 15 actors"
     )]
+    /// Returns the id of the step at position `step` in the row of `actor`. `changes_actor` is true if it changes that
+    /// actor's state.
     pub fn new(actor: usize, step: usize, changes_actor: bool) -> StepId {
         assert!(step < 1 << StepId::STEP_BITS, "too many steps in one row");
         StepId(u32::from(changes_actor) << 31 | (actor as u32) << StepId::STEP_BITS | step as u32)

@@ -14,6 +14,7 @@ pub(super) struct Pool<C> {
 }
 
 impl<C> Pool<C> {
+    /// Creates one worker for each thread. `cache` makes the cache of each.
     pub fn new(threads: usize, facts: Facts, cache: impl Fn() -> C) -> Self {
         Pool {
             workers: (0..threads).map(|_| Worker::new(facts, cache())).collect(),

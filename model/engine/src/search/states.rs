@@ -87,6 +87,7 @@ impl<const W: usize> StateStore<W> {
         &self.goals
     }
 
+    /// Returns the goals that were met on the way to the state with this number.
     pub fn goals_met(&self, number: u32) -> PropertySet {
         PropertySet(self.goals.get(number).load(Ordering::Relaxed))
     }

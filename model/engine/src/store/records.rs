@@ -62,6 +62,8 @@ pub(crate) struct Cursor {
 }
 
 impl<const W: usize> Records<W> {
+    /// Creates empty records. With `keeps_vias`, they store the step that led to each state, and with `keeps_checks`, its
+    /// second fingerprint.
     pub fn new(keeps_vias: bool, keeps_checks: bool) -> Records<W> {
         Records {
             states: Chunks::new(),
@@ -107,6 +109,7 @@ impl<const W: usize> Records<W> {
         Some(())
     }
 
+    /// Stores a state under its number. `check` is its second fingerprint, which is ignored unless those are kept.
     #[inline]
     pub fn write(&self, number: u32, state: &State<W>, check: u64) {
         if let Some(checks) = &self.checks {
@@ -142,6 +145,7 @@ impl<const W: usize> Records<W> {
             .map_or(0, |checks| checks.get(number).load(Ordering::Relaxed))
     }
 
+    /// Records that the state `number` was reached from the state `parent` by the step `via`.
     #[inline]
     pub fn link(&self, number: u32, parent: u32, via: u32) {
         self.parents.get(number).store(parent, Ordering::Relaxed);

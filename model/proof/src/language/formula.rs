@@ -51,6 +51,7 @@ impl Typed {
 }
 
 impl<'p, 'text> FormulaParser<'p, 'text> {
+    /// Creates a parser for the formula at the start of `tokens`, in which `parameters` are the free variables.
     pub fn new(
         specification: &'p Specification,
         tokens: &'p mut Tokens<'text>,

@@ -286,6 +286,7 @@ pub fn one_line(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
+/// Returns a count with its noun, such as `1 line` or `3 lines`.
 pub fn lines(count: usize) -> String {
     if count == 1 {
         "1 line".into()

@@ -111,6 +111,7 @@ impl Load {
         Some(self.pick(&[1_100, 140_000, 140_000, 1_100_000]))
     }
 
+    /// Returns true with a probability of 1 in `count`.
     pub fn one_in(&mut self, count: usize) -> bool {
         self.below(count) == 0
     }

@@ -40,6 +40,7 @@ impl Model {
         self.used.contains(&session) || self.unused.contains(&session)
     }
 
+    /// Applies the entry `id`, and returns the outcome that the real store must have, too.
     pub fn apply(&mut self, id: LogId, contents: &EntryContents) -> Applied {
         self.applied = id;
         let prepared = self.prepared.take();

@@ -82,6 +82,7 @@ pub(super) struct Generator {
 }
 
 impl Generator {
+    /// Creates a generator of events that involve `servers`. Terms and rounds sometimes leap by `jump`.
     pub fn new(servers: Vec<ServerId>, jump: u64, random: Rng) -> Generator {
         Generator {
             servers,

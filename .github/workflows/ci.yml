@@ -15,12 +15,12 @@ jobs:
     # .ci/run installs Debian's packages of etcd and Chromium.
     container:
       image: rust:1-bookworm
-      # strace injects disk faults from outside.
-      options: --cap-add SYS_PTRACE
+      # strace injects disk faults from outside, and some tests mount small disks.
+      options: --cap-add SYS_PTRACE --cap-add SYS_ADMIN --security-opt apparmor=unconfined
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
-      - run: rustup component add rustfmt
+      - run: rustup component add rustfmt clippy
       # Debian's Node.js is too old for the tools that check the page.
       - uses: actions/setup-node@v4
         with:
@@ -35,6 +35,6 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: rustup component add clippy
-      - run: apt-get update && apt-get install -y chromium chromium-driver z3
+      - run: apt-get update && apt-get install -y chromium chromium-driver
       - run: cargo install --locked cargo-deny
       - run: .ci/more

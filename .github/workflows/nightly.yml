@@ -14,8 +14,8 @@ jobs:
     runs-on: ubuntu-latest
     container:
       image: rust:1-bookworm
-      # strace injects disk faults from outside.
-      options: --cap-add SYS_PTRACE
+      # strace injects disk faults from outside, and some tests mount small disks.
+      options: --cap-add SYS_PTRACE --cap-add SYS_ADMIN --security-opt apparmor=unconfined
     # From nothing, .ci/all has taken 171 minutes on two slow cores.
     timeout-minutes: 300
     steps:

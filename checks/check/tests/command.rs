@@ -1144,7 +1144,7 @@ fn only_verified_worlds_count_as_covered() {
 }
 
 #[test]
-#[ignore = "takes a minute on two cores, so `.ci/run` runs it by itself"]
+#[ignore = "slow"]
 fn the_default_check_ends_with_one_screen() {
     let mut command = crate::check();
     command.args(["--dir", "report"]).env("COLUMNS", "80");

@@ -106,13 +106,13 @@ fn the_obligations_name_each_guard_whose_trace_breaks_safety() {
 }
 
 #[test]
-#[ignore = "needs a solver"]
+#[ignore = "needs z3"]
 fn the_solver_proves_the_theorems() {
     assert_eq!(run(&["prove", "--seed", "1"]).0, 0);
 }
 
 #[test]
-#[ignore = "needs a solver"]
+#[ignore = "takes minutes, and needs z3"]
 fn the_solver_finds_a_counterexample_without_each_obligation() {
     for name in OBLIGATIONS.iter().map(|obligation| obligation.name) {
         let prove = |seed| run(&["prove", "--seed", seed, "--without", name]).0;

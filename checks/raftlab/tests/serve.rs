@@ -105,6 +105,7 @@ fn eventually<T>(value: impl Fn() -> Option<T>) -> T {
 }
 
 #[test]
+#[ignore = "needs strace"]
 fn a_click_opens_no_file_and_starts_no_process() {
     let server = WebLab::start();
     let question = json!({"scenario": "up 3\nput x 1\nkill leader\nwait 3s", "rule": "persist-vote", "path": "/0/0"});
@@ -118,13 +119,11 @@ fn a_click_opens_no_file_and_starts_no_process() {
         "-p",
         &server.process.id().to_string(),
     ];
-    let Ok(mut strace) = Command::new("strace")
+    let mut strace = Command::new("strace")
         .args(calls)
         .stderr(Stdio::piped())
         .spawn()
-    else {
-        return eprintln!("skipped: strace is missing");
-    };
+        .expect("strace is installed");
     let mut lines = BufReader::new(strace.stderr.take().expect("stderr"))
         .lines()
         .map_while(Result::ok);
@@ -147,9 +146,7 @@ fn a_click_opens_no_file_and_starts_no_process() {
         .filter(|line| line.contains("(\"") || line.contains(", \"") || line.contains("fork("))
         .collect();
     strace.wait().expect("strace ends with the server");
-    if !is_traced {
-        return eprintln!("skipped: strace may not attach to a process");
-    }
+    assert!(is_traced, "strace may not attach to a process");
     assert!(
         !calls.is_empty() && calls.iter().all(|call| call.contains("/record.jsonl")),
         "{calls:#?}"

@@ -617,22 +617,20 @@ fn metrics_have_the_same_names_as_in_etcd() {
 pub struct SmallDisk(std::path::PathBuf);
 
 impl SmallDisk {
-    pub fn mount(dir: &std::path::Path) -> Option<SmallDisk> {
+    pub fn mount(dir: &std::path::Path) -> SmallDisk {
         SmallDisk::mount_with(dir, 48)
     }
 
-    pub fn mount_with(dir: &std::path::Path, mebibytes: u64) -> Option<SmallDisk> {
+    pub fn mount_with(dir: &std::path::Path, mebibytes: u64) -> SmallDisk {
         std::fs::create_dir_all(dir).unwrap();
         let mut mount = Command::new("mount");
         let mounted = mount
             .args(["-t", "tmpfs", "-o", &format!("size={mebibytes}m"), "tmpfs"])
             .arg(dir)
             .output()
-            .ok()?;
-        mounted
-            .status
-            .success()
-            .then(|| SmallDisk(dir.to_path_buf()))
+            .expect("mount is installed");
+        assert!(mounted.status.success(), "{mounted:?}");
+        SmallDisk(dir.to_path_buf())
     }
 
     pub fn grow(&self) {
@@ -652,15 +650,13 @@ impl Drop for SmallDisk {
 }
 
 #[test]
+#[ignore = "needs the right to mount a file system"]
 fn a_server_stops_on_a_full_disk_and_restarts_when_there_is_space() {
     let mut cluster = Cluster::start("full", &["--snapshot-count", "0"]);
     let leader = cluster.wait_for_leader();
     let follower = (leader + 1) % 3;
     assert_eq!(cluster.terminate(follower), Some(0));
-    let Some(disk) = SmallDisk::mount(&cluster.dir.join("small")) else {
-        println!("skipped: mounting a file system is not permitted");
-        return;
-    };
+    let disk = SmallDisk::mount(&cluster.dir.join("small"));
     let mut command = cluster.command(follower);
     command.arg("--wal-dir").arg(disk.0.join("log"));
     copy_log(&cluster.data_dir(follower).join("log"), &disk.0.join("log"));

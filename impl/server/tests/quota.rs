@@ -81,14 +81,10 @@ fn wait_for_quota(cluster: &Cluster, mebibytes: usize) {
     }
 }
 
-/// Gives each server a disk of its own, with these sizes in MiB. Returns `None` if mounting is not permitted.
-fn mount_disks(cluster: &Cluster, sizes: [u64; 3]) -> Option<Vec<SmallDisk>> {
+/// Gives each server a disk of its own, with these sizes in MiB.
+fn mount_disks(cluster: &Cluster, sizes: [u64; 3]) -> Vec<SmallDisk> {
     let mount = |server| SmallDisk::mount_with(&cluster.data_dir(server), sizes[server]);
-    let disks: Option<Vec<_>> = (0..3).map(mount).collect();
-    if disks.is_none() {
-        println!("skipped: mounting a file system is not permitted");
-    }
-    disks
+    (0..3).map(mount).collect()
 }
 
 fn restart_all(cluster: &mut Cluster) {
@@ -157,11 +153,10 @@ fn both_remedies_for_a_full_store_work_as_printed() {
 }
 
 #[test]
+#[ignore = "needs the right to mount a file system"]
 fn clients_cannot_fill_a_small_disk() {
     let mut cluster = Cluster::stopped("quota-disk", &[]);
-    let Some(disks) = mount_disks(&cluster, [48; 3]) else {
-        return;
-    };
+    let disks = mount_disks(&cluster, [48; 3]);
 
     // The default quota is too large for these disks, and the error names one that fits.
     let (exit, error) = run_to_end(&mut cluster.command(0));
@@ -223,11 +218,10 @@ fn a_new_server_with_a_small_quota_catches_up() {
 }
 
 #[test]
+#[ignore = "needs the right to mount a file system"]
 fn servers_are_not_ready_while_full_disks_block_writes() {
     let mut cluster = Cluster::stopped("quota-blocked", &["--quota-backend-bytes", "3MiB"]);
-    let Some(disks) = mount_disks(&cluster, [64; 3]) else {
-        return;
-    };
+    let disks = mount_disks(&cluster, [64; 3]);
     (0..3).for_each(|server| cluster.start_one(server));
 
     // Other files leave the followers less than the reserve that a snapshot of this size needs.

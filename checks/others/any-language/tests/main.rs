@@ -1,6 +1,5 @@
 //! `check node`, with the example in Python and with the mistakes that students make in it.
 
-use std::io::Write;
 use std::path::PathBuf;
 use std::process::Command;
 use std::sync::LazyLock;
@@ -20,15 +19,12 @@ const SLOW: (&str, &str) = (
     "    __import__('time').sleep(0.001)\n    is_view =",
 );
 
-/// Path of Python's interpreter, if there is one. The tests start it thousands of times, and `python3` may be a slow script
+/// Path of Python's interpreter. The tests start it thousands of times, and `python3` may be a slow script
 /// that only looks for it. For the same reason, they leave out Python's site packages with `-S`.
-static PYTHON: LazyLock<Option<String>> = LazyLock::new(|| {
+static PYTHON: LazyLock<String> = LazyLock::new(|| {
     let script = "import sys; print(sys.executable, end='')";
-    let output = Command::new("python3").args(["-c", script]).output().ok()?;
-    output
-        .status
-        .success()
-        .then_some(String::from_utf8(output.stdout).ok()?)
+    let output = Command::new("python3").args(["-c", script]).output();
+    String::from_utf8(output.expect("python3 is installed").stdout).expect("a path")
 });
 
 fn program() -> Command {
@@ -39,18 +35,7 @@ fn program() -> Command {
 #[track_caller]
 fn assert_result(edits: &[(&str, &str)], flags: &str, exit: i32, phrases: &[&str]) {
     let name = format!("node-{}", std::panic::Location::caller().line());
-    let Some(python) = &*PYTHON else {
-        assert!(
-            std::env::var("CI").as_deref() != Ok("true"),
-            "this test of `check node` needs python3"
-        );
-        // Unlike `eprintln`, this is shown for a test that passes.
-        return writeln!(
-            std::io::stderr(),
-            "skipped: this test of `check node` needs python3"
-        )
-        .expect("stderr");
-    };
+    let python = &*PYTHON;
 
     let mut source = EXAMPLE.to_string();
     for (old, new) in edits {
@@ -90,6 +75,7 @@ fn assert_result(edits: &[(&str, &str)], flags: &str, exit: i32, phrases: &[&str
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn the_example_has_the_bug_that_the_specification_shows() {
     let cause = "“stale messages change nothing” is violated in step 4";
     assert!(EXAMPLE.lines().count() <= 100 && include_str!("../README.md").contains(cause));
@@ -103,6 +89,7 @@ fn the_example_has_the_bug_that_the_specification_shows() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn the_fixed_example_is_verified_in_term_order_despite_debug_output() {
     let prints =
         format!("{WINS}; print('elected'); print(m); print(json.dumps(m), file=sys.stderr)");
@@ -119,6 +106,7 @@ fn the_fixed_example_is_verified_in_term_order_despite_debug_output() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_broken_premise_of_term_order_leads_to_a_search_without_it() {
     for other in [
         r#"if m["term"] > self.term and sender:"#,
@@ -141,6 +129,7 @@ fn a_broken_premise_of_term_order_leads_to_a_search_without_it() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn the_audit_finds_a_variable_that_the_view_lacks() {
     assert_result(
         &[FIX, ("vote=self.vote, ", "")],
@@ -151,6 +140,7 @@ fn the_audit_finds_a_variable_that_the_view_lacks() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_search_that_does_less_than_asked_is_vacuous() {
     assert_result(
         &[],
@@ -167,6 +157,7 @@ fn a_search_that_does_less_than_asked_is_vacuous() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_counter_in_the_view_is_named() {
     let counts = format!("self.received += 1\n        {NEWER_TERM}");
     let starts = ("self.commit = 0", "self.commit = self.received = 0");
@@ -184,6 +175,7 @@ fn a_counter_in_the_view_is_named() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_crash_names_the_step_and_shows_the_last_output() {
     assert_result(
         &[(WINS, "1 / 0")],
@@ -200,6 +192,7 @@ fn a_crash_names_the_step_and_shows_the_last_output() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_hang_names_the_step() {
     let phrases = [
         "in step 3 of n",
@@ -216,6 +209,7 @@ fn a_hang_names_the_step() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn nonsense_names_the_step() {
     for (nonsense, why) in [
         (
@@ -238,6 +232,7 @@ fn nonsense_names_the_step() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn another_answer_the_second_time_names_the_step() {
     for random in [
         "self.send(sender, 'Hello', at=random.random())",
@@ -254,6 +249,7 @@ fn another_answer_the_second_time_names_the_step() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn each_property_is_reported_once_and_the_gravest_first() {
     let verdict = "VERDICT VIOLATED “Election Safety” is violated in step 2 “nextIndex above matchIndex” is violated in step 3";
     let elects_itself = (
@@ -270,6 +266,7 @@ fn each_property_is_reported_once_and_the_gravest_first() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_known_step_is_not_asked_again() {
     // The last step of a batch is the new one. The others only bring the server into its state.
     let reads_batches = r#"
@@ -297,12 +294,14 @@ for line in lines():"#;
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn too_little_work_is_not_verified() {
     let phrases = ["VERDICT INCOMPLETE", "10,000 random walks"];
     assert_result(&[FIX, SLOW], "--for 8s --audit 1", 3, &phrases);
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_skipped_property_is_named_in_the_verdict() {
     let bug = (r#" and m["last"] > progress["matched"]"#, "");
     let flags = "--max timeout=1,heartbeat=1 --audit 5 --term-order off";
@@ -326,6 +325,7 @@ fn assert_breaks(bug: (&str, &str), max: &str, rule: &str) {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn the_rules_about_terms_are_checked() {
     let elections = "timeout=2,propose=0";
     let counts_stale_votes = (FIX.1, FIX.0);
@@ -356,6 +356,7 @@ fn the_rules_about_terms_are_checked() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_broken_rule_without_harm_comes_with_the_way_out() {
     let keeps_leading = (
         NEWER_TERM,
@@ -372,6 +373,7 @@ fn a_broken_rule_without_harm_comes_with_the_way_out() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_vote_may_change_to_the_leader_whatever_its_messages_are_called() {
     let records_leader = (
         r#"self.send(sender, "Appended","#,
@@ -387,6 +389,7 @@ fn a_vote_may_change_to_the_leader_whatever_its_messages_are_called() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_new_vote_in_a_new_term_is_not_a_carried_one() {
     let abstains = (
         r#"self.vote = m["term"], None"#,
@@ -397,6 +400,7 @@ fn a_new_vote_in_a_new_term_is_not_a_carried_one() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_vote_counts_although_the_voter_has_restarted_since() {
     let abstains = ("self.commit = 0", "self.commit, self.vote = 0, self.me");
     let flags = "--for 8s --seed 1 --audit 1 --skip saves";
@@ -404,6 +408,7 @@ fn a_vote_counts_although_the_voter_has_restarted_since() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn the_rules_about_commits_are_checked() {
     let figure_8 = (r#" and self.term_at(m["last"]) == self.term"#, "");
     let rule = "a commit needs an entry of the leader's term";
@@ -421,7 +426,7 @@ fn the_rules_about_commits_are_checked() {
 }
 
 #[test]
-#[ignore = "takes two minutes"]
+#[ignore = "takes two minutes, and needs Python"]
 fn without_flags_the_fixed_example_is_verified_within_the_finished_bounds() {
     let phrases = [
         "no execution of 3 servers within heartbeat=",
@@ -450,12 +455,14 @@ const ONLY_ELECTIONS: &str = "--skip safety --skip leader --skip match --skip co
 const UP_TO_DATE: &str = r#"m["last"] >= [self.term_at(len(self.log)), len(self.log)]"#;
 
 #[test]
+#[ignore = "needs Python"]
 fn finds_a_majority_that_is_wrong_for_four_servers() {
     let bug = ("len(nodes) // 2 + 1", "(len(nodes) + 1) // 2");
     assert_found_as(&[bug], ONLY_ELECTIONS, "“an election needs a majority”");
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn finds_a_second_vote() {
     let bug = ("self.vote in (None, sender) and ", "");
     assert_breaks(bug, "timeout=2,propose=0", "Election Safety");
@@ -465,12 +472,14 @@ fn finds_a_second_vote() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn finds_a_vote_restriction_by_length_only() {
     let bug = (UP_TO_DATE, r#"m["last"][1] >= len(self.log)"#);
     assert_found_as(&[bug], ONLY_ELECTIONS, "“a vote needs an up-to-date log”");
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn finds_a_leader_that_never_steps_back() {
     let bug = (
         "progress[\"next\"] -= 1\n            self.replicate(peer)",
@@ -489,6 +498,7 @@ fn finds_a_leader_that_never_steps_back() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn finds_state_that_is_not_saved() {
     let flags = format!("{ONLY_ELECTIONS} --skip majority --skip up-to-date --skip progress");
     for lost in ["self.vote = None", "self.term = 0", "self.log = []"] {
@@ -499,7 +509,7 @@ fn finds_state_that_is_not_saved() {
 }
 
 #[test]
-#[ignore = "takes several seconds"]
+#[ignore = "takes several seconds, and needs Python"]
 fn finds_mistakes_in_appending() {
     let conflicts = "index > len(self.log) or self.term_at(index) != entry[0]";
     assert_found(&[(r#" or self.term_at(m["prev"]) != m["prev_term"]"#, "")]);
@@ -508,14 +518,14 @@ fn finds_mistakes_in_appending() {
 }
 
 #[test]
-#[ignore = "takes several seconds"]
+#[ignore = "takes several seconds, and needs Python"]
 fn finds_stale_messages_that_are_accepted() {
     assert_found(&[(r#""leader" and m["term"] == self.term"#, r#""leader""#)]);
     assert_found(&[(r#"ok = m["term"] == self.term and"#, "ok =")]);
 }
 
 #[test]
-#[ignore = "takes several seconds"]
+#[ignore = "takes several seconds, and needs Python"]
 fn finds_votes_of_an_earlier_election_among_five_servers() {
     assert_found(&[
         (r#"self.become("candidate")"#, r#"self.role = "candidate""#),
@@ -524,14 +534,14 @@ fn finds_votes_of_an_earlier_election_among_five_servers() {
 }
 
 #[test]
-#[ignore = "takes up to a minute"]
+#[ignore = "takes up to a minute, and needs Python"]
 fn finds_a_vote_restriction_that_elects_no_server() {
     let both = r#"m["last"][0] >= self.term_at(len(self.log)) and m["last"][1] >= len(self.log)"#;
     assert_found(&[(UP_TO_DATE, both)]);
 }
 
 #[test]
-#[ignore = "takes up to a minute"]
+#[ignore = "takes up to a minute, and needs Python"]
 fn finds_a_commit_beyond_the_last_new_entry() {
     // The bug only shows if a message can end before the leader's log does.
     let empty_heartbeats = r#"[] if request.get("input") == "heartbeat" else self.log[prev:]"#;

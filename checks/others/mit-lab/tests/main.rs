@@ -1,7 +1,6 @@
 //! `raftlab test`, on etcd's Raft library behind the lab's interface, with bugs planted in it.
 
 use std::fs;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
@@ -32,16 +31,12 @@ const SNAPSHOTS: &str = "up 3 --snapshot-count 1\nseed 1\nexpect leader within 9
 const RESTART: &str = "up 3\nseed 1\nexpect all caught up within 9s\ncut-power all\nstart all\n\
     expect all caught up within 30s";
 
-/// Returns the directory that `checks/others/mit-lab/tests/install.sh` has filled. Without one, the test is skipped.
-fn tools() -> Option<PathBuf> {
-    let tools = std::env::var_os("RAFTLAB_GO_TOOLS").map(PathBuf::from);
-    if tools.is_none() {
-        let message = "this test needs Go: see checks/others/mit-lab/tests/install.sh";
-        assert!(std::env::var("CI").as_deref() != Ok("true"), "{message}");
-        // Unlike `eprintln`, this is shown for a test that passes.
-        let _ = writeln!(std::io::stderr(), "skipped: {message}");
-    }
+/// Returns the directory that `checks/others/mit-lab/tests/install.sh` has filled.
+fn tools() -> PathBuf {
+    let tools = std::env::var_os("RAFTLAB_GO_TOOLS");
     tools
+        .expect("RAFTLAB_GO_TOOLS is set: see checks/others/mit-lab/tests/install.sh")
+        .into()
 }
 
 fn temporary(name: &str) -> PathBuf {
@@ -91,7 +86,7 @@ struct Run {
 
 impl Run {
     fn of(checkout: &Path, planted: &str, arguments: &str) -> Run {
-        let go = tools().unwrap().join("go/bin/go");
+        let go = tools().join("go/bin/go");
         let thread = std::thread::current();
         let out = temporary(&format!(
             "out-{planted}-{}",
@@ -126,20 +121,20 @@ impl Run {
     }
 }
 
-/// Runs the command on the common checkout. Returns `None` if the test is skipped.
-fn run(planted: &str, arguments: &str) -> Option<Run> {
+/// Runs the command on the common checkout.
+fn run(planted: &str, arguments: &str) -> Run {
     static CHECKOUT: OnceLock<PathBuf> = OnceLock::new();
-    let tools = tools()?;
+    let tools = tools();
     let checkout = CHECKOUT.get_or_init(|| {
         // The first build takes long, so the other tests wait for it instead of repeating it.
         let checkout = assemble("common", &tools);
         Run::of(&checkout, "", "--run election --seed 1");
         checkout
     });
-    Some(Run::of(checkout, planted, arguments))
+    Run::of(checkout, planted, arguments)
 }
 
-fn play(planted: &str, scenario: &str) -> Option<Run> {
+fn play(planted: &str, scenario: &str) -> Run {
     fs::create_dir_all(temporary("")).unwrap();
     fs::write(temporary(&format!("{planted}.scenario")), scenario).unwrap();
     run(planted, &format!("--run mit-lab/{planted}.scenario"))
@@ -153,10 +148,9 @@ fn place(planted: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn a_correct_solution_passes_and_is_not_called_verified() {
-    let Some(run) = run("", "--seeds 8") else {
-        return;
-    };
+    let run = run("", "--seeds 8");
     run.assert(
         3,
         &[
@@ -177,19 +171,16 @@ fn a_correct_solution_passes_and_is_not_called_verified() {
 }
 
 #[test]
-#[ignore = "takes minutes"]
+#[ignore = "takes minutes, and needs Go"]
 fn a_correct_solution_survives_all_cases() {
-    let Some(run) = run("", "--run random --seeds 10000") else {
-        return;
-    };
+    let run = run("", "--run random --seeds 10000");
     run.assert(3, &["0 of 10,000 runs failed"]);
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn a_flaky_test_gets_a_seed_that_repeats_it() {
-    let Some(first) = run("flaky", "--run course --seeds 12") else {
-        return;
-    };
+    let first = run("flaky", "--run course --seeds 12");
     first.assert(
         20,
         &["TestElection3A, failure: raft_test.go", "the leader is 0"],
@@ -198,15 +189,16 @@ fn a_flaky_test_gets_a_seed_that_repeats_it() {
 
     let (_, arguments) = first.text.split_once("--run ").unwrap();
     let (arguments, _) = arguments.split_once(" note").unwrap();
-    let again = run("flaky", &format!("--run {arguments}")).unwrap();
+    let again = run("flaky", &format!("--run {arguments}"));
     again.assert(20, &["1 of 1 runs failed"]);
     assert_eq!(again.file("txt"), output);
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn a_search_repeats_exactly_and_other_seeds_differ() {
     let digests = |arguments| {
-        let run = run("", &format!("-q -w json --seeds 3 {arguments}"))?;
+        let run = run("", &format!("-q -w json --seeds 3 {arguments}"));
         let results: serde_json::Value = serde_json::from_str(&run.text).unwrap();
         let rows = results["rows"].as_array().unwrap().iter();
         Some(
@@ -227,10 +219,9 @@ fn a_search_repeats_exactly_and_other_seeds_differ() {
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn a_failed_test_of_the_course_is_shown_step_by_step() {
-    let Some(run) = run("chatty", "--run TestReplication3B --seed 1") else {
-        return;
-    };
+    let run = run("chatty", "--run TestReplication3B --seed 1");
     run.assert(
         20,
         &[
@@ -244,12 +235,11 @@ fn a_failed_test_of_the_course_is_shown_step_by_step() {
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn debug_output_does_not_change_a_run() {
     let failing = format!("{RESTART}\nexpect x = never on all within 1s");
-    let Some(quiet) = play("quiet", &failing) else {
-        return;
-    };
-    let chatty = play("chatty", &failing).unwrap();
+    let quiet = play("quiet", &failing);
+    let chatty = play("chatty", &failing);
     let steps = |run: &Run| {
         run.text
             .split_once("It happens at")
@@ -264,10 +254,9 @@ fn debug_output_does_not_change_a_run() {
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn a_log_file_is_shown_and_not_written_into_the_checkout() {
-    let Some(run) = run("log-file", "--run replication --seed 1") else {
-        return;
-    };
+    let run = run("log-file", "--run replication --seed 1");
     run.assert(3, &["output.txt"]);
     assert!(
         fs::read_to_string(run.out.join("output.txt"))
@@ -278,10 +267,9 @@ fn a_log_file_is_shown_and_not_written_into_the_checkout() {
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn a_random_failure_is_shrunk_shown_and_repeated() {
-    let Some(first) = run("skip-entry", "--run random --seeds 2 --course-faults") else {
-        return;
-    };
+    let first = run("skip-entry", "--run random --seeds 2 --course-faults");
     first.assert(
         12,
         &[
@@ -293,45 +281,42 @@ fn a_random_failure_is_shrunk_shown_and_repeated() {
     assert!(first.file("scenario").lines().count() <= 12);
     assert!(first.file("html").contains("proposing 101`"));
 
-    let again = play("skip-entry", &first.file("scenario")).unwrap();
+    let again = play("skip-entry", &first.file("scenario"));
     again.assert(12, &["1 of 1 runs failed", "applied index 4"]);
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn extra_faults_are_only_blamed_if_a_failure_needs_them() {
     let extras = "--run random --seed 2 --seeds 1";
-    let Some(plain) = run("skip-entry", extras) else {
-        return;
-    };
+    let plain = run("skip-entry", extras);
     plain.assert(12, &["This can cost you points"]);
     assert!(!plain.text.contains("never injects"));
 
-    let needs_pauses = run("impatient", "--run random --seeds 4").unwrap();
+    let needs_pauses = run("impatient", "--run random --seeds 4");
     needs_pauses.assert(12, &["never injects: goroutines that pause before a lock."]);
     let wrapper = format!("goes on at {}, called from raft.go:", place("deadlock"));
     needs_pauses.assert(12, &[&wrapper]);
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn the_steps_show_votes_and_count_rejections() {
     let failing =
         "up 3\nseed 1\nexpect leader within 9s\nwait 1s\nexpect x = never on all within 1s";
-    let Some(votes) = play("clears-vote", failing) else {
-        return;
-    };
+    let votes = play("clears-vote", failing);
     votes.assert(12, &["votes for n", "clears its vote for n"]);
 
-    let rejections = play("rejects", failing).unwrap();
+    let rejections = play("rejects", failing);
     rejections.assert(12, &["times in a row"]);
     assert!(!rejections.text.contains("clears its vote"));
     assert!(rejections.text.matches("times in a row").count() <= 8);
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn different_panics_at_one_place_get_different_lines() {
-    let Some(run) = run("two-panics", "--run random --seeds 12 --course-faults") else {
-        return;
-    };
+    let run = run("two-panics", "--run random --seeds 12 --course-faults");
     run.assert(
         12,
         &["random, crash: panic: odd", "random, crash: panic: even"],
@@ -339,16 +324,16 @@ fn different_panics_at_one_place_get_different_lines() {
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn a_search_ends_at_its_time_and_says_what_it_has_left_out() {
-    let Some(run) = run("", "--for 1ms") else {
-        return;
-    };
+    let run = run("", "--for 1ms");
     run.assert(3, &["there was no time for 9 tests and scenarios"]);
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn a_checkout_with_a_module_for_each_package_runs() {
-    let Some(tools) = tools() else { return };
+    let tools = tools();
     let checkout = assemble("modules", &tools);
     let root = checkout.join("course/src");
     fs::remove_file(root.join("go.mod")).unwrap();
@@ -365,14 +350,14 @@ fn a_checkout_with_a_module_for_each_package_runs() {
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn the_scenario_of_figure_8_finds_its_bug() {
-    let Some(run) = run("commit-old-terms", "--run figure-8 --seeds 3") else {
-        return;
-    };
+    let run = run("commit-old-terms", "--run figure-8 --seeds 3");
     run.assert(12, &["figure-8, State Machine Safety"]);
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn each_property_can_be_violated() {
     let two_candidates = "up 3\nseed 1\nisolate n1\nisolate n2\nwait 5s";
     let cases = [
@@ -394,25 +379,23 @@ fn each_property_can_be_violated() {
         ("wrong-snapshot", SNAPSHOTS, "that no service has taken"),
     ];
     for (planted, scenario, phrase) in cases {
-        let Some(run) = play(planted, scenario) else {
-            return;
-        };
+        let run = play(planted, scenario);
         run.assert(12, &[phrase]);
     }
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn a_lenient_scenario_does_not_judge_its_expectations() {
     let lines = "seed 1\nisolate n1\nexpect all caught up within 5s";
-    let Some(strict) = play("strict", &format!("up 3\n{lines}")) else {
-        return;
-    };
+    let strict = play("strict", &format!("up 3\n{lines}"));
     strict.assert(20, &["The last applied index is 0 on n1"]);
-    let lenient = play("lenient", &format!("up 3 --lenient true\n{lines}")).unwrap();
+    let lenient = play("lenient", &format!("up 3 --lenient true\n{lines}"));
     lenient.assert(3, &["0 of 1 runs failed"]);
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn crashes_and_deadlocks_name_their_line() {
     let cases = [
         ("panic", "index out of range"),
@@ -421,44 +404,37 @@ fn crashes_and_deadlocks_name_their_line() {
         ("deadlock", "[sync.Mutex.Lock] at"),
     ];
     for (planted, phrase) in cases {
-        let Some(run) = play(planted, SNAPSHOTS) else {
-            return;
-        };
+        let run = play(planted, SNAPSHOTS);
         run.assert(12, &[phrase, &place(planted)]);
         assert!(planted == "deadlock" || run.text.contains(&format!(", {})", place(planted))));
     }
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn a_loop_that_polls_is_named_and_lets_time_pass() {
-    let Some(run) = run("polling", "--run replication --seed 1") else {
-        return;
-    };
+    let run = run("polling", "--run replication --seed 1");
     run.assert(3, &["A loop polls", &place("polling")]);
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn a_loop_that_waits_for_a_plain_variable_is_interrupted() {
-    let Some(run) = run("spin", "--run replication --seed 1") else {
-        return;
-    };
+    let run = run("spin", "--run replication --seed 1");
     run.assert(3, &["A loop polls", &place("spin")]);
 }
 
 #[test]
-#[ignore = "spins for a virtual minute"]
+#[ignore = "spins for a virtual minute, and needs Go"]
 fn an_endless_loop_is_named_in_all_cases() {
-    let Some(run) = play("busy-loop", SNAPSHOTS) else {
-        return;
-    };
+    let run = play("busy-loop", SNAPSHOTS);
     run.assert(12, &[&format!("[busy loop] at {}", place("busy-loop"))]);
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn a_solution_is_tested_for_what_it_has() {
-    let Some(early) = run("only-elections", "--seeds 2") else {
-        return;
-    };
+    let early = run("only-elections", "--seeds 2");
     early.assert(
         3,
         &[
@@ -468,14 +444,13 @@ fn a_solution_is_tested_for_what_it_has() {
             "0 of 2 runs failed: election",
         ],
     );
-    run("no-snapshots", "--seeds 2")
-        .unwrap()
-        .assert(3, &["it takes no snapshots"]);
+    run("no-snapshots", "--seeds 2").assert(3, &["it takes no snapshots"]);
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn a_library_that_only_other_labs_need_is_not_downloaded() {
-    let Some(tools) = tools() else { return };
+    let tools = tools();
     let checkout = assemble("required", &tools);
     let module = checkout.join("course/src/go.mod");
     let requirements =
@@ -496,11 +471,10 @@ fn a_library_that_only_other_labs_need_is_not_downloaded() {
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn what_cannot_run_is_refused() {
-    let Some(tools) = tools() else { return };
-    play("unsupported", "up 3\nstall-disk n1")
-        .unwrap()
-        .assert(65, &["`stall-disk n1` is not possible"]);
+    let tools = tools();
+    play("unsupported", "up 3\nstall-disk n1").assert(65, &["`stall-disk n1` is not possible"]);
 
     let checkout = assemble("broken", &tools);
     Run::of(&checkout, "", "--go /bin/false")
@@ -518,4 +492,15 @@ fn what_cannot_run_is_refused() {
     fs::write(root.join("labrpc/labrpc.go"), "package labrpc\n").unwrap();
     Run::of(&checkout, "", "").assert(65, &["labrpc.go must contain", "restore the course's"]);
     Run::of(&root.join("etcd"), "", "").assert(65, &["contains no Raft lab"]);
+}
+
+#[test]
+fn a_folder_without_a_lab_is_refused() {
+    let empty = tempfile::tempdir().unwrap();
+    let mut raftlab = Command::new(env!("CARGO_BIN_EXE_raftlab"));
+    let output = raftlab.arg("test").arg(empty.path()).output().unwrap();
+
+    let message = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(65), "{message}");
+    assert!(message.contains("contains no Raft lab"), "{message}");
 }

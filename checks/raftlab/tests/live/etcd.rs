@@ -1,8 +1,7 @@
 //! Scenarios on etcd.
 
 use std::fs;
-use std::io::Write;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::Duration;
 
 use serde_json::Value;
@@ -13,30 +12,9 @@ use super::support::{
     run_script, wait_until,
 };
 
-/// Returns whether etcd and strace are installed. If not, says so, although the test passes.
-pub fn can_run() -> bool {
-    let missing = ["etcd", "strace"].into_iter().find(|program| {
-        let version = Command::new(program)
-            .arg("--version")
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .status();
-        version.is_err()
-    });
-    if let Some(program) = missing {
-        // Unlike `eprintln!`, this is shown for tests that pass.
-        let message =
-            format!("skipped: {program} is missing (apt-get install etcd-server strace)\n");
-        let _ = std::io::stderr().write_all(message.as_bytes());
-    }
-    missing.is_none()
-}
-
 #[test]
+#[ignore = "needs etcd and strace"]
 fn scenarios_run_on_etcd() {
-    if !can_run() {
-        return;
-    }
     let home = fresh_dir("etcd");
     check_truncated(&home, "etcd");
     run_patiently(&home, "election", "etcd");
@@ -67,41 +45,35 @@ fn scenarios_run_on_etcd() {
 }
 
 #[test]
+#[ignore = "needs etcd and strace"]
 fn etcd_stops_after_a_failed_write() {
-    if can_run() {
-        let script = "up 1\nput x 1 as first\nexpect first done within 30s\n\
-                      fail-write n1\nput x 2\nexpect n1 down within 30s\ndown\n";
-        let fired = run_script(&fresh_dir("etcd-fails"), "fails", script, "etcd")
-            .record
-            .fired;
-        assert_eq!(fired.expect("the run has ended")[0].fired, 1);
-    }
+    let script = "up 1\nput x 1 as first\nexpect first done within 30s\n\
+                  fail-write n1\nput x 2\nexpect n1 down within 30s\ndown\n";
+    let fired = run_script(&fresh_dir("etcd-fails"), "fails", script, "etcd")
+        .record
+        .fired;
+    assert_eq!(fired.expect("the run has ended")[0].fired, 1);
 }
 
 #[test]
+#[ignore = "needs etcd and strace"]
 fn etcd_starts_while_the_other_servers_are_down() {
-    if can_run() {
-        let script = "up 3\nkill n1\nkill n2\nkill n3\nstart all\n\
-                      expect leader within 30s\nput x 1 as first\nexpect first done within 30s\ndown\n";
-        run_script(&fresh_dir("etcd-alone"), "alone", script, "etcd");
-    }
+    let script = "up 3\nkill n1\nkill n2\nkill n3\nstart all\n\
+                  expect leader within 30s\nput x 1 as first\nexpect first done within 30s\ndown\n";
+    run_script(&fresh_dir("etcd-alone"), "alone", script, "etcd");
 }
 
 #[test]
-#[ignore = "waits for 15 s or more"]
+#[ignore = "needs etcd and strace"]
 fn etcd_starts_while_it_is_cut_off() {
-    if can_run() {
-        let script = "up 3\nkill n1\nisolate n1\nstart n1\nheal\n\
-                      expect leader within 30s\nexpect all caught up within 30s\ndown\n";
-        run_script(&fresh_dir("etcd-cut-off"), "cut-off", script, "etcd");
-    }
+    let script = "up 3\nkill n1\nisolate n1\nstart n1\nheal\n\
+                  expect leader within 30s\nexpect all caught up within 30s\ndown\n";
+    run_script(&fresh_dir("etcd-cut-off"), "cut-off", script, "etcd");
 }
 
 #[test]
+#[ignore = "needs etcd and strace"]
 fn etcd_ends_when_its_supervisor_is_killed() {
-    if !can_run() {
-        return;
-    }
     let home = fresh_dir("etcd-killed");
     fs::create_dir_all(&home).expect("a directory");
     fs::write(

@@ -15,7 +15,6 @@ use raftlab_workload::operation::Outcome;
 use super::support::{
     FAST, Lab, all_output, changes, fresh_dir, lab, run_lab, verdict_of, wait_until,
 };
-use super::{etcd, hashicorp};
 
 const PATIENCE: Duration = Duration::from_secs(120);
 
@@ -199,27 +198,25 @@ fn check_system(on: &str, writes: [(&str, &str); 3]) {
 }
 
 #[test]
+#[ignore = "needs etcd and strace"]
 fn other_clients_write_to_etcd() {
-    if etcd::can_run() {
-        // In base64, a is YQ==, b is Yg==, c is Yw==, 2 is Mg== and 3 is Mw==.
-        let put = ("/v3/kv/put", r#"{"key":"YQ==","value":"Mg=="}"#);
-        let range = ("/v3/kv/deleterange", r#"{"key":"YWE=","range_end":"Yw=="}"#);
-        let transaction = (
-            "/v3/kv/txn",
-            r#"{"success":[{"request_put":{"key":"eg=="}},{"request_put":{"key":"Yw==","value":"Mw=="}}]}"#,
-        );
-        check_system("etcd", [put, range, transaction]);
-    }
+    // In base64, a is YQ==, b is Yg==, c is Yw==, 2 is Mg== and 3 is Mw==.
+    let put = ("/v3/kv/put", r#"{"key":"YQ==","value":"Mg=="}"#);
+    let range = ("/v3/kv/deleterange", r#"{"key":"YWE=","range_end":"Yw=="}"#);
+    let transaction = (
+        "/v3/kv/txn",
+        r#"{"success":[{"request_put":{"key":"eg=="}},{"request_put":{"key":"Yw==","value":"Mw=="}}]}"#,
+    );
+    check_system("etcd", [put, range, transaction]);
 }
 
 #[test]
+#[ignore = "needs Go, hashicorp/raft and strace"]
 fn other_clients_write_to_hashicorp_raft() {
-    if hashicorp::can_run() {
-        let writes = [
-            r#"{"op":"put","key":"a","value":"2"}"#,
-            r#"{"op":"delete","key":"b"}"#,
-            r#"{"op":"cas","key":"c","value":"3"}"#,
-        ];
-        check_system("hashicorp", writes.map(|body| ("/v1/kv", body)));
-    }
+    let writes = [
+        r#"{"op":"put","key":"a","value":"2"}"#,
+        r#"{"op":"delete","key":"b"}"#,
+        r#"{"op":"cas","key":"c","value":"3"}"#,
+    ];
+    check_system("hashicorp", writes.map(|body| ("/v1/kv", body)));
 }

@@ -8,7 +8,6 @@ use raftlab_runner::Verdict;
 use raftlab_runner::report::Check;
 
 use super::support::{all_output, fresh_dir, run_lab, verdict_of};
-use super::{etcd, hashicorp};
 
 /// Checks that the last line of each script is false on a backend, and that nothing excuses that.
 fn check_nearly_true(on: &str) {
@@ -45,19 +44,15 @@ fn nearly_true_is_false_on_own_servers() {
 }
 
 #[test]
-#[ignore = "waits for 15 s or more"]
+#[ignore = "needs etcd and strace"]
 fn nearly_true_is_false_on_etcd() {
-    if etcd::can_run() {
-        check_nearly_true("etcd");
-    }
+    check_nearly_true("etcd");
 }
 
 #[test]
-#[ignore = "waits for 15 s or more"]
+#[ignore = "needs Go, hashicorp/raft and strace"]
 fn nearly_true_is_false_on_hashicorp_raft() {
-    if hashicorp::can_run() {
-        check_nearly_true("hashicorp");
-    }
+    check_nearly_true("hashicorp");
 }
 
 /// Runs a scenario on one etcd server inside a shell script, which runs `then` when etcd is up. Returns the verdict on the
@@ -93,14 +88,13 @@ fn processes_of_wrapped_etcd(name: &str, then: &str) -> Verdict {
 }
 
 #[test]
+#[ignore = "needs etcd and strace"]
 fn a_server_that_stops_with_an_error_or_by_itself_is_not_excused() {
-    if etcd::can_run() {
-        assert_eq!(
-            processes_of_wrapped_etcd("stops-badly", "wait"),
-            Verdict::Error
-        );
-        let exits =
-            "until grep -q injected run/record.jsonl; do sleep 0.1; done; kill $!; wait; exit 0";
-        assert_eq!(processes_of_wrapped_etcd("exits", exits), Verdict::Error);
-    }
+    assert_eq!(
+        processes_of_wrapped_etcd("stops-badly", "wait"),
+        Verdict::Error
+    );
+    let exits =
+        "until grep -q injected run/record.jsonl; do sleep 0.1; done; kill $!; wait; exit 0";
+    assert_eq!(processes_of_wrapped_etcd("exits", exits), Verdict::Error);
 }

@@ -290,11 +290,9 @@ fn dom(chromium: &Path, page: &Path) -> String {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn a_browser_plays_the_page_without_errors() {
-    let Some(chromium) = chromium() else {
-        eprintln!("skipped: there is no Chromium on PATH");
-        return;
-    };
+    let chromium = chromium().expect("Chromium is installed");
     let execution = long();
     let page = page(&nasty(&execution));
     let page = page

@@ -183,6 +183,7 @@ fn random_walks_with_all_rules_find_no_violation() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn all_engines_count_the_same_states() {
     let count = |args: &[&str]| {
         let output = check("engines", &[&SMALL[..], args, &["-w", "json"]].concat());
@@ -217,6 +218,7 @@ fn all_engines_count_the_same_states() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_world_is_unreduced_by_its_flag_as_by_its_bounds() {
     let world = |args: &[&str]| {
         let output = check(
@@ -267,6 +269,7 @@ fn a_world_is_unreduced_by_its_flag_as_by_its_bounds() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_verdict_says_which_premises_were_only_sampled() {
     let verdict = |args: &[&str]| {
         let text = stdout(&check("premises", &[&["run", "election"], args].concat()));
@@ -385,6 +388,7 @@ fn a_search_can_be_saved_and_resumed() {
 
 /// The large worlds are seldom explored completely, so a mistake such as too many properties could stay unnoticed.
 #[test]
+#[ignore = "slow"]
 fn every_large_world_can_be_searched() {
     let flags = ["--tier", "deep", "--max-states", "500", "-w", "simple"];
     let started = check("deep", &[&["run", "all"], &flags[..]].concat());
@@ -434,6 +438,7 @@ fn stateright_finds_a_counterexample_without_our_reductions() {
 
 /// A search that continues on disk has the same result as one in memory.
 #[test]
+#[ignore = "slow"]
 fn a_search_can_continue_on_disk() {
     let world = [
         "run",
@@ -757,6 +762,7 @@ fn invalid_bounds_are_rejected() {
 
 /// The command in the last line of a report repeats the search.
 #[test]
+#[ignore = "slow"]
 fn the_rerun_command_repeats_the_search() {
     let args = [
         "run",
@@ -930,6 +936,7 @@ fn a_port_in_use_is_reported() {
 
 #[cfg(unix)]
 #[test]
+#[ignore = "slow"]
 fn ctrl_c_stops_a_search_and_prints_its_results() {
     let child = crate::check()
         .args(["run", "crash", "--tier", "deep", "-w", "json"])

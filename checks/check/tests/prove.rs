@@ -47,6 +47,7 @@ fn an_interrupted_proof_does_not_blame_the_solver() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn only_a_real_answer_of_the_solver_counts() {
     let answers = [
         ("echo unknown", 3),

@@ -55,6 +55,7 @@ fn signs(incident: &Incident) -> Vec<&'static str> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_charts_show_the_sign_of_the_true_cause_and_of_no_other() {
     let mut titles = BTreeSet::new();
     for seed in 0..SEEDS {

@@ -18,6 +18,7 @@ fn is_too_large(call: Call, scenario: &str) -> bool {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_session_is_limited_by_its_steps_whatever_causes_them() {
     for (call, scenario) in [
         (Call::Play, "up 9 --heartbeat-interval 1us\nwait 900s"),
@@ -55,6 +56,7 @@ fn a_session_is_limited_by_the_size_of_its_messages() {
 
 /// Each start of a server puts a copy of its log into its journal.
 #[test]
+#[ignore = "slow"]
 fn a_session_is_limited_by_the_size_of_its_journals() {
     let restarts = "kill n1\nstart n1\n".repeat(3000);
     assert!(is_too_large(

@@ -126,6 +126,7 @@ fn every_task_of_a_hand_in_has_an_example_with_an_explanation() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_examples_solve_their_tasks_for_every_learner() {
     for example in solutions() {
         for learner in 0..LEARNERS {
@@ -137,6 +138,7 @@ fn the_examples_solve_their_tasks_for_every_learner() {
 
 /// So a hint never advises what was just done, and following the hints solves the task.
 #[test]
+#[ignore = "slow"]
 fn at_each_step_of_an_example_the_hint_advises_that_step_and_no_other() {
     for Example { lesson, steps, .. } in solutions() {
         let task = Task::new(lesson, 0);

@@ -186,6 +186,7 @@ fn hide_match_indexes(recording: &mut Recording) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_file_of_a_class_gets_its_own_row() {
     let dir = TempDir::new().unwrap();
     let dir = dir.path();

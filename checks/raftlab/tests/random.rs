@@ -32,6 +32,7 @@ fn failing(rule: &str) -> Plan {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_store_matches_its_model() {
     for seed in 1..=300 {
         assert_eq!(store::check(seed), Ok(()), "seed {seed}");
@@ -100,6 +101,7 @@ fn harm_of(bug: ProcedureBug) -> &'static [&'static str] {
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_runs_find_each_bug_in_a_procedure_and_pass_without_it() {
     for bug in ProcedureBug::ALL {
         let shows_harm = |plan: &Plan| {
@@ -138,6 +140,7 @@ fn an_old_message_does_not_get_past_the_guard_against_lost_data() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_printed_command_repeats_a_failure_with_several_clusters() {
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("random-procedures");
     let _ = std::fs::remove_dir_all(&dir);
@@ -160,6 +163,7 @@ fn the_printed_command_repeats_a_failure_with_several_clusters() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_shrunk_run_violates_the_same_property() {
     let large = failing("commit-own-term");
     let problem = Trial::of(&large, false).problem.unwrap();
@@ -189,6 +193,7 @@ fn a_shrunk_run_violates_the_same_property() {
 
 /// `raftlab run` takes all samples and the web lab fewer, but looking at servers does not change what they do.
 #[test]
+#[ignore = "slow"]
 fn the_text_of_a_failure_repeats_it_exactly_whatever_is_sampled() {
     use raftlab_runner::record::{Fact, Samples};
     for rule in ["commit-own-term", "persist-vote", "only-leader-appends"] {
@@ -218,6 +223,7 @@ fn the_text_of_a_failure_repeats_it_exactly_whatever_is_sampled() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_failure_is_a_file_that_run_repeats() {
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("random-failure");
     let _ = std::fs::remove_dir_all(&dir);

@@ -16,23 +16,32 @@ use serde_json::{Value, json};
 struct WebLab {
     process: Child,
     port: u16,
+    /// What follows the port and a slash in the address that it has printed.
+    path: String,
 }
 
 impl WebLab {
     fn start() -> WebLab {
-        let args = ["serve", "--no-open", "--quiet", "--addr", "127.0.0.1:0"];
+        WebLab::start_with(&["serve", "--no-open", "--quiet", "--addr", "127.0.0.1:0"])
+    }
+
+    fn start_with(args: &[&str]) -> WebLab {
         let mut process = crate::lab()
             .args(args)
             .stdout(Stdio::piped())
             .spawn()
             .expect("lab starts");
-        let line = BufReader::new(process.stdout.take().expect("stdout"))
-            .lines()
-            .next();
-        let port = line
-            .and_then(|line| line.ok()?.rsplit(':').next()?.parse().ok())
-            .expect("its address");
-        WebLab { process, port }
+
+        let mut line = String::new();
+        let mut stdout = BufReader::new(process.stdout.take().expect("stdout"));
+        stdout.read_line(&mut line).expect("a line");
+        let (_, after_host) = line.trim().rsplit_once(':').expect("an address");
+        let (port, path) = after_host.split_once('/').unwrap_or((after_host, ""));
+        WebLab {
+            process,
+            port: port.parse().expect("a port"),
+            path: path.to_string(),
+        }
     }
 
     fn post(&self, path: &str, body: &Value) -> Value {
@@ -191,4 +200,11 @@ fn pages_of_other_sites_are_refused() {
         assert_eq!(status, 403);
         wording(&why);
     }
+}
+
+#[test]
+fn a_drill_opens_the_course_at_its_incident() {
+    let server = WebLab::start_with(&["drill", "7", "--quiet"]);
+    assert_eq!(server.path, "#incident=7");
+    assert_eq!(receive(send(server.port, "GET /", OWN, "")).0, 200);
 }

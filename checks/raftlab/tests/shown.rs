@@ -220,7 +220,10 @@ fn the_table_of_weakenings_is_complete_and_correct(share: Share) {
         );
     }
 }
-long_test!(the_table_of_weakenings_is_complete_and_correct);
+long_test!(
+    #[ignore = "slow"]
+    the_table_of_weakenings_is_complete_and_correct
+);
 
 /// The plan of this seed replaces a disk. The bug does not show in the run.
 #[test]

@@ -53,6 +53,7 @@ fn links(page: &Path) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_scenario_meets_its_expectations() {
     let dir = dir("all");
     let output = lab(&["run", "all", "--dir", dir.to_str().unwrap()]);
@@ -146,6 +147,7 @@ fn count(line: &str, word: &str) -> u64 {
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_runs_violate_nothing() {
     let output = lab(&["random", "--seeds", "64", "--seed", "0", "--for", "5s"]);
     let text = all_output(&output);

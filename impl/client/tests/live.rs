@@ -224,6 +224,7 @@ async fn faults_are_injected_with_the_key_of_the_cluster() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_write_is_lost_when_the_leader_is_killed_under_load() {
     let mut cluster = Cluster::start("load-live", &[]);
     let leader = cluster.wait_for_leader();

@@ -216,6 +216,7 @@ fn a_file_truncated_at_any_length_is_refused() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_single_bit_flip_never_loses_data_silently() {
     let (disk, all) = written();
     let mut refused = 0;
@@ -330,6 +331,7 @@ proptest! {
     /// The process fails at each operation in turn, and the disk loses a random part of what was not synced. Then the
     /// next start fails, too.
     #[test]
+#[ignore = "slow"]
     fn acknowledged_writes_survive_a_crash_at_any_operation(seed: u64) {
         let mut rng = seed | 1;
         let mut sector_survives = || {

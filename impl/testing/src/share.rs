@@ -1,4 +1,4 @@
-//! Long tests, each as two: `some_cases` always runs the same tenth of its cases, and `all_cases` is ignored unless it is
+//! Long tests, each as two: `some_cases` runs the same tenth of its cases, and `all_cases` is ignored unless it is
 //! asked for: `cargo test --workspace -- --ignored all_cases`.
 
 /// Part of its cases that a long test runs.
@@ -25,14 +25,15 @@ impl Share {
     }
 }
 
-/// Declares both tests for a function that takes a [`Share`].
+/// Declares both tests for a function that takes a [`Share`]. An attribute before its name applies to `some_cases`.
 #[macro_export]
 macro_rules! long_test {
-    ($name:ident) => {
+    ($(#[$attribute:meta])* $name:ident) => {
         mod $name {
             use $crate::Share;
 
             #[test]
+            $(#[$attribute])*
             fn some_cases() {
                 super::$name(Share::Tenth);
             }

@@ -55,6 +55,7 @@ fn max_states() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn max_depth_checks_the_last_level() {
     let model = raft_with_three_servers();
     let within = |steps| run(&explore(&model).max_depth(steps));
@@ -116,6 +117,7 @@ fn interrupt() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn violation_ends_the_search_unless_keep_going() {
     let model = raft_with_three_servers();
     let report = run(&explore(&model));

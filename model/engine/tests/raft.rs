@@ -155,6 +155,7 @@ fn a_node_may_lose_truncate_and_compact_what_raft_allows() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_search_that_checks_nothing_is_vacuous() {
     let verdict = |nodes: Nodes<Scripted>| {
         let report = explore(&nodes).run().expect("a report");

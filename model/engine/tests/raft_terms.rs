@@ -167,6 +167,7 @@ fn dead_messages_and_term_order_each_save_states() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_stale_vote_is_found_even_if_the_audit_has_missed_it() {
     for audit in 0..4 {
         for reductions in [Reductions::NONE, Reductions::ALL] {

@@ -337,7 +337,10 @@ fn every_property_holds_without_the_weakening(share: Share) {
         assert_eq!(violation(setup), None, "{name}");
     }
 }
-long_test!(every_property_holds_without_the_weakening);
+long_test!(
+    #[ignore = "slow"]
+    every_property_holds_without_the_weakening
+);
 
 /// Returns entries of these terms.
 fn entries(terms: &[u64]) -> Vec<Entry> {

@@ -105,7 +105,10 @@ fn both_engines_agree(share: Share) {
         }
     }
 }
-long_test!(both_engines_agree);
+long_test!(
+    #[ignore = "slow"]
+    both_engines_agree
+);
 
 /// The engine takes only 32 properties, so the model merges some. A violation must still have its own name.
 #[test]

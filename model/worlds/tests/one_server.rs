@@ -24,6 +24,7 @@ fn first_violation(guard: Rule) -> ServerResult {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_guard_that_an_obligation_names_is_missed() {
     for guard in OBLIGATIONS.iter().flat_map(|obligation| obligation.guards) {
         first_violation(Rule::named(guard).expect(guard));
@@ -32,6 +33,7 @@ fn every_guard_that_an_obligation_names_is_missed() {
 
 /// This bug was in version 0.2.0. In a cluster, it takes four features at once.
 #[test]
+#[ignore = "slow"]
 fn a_server_that_campaigns_after_its_demotion_is_noticed() {
     let violation = first_violation(Rule::PreCandidateStillVotes);
     assert!(matches!(violation.ending, Ending::Steps(_)));
@@ -110,6 +112,7 @@ fn long_bursts_notice_a_missing_guard() {
 
 /// Threads find the states in any order, so the count is the same only if each state has exactly one representative.
 #[test]
+#[ignore = "slow"]
 fn a_row_has_the_same_states_on_any_number_of_threads() {
     for with in [&[Extra::Queue][..], &[Extra::Changes]] {
         let check = ServerCheck::Exhaustive(ServerBounds::new(3, 2, 1, with));

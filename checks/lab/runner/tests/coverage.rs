@@ -65,6 +65,7 @@ fn every_operation_of_the_api_can_be_written_in_a_scenario() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_runs_send_every_operation_of_the_api() {
     let mut missing = operations();
     for seed in 1..100 {

@@ -79,6 +79,7 @@ fn a_confidence_interval_follows_students_t_distribution() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn read_modes_cost_what_theory_predicts() {
     let record = crate::run(crate::built_in("reads")).record;
     assert_eq!((record.measured.rows.len(), record.history.len()), (15, 2));

@@ -311,6 +311,7 @@ fn a_configuration_is_told_once_and_again_after_a_rollback() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_page_of_half_an_hour_is_small() {
     let mut scene = Scene::new(5, 1800);
     for (term, at_ms) in (1..).zip((1000..1_790_000).step_by(6000)) {

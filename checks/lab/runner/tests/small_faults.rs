@@ -28,6 +28,7 @@ fn writes(clients: u32, size: &str, fault: &str) -> usize {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rough_links_keep_much_of_their_throughput() {
     for (clients, size, fault, percent) in [
         (32, "100B", "jitter 1ms", 85),

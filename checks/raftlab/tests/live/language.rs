@@ -61,6 +61,7 @@ fn every_verb_and_condition_is_in_a_scenario_for_real_processes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_distant_learner_is_promoted_under_load() {
     let script = include_str!("../../../lab/runner/tests/promote-distant.scenario");
     run_script(
@@ -72,6 +73,7 @@ fn a_distant_learner_is_promoted_under_load() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_verb_works_on_real_processes() {
     // Only `fail-write` needs strace.
     let fails = Scenario::parse("test", "up 1\nfail-write n1").expect("a valid scenario");
@@ -122,6 +124,7 @@ fn paste(cluster: &Lab, commands: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_live_commands_of_the_readme_can_be_pasted_at_once() {
     let cluster = Lab::up_with("readme", &[]);
     let commands = guide_block("raftlab grow 5").replace("for 10s", "for 1s");

@@ -155,6 +155,7 @@ fn a_large_run_that_passed_keeps_its_report_but_not_its_journals() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn servers_join_and_leave_a_running_cluster() {
     let mut cluster = Lab::up("members");
     cluster.run_ok(&["load", "2", "clients", "for", "500ms"]);

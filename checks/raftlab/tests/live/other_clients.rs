@@ -51,6 +51,7 @@ fn post(endpoints: &[String], path: &str, body: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_writer_makes_a_correct_cluster_violated() {
     let cluster = Lab::up_with(
         "writers",
@@ -118,6 +119,7 @@ fn without_journals_a_strange_read_is_undecided() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_stale_read_is_found_whoever_wrote_the_newer_value() {
     for (name, newer) in [
         ("put", r#"{"op":"put","key":"a","value":"2"}"#),

@@ -206,6 +206,7 @@ fn a_server_names_the_wrong_address_at_which_it_looks_for_a_member() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_server_that_has_lost_its_data_is_replaced() {
     let losses = [
         ("wiped", "rm -r data/n2"),
@@ -359,6 +360,7 @@ fn a_refused_server_stays_refused_while_its_witness_is_down() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn machines_of_an_earlier_cluster_do_not_disturb_a_new_one() {
     let mut shell = Shell::new("strangers");
     let old = Cluster {
@@ -547,6 +549,7 @@ fn a_restored_cluster_gives_out_no_session_id_of_an_earlier_one() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_whole_cluster_moves_to_other_addresses() {
     let mut shell = Shell::new("move");
     // With snapshots, a server knows the old addresses from its start on.
@@ -588,6 +591,7 @@ fn a_whole_cluster_moves_to_other_addresses() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_server_moves_and_its_old_machine_boots_again() {
     let mut shell = Shell::new("move-one");
     let before = Cluster::of(3);

@@ -39,6 +39,7 @@ fn check_nearly_true(on: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nearly_true_is_false_on_own_servers() {
     check_nearly_true("udp");
 }

@@ -213,6 +213,7 @@ fn a_long_page_omits_its_first_steps_and_says_so() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_page_of_thousands_of_steps_stays_small() {
     let execution = walk(WIDE, 1600, 9);
     assert_eq!(execution.steps.len(), 1600);

@@ -1,71 +1,87 @@
 #!/usr/bin/env bash
-# Puts bugs into a copy of the last commit, and prints what catches each.
+# Tests that each bug of planted.patch is caught, and that each correct variant passes.
 set -euo pipefail
 
 usage() {
     cat <<'END'
-Usage: run.sh PATCH [BUG...]
+Usage: run.sh [NAME...]
 
-  PATCH   round-1, round-2, round-3, planted, missed, or attack-1 to attack-5
-  BUG     number of a bug in its table of README.md; all if absent
+  NAME    a bug or a variant from README.md, such as round-2-6 or variant-4; all if absent
 
-The build takes about ten minutes, and each bug that nothing catches three more.
+It builds a copy of the last commit once, in about ten minutes. All names take half an hour more.
 END
 }
 
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=checks/bench/common.sh
 source "$here/../common.sh"
+patch=$here/planted.patch
 
-patch=${1-}
-case $patch in
-    --help | -h) usage; exit 0 ;;
-    round-1 | round-2) last=30 ;;
-    round-3 | planted) last=4 ;;
-    missed) last=6 ;;
-    attack-[1-5]) last=10 ;;
-    *) wrong "there is no patch \`$patch\`" ;;
-esac
-shift
-bugs=()
-for bug in "$@"; do bugs+=("$(number BUG "$bug" 1 "$last")"); done
-((${#bugs[@]})) || for ((bug = 1; bug <= last; bug++)); do bugs+=("$bug"); done
+# Bugs that neither `check` nor `raftlab random` catches, each with the reason.
+declare -A known_misses=(
+    [attack-2-10]='it needs a real file system, so only cargo test notices it'
+)
+
+mapfile -t all < <(grep -o 'is_planted("[^"]*")' "$patch" | cut -d'"' -f2 | sort -uV)
+for name in "$@"; do
+    case $name in --help | -h) usage; exit 0 ;; esac
+    [[ " ${all[*]} " == *" $name "* ]] || wrong "planted.patch has no \`$name\`"
+done
+(($#)) || set -- "${all[@]}"
 
 root=$(cd "$here/../../.." && pwd)
-copy=$root/target/real-bugs/$patch
-export CARGO_TARGET_DIR=$root/target/real-bugs/target
-rm -rf "$copy"
-git clone --quiet "$root" "$copy"
-cd "$copy"
-git apply --3way --quiet "$here/$patch.patch"
+work=$root/target/real-bugs
+export CARGO_TARGET_DIR=$work/target
+rm -rf "$work/copy"
+git clone --quiet "$root" "$work/copy"
+cd "$work/copy"
+git apply "$patch"
 cargo build --quiet --bin check --bin raftlab
 
-# is_harmless NUMBER: whether the bug has a test of its harm, and passes it.
-is_harmless() {
-    case $patch in
-        planted | missed) false ;;
-        attack-[3-5]) cargo test --quiet -p raftlab-core --test harm "bug_$1" ;;
-        *) cargo test --quiet -p raftlab-replica --test main "real_bugs::bug_$1" ;;
-    esac >/dev/null 2>&1
-}
-if [[ $patch != planted && $patch != missed ]] && ! is_harmless ''; then
-    echo "the tests fail without any bug: run \`cargo test -p raftlab-core -p raftlab-replica bug_\` in $copy" >&2
-    exit 70
-fi
-
-# violates PROGRAM ARGUMENT...: whether it ends with the verdict VIOLATED, or finds a field that grows without end.
-violates() {
+# result TOOL: prints what `check` or `random` says of the code: passes, objects, or any other exit code.
+result() {
     local output exit=0
-    output=$("$CARGO_TARGET_DIR/debug/$1" "${@:2}" 2>/dev/null) || exit=$?
-    ((exit == 12)) || [[ $exit == 3 && $output == *growing* ]]
+    case $1 in
+        check) output=$("$CARGO_TARGET_DIR/debug/check" 2>/dev/null) || exit=$? ;;
+        random) output=$("$CARGO_TARGET_DIR/debug/raftlab" random --seeds 300 --seed 1 --no-shrink 2>/dev/null) || exit=$? ;;
+    esac
+
+    # `check` reports a field that grows without end as INCOMPLETE.
+    if ((exit == 12 || exit == 13)) || [[ $exit == 3 && $output == *growing* ]]; then echo objects
+    elif ((exit == 0)); then echo passes
+    else echo "exits with $exit"
+    fi
 }
 
-for bug in "${bugs[@]}"; do
-    export BUG=$bug
-    if is_harmless "$(printf %02d "$bug")"; then result='does no harm in its test'
-    elif violates raftlab random --seeds 300 --seed 1 --no-shrink; then result=random
-    elif violates check; then result=check
-    else result=missed
+# catcher NAME: prints the tool that catches a bug, or nothing. `check` sees only the core.
+catcher() {
+    if grep -qF "crate::is_planted(\"$1\")" "$patch" && [ "$(PLANT=$1 result check)" = objects ]; then echo check
+    elif [ "$(PLANT=$1 result random)" = objects ]; then echo random
     fi
-    printf '%2d  %s\n' "$bug" "$result"
+}
+
+# A tool that objects to the code without any bug would catch them all.
+for tool in check random; do
+    verdict=$(PLANT='' result $tool)
+    [ "$verdict" = passes ] || { echo "without any bug, $tool $verdict" >&2; exit 70; }
 done
+
+failures=0
+for name in "$@"; do
+    if [[ $name == variant-* ]]; then
+        outcome=$(PLANT=$name result check)
+        [ "$outcome" = passes ] || outcome="FAILED: check $outcome"
+    else
+        tool=$(catcher "$name")
+        reason=${known_misses[$name]-}
+        if [ -n "$tool" ] && [ -n "$reason" ]; then outcome="FAILED: caught by $tool, so it is no known miss any more"
+        elif [ -n "$tool" ]; then outcome="caught by $tool"
+        elif [ -n "$reason" ]; then outcome="known miss: $reason"
+        else outcome='FAILED: missed'
+        fi
+    fi
+
+    printf '%-12s %s\n' "$name" "$outcome"
+    [[ $outcome != FAILED* ]] || failures=$((failures + 1))
+done
+((failures == 0)) || { echo "$failures of $# failed" >&2; exit 1; }

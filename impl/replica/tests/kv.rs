@@ -18,7 +18,7 @@ fn store() -> Store {
     Store::new(SESSIONS, Peers::default())
 }
 
-pub fn restore(bytes: &[u8]) -> Result<Store, RestoreError> {
+fn restore(bytes: &[u8]) -> Result<Store, RestoreError> {
     Store::restore(bytes, &Store::default()).map(|(store, _)| store)
 }
 

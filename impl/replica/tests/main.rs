@@ -1,18 +1,14 @@
-//! Tests of one server without threads or sockets. They form one program, because each takes minutes to link.
+//! Tests of one server without threads or sockets. More are in `slow.rs`.
 
 mod amnesia;
 mod chaos;
-mod clock;
-mod endpoint;
 mod fuzz;
 mod inspect;
 mod journal;
-mod kv;
 mod peers;
 mod queue;
 mod replica;
 mod snapshots;
 mod syncs;
 mod traffic;
-mod wal;
-mod wire;
+mod writes;

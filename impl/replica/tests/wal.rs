@@ -12,6 +12,8 @@ use raftlab_replica::disk::{Directory, Disk, Fault, File, MemoryDisk};
 use raftlab_replica::wal::{Identity, OpenError, Opened, Wal, snapshot_index, snapshot_name};
 use raftlab_testing::wording;
 
+use crate::writes::{snapshot, write};
+
 const IDENTITY: Identity = Identity {
     cluster: 0x5eed,
     server: ServerId(1),
@@ -61,55 +63,6 @@ fn vote(term: u64) -> Write {
         term: Term(term),
         voted_for: Some(ServerId(1)),
     }
-}
-
-/// Returns the write of a snapshot with `bytes` bytes and a checksum.
-pub fn snapshot(term: u64, index: u64, bytes: u64) -> Write {
-    Write::Snapshot(Arc::new(Snapshot {
-        last: LogId::new(Term(term), Index(index)),
-        membership: Arc::new(Membership::of(Voters::new([1, 2, 3].map(ServerId)))),
-        length: bytes + 4,
-        reference: snapshot_file(bytes)
-            .last_chunk::<4>()
-            .copied()
-            .unwrap()
-            .into(),
-    }))
-}
-
-fn snapshot_file(bytes: u64) -> Vec<u8> {
-    let state: Vec<u8> = (0..bytes)
-        .map(|at| u8::try_from(at % 240 + 7).unwrap())
-        .collect();
-    [&state[..], &crc32c::crc32c(&state).to_le_bytes()].concat()
-}
-
-/// Writes a batch as a server does: the file of a snapshot comes first, and the old file is removed afterwards.
-pub fn write<D: Disk>(wal: &mut Wal<D>, batch: &[Write]) -> std::io::Result<()> {
-    for write in batch {
-        if let Write::Snapshot(snapshot) = write {
-            let mut file = wal.disk().create("new.tmp")?;
-            file.write_at(0, &snapshot_file(snapshot.length - 4))?;
-            file.sync()?;
-            wal.disk()
-                .rename("new.tmp", &snapshot_name(snapshot.last))?;
-            wal.disk().sync()?;
-        }
-    }
-
-    if let Err(error) = wal.write(batch) {
-        wal.write(batch)
-            .expect_err("after an error, the log must refuse all writes");
-        return Err(std::io::Error::other(error));
-    }
-
-    let base = wal.durable().log.base().index;
-    for name in wal.disk().names()? {
-        if snapshot_index(&name).is_some_and(|old| old < base) {
-            wal.disk().remove(&name)?;
-        }
-    }
-    Ok(())
 }
 
 /// Returns batches that cover all cases: votes, a promise, short and long entries, a truncation, full segments, and
@@ -216,7 +169,6 @@ fn a_file_truncated_at_any_length_is_refused() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_single_bit_flip_never_loses_data_silently() {
     let (disk, all) = written();
     let mut refused = 0;
@@ -331,7 +283,6 @@ proptest! {
     /// The process fails at each operation in turn, and the disk loses a random part of what was not synced. Then the
     /// next start fails, too.
     #[test]
-#[ignore = "slow"]
     fn acknowledged_writes_survive_a_crash_at_any_operation(seed: u64) {
         let mut rng = seed | 1;
         let mut sector_survives = || {
@@ -717,7 +668,8 @@ fn log_format_is_stable() {
     assert!(bytes[208..].iter().all(|byte| *byte == FREE));
 }
 
-/// Measures the speed of a disk: `cargo test --release -p raftlab-replica measure_write -- --ignored --nocapture`. Set
+/// Measures the speed of a disk: `cargo test --release -p raftlab-replica --test slow measure_write -- --ignored --nocapture`.
+/// Set
 /// `TMPDIR` to a directory on that disk.
 #[test]
 #[ignore = "measures speed"]

@@ -41,7 +41,6 @@ fn annotated_paxos_has_the_same_states_and_verdicts() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn annotated_raft_has_the_same_states_and_verdicts() {
     let network = || Network::new_unordered_nonduplicating([]);
     // With two servers, no term has two leaders. With three and a crash, Election Safety is violated in eight steps.

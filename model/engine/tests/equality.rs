@@ -63,7 +63,6 @@ fn sums(survey: &Survey) -> (u64, u64) {
 }
 
 #[test]
-#[ignore = "slow"]
 fn random_systems_match_a_naive_search_in_some_cases() {
     compare_random_systems(50);
 }

@@ -55,7 +55,6 @@ fn max_states() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn max_depth_checks_the_last_level() {
     let model = raft_with_three_servers();
     let within = |steps| run(&explore(&model).max_depth(steps));
@@ -117,7 +116,6 @@ fn interrupt() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn violation_ends_the_search_unless_keep_going() {
     let model = raft_with_three_servers();
     let report = run(&explore(&model));
@@ -248,7 +246,7 @@ fn peak() -> Option<usize> {
 }
 
 /// This test must run alone, because it measures the whole process:
-/// `cargo test -p raftlab-engine-tests reported_memory -- --ignored`.
+/// `cargo test -p raftlab-engine-tests --test slow reported_memory -- --ignored`.
 #[test]
 #[ignore = "must run alone"]
 #[expect(clippy::cast_precision_loss, reason = "a ratio to print")]

@@ -241,7 +241,6 @@ fn verdicts(report: &Report<impl Explorable>) -> [Result<usize, ()>; 3] {
 }
 
 #[test]
-#[ignore = "slow"]
 fn random_graphs_have_the_verdicts_of_a_naive_algorithm() {
     let mut seen = BTreeSet::new();
     for graph in graphs(0).take(1500).chain(graphs(1).take(1500)) {
@@ -408,7 +407,6 @@ fn graph_of(model: &TableModel) -> Option<(Graph, Steps)> {
 }
 
 #[test]
-#[ignore = "slow"]
 fn random_actors_have_the_verdicts_of_their_graph() {
     let compared = Cell::new(0);
     for_each_system(60, |system| {

@@ -436,7 +436,6 @@ fn reason(result: Result<Report<impl System>, Error>) -> String {
 }
 
 #[test]
-#[ignore = "slow"]
 fn damaged_checkpoints_are_rejected() {
     let model = bounded(Bug::None, 2);
     for mode in [Mode::Exact, Mode::Fingerprints { seed: 1 }] {

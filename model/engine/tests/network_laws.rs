@@ -136,7 +136,6 @@ fn assert_law(name: &str, stricter: &[bool], looser: &[bool]) {
 }
 
 #[test]
-#[ignore = "slow"]
 fn an_always_property_that_fails_on_a_stricter_network_fails_on_a_looser_one() {
     let reports = |network: Network<u8>, lossy| -> Vec<_> {
         let explore_protocol = |seed| {
@@ -218,7 +217,6 @@ fn an_always_property_that_fails_on_a_stricter_network_fails_on_a_looser_one() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn an_eventually_property_that_fails_on_a_stricter_network_fails_on_a_looser_one() {
     let violations = |network: Network<u8>| -> Vec<bool> {
         let explore_protocol = |seed| {

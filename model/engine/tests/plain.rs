@@ -70,7 +70,6 @@ fn live_grid() -> Grid {
 }
 
 #[test]
-#[ignore = "slow"]
 fn random_systems_have_the_same_results_as_plain_models() {
     for_each_system(30, |system| {
         let model = Complete(system.model());
@@ -108,7 +107,6 @@ fn random_systems_have_the_same_results_as_plain_models() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn threads_and_the_disk_do_not_change_the_counts_of_stateright() {
     let directory = tempfile::tempdir().unwrap();
     let expected = grid().checker().spawn_bfs().join();

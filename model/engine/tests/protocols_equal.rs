@@ -10,7 +10,6 @@ use raftlab_engine::Mode;
 use stateright::actor::LossyNetwork;
 
 #[test]
-#[ignore = "slow"]
 fn registers() {
     compare_in_all_settings(whole((265, 482, 14)), paxos(1, 3, bag()));
     compare_in_all_settings(whole((111, 137, 14)), paxos(2, 2, bag()));
@@ -42,7 +41,6 @@ fn registers_with_a_crash() {
 
 /// stateright needs half a minute and a gigabyte for this.
 #[test]
-#[ignore = "slow"]
 fn paxos_with_a_million_states() {
     compare_counts(
         whole((1_194_428, 2_420_477, 28)),

@@ -87,7 +87,6 @@ fn compare<'a, S: System + 'a>(
 }
 
 #[test]
-#[ignore = "slow"]
 fn paxos_has_the_same_result_with_spilling() {
     let model = paxos::paxos(2, 3, Network::new_unordered_nonduplicating([]));
     compare("paxos", [0, 8 * 1024], || explore(&model));
@@ -128,7 +127,6 @@ fn counterexamples_can_use_links_on_disk() {
 
 /// A memory limit that ends the exploration is sufficient with spilling.
 #[test]
-#[ignore = "slow"]
 fn spilling_stays_within_the_memory_limit() {
     // The levels of this model are small compared to all states. A level must fit into memory.
     let model = paxos::Annotated(paxos::paxos(

@@ -186,7 +186,6 @@ where
 }
 
 #[test]
-#[ignore = "slow"]
 fn raft_on_every_network() {
     compare(&raft::raft(3, bag()), 6);
     compare(&raft::raft(3, queues()), 5);
@@ -194,7 +193,6 @@ fn raft_on_every_network() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn raft_with_four_servers_or_message_loss() {
     compare(&raft::raft(4, bag()), 4);
     compare(

@@ -42,7 +42,6 @@ fn states_of_servers(bounds: &str, remove_dead: bool) -> (HashSet<u64>, usize) {
 }
 
 #[test]
-#[ignore = "slow"]
 fn removing_dead_messages_loses_no_server_state() {
     for bounds in [
         "3 servers · terms <= 1 · proposals <= 1",

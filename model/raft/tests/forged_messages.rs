@@ -651,7 +651,6 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: CASES, ..ProptestConfig::default() })]
 
     #[test]
-#[ignore = "slow"]
     fn forged_messages_never_break_a_promise(
         is_slow in any::<bool>(),
         is_extended in any::<bool>(),

@@ -449,10 +449,7 @@ fn servers_are_interchangeable_in_small_worlds(share: Share) {
             .unwrap_or_else(|why| panic!("{bounds}: {why}"));
     }
 }
-long_test!(
-    #[ignore = "slow"]
-    servers_are_interchangeable_in_small_worlds
-);
+long_test!(servers_are_interchangeable_in_small_worlds);
 
 /// Worlds that are too large for a complete search.
 const LARGE: [&str; 4] = [
@@ -568,19 +565,13 @@ fn servers_are_interchangeable_in_weakened_worlds(share: Share) {
         &all - &violated
     );
 }
-long_test!(
-    #[ignore = "slow"]
-    servers_are_interchangeable_in_weakened_worlds
-);
+long_test!(servers_are_interchangeable_in_weakened_worlds);
 
 /// Normally a server stops after it violates a step property. Here it continues.
 fn servers_are_interchangeable_after_a_violated_step_property(share: Share) {
     audit_weakened(share, Property::named(NO_PANIC));
 }
-long_test!(
-    #[ignore = "slow"]
-    servers_are_interchangeable_after_a_violated_step_property
-);
+long_test!(servers_are_interchangeable_after_a_violated_step_property);
 
 /// Worlds, with their numbers of states and of orbits.
 const ORBITS: &[(&str, usize, usize)] = &[
@@ -794,7 +785,6 @@ const WRONG: &[(&str, &str, Option<Weakening>, Rename)] = &[
 
 /// The audit can fail: it detects every renaming that leaves something out.
 #[test]
-#[ignore = "slow"]
 fn the_audit_detects_incomplete_renamings() {
     for (name, bounds, weakening, rename) in WRONG {
         let setup = Setup {

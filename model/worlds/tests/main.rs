@@ -5,9 +5,6 @@ mod engines;
 mod fuzz;
 mod gallery;
 mod one_server;
-mod reads;
-mod reductions;
-mod render;
 mod shrink;
 
 use std::path::{Path, PathBuf};

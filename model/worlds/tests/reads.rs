@@ -44,13 +44,11 @@ fn violated_property(lease: Lease) -> Option<&'static str> {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_lease_tolerates_its_maximum_skew() {
     assert_eq!(violated_property(SAFE), None);
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_lease_does_not_tolerate_one_more_tick() {
     assert_eq!(
         violated_property(Lease { skew: 2, ..SAFE }),

@@ -193,10 +193,7 @@ fn term_order_reaches_the_same_servers_apart_from_their_past(share: Share) {
     println!("{compared} worlds were compared");
     assert!(compared > 0);
 }
-long_test!(
-    #[ignore = "slow"]
-    term_order_reaches_the_same_servers_apart_from_their_past
-);
+long_test!(term_order_reaches_the_same_servers_apart_from_their_past);
 
 /// The states of single servers that a search has reached.
 static SERVERS: LazyLock<Mutex<HashSet<Server>>> = LazyLock::new(Mutex::default);
@@ -464,7 +461,6 @@ fn a_reduced_search_reports_the_shortest_counterexample_if_that_is_cheap() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn the_premises_are_checked_on_a_sample_or_in_every_case() {
     let setup = Setup::new(
         "3 servers · terms <= 3 · timeouts <= 3 · proposals <= 1"

@@ -1,7 +1,6 @@
-//! The integration tests of `raftlab-judge`.
+//! The integration tests of `raftlab-judge`. More are in `slow.rs`.
 
 mod fuzz;
-mod journals;
 mod linearizable;
 mod recorded_driver;
 mod shipped_settings;

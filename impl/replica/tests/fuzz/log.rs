@@ -12,7 +12,7 @@ use raftlab_replica::disk::{Disk, File, MemoryDisk};
 use raftlab_replica::wal::{Identity, OpenError, Wal};
 use raftlab_testing::fuzz::{Reached, Source};
 
-use crate::wal::{snapshot, write};
+use crate::writes::{snapshot, write};
 
 const OURS: Identity = Identity {
     cluster: 0x5eed,

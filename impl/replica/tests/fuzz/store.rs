@@ -3,10 +3,8 @@
 use std::sync::OnceLock;
 
 use raftlab_core::{Entry, Index, LogId, Payload, Request, Sequence, SessionId, Term};
-use raftlab_replica::kv::{Command, Operation, Store};
+use raftlab_replica::kv::{Command, Operation, RestoreError, Store};
 use raftlab_testing::fuzz::{Reached, Source};
-
-use crate::kv::restore;
 
 /// Decodes a randomly mutated command or snapshot.
 ///
@@ -150,4 +148,8 @@ fn snapshots() -> &'static [Vec<u8>] {
         }
         snapshots
     })
+}
+
+fn restore(snapshot: &[u8]) -> Result<Store, RestoreError> {
+    Store::restore(snapshot, &Store::default()).map(|(store, _)| store)
 }

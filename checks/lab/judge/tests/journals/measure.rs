@@ -1,5 +1,5 @@
 //! Measures how long validation takes:
-//! `cargo test --release -p raftlab-judge --test all journals::measure -- --ignored --nocapture`
+//! `cargo test --release -p raftlab-judge --test slow journals::measure -- --ignored --nocapture`
 
 use std::time::Instant;
 

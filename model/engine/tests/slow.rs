@@ -1,0 +1,24 @@
+//! Tests that take long to build and to run: the engine against naive searches and stateright, and at its limits.
+
+mod annotated;
+mod complete;
+#[cfg(feature = "distributed")]
+mod distributed;
+mod equality;
+mod limits;
+mod liveness;
+mod model_faults;
+mod network_laws;
+mod plain;
+mod protocols;
+mod protocols_equal;
+mod random_systems;
+mod spill;
+mod support;
+mod symmetry;
+mod term_order;
+mod verdicts;
+mod wrong_engines;
+
+// For its allocator.
+use raftlab_testing as _;

@@ -35,6 +35,6 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: rustup component add clippy
-      - run: apt-get update && apt-get install -y chromium chromium-driver
+      - run: apt-get update && apt-get install -y chromium chromium-driver z3
       - run: cargo install --locked cargo-deny
       - run: .ci/more

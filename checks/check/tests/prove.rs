@@ -107,7 +107,7 @@ fn the_obligations_name_each_guard_whose_trace_breaks_safety() {
 }
 
 #[test]
-#[ignore = "needs z3"]
+#[ignore = "takes minutes, and needs z3"]
 fn the_solver_proves_the_theorems() {
     assert_eq!(run(&["prove", "--seed", "1"]).0, 0);
 }

@@ -264,7 +264,7 @@ fn random_graphs_have_the_verdicts_of_a_naive_algorithm() {
 }
 
 #[test]
-#[ignore = "needs Spin and a C compiler"]
+#[ignore = "takes a minute, and needs Spin and a C compiler"]
 fn random_graphs_have_the_verdicts_of_spin() {
     let directory = tempfile::tempdir().unwrap();
     let mut violated = 0;

@@ -289,7 +289,7 @@ fn the_tables_keep_and_break_each_obligation() {
 }
 
 #[test]
-#[ignore = "needs z3"]
+#[ignore = "takes minutes, and needs z3"]
 fn the_solver_agrees_with_the_rust_code() {
     let specification = Specification::parse(&[OBLIGATIONS_PAGE]).unwrap();
     let obligations = translated_obligations(&specification);

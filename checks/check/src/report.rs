@@ -167,7 +167,7 @@ impl Suite {
             for result in self.other_results() {
                 lines.push(format!("{mark} {result}"));
             }
-            lines.push(format!("\nVERDICT {painted}  {}", self.main_explanation()));
+            lines.push(format!("\nVERDICT {painted}  {}", self.explanation()));
             lines.extend(self.main_limits());
         } else {
             lines.push(format!("VERDICT {painted}  {}", self.explanation()));
@@ -183,9 +183,14 @@ impl Suite {
         let verdict = self.verdict();
         if verdict == Verdict::Verified {
             let states = grouped(WorldReport::total(&self.worlds).states);
-            let count = self.worlds.len();
+            // The screen of a whole run has already said how many there are.
+            let worlds = if self.main.is_empty() {
+                format!("{} worlds with ", self.worlds.len())
+            } else {
+                String::new()
+            };
             return format!(
-                "no violation in {count} worlds with {states} states, in {:.0} s",
+                "no violation in {worlds}{states} states, in {:.0} s",
                 self.seconds
             );
         }

@@ -14,7 +14,7 @@ use raftlab_worlds::one_server::ServerCheck;
 use raftlab_worlds::search::{Assumption, Engine, SearchResult};
 use serde_json::{Value, json};
 
-use super::{Suite, WorldReport, premises};
+use super::{Suite, premises};
 use crate::cli::engine_name;
 
 /// Widths of the columns with the name of a property, and with its world.
@@ -117,12 +117,22 @@ impl Suite {
         let results = self.results();
         let judged = results.iter().flat_map(|result| result.setup.judged());
         let names: BTreeSet<_> = judged.map(|property| property.name).collect();
+        let with_crashes = results
+            .iter()
+            .filter(|result| result.setup.bounds.max_crashes > 0);
 
-        let mut sentences = vec![format!(
-            "{} more properties hold, and so do the {} conditions that our proof needs",
-            names.len().saturating_sub(self.main.len()),
-            OBLIGATIONS.len()
-        )];
+        let mut sentences = vec![
+            format!(
+                "These and {} more properties hold in {} clusters, {} of them with crashes",
+                names.len().saturating_sub(self.main.len()),
+                results.len(),
+                with_crashes.count()
+            ),
+            format!(
+                "Each step meets the {} conditions that our proof of Raft needs",
+                OBLIGATIONS.len()
+            ),
+        ];
         if let Some(states) = self.recount.and_then(|recount| recount.stateright) {
             sentences.push(format!(
                 "stateright's own checker counts the same {} states in one cluster",
@@ -130,19 +140,6 @@ impl Suite {
             ));
         }
         sentences
-    }
-
-    /// Returns the sentence that explains the verdict of a verified run.
-    pub(super) fn main_explanation(&self) -> String {
-        let states = grouped(WorldReport::total(&self.worlds).states);
-        let with_crashes = self.results().into_iter();
-        let with_crashes = with_crashes.filter(|result| result.setup.bounds.max_crashes > 0);
-        format!(
-            "{states} states of {} clusters, {} with crashes, in {:.0} s",
-            self.worlds.len(),
-            with_crashes.count(),
-            self.seconds
-        )
     }
 
     /// Returns the lines that say what was only sampled or assumed, and what was not covered at all.
@@ -207,7 +204,7 @@ impl Suite {
         if all_bounds().any(Bounds::has_one_election) {
             gaps.push("split votes in some clusters".into());
         }
-        gaps.push("real disks and networks".into());
+        gaps.push("the server around the core".into());
         gaps
     }
 
@@ -288,7 +285,11 @@ fn in_lines(limits: &[String]) -> Vec<String> {
             Some(line) if line.len() + ", ".len() + limit.len() <= WORLD_WIDTH => {
                 line.extend([", ", limit]);
             }
-            _ => lines.push(limit.clone()),
+            Some(line) => {
+                line.push(',');
+                lines.push(limit.clone());
+            }
+            None => lines.push(limit.clone()),
         }
     }
     lines

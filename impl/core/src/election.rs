@@ -16,6 +16,10 @@
 //! **Example.** n1 leads term 1. Its entry 2 is committed, because n1 and n2 have stored it; n3 has only entry 1. Then
 //! n1 crashes. If n3 starts an election, n2 refuses, because its own log is longer. n2 starts the next one, gets the
 //! vote of n3, and leads with entry 2 in its log.
+//!
+//! **How to read this file.** Read both `guard!(self, Name, x)` and `rule!(self, Name, x)` as just `x`. They name the rule of
+//! Raft that `x` upholds, so that the model checker can switch it off. Without an `x`, `rule!` does nothing. At first, skip
+//! pre-votes, leases and their promises: they are not in Figure 2, but come from Ongaro's dissertation on Raft.
 
 use alloc::collections::BTreeSet;
 
@@ -157,7 +161,7 @@ impl Raft {
         effects: &mut Effects,
     ) {
         // This server does not check whether it or the candidate is a voter, because its own list of members may be
-        // outdated (dissertation 4.1).
+        // outdated (dissertation 4.1). The next line does nothing: it marks where the checker can add that mistake.
         rule!(self, NonVotersVote(candidate, effects));
 
         let may_vote = guard!(
@@ -167,6 +171,7 @@ impl Raft {
         );
         let granted = may_vote && self.is_candidate_up_to_date(last);
 
+        // Only a granted vote restarts the timer. Otherwise a candidate that cannot win could hold up all the others.
         if guard!(self, RefusalKeepsTimer, granted) {
             effects.restart.push(Timer::Election);
         }
@@ -179,7 +184,7 @@ impl Raft {
             }
         }
 
-        // The host sends the reply once the vote is on disk. In our server, `carry_out` in `core_thread.rs` does that.
+        // The reply must not leave before the vote is on disk. The server's `core_thread.rs` follows it from here to UDP.
         self.send_after_writes(candidate, Body::VoteReply { granted }, effects);
     }
 

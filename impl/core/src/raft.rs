@@ -1,6 +1,6 @@
 //! One server: its state, and the step that turns an input into effects.
 //!
-//! **Start here.** Figure 2 is the Raft paper's summary on one page. [`Raft`] has the fields that it lists under "State",
+//! Figure 2 is the Raft paper's summary on one page. [`Raft`] has the fields that it lists under "State",
 //! and [`Role`] has those that exist only in one role. [`Raft::step`] sends each input to its handler. Messages pass
 //! through `receive` first, which applies the rule about terms that Figure 2 lists under "All Servers". Handlers are in
 //! the modules named after their subject.
@@ -9,7 +9,8 @@
 //! has executed (lastApplied in Figure 2).
 //!
 //! **How to read the macros.** `guard!(self, Name, x)` and `rule!(self, Name, x)` mean `x`. The name says which rule of
-//! Raft `x` upholds, so that a model checker can replace `x` with a bug. Ignore the arguments in `Name(…)`: only that bug
+//! Raft `x` upholds, so that a model checker can replace `x` with a bug: with `true` in a `guard!`, and with another wrong
+//! value in a `rule!`. Ignore the arguments in `Name(…)`: only that bug
 //! uses them. `rule!(self, Name)` does nothing, and marks a place where the checker can insert a bug.
 
 use alloc::collections::{BTreeMap, BTreeSet};

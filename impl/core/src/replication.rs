@@ -20,7 +20,8 @@
 //!
 //! How many messages may be on their way, and when they are repeated, is in `flow.rs`.
 //!
-//! **Example.** The leader's log is `[1@1 2@1 3@3]`, and the follower's is `[1@1 2@2]`. The leader sends `3@3` with
+//! **Example.** `2@1` is the entry at index 2, from term 1.
+//! The leader's log is `[1@1 2@1 3@3]`, and the follower's is `[1@1 2@2]`. The leader sends `3@3` with
 //! prev `2@1`. The follower rejects: its entry 2 is from term 2. The leader sends `2@1 3@3` with prev `1@1`. The
 //! follower accepts, and replaces `2@2`, which was never committed.
 

@@ -16,8 +16,10 @@ fn cluster(disabled: Option<Rule>) -> ActorModel<ServerActor> {
         max_term: 1,
         ..Bounds::default()
     };
-    let weakening = disabled.map(Weakening::Rule);
-    let server = |id| ServerActor::new(id, &bounds, weakening, Some(&ELECTION_SAFETY));
+    // By default, a server also checks each of its own steps, and would halt at its second vote, before there are two leaders.
+    let only_property = Some(&ELECTION_SAFETY);
+    let defect = disabled.map(Weakening::Rule);
+    let server = |id| ServerActor::new(id, &bounds, defect, only_property);
 
     ActorModel::new((), ())
         .actors(bounds.ids().map(server))

@@ -4,7 +4,8 @@
 //! simulated runs and the replays of real servers all call these functions. The other properties are in `property.rs`.
 //!
 //! A function gets servers as [`Observed`]: the core in `raft`, and in `ghosts` what the checker remembers of its past, also
-//! across crashes. On a violation, it returns a sentence that says what it found.
+//! across crashes. [`Check`] says whether it gets one server, each pair of servers, or a server before and after each step. On a
+//! violation, it returns a sentence that says what it found.
 
 use raftlab_core::{Role, Voters};
 
@@ -60,6 +61,7 @@ fn leader_completeness(leader: Observed, server: Observed) -> CheckResult {
 /// Checks that `leader` has the entries that `server` considered committed in earlier terms.
 fn has_committed(leader: Observed, server: Observed) -> CheckResult {
     let term = leader.raft.term();
+    // These include the entries that a snapshot has replaced.
     let log = leader.entries();
 
     for (entry, committed_in) in server.committed() {
@@ -128,8 +130,9 @@ pub const SINGLE_STEP_MEMBERSHIP: Property = Property {
     check: Check::One(single_step_membership),
 };
 
-/// Compares each configuration in a server's log with the one before it.
+/// Compares each configuration in a server's log with the one before it. It tests the overlap, which is what safety needs.
 fn single_step_membership(server: Observed) -> CheckResult {
+    // The first configuration is that of the snapshot, or the initial one.
     let first = members_below(server.raft);
     let mut before = first.voters();
     for (index, members) in server.raft.log().changes() {

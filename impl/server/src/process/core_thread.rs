@@ -1,13 +1,15 @@
 //! Main loop of the core thread, the only thread that touches the Raft state.
 //!
-//! The [`Replica`] contains the Raft core and the key-value store. It does no I/O, and only says what is to be done. For example,
-//! a vote takes this way onto UDP:
+//! The [`Replica`] contains the Raft core, the core's `Driver`, and the key-value store. It does no I/O, and only says what is to
+//! be done. The *endpoint* knows the addresses of the other servers, and turns messages into datagrams. For example, a vote
+//! takes this way onto UDP:
 //!
-//! 1. A `RequestVote` arrives. `handle` steps the core with it, and the core grants the vote (`election.rs`).
-//! 2. `carry_out` gets a batch with that vote from the replica, and hands it to the disk. The core holds its reply back.
-//! 3. The disk has synced the batch. `handle` tells the core, as `Input::Written`, and that releases the `VoteReply`.
-//! 4. `carry_out` gets the reply among the messages, and gives it to the port. There, `send_through_link` encodes it, and
-//!    sends it on the UDP socket (`transport.rs`).
+//! 1. A `RequestVote` arrives, and `handle` steps the replica with it. The core grants the vote (`election.rs`), and returns a
+//!    write for the disk and a `VoteReply`. The driver keeps that reply until the write is done.
+//! 2. `carry_out` gets the write from the replica, in a batch, and hands it to the disk.
+//! 3. The disk has synced the batch. The replica is stepped with that confirmation, and the driver releases the reply.
+//! 4. `carry_out` now finds the reply among the replica's messages, and `endpoint.send` makes a datagram of it.
+//! 5. The port's `send_through_link` encodes the datagram, and calls `send_to` on the UDP socket (`transport.rs`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! A server as a stateright actor.
 //!
 //! stateright chooses what happens next: a message arrives, a timer fires, or a fault strikes. Each becomes an [`Event`], which
-//! [`ServerActor::react`] (in `adapter.rs`) gives to the real core. This file only converts between the types of the two.
+//! [`ServerActor::react`] (in `adapter.rs`) gives to the real core. This file tells stateright what follows from it.
 
 use std::borrow::Cow;
 

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 struct WebLab {
     process: Child,
     port: u16,
-    /// What follows the port and a slash in the address that it has printed.
+    /// Rest of the printed address, after the port and its slash.
     path: String,
 }
 

@@ -25,7 +25,7 @@ pub struct MainCheck {
     pub rule: &'static str,
     /// Bounds of the catalogue's world in which the property is shown to hold, in the quick tier.
     quick: &'static str,
-    /// The same for the deep tier.
+    /// Bounds of that world in the deep tier.
     deep: &'static str,
     /// Situations that put the property to the test. Both worlds have them among their witnesses.
     pub witnesses: &'static [&'static Witness],
@@ -125,7 +125,7 @@ impl MainCheck {
         Ok(result)
     }
 
-    /// Returns whether the property's own function objects to the execution that [`refute`](MainCheck::refute) has found.
+    /// Returns whether the property's own function finds a violation in the execution that [`refute`](MainCheck::refute) found.
     ///
     /// That search goes on to the harm: without the commit rule, for example, until a committed entry is lost.
     pub fn is_violated_in(&self, refutation: &SearchResult) -> bool {

@@ -19,7 +19,7 @@ const SILENCE_TIMEOUTS: u64 = 2;
 /// Number of election timeouts for which the same members must then stay silent, before that is logged.
 const PATIENCE_TIMEOUTS: u64 = 3;
 
-/// Starts the thread. It ends with the server, or with its removal, after which the others rightly fall silent.
+/// Starts the thread. It ends with the server, or with its removal: a removed server expects no messages.
 pub fn spawn(server: Handle, remedies: Remedies) {
     if remedies.was_removed() {
         warn!("this server was removed from its cluster, and can be stopped");

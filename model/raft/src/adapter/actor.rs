@@ -22,7 +22,7 @@ impl Actor for ServerActor {
     type Timer = Tick;
     /// The real core, its disk, and what properties need to know of its past.
     type State = Server;
-    /// Not used, because the disk is part of the state.
+    /// No storage, because the disk is part of the state.
     type Storage = ();
     /// A crash, or another fault. The checker tries each one that is offered.
     type Random = Fault;

@@ -618,7 +618,7 @@ impl Handle {
         let event = EventKind::Fault {
             request: request.clone(),
         };
-        self.shared.emit(self.status().term, event);
+        self.shared.emit(event);
         self.apply_fault(request)
     }
 

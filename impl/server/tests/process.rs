@@ -11,6 +11,7 @@ use raftlab_core::{
     Voters,
 };
 use raftlab_replica::chaos::{ChaosRequest, DiskFault};
+use raftlab_replica::event::EventKind;
 use raftlab_replica::kv::{Applied, Bytes, Command, Operation};
 use raftlab_replica::peers::{Address, Peers};
 use raftlab_replica::quota::Quota;
@@ -517,5 +518,31 @@ fn throughput() {
             "{clients:3} clients: {:8.0} puts/s, p50 {p50:?}, p99 {p99:?}",
             f64::from(count) / seconds
         );
+    }
+}
+
+/// The lab takes an event with an older term for a server that has forgotten its term.
+#[test]
+fn the_events_of_all_threads_are_in_the_order_of_their_terms() {
+    // The test plays the core thread of a server that has stopped.
+    let mut cluster = Cluster::start(&std::env::temp_dir(), "events", DiskIo::Inline, 1000);
+    let handle = cluster.running[0].as_ref().unwrap().handle().clone();
+    cluster.stop_one(1);
+    let shared = handle.shared();
+    let raise_term = || {
+        let mut status = (*shared.status()).clone();
+        status.term.0 += 1;
+        shared.publish(status);
+    };
+
+    let mut events = shared.events();
+    for _ in 0..100 {
+        std::thread::scope(|scope| {
+            scope.spawn(|| (0..300).for_each(|_| raise_term()));
+            scope.spawn(|| (0..300).for_each(|_| shared.emit(EventKind::SnapshotFailed)));
+        });
+        let received = std::iter::from_fn(|| events.try_recv().ok());
+        let terms: Vec<_> = received.map(|event| event.term).collect();
+        assert!(terms.len() >= 600 && terms.is_sorted(), "{terms:?}");
     }
 }

@@ -13,7 +13,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::sync::mpsc::SyncSender;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -21,7 +20,6 @@ use std::time::{Duration, Instant};
 use raftlab_core::{Batch, Input as CoreInput, Span, Time, Timer};
 use raftlab_replica::chaos::Fault;
 use raftlab_replica::clock::{Clock, TRUE_RATE_PPM};
-use raftlab_replica::event::EventKind;
 use raftlab_replica::journal::Journal;
 use raftlab_replica::replica::{Output, Replica, ReplicaInput, RequestId};
 use raftlab_replica::status::Status;
@@ -284,22 +282,9 @@ impl Core {
             .published_at
             .is_none_or(|last| last.elapsed() >= PUBLISH_INTERVAL);
         if is_time || before.is_outdated(&self.replica) {
-            self.publish(&before);
+            self.shared.set_timers(self.now().0);
+            self.shared.publish(Status::of(&self.replica));
+            self.published_at = Some(Instant::now());
         }
-    }
-
-    /// Publishes a new status, and emits an event for each difference from the previous status, `before`.
-    fn publish(&mut self, before: &Status) {
-        let status = Status::of(&self.replica);
-        for kind in before.changes(&status) {
-            if matches!(kind, EventKind::Leader { .. }) {
-                self.shared.leader_changes.fetch_add(1, Ordering::Relaxed);
-            }
-            self.shared.emit(status.term, kind);
-        }
-
-        self.shared.set_timers(self.now().0);
-        self.shared.publish(status);
-        self.published_at = Some(Instant::now());
     }
 }

@@ -99,10 +99,17 @@ impl Shared {
         Time(self.micros())
     }
 
-    /// Publishes a new status.
+    /// Publishes a new status, and emits an event for each difference from the previous one.
     pub fn publish(&self, status: Status) {
+        let mut published = self.status.lock();
+        for kind in published.changes(&status) {
+            if matches!(kind, EventKind::Leader { .. }) {
+                self.leader_changes.fetch_add(1, Ordering::Relaxed);
+            }
+            self.emit_in(status.term, kind);
+        }
         self.published_at_us.store(self.micros(), Ordering::Relaxed);
-        *self.status.lock() = Arc::new(status);
+        *published = Arc::new(status);
     }
 
     /// Publishes the time of the clock that drives the timers.
@@ -126,8 +133,14 @@ impl Shared {
         Duration::from_micros(now_us.saturating_sub(published_at_us))
     }
 
-    /// Logs an event, and sends it to all readers.
-    pub fn emit(&self, term: Term, kind: EventKind) {
+    /// Logs an event of the current term, and sends it to all readers.
+    pub fn emit(&self, kind: EventKind) {
+        // The status stays locked, so that no event of a newer term can overtake this one.
+        let published = self.status.lock();
+        self.emit_in(published.term, kind);
+    }
+
+    fn emit_in(&self, term: Term, kind: EventKind) {
         let event = log_event(self.server, term, kind);
         // This fails if there are no readers.
         let _ = self.events.send(event);

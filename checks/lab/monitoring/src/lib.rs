@@ -13,7 +13,7 @@ use raftlab_common::format::duration;
 use raftlab_replica::event::Event;
 use serde::{Deserialize, Serialize};
 
-pub use self::sample::{PeerSample, Role, Sample};
+pub use self::sample::{PeerSample, Role, Sample, majority_heard_ms_ago};
 pub use self::span::{Span, seconds};
 
 /// Everything that monitoring has recorded of a cluster.

@@ -52,6 +52,8 @@ sample! {
     config_index: u64,
     /// Voters in the server's current configuration.
     voters: Vec<String>,
+    /// Time since a leader last heard from a majority of its voters, in milliseconds.
+    majority_heard_ms_ago: u64,
     /// Progress of the other servers. Only a leader knows it.
     peers: Vec<PeerSample>,
 }
@@ -96,6 +98,7 @@ impl Sample {
 
         Sample {
             at_us,
+            majority_heard_ms_ago: majority_heard_ms_ago(&status),
             server: status.server,
             reachable: true,
             role: Some(status.role),
@@ -135,4 +138,23 @@ impl Sample {
             .flatten()
             .find(|peer| peer.server == server)
     }
+}
+
+/// Returns the time since a leader last heard from a majority of its voters, in milliseconds. It always hears itself.
+/// Returns `None` if the server does not lead, or has never heard from a majority.
+pub fn majority_heard_ms_ago(leader: &StatusDocument) -> Option<u64> {
+    if leader.role != Role::Leader {
+        return None;
+    }
+    let silence_of = |voter: &str| {
+        if voter == leader.server {
+            return Some(0);
+        }
+        let peer = leader.peers.iter().find(|peer| peer.server == voter)?;
+        peer.heard_ms_ago
+    };
+
+    let mut silences: Vec<_> = leader.members.voters().filter_map(silence_of).collect();
+    silences.sort_unstable();
+    silences.get(leader.members.quorum.checked_sub(1)?).copied()
 }

@@ -25,6 +25,7 @@ use self::view::View;
 use crate::backend::Backend;
 use crate::record::{ChangeKind, Fact, Run, ServerFailure};
 use crate::recording::Recording;
+use crate::simulated::spec;
 
 /// Interval at which the status of all servers is polled while waiting for a change.
 pub const LOOKS_EVERY: Duration = Duration::from_millis(20);
@@ -299,6 +300,11 @@ impl Cluster {
             return Err(Failure::data(message));
         }
         Ok(())
+    }
+
+    /// Returns the minimum election timeout with which servers are started.
+    pub fn election_timeout(&self) -> Duration {
+        Duration::from_micros(spec::election_timeout_us(&self.flags.lock()))
     }
 
     /// Changes the flags of servers that start from now on. Each flag in `new` replaces the old one with the same name,

@@ -403,6 +403,12 @@ impl Record {
         self.fired.is_some()
     }
 
+    /// Returns the time at which the run began to stop its servers, or else its end, in microseconds.
+    pub fn stopping_us(&self) -> u64 {
+        let stopping = self.log.iter().rfind(|entry| entry.fact == Fact::Stopping);
+        stopping.map_or(self.end_us, |entry| entry.at_us)
+    }
+
     /// Returns whether the journals and the history were deleted after the check.
     pub fn is_trimmed(&self) -> bool {
         self.log

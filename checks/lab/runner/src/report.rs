@@ -5,7 +5,8 @@
 //! |---|---|
 //! | `replay.rs` | replays the journals, and checks the clients' history |
 //! | `observed.rs`, `observed/` | the same for another system, whose servers write no journals |
-//! | `analysis.rs` | derived figures: memory, clients, time with a leader |
+//! | `analysis.rs` | derived figures: memory, clients, leaders |
+//! | `outages.rs` | the periods without a working leader |
 //! | `failovers.rs`, `configurations.rs` | changes of leader, each with its cause; the configurations of the cluster |
 //! | `followed.rs` | consequences of each fault, and results of the run |
 //! | `verdict.rs`, `checks.rs` | the verdict, and the checks behind it |
@@ -23,6 +24,7 @@ pub mod failovers;
 mod followed;
 pub mod live;
 mod observed;
+mod outages;
 pub mod replay;
 mod story;
 pub mod text;
@@ -107,8 +109,7 @@ impl Report {
             "faults": record.fired,
             "start_us": record.start_us,
             "end_us": record.end_us,
-            "led_us": analysis.led_us,
-            "longest_leaderless_us": analysis.longest_leaderless_us,
+            "outages": analysis.outages,
             "election_timeout_us": analysis.election_timeout_us,
             "servers": analysis.servers,
             "failovers": analysis.failovers,

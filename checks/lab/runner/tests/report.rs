@@ -1,7 +1,7 @@
 //! The figures and the page of a report.
 
-use raftlab_monitoring::Sample;
 use raftlab_monitoring::roles::{RoleInterval, State, Timeline};
+use raftlab_monitoring::{Sample, Span};
 use raftlab_replica::role::{Role, RoleReason};
 use raftlab_runner::record::{Entry, Fact, ServerFailure};
 use raftlab_runner::report::failovers::Failover;
@@ -44,10 +44,7 @@ fn a_seed_determines_the_record() {
 fn leadership_is_measured() {
     let analysis = report(Scene::short().ended()).analysis;
     // n1 led from 0.445 s to 2 s, n2 from 3.2 s to the end at 7 s. n3 was not the leader when it was isolated.
-    assert_eq!(
-        (analysis.led_us, analysis.longest_leaderless_us),
-        (5_355_000, 1_200_000)
-    );
+    assert_eq!(analysis.outages, [Span::new(us(2000), us(3200))]);
     let [failover] = &analysis.failovers[..] else {
         panic!("{:?}", analysis.failovers)
     };
@@ -201,7 +198,7 @@ fn the_verdict_gives_no_duration_if_the_old_leader_led_until_the_election() {
     scene.fault(3000, "heal");
     scene.elect(3100, 3, 2, &[1, 2]);
 
-    let summary = report(scene.ended()).verdict.summary();
+    let summary = report(scene.scripted()).verdict.summary();
 
     assert!(summary.contains("`isolate n3`; n3 takes over"), "{summary}");
 }
@@ -383,4 +380,43 @@ fn a_page_gets_kinds_of_entries_sections_and_violating_servers_as_values() {
             "{name}: {servers:?}"
         );
     }
+}
+
+#[test]
+fn an_outage_is_what_a_client_would_have_seen() {
+    for (faults, seconds) in [
+        ("wait 1s", 0),
+        ("kill n2", 0),
+        ("stall-disk n2", 0),
+        ("pause n1 8s\npause n2 8s\npause n3 8s", 8),
+        ("kill n2\nkill n3", 8),
+        ("isolate n2\nisolate n3", 8),
+        ("stall-disk n2\nstall-disk n3", 8),
+    ] {
+        let script =
+            format!("up 3 --check-quorum false\nmove-leader n1\nwait 1s\n{faults}\nwait 8s");
+        let longest_us = judge(&run(&script)).analysis.longest_outage_us();
+        assert!(
+            longest_us.abs_diff(seconds * 1_000_000) < 300_000,
+            "{faults}: {longest_us}"
+        );
+    }
+}
+
+#[test]
+fn servers_that_something_else_has_frozen_are_an_outage() {
+    let mut record = Scene::short().ended();
+    let frozen = Span::new(us(4001), us(6999));
+    record
+        .monitoring
+        .samples
+        .retain(|sample| !frozen.covers(sample.at_us));
+    assert_eq!(report(record).analysis.longest_outage_us(), 3_000_000);
+}
+
+#[test]
+fn a_leader_without_contact_is_not_the_same_leader() {
+    let script =
+        "up 3\nmove-leader n1\npause n1 8s\npause n2 8s\npause n3 8s\nexpect same leader for 5s";
+    assert_eq!(judge(&run(script)).verdict.verdict, Verdict::Unexpected);
 }

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use raftlab_core::{Membership, ServerId, Voters};
 use raftlab_judge::history::HistoryReport;
-use raftlab_monitoring::{EventLine, Sample, Second};
+use raftlab_monitoring::{EventLine, Sample, Second, Span};
 use raftlab_replica::chaos::FaultCount;
 use raftlab_replica::event::{Event, EventKind};
 use raftlab_replica::role::{Role, RoleReason};
 use raftlab_runner::record::{Change, ChangeKind, Entry, Fact, ServerFailure};
 use raftlab_runner::report::{Check, Replay};
 use raftlab_runner::{Record, Report, Setup, Verdict};
-use raftlab_scenario::{Command, Fault};
+use raftlab_scenario::{Command, Fault, Scenario};
 
 /// Converts milliseconds since the start of the run to its clock.
 pub fn us(at_ms: u64) -> u64 {
@@ -204,6 +204,14 @@ impl Scene {
         sample(at_ms, server, role, term, (now_us - started_us) / 1000)
     }
 
+    /// Returns the record of a run that has played a scenario to its end.
+    pub fn scripted(self) -> Record {
+        let mut record = self.ended();
+        record.setup.scenario = Scenario::parse("test", "up 3\nload 1 client").ok();
+        record.steps = vec![Span::default(); 2];
+        record
+    }
+
     /// Returns the record of a run that was shut down in order.
     pub fn ended(self) -> Record {
         let at_us = us(self.seconds * 1000);
@@ -230,6 +238,7 @@ pub fn sample(at_ms: u64, server: &str, role: Role, term: u64, commit: u64) -> S
         role: Some(role),
         term: Some(term),
         commit: Some(commit),
+        majority_heard_ms_ago: (role == Role::Leader).then_some(0),
         cpu_seconds: Some(raftlab_common::format::float(commit)),
         ..Sample::silent(us(at_ms), server.into())
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raftlab_core::ServerId;
+use raftlab_monitoring::majority_heard_ms_ago;
 use raftlab_replica::api::Standing;
 use raftlab_replica::api::StatusDocument;
 use raftlab_replica::peers::server_name;
@@ -93,13 +94,10 @@ impl View {
 }
 
 fn hears_majority(leader: &StatusDocument, period: Duration) -> bool {
-    let is_recent = |ms_ago| Duration::from_millis(ms_ago) < period;
-    let heard = leader
-        .peers
-        .iter()
-        .filter(|peer| is_voter(leader, &peer.server) && peer.heard_ms_ago.is_some_and(is_recent));
-    let itself = usize::from(is_voter(leader, &leader.server));
-    heard.count() + itself >= leader.members.quorum
+    // A sole voter has heard itself even in a period that has only just begun.
+    let needs_no_peer = leader.members.quorum == 1 && is_voter(leader, &leader.server);
+    let silence = majority_heard_ms_ago(leader).map(Duration::from_millis);
+    needs_no_peer || silence.is_some_and(|silence| silence < period)
 }
 
 fn is_voter(leader: &StatusDocument, server: &str) -> bool {

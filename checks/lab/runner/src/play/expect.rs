@@ -31,6 +31,8 @@ struct Watch {
     first_sent: BTreeMap<String, u64>,
     /// Leader at that time.
     first_leader: Option<Leader>,
+    /// Time without contact after which all followers would have given up on that leader.
+    silence_max: Duration,
 
     /// Time at which the servers were last asked for their status.
     looked_us: u64,
@@ -75,7 +77,8 @@ impl Leader {
 }
 
 impl Watch {
-    fn new(run: &Recording, view: &View, began_us: u64) -> Watch {
+    fn new(cluster: &Cluster, view: &View, began_us: u64) -> Watch {
+        let run = &cluster.run;
         let sent = view
             .statuses()
             .map(|status| (status.server.clone(), status.sent));
@@ -85,6 +88,7 @@ impl Watch {
             first_done: run.done(),
             first_sent: sent.collect(),
             first_leader: view.of_leader().map(Leader::of),
+            silence_max: 2 * cluster.election_timeout(),
 
             looked_us: began_us,
             done: run.done(),
@@ -162,9 +166,10 @@ impl Watch {
             .max(self.first_commit)
     }
 
-    /// Returns whether the server that led when the waiting began still leads, in the same term.
+    /// Returns whether the server that led when the waiting began still leads, in the same term. A frozen
+    /// leader keeps its role, so it must also be in touch with its followers.
     fn has_first_leader(&self, view: &View) -> bool {
-        view.of_leader().map(Leader::of) == self.first_leader
+        view.leader_heard_within(self.silence_max).map(Leader::of) == self.first_leader
     }
 }
 
@@ -173,7 +178,7 @@ pub async fn check(cluster: &Cluster, expect: &Expect) -> Checked {
     let Cluster { run, backend, .. } = cluster;
     let began_us = run.now();
     let mut view = cluster.look().await;
-    let mut watch = Watch::new(run, &view, began_us);
+    let mut watch = Watch::new(cluster, &view, began_us);
 
     // A lasting condition, such as `same leader`, must be true all the time, so it is decided as soon as it is false.
     // Any other condition is decided as soon as it is true.

@@ -1,13 +1,14 @@
 //! Figures that follow from the record of a run: leadership, failovers, resources of each server, clients.
 
 use raftlab_common::format::float;
-use raftlab_monitoring::roles::{Leadership, Observation, Timeline, leaderless, leaderships};
+use raftlab_monitoring::roles::{Leadership, Observation, Timeline, leaderships};
 use raftlab_monitoring::{Sample, Second, Span};
 use raftlab_workload::operation::Operation;
 use serde::Serialize;
 
 use super::configurations::{Configuration, configurations};
 use super::failovers::{Failover, failovers};
+use super::outages::outages;
 use crate::record::Record;
 use crate::record::fault_windows::{FaultWindow, fault_windows};
 use crate::simulated::spec;
@@ -34,10 +35,8 @@ pub struct Analysis {
     pub requests: Vec<(String, Operation)>,
     /// Configurations, ordered by their index in the log.
     pub configurations: Vec<Configuration>,
-    /// Total time with a leader, in microseconds.
-    pub led_us: u64,
-    /// Longest period without a leader after the first leader was elected, in microseconds.
-    pub longest_leaderless_us: u64,
+    /// Periods without a working leader, after the first one was elected.
+    pub outages: Vec<Span>,
     /// Minimum election timeout of the servers, in microseconds.
     pub election_timeout_us: u64,
 }
@@ -123,20 +122,12 @@ impl Analysis {
             election_timeout_us,
         );
 
-        // The time before the first leader counts neither as time with a leader nor as time without one.
-        let gaps = leaderless(&leaderships, record.end_us);
-        let leaderless_us = gaps.iter().map(|gap| gap.us()).sum();
-        let since_first_leader_us = match leaderships.first() {
-            Some(first) => record.end_us.saturating_sub(first.span.from_us),
-            None => 0,
-        };
-
         let mut requests = record.requests();
         if record.setup.scenario.is_none() {
             requests.truncate(REQUESTS_MAX);
         }
 
-        Analysis {
+        let mut analysis = Analysis {
             timelines,
             leaderships,
             fault_windows,
@@ -145,10 +136,20 @@ impl Analysis {
             clients: clients(record),
             requests,
             configurations,
-            led_us: since_first_leader_us.saturating_sub(leaderless_us),
-            longest_leaderless_us: gaps.into_iter().map(Span::us).max().unwrap_or(0),
+            outages: Vec::new(),
             election_timeout_us,
-        }
+        };
+        analysis.outages = outages(record, &analysis);
+        analysis
+    }
+
+    /// Returns the length of the longest outage in microseconds, or 0 if there was none.
+    pub fn longest_outage_us(&self) -> u64 {
+        self.outages
+            .iter()
+            .map(|outage| outage.us())
+            .max()
+            .unwrap_or(0)
     }
 
     /// Returns the latest request that was sent under this name.
@@ -295,6 +296,14 @@ fn clients(record: &Record) -> Clients {
         .iter()
         .filter(|operation| operation.is_done());
     let mut ends: Vec<u64> = done.filter_map(|operation| operation.end_us).collect();
+    // Clients may also have waited in vain before the first success, or after the last.
+    let operations = || record.history.iter();
+    ends.extend(operations().map(|operation| operation.start_us).min());
+    ends.extend(
+        operations()
+            .filter_map(|operation| operation.end_us.or(operation.gave_up_us))
+            .max(),
+    );
     ends.sort_unstable();
 
     Clients {

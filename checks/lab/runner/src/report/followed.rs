@@ -2,7 +2,7 @@
 //! results of the whole run.
 
 use raftlab_common::format::{duration, grouped, latency, seconds};
-use raftlab_monitoring::roles::leader_at;
+use raftlab_monitoring::roles::{Leadership, leader_at};
 use raftlab_replica::event::EventKind;
 use raftlab_scenario::{Command, Expect, Expected, ExpectedOutcome, Fault, Proposal};
 use raftlab_viewer::stream::Kind;
@@ -359,12 +359,19 @@ fn after_fault(record: &Record, analysis: &Analysis, index: usize, fault: &Chang
         .leaderships
         .iter()
         .any(|led| led.term > leader.term && led.span.from_us <= healed_us);
-    let verb = if outlasts_fault && !is_replaced {
-        "stayed"
+    let has_outage = analysis
+        .outages
+        .iter()
+        .any(|outage| outage.from_us < healed_us && outage.until_us > fault.at_us);
+
+    let Leadership { server, term, .. } = leader;
+    if !outlasts_fault || is_replaced {
+        format!("{server} was leader in term {term}")
+    } else if has_outage {
+        format!("{server} kept its role in term {term}, but there was an outage")
     } else {
-        "was"
-    };
-    format!("{} {verb} leader in term {}", leader.server, leader.term)
+        format!("{server} stayed leader in term {term}")
+    }
 }
 
 /// Describes when a started server answered, and when it had every entry that was committed at its start.

@@ -157,7 +157,7 @@ pub fn figures(report: &Report) -> Vec<Figure> {
         figure(
             "longest without a leader",
             "",
-            Amount::Time(analysis.longest_leaderless_us),
+            Amount::Time(analysis.longest_outage_us()),
         ),
         figure("slowest fsync p50", "", time(fsyncs.max())),
         figure("responses", "", responses(record)),
@@ -195,13 +195,22 @@ fn last_term(report: &Report) -> Amount {
     terms.max().map_or(Amount::Missing, Amount::Few)
 }
 
-/// Returns the share of the time since the first election in which the cluster had a leader.
+/// Returns the share of the time since the first election in which the cluster had a working leader.
 fn share_with_leader(report: &Report) -> Amount {
     let Some(first) = report.analysis.leaderships.first() else {
         return Amount::Missing;
     };
-    let since_first_us = report.record.end_us.saturating_sub(first.span.from_us);
-    Amount::Share(100.0 * float(report.analysis.led_us) / float(since_first_us))
+    let since_first_us = report
+        .record
+        .stopping_us()
+        .saturating_sub(first.span.from_us);
+    let outages_us = report
+        .analysis
+        .outages
+        .iter()
+        .map(|outage| outage.us())
+        .sum();
+    Amount::Share(100.0 - 100.0 * float(outages_us) / float(since_first_us))
 }
 
 /// Lists the responses to the clients' operations, if there are only a few.

@@ -59,7 +59,7 @@ fn writes(report: &Report) -> String {
 fn outage(report: &Report) -> String {
     let analysis = &report.analysis;
     let failovers = analysis.failovers.iter().filter_map(Failover::took_us);
-    let longest = seconds(failovers.fold(analysis.longest_leaderless_us, u64::max));
+    let longest = seconds(failovers.fold(analysis.longest_outage_us(), u64::max));
 
     // The servers do not all stop at the same moment, so every run ends with an instant without a leader.
     if analysis.failovers.is_empty() && longest < 0.5 {

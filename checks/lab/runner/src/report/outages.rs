@@ -1,0 +1,131 @@
+//! Outages: the periods in which a client could not have written, whether or not one tried.
+//!
+//! A frozen server still calls itself leader. So a cluster counts as working only while there is evidence for it: a
+//! leader answers, hears from a majority, and commits what it has appended. Samples give that evidence only now and
+//! then. Elections and injected faults add the outages that are too short for them, or that an idle cluster hides.
+
+use std::collections::BTreeMap;
+
+use raftlab_common::format::float;
+use raftlab_common::micros;
+use raftlab_monitoring::roles::{leader_at, leaderless};
+use raftlab_monitoring::{Sample, Span};
+use raftlab_scenario::Fault;
+
+use super::Analysis;
+use crate::record::fault_windows::{FaultKind, FaultWindow};
+use crate::record::{Record, Samples};
+use crate::recording::{REQUEST_TIMEOUT, SAMPLES_EVERY_US};
+
+/// Returns the outages between the first election and the moment at which the run stops its servers. They are in order,
+/// and do not overlap.
+pub fn outages(record: &Record, analysis: &Analysis) -> Vec<Span> {
+    let Some(first) = analysis.leaderships.first() else {
+        return Vec::new();
+    };
+    let observed = Span::new(first.span.from_us, record.stopping_us());
+
+    let mut spans = leaderless(&analysis.leaderships, observed.until_us);
+    for failover in &analysis.failovers {
+        if let Some(next) = &failover.next {
+            spans.push(Span::new(failover.at_us, next.span.from_us));
+        }
+    }
+    spans.extend(blocked_by_faults(analysis));
+    if record.setup.samples == Samples::All {
+        spans.extend(without_evidence(record, observed, resolution_us(analysis)));
+    }
+    union_within(spans, observed)
+}
+
+/// Returns the length up to which an outage may go unnoticed, in microseconds. Heartbeats and samples leave shorter gaps
+/// in the evidence even if the cluster is healthy.
+pub fn resolution_us(analysis: &Analysis) -> u64 {
+    analysis.election_timeout_us.max(5 * SAMPLES_EVERY_US)
+}
+
+/// Returns the periods longer than `resolution_us` in which no sample shows a working leader.
+fn without_evidence(record: &Record, observed: Span, resolution_us: u64) -> Vec<Span> {
+    let mut moments = vec![observed.from_us, observed.until_us];
+    let mut previous: BTreeMap<&str, &Sample> = BTreeMap::new();
+    for sample in &record.monitoring.samples {
+        let before = previous.insert(&sample.server, sample);
+        let is_stuck = before
+            .is_some_and(|before| sample.commit == before.commit && sample.commit < before.last);
+        if let Some(ms_ago) = sample.majority_heard_ms_ago
+            && !is_stuck
+        {
+            moments.push(sample.at_us.saturating_sub(ms_ago.saturating_mul(1000)));
+        }
+    }
+
+    moments.sort_unstable();
+    let gaps = moments.windows(2).map(|pair| Span::new(pair[0], pair[1]));
+    gaps.filter(|gap| gap.us() > resolution_us).collect()
+}
+
+/// Returns the periods in which injected faults have frozen the leader, or kept a majority from storing an entry.
+fn blocked_by_faults(analysis: &Analysis) -> Vec<Span> {
+    // The answer can change only when a fault or a leadership begins or ends.
+    let faults = analysis.fault_windows.iter().map(|window| window.span);
+    let leaderships = analysis.leaderships.iter().map(|led| led.span);
+    let mut moments = Vec::new();
+    for span in faults.chain(leaderships) {
+        moments.extend([span.from_us, span.until_us]);
+    }
+
+    moments.sort_unstable();
+    let periods = moments.windows(2).map(|pair| Span::new(pair[0], pair[1]));
+    periods
+        .filter(|period| is_blocked(analysis, period.from_us.midpoint(period.until_us)))
+        .collect()
+}
+
+fn is_blocked(analysis: &Analysis, at_us: u64) -> bool {
+    let has_fault = |server: &str, counts: fn(&FaultWindow) -> bool| {
+        let mut windows = analysis.fault_windows.iter();
+        windows.any(|window| {
+            window.span.covers(at_us) && window.change.is_at(server) && counts(window)
+        })
+    };
+    if let Some(leader) = leader_at(&analysis.leaderships, at_us)
+        && has_fault(&leader.server, |window| window.kind == FaultKind::Pause)
+    {
+        return true;
+    }
+
+    let mut configurations = analysis.configurations.iter();
+    let Some(current) = configurations.rfind(|configuration| configuration.at_us <= at_us) else {
+        return false;
+    };
+    let voters = current.members.voters.iter();
+    let working = voters.filter(|voter| !has_fault(voter, prevents_writing));
+    working.count() < current.members.quorum()
+}
+
+/// Returns whether a fault keeps its server from storing an entry before the client gives up.
+fn prevents_writing(window: &FaultWindow) -> bool {
+    match window.change.fault() {
+        Some(Fault::Disk { fault, .. }) => {
+            fault.stall || fault.sync_delay_ms * 1000.0 >= float(micros(REQUEST_TIMEOUT))
+        }
+        _ => matches!(window.kind, FaultKind::Down | FaultKind::Pause),
+    }
+}
+
+/// Cuts the spans to the `observed` period, and joins those that overlap or touch.
+fn union_within(mut spans: Vec<Span>, observed: Span) -> Vec<Span> {
+    spans.sort_by_key(|span| span.from_us);
+
+    let mut union: Vec<Span> = Vec::new();
+    for span in spans {
+        let from_us = span.from_us.max(observed.from_us);
+        let until_us = span.until_us.min(observed.until_us);
+        match union.last_mut() {
+            _ if from_us >= until_us => {}
+            Some(last) if from_us <= last.until_us => last.until_us = last.until_us.max(until_us),
+            _ => union.push(Span::new(from_us, until_us)),
+        }
+    }
+    union
+}

@@ -113,7 +113,9 @@ pub enum Fact {
     Checked(Checked),
     /// The current step is done.
     StepDone,
-    /// The scenario could not continue.
+    /// The story that is told to a viewer has come this far.
+    Story(Story),
+    /// The scenario or the story could not continue.
     Stopped(Failure),
     /// A fault or another change of the cluster.
     Change(Change),
@@ -158,6 +160,18 @@ pub enum Fact {
     Trimmed,
 }
 
+/// The progress of a story: a scenario with captions, from which a viewer may take over at any time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Story {
+    /// It has begun.
+    Begun,
+    /// All its lines were carried out, and its expectations were met.
+    Told,
+    /// The viewer has taken over, or ended the run.
+    TakenOver,
+}
+
 /// The result of waiting for an expectation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Checked {
@@ -190,7 +204,9 @@ pub struct Record {
     pub steps: Vec<Span>,
     /// Results of the expectations, in order.
     pub expectations: Vec<Checked>,
-    /// Reason why the scenario could not continue, if there was one.
+    /// Progress of the story, if one was told.
+    pub story: Option<Story>,
+    /// Reason why the scenario or the story could not continue, if there was one.
     pub stopped: Option<Failure>,
     /// Faults and other changes.
     pub changes: Vec<Change>,
@@ -301,6 +317,7 @@ impl Record {
             servers: BTreeMap::new(),
             steps: Vec::new(),
             expectations: Vec::new(),
+            story: None,
             stopped: None,
             changes: Vec::new(),
             monitoring: Monitoring::default(),
@@ -340,6 +357,7 @@ impl Record {
                 from_us: self.step_us,
                 until_us: at_us,
             }),
+            Fact::Story(story) => self.story = Some(story),
             Fact::Stopped(failure) => _ = self.stopped.get_or_insert(failure),
             Fact::Change(change) => self.changes.push(change),
             Fact::Event(event) => self.monitoring.events.push(event),
@@ -414,6 +432,12 @@ impl Record {
         self.log
             .last()
             .is_some_and(|entry| entry.fact == Fact::Trimmed)
+    }
+
+    /// Returns the injected faults that never took effect. Empty until the run has ended.
+    pub fn idle_faults(&self) -> Vec<&str> {
+        let idle = self.fired.iter().flatten().filter(|count| count.fired == 0);
+        idle.map(|count| count.fault.as_str()).collect()
     }
 
     /// Returns the names of all servers, in the order of their numbers.

@@ -10,12 +10,14 @@
 //! | `failovers.rs`, `configurations.rs` | changes of leader, each with its cause; the configurations of the cluster |
 //! | `followed.rs` | consequences of each fault, and results of the run |
 //! | `verdict.rs`, `checks.rs` | the verdict, and the checks behind it |
+//! | `by_hand.rs` | the checks and the closing summary of a run that a person has controlled or watched |
 //! | `clusters.rs` | backups, and runs with several clusters |
 //! | `excuses.rs` | failures of servers, and the injected faults that explain them |
 //! | `story.rs`, `text.rs` | the page, as a stream of events for the viewer; the same as text |
 //! | `live.rs` | that stream piece by piece, while real servers are running |
 
 pub mod analysis;
+mod by_hand;
 mod checks;
 mod clusters;
 pub mod configurations;

@@ -1,12 +1,14 @@
 //! Verdicts: a run that passes, and each reason why a run can fail.
 
+use raftlab_common::Failure;
 use raftlab_judge::history::HistoryReport;
 use raftlab_monitoring::Sample;
 use raftlab_replica::event::EventKind;
 use raftlab_replica::role::Role;
-use raftlab_runner::record::{ChangeKind, ServerFailure};
+use raftlab_runner::record::{ChangeKind, ServerFailure, Story};
 use raftlab_runner::report::Check;
 use raftlab_runner::{Record, Report, Verdict};
+use raftlab_workload::operation::{Action, Operation, Outcome};
 
 use super::scene::{Scene, history, replay, report, sample, us};
 
@@ -30,7 +32,7 @@ fn assert_only(report: &Report, check: &Check, verdict: Verdict) {
 
 /// Judges the short scene after a change of its record.
 fn changed(change: impl FnOnce(&mut Record)) -> Report {
-    let mut record = Scene::short().ended();
+    let mut record = Scene::short().scripted();
     change(&mut record);
     report(record)
 }
@@ -207,7 +209,7 @@ fn a_run_without_acknowledged_writes_is_vacuous() {
         ..history()
     });
     assert_only(
-        &Report::of(Scene::short().ended(), Some(replay()), only_reads),
+        &Report::of(Scene::short().scripted(), Some(replay()), only_reads),
         &Check::Acknowledged,
         Verdict::Vacuous,
     );
@@ -249,5 +251,54 @@ fn a_run_without_a_leader_or_without_data_is_vacuous() {
             Verdict::Vacuous,
             "{check}"
         );
+    }
+}
+
+#[test]
+fn a_scenario_needs_evidence_of_each_line() {
+    let report = changed(|record| record.steps.truncate(1));
+    assert_only(&report, &Check::Scenario, Verdict::Incomplete);
+}
+
+#[test]
+fn a_story_must_be_told_to_its_end_or_be_taken_over() {
+    for (story, stopped, verdict) in [
+        (Story::Told, None, Verdict::Verified),
+        (Story::TakenOver, None, Verdict::Verified),
+        (Story::Begun, None, Verdict::Incomplete),
+        (
+            Story::Begun,
+            Some(Failure::data("no leader")),
+            Verdict::Unexpected,
+        ),
+    ] {
+        let mut record = Scene::short().ended();
+        record.story = Some(story);
+        record.stopped = stopped;
+        assert_eq!(report(record).verdict.verdict, verdict, "{story:?}");
+    }
+}
+
+#[test]
+fn a_confirmed_write_must_be_found_in_the_committed_log() {
+    for (log, verdict) in [
+        (Some(Vec::new()), Verdict::Violated),
+        (None, Verdict::Incomplete),
+    ] {
+        let mut record = Scene::short().ended();
+        let put = Action::Put("1".into());
+        record.history.push(Operation::new(
+            0,
+            "x".into(),
+            put,
+            (us(900), us(910)),
+            Outcome::Done,
+        ));
+        let mut replay = replay();
+        replay.writes = log;
+
+        let report = Report::of(record, Some(replay), Some(history()));
+        assert_only(&report, &Check::ConfirmedWrites, verdict);
+        assert!(report.closing_summary().is_empty());
     }
 }

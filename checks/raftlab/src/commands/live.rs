@@ -95,13 +95,14 @@ pub(super) fn demo(args: &DemoArgs, common: &Common, console: &Console) -> Resul
         if has_browser {
             show.await_page(BROWSER_STARTS_WITHIN).await;
         }
-        show.play(story).await;
+        show.play(story).await?;
 
         // Without a page, nobody is there to go on.
         if show.is_watched() || show.is_taken_over() {
             show.say(YOUR_TURN);
             pending::<()>().await;
         }
+        Ok(())
     };
     let report = run_with_page(&start, &dir, Box::new(|_| {}), tell);
 
@@ -140,7 +141,7 @@ pub(super) fn up(args: &UpArgs, common: &Common, console: &Console) -> Result<u8
             page::open(&page, &dir);
         }
         print(&first_steps(show.cluster(), &dir, &page));
-        pending::<()>().await;
+        pending().await
     };
     let report = run_with_page(&start, &dir, start::transcript_printer(print), hand_over)?;
     Ok(print_result(&report, &dir, common, console))
@@ -151,14 +152,14 @@ fn run_with_page(
     start: &Start,
     dir: &Path,
     listener: Listener,
-    drive: impl AsyncFnOnce(Arc<Show>, String),
+    drive: impl AsyncFnOnce(Arc<Show>, String) -> Result<(), Failure>,
 ) -> Result<Report, Failure> {
     let shown = OnceCell::new();
     let with_page = async |context: ControlContext| {
         let show = shown.get_or_init(|| Show::new(context));
-        match page::start(show) {
-            Ok(page) => drive(Arc::clone(show), page).await,
-            Err(failure) => show.cluster().run.add(Fact::Stopped(failure)),
+        let driven = async { drive(Arc::clone(show), page::start(show)?).await };
+        if let Err(failure) = driven.await {
+            show.cluster().run.add(Fact::Stopped(failure));
         }
     };
     let report = start.carry_out(

@@ -113,7 +113,8 @@ fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure
     console.print(&format!("page    {}\n", page.display()));
 
     let verdicts = parts.iter().filter_map(|part| part.verdict);
-    Ok(verdicts.fold(Verdict::Verified, Verdict::worse).exit())
+    let worst = verdicts.reduce(Verdict::worse);
+    Ok(worst.unwrap_or(Verdict::Incomplete).exit())
 }
 
 /// Runs one scenario of `run all` in a directory below `parent`, and prints its line. Returns its part of the page, or

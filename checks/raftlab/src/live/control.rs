@@ -3,7 +3,6 @@
 //! A client sends one line of a [scenario](raftlab_scenario), or [`STATUS`], and reads [`Reply`]s as lines of JSON. A load
 //! has a reply for each second; the last reply ends the conversation.
 
-mod results;
 mod server;
 
 use std::fs::{File, Permissions};
@@ -74,7 +73,7 @@ pub struct Ended {
     pub verdict: Verdict,
     /// Explanation of the verdict, in one sentence.
     pub message: String,
-    /// What the clients have experienced, in a few sentences. Empty unless every guarantee held.
+    /// What the clients have experienced, in a few sentences. Empty unless the run is verified.
     pub results: Vec<String>,
     /// Path of the report.
     pub report: PathBuf,
@@ -84,26 +83,11 @@ impl Ended {
     /// Returns the result of the run in a directory: its report, or why it failed before it was judged.
     pub fn new(result: Result<&Report, &Failure>, dir: &Path) -> Ended {
         match result {
-            Ok(report) if report.verdict.verdict == Verdict::Verified => Ended {
-                exit: exit::OK,
-                verdict: Verdict::Verified,
-                message: "every guarantee held".into(),
-                results: results::of(report),
-                report: dir.join(PAGE),
-            },
-            // A person may well slow a disk and then write nothing more.
-            Ok(report) if results::has_only_idle_faults(report) => Ended {
-                exit: Verdict::Vacuous.exit(),
-                verdict: Verdict::Vacuous,
-                message: "every guarantee held, but a fault never took effect".into(),
-                results: results::of(report),
-                report: dir.join(PAGE),
-            },
-            Ok(Report { verdict, .. }) => Ended {
-                exit: verdict.verdict.exit(),
-                verdict: verdict.verdict,
-                message: verdict.summary(),
-                results: Vec::new(),
+            Ok(report) => Ended {
+                exit: report.verdict.verdict.exit(),
+                verdict: report.verdict.verdict,
+                message: report.verdict.summary(),
+                results: report.closing_summary(),
                 report: dir.join(PAGE),
             },
             Err(Failure { exit, message }) => Ended {

@@ -12,7 +12,7 @@ use parking_lot::{Mutex, MutexGuard};
 use raftlab_common::{Failure, exit};
 use raftlab_runner::cluster::Cluster;
 use raftlab_runner::play::{act, expect};
-use raftlab_runner::record::Fact;
+use raftlab_runner::record::{Fact, Story};
 use raftlab_runner::report::live::LiveStory;
 use raftlab_scenario::Command;
 use raftlab_scenario::lesson::Line;
@@ -108,28 +108,45 @@ impl Show {
         std::thread::sleep(POLL);
     }
 
-    /// Plays the captions and commands of a scenario, until it ends or a person takes over. If a line fails, the record
-    /// says so.
-    pub async fn play(&self, scenario: &str) {
+    /// Plays the captions and commands of a scenario, until it ends or a person takes over. The record says which.
+    ///
+    /// # Errors
+    ///
+    /// If a line fails. The message names the line, and the caption above it.
+    pub async fn play(&self, scenario: &str) -> Result<(), Failure> {
+        let run = &self.context.cluster.run;
+        run.add(Fact::Story(Story::Begun));
+
+        let mut chapter = "";
         for line in scenario.lines() {
-            if self.is_taken_over() {
-                return;
-            }
-            if let Some((_, caption)) = Line::parse(line) {
+            let result = if let Some((_, caption)) = Line::parse(line) {
                 self.say(caption);
-            } else if let Ok(Some(command)) = Command::parse_line(line)
-                && let Err(failure) = self.carry_out(&command).await
-                && !self.is_taken_over()
-            {
-                let message = format!("the story ended at `{command}`: {failure}");
-                let run = &self.context.cluster.run;
-                run.add(Fact::Stopped(Failure { message, ..failure }));
-                return;
+                chapter = caption.split('.').next().unwrap_or(caption);
+                Ok(())
+            } else {
+                self.carry_out(line).await
+            };
+
+            // After a person has acted, the story no longer fits the cluster, so a failure means nothing.
+            if self.is_taken_over() {
+                run.add(Fact::Story(Story::TakenOver));
+                return Ok(());
+            }
+            if let Err(failure) = result {
+                let message = format!("it stopped in “{chapter}”, at `{line}`: {failure}");
+                return Err(Failure { message, ..failure });
             }
         }
+        run.add(Fact::Story(Story::Told));
+        Ok(())
     }
 
-    async fn carry_out(&self, command: &Command) -> Result<(), Failure> {
+    async fn carry_out(&self, line: &str) -> Result<(), Failure> {
+        let parsed =
+            Command::parse_line(line).map_err(|mistake| Failure::internal(mistake.message))?;
+        let Some(command) = &parsed else {
+            return Ok(());
+        };
         let cluster = &self.context.cluster;
         let work = async {
             match command {

@@ -12,7 +12,7 @@ use std::time::Duration;
 use futures_util::future::LocalBoxFuture;
 use raftlab_common::{Failure, exit};
 use raftlab_runner::play::play;
-use raftlab_runner::record::{Entry, Fact};
+use raftlab_runner::record::{Entry, Fact, Story};
 use raftlab_runner::recording::Listener;
 use raftlab_runner::simulated::simulate_with;
 use raftlab_runner::{Report, Run, Setup};
@@ -125,6 +125,10 @@ async fn operate(
         std::process::exit(INTERRUPTED);
     });
 
+    let is_telling = cluster.run.record().story == Some(Story::Begun);
+    if finished.is_none() && is_telling {
+        cluster.run.add(Fact::Story(Story::TakenOver));
+    }
     if finished.is_none() && has_scenario {
         let message = "the scenario was interrupted".to_string();
         cluster.run.add(Fact::Stopped(Failure {

@@ -19,6 +19,56 @@ fn post(address: &str, headers: &str, line: &str) -> String {
     response
 }
 
+fn signal(name: &str, pid: u64) {
+    let sent = Command::new("kill").args([name, &pid.to_string()]).status();
+    assert!(sent.expect("kill runs").success());
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_story_that_stops_says_where_and_fails() {
+    let mut demo = Lab::start("demo-frozen", &["demo"]);
+    demo.read_until("write x = 1: confirmed");
+    for server in demo.pids() {
+        signal("-STOP", server);
+    }
+
+    let end = demo.read_until("VERDICT");
+    assert!(
+        end.contains("UNEXPECTED  story: it stopped in “Act"),
+        "{end}"
+    );
+    assert_eq!(demo.child.wait().expect("the demo ends").code(), Some(20));
+}
+
+#[test]
+fn a_viewer_who_tests_nothing_is_told_so() {
+    let lab = Lab::up("untested");
+    lab.run_ok(&["kill", "n3"]);
+    lab.run_ok(&["link", "n3", "n1", "drop", "50%", "one-way"]);
+
+    let end = lab.run_ok(&["down"]);
+    assert!(end.contains("lost writes were not tested"), "{end}");
+    assert!(end.contains("never took effect: link n3 n1"), "{end}");
+    assert!(!end.contains("linearizable"), "{end}");
+}
+
+#[test]
+fn writes_are_not_called_safe_after_all_disks_were_wiped() {
+    let lab = Lab::up("wiped");
+    lab.run_ok(&["put", "x", "1"]);
+    for server in ["n1", "n2", "n3"] {
+        lab.run_ok(&["kill", server]);
+        lab.run_ok(&["wipe-disk", server]);
+    }
+
+    let end = lab.run_ok(&["down"]);
+    assert!(
+        end.contains("ended in an outage") && !end.contains("and none was lost"),
+        "{end}"
+    );
+}
+
 #[test]
 fn only_the_page_with_the_token_can_take_over_and_ctrl_c_leaves_no_process() {
     let mut demo = Lab::start("demo-token", &["demo"]);
@@ -46,9 +96,7 @@ fn only_the_page_with_the_token_can_take_over_and_ctrl_c_leaves_no_process() {
     assert!(post(address, &own, "put y 1").contains("OK\"}"));
     demo.read_until("The cluster is yours");
 
-    let pid = demo.child.id().to_string();
-    let interrupted = Command::new("kill").args(["-INT", &pid]).status();
-    assert!(interrupted.expect("kill runs").success());
+    signal("-INT", demo.child.id().into());
     let end = demo.read_until("VERDICT");
     assert!(end.contains("confirmed, and none was lost."), "{end}");
     assert!(demo.child.wait().expect("the demo ends").success(), "{end}");

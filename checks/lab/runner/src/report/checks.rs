@@ -355,11 +355,7 @@ fn faults(record: &Record) -> CheckResult {
     }
 
     let counts = record.fired.as_deref().unwrap_or_default();
-    let idle: Vec<_> = counts
-        .iter()
-        .filter(|count| count.fired == 0)
-        .map(|count| count.fault.as_str())
-        .collect();
+    let idle = record.idle_faults();
     if counts.is_empty() {
         check.passed("no faults injected")
     } else if idle.is_empty() {

@@ -130,6 +130,7 @@ impl Heading {
 
         // Add the results only if the run is not verified, because the badge of a verified run names them already.
         let mut summary = vec![headline];
+        summary.extend(report.closing_summary());
         if verdict.verdict != Verdict::Verified {
             for result in results(record, analysis, replay.as_ref()) {
                 summary.push(result + ".");

@@ -3,16 +3,19 @@
 //! A run is `VERIFIED` only if nothing is missing: an orderly end, replayed journals, a linearizable history, faults that
 //! fired, acknowledged operations, and a scenario whose expectations were met. A scenario can declare that it violates a
 //! property: then it must, and the run is "VIOLATED, as expected".
+//!
+//! A person who controls a cluster by hand has promised to test nothing. Such a run may lack writes, and its faults may
+//! have no effect. Its verdict then says what was not tested.
 
 use std::fmt;
 
 use raftlab_common::{Verdict, exit};
 use raftlab_judge::history::HistoryReport;
-use raftlab_scenario::{Expected, Violation};
+use raftlab_scenario::{Command, Expected, Violation};
 use serde::Serialize;
 
 use super::followed::results;
-use super::{Analysis, Replay, checks, excuses};
+use super::{Analysis, Replay, by_hand, checks, excuses};
 use crate::record::{Checked, Record};
 
 /// Maximum number of faults that are named with an expected violation.
@@ -60,6 +63,11 @@ pub enum Check {
     Panics,
     /// The scenario was carried out, and its expectations were met.
     Scenario,
+    /// The story was told to its end, or until the viewer took over.
+    Story,
+    /// Every confirmed write is in the committed log.
+    #[strum(to_string = "confirmed writes")]
+    ConfirmedWrites,
 }
 
 /// The result of one check.
@@ -167,9 +175,11 @@ impl RunVerdict {
         let mut checks = checks::all(record, analysis, replay, history);
         if let Some(played) = &record.setup.scenario {
             add_scenario(record, &played.violations(), &mut checks);
+        } else {
+            by_hand::adapt(record, replay, &mut checks);
         }
         let verdicts = checks.iter().map(|result| result.verdict);
-        let verdict = verdicts.fold(Verdict::Verified, Verdict::worse);
+        let verdict = verdicts.reduce(Verdict::worse).unwrap_or(Verdict::Vacuous);
 
         let evidence = history.and_then(|history| history.evidence.as_ref());
         let is_stale_read = evidence.is_some_and(|evidence| evidence.is_stale_read);
@@ -190,6 +200,8 @@ impl RunVerdict {
         {
             also_failed.extend(deciding.map(name));
             first.headline()
+        } else if record.setup.scenario.is_none() {
+            by_hand::headline(record, analysis, &checks)
         } else {
             match &results(record, analysis, replay)[..] {
                 [] => "every check passed".into(),
@@ -277,7 +289,7 @@ fn scenario(record: &Record, expected: &[Violation], checks: &[CheckResult]) -> 
         }
         return check.result(Verdict::Unexpected, message);
     }
-    if !record.is_ended() {
+    if !is_played_to_its_end(record) {
         return check.result(Verdict::Incomplete, "it has not been played to its end");
     }
 
@@ -297,4 +309,16 @@ fn scenario(record: &Record, expected: &[Violation], checks: &[CheckResult]) -> 
         )),
         None => check.passed(format!("all {met} expectations were met")),
     }
+}
+
+/// Returns whether the record shows every line of the scenario as done, and a result for each expectation.
+fn is_played_to_its_end(record: &Record) -> bool {
+    let commands = record.setup.commands();
+    let lines = commands.take_while(|command| **command != Command::Down);
+    let expectations = lines
+        .clone()
+        .filter(|command| matches!(command, Command::Expect(_)));
+    record.is_ended()
+        && record.steps.len() == lines.count()
+        && record.expectations.len() == expectations.count()
 }

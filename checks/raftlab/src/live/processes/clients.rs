@@ -80,7 +80,9 @@ pub fn client<S: System>(
     let has_session = in_session && S::HAS_SESSIONS;
     let is_only_attempt = processes.is_foreign() && is_write && !has_session;
     let has_single_server = processes.endpoints().len() == 1;
-    let attempt_timeout = if is_only_attempt || has_single_server {
+    // A scenario wants to see soon that a server is silent, but a person's request should outlast a slow machine.
+    let is_aimed_by_person = to.is_some() && processes.run.setup.scenario.is_none();
+    let attempt_timeout = if is_only_attempt || has_single_server || is_aimed_by_person {
         REQUEST_TIMEOUT
     } else {
         ATTEMPT_TIMEOUT

@@ -1,0 +1,165 @@
+//! The checks and the closing summary of a run without a scenario: one that a person has controlled, or only watched.
+//!
+//! Each reassuring sentence of the summary needs a check that has passed. Without one, it says what was not tested.
+
+use std::collections::BTreeSet;
+
+use raftlab_common::Verdict;
+use raftlab_common::format::grouped;
+use raftlab_monitoring::seconds;
+use raftlab_workload::operation::{Action, Operation, Outcome};
+
+use super::{Analysis, Check, CheckResult, Replay, Report, outages};
+use crate::record::{Record, Story};
+
+/// Drops the checks for which the person gave no occasion, and adds those of the story and of the confirmed writes.
+pub fn adapt(record: &Record, replay: Option<&Replay>, checks: &mut Vec<CheckResult>) {
+    let optional = [Check::Faults, Check::Acknowledged, Check::Linearizability];
+    checks.retain(|result| result.verdict != Verdict::Vacuous || !optional.contains(&result.check));
+    checks.extend(story(record));
+    checks.extend(confirmed_writes(record, replay));
+}
+
+/// Checks that the story has ended well. Returns `None` if none was told, and nothing has stopped the run.
+fn story(record: &Record) -> Option<CheckResult> {
+    let check = Check::Story;
+    if let Some(failure) = &record.stopped {
+        return Some(check.result(Verdict::Unexpected, &failure.message));
+    }
+    Some(match record.story? {
+        Story::Begun => check.result(Verdict::Incomplete, "it has not been told to its end"),
+        Story::Told => check.passed("it was told to its end"),
+        Story::TakenOver => check.passed("it was told until the viewer took over"),
+    })
+}
+
+/// Looks for each confirmed write in the log that the servers have committed. Returns `None` if there is no such write.
+fn confirmed_writes(record: &Record, replay: Option<&Replay>) -> Option<CheckResult> {
+    let check = Check::ConfirmedWrites;
+    let mut confirmed = record.history.iter().filter_map(confirmed_write).peekable();
+    confirmed.peek()?;
+    let Some(log) = replay.and_then(|replay| replay.writes.as_ref()) else {
+        return Some(check.result(Verdict::Incomplete, "the committed log is not known"));
+    };
+
+    let committed = log.iter().map(|write| (&write.key, write.value.as_ref()));
+    let committed: BTreeSet<_> = committed.collect();
+    Some(match confirmed.find(|write| !committed.contains(write)) {
+        None => check.passed("the committed log has all of them"),
+        Some(_) if !record.is_ended() => {
+            check.result(Verdict::Incomplete, "the journals may lack the last ones")
+        }
+        Some((key, _)) => check.result(
+            Verdict::Violated,
+            format!("the committed log lacks one of the key `{key}`"),
+        ),
+    })
+}
+
+/// Returns the key and the new value, if the operation is a write that was confirmed.
+fn confirmed_write(operation: &Operation) -> Option<(&String, Option<&String>)> {
+    let value = match (&operation.action, &operation.outcome) {
+        (Action::Put(value), Outcome::Done) => Some(value),
+        (Action::Delete, Outcome::Done) => None,
+        (Action::Cas { value, .. }, Outcome::Swapped) => value.as_ref(),
+        _ => return None,
+    };
+    Some((&operation.key, value))
+}
+
+/// Returns the main point of a run that has passed all its `checks`.
+pub fn headline(record: &Record, analysis: &Analysis, checks: &[CheckResult]) -> String {
+    let has_writes = checks
+        .iter()
+        .any(|result| result.check == Check::ConfirmedWrites);
+    let limit = if ends_in_outage(record, analysis) {
+        ", but it ended in an outage"
+    } else if !has_writes {
+        ", but it confirmed no write"
+    } else {
+        ""
+    };
+    format!("the cluster broke no rule of Raft{limit}")
+}
+
+fn ends_in_outage(record: &Record, analysis: &Analysis) -> bool {
+    let last = analysis.outages.last();
+    last.is_some_and(|outage| outage.until_us == record.stopping_us())
+}
+
+impl Report {
+    /// Returns what was checked, and what the clients have experienced, in a few sentences. There are none unless the
+    /// run is verified and has no scenario.
+    pub fn closing_summary(&self) -> Vec<String> {
+        let Report {
+            record, verdict, ..
+        } = self;
+        let mut sentences = Vec::new();
+        if verdict.verdict != Verdict::Verified || record.setup.scenario.is_some() {
+            return sentences;
+        }
+
+        if record.story == Some(Story::TakenOver) {
+            sentences.push("You took over before the story had ended.".into());
+        }
+        let checks = verdict.checks.iter();
+        let properties = checks.filter(|result| matches!(result.check, Check::Property(_)));
+        sentences.push(format!(
+            "The servers' steps were replayed, and {} properties of Raft held.",
+            properties.count()
+        ));
+
+        sentences.push(self.about_writes());
+        if verdict.of_check(&Check::Linearizability).is_some() {
+            sentences.push(
+                "The history is linearizable: clients saw what one server could have shown.".into(),
+            );
+        }
+        sentences.push(self.about_outages());
+
+        let idle = record.idle_faults();
+        if !idle.is_empty() {
+            sentences.push(format!(
+                "These faults never took effect: {}.",
+                idle.join(", ")
+            ));
+        }
+        sentences
+    }
+
+    fn about_writes(&self) -> String {
+        let confirmed = self.record.history.iter().filter_map(confirmed_write);
+        let counted = match confirmed.count() as u64 {
+            0 => {
+                return "The lab's clients had no write confirmed, so lost writes were not tested."
+                    .into();
+            }
+            1 => "1 write was confirmed".to_string(),
+            count => format!("{} writes were confirmed", grouped(count)),
+        };
+
+        // A working leader has all committed entries. Without one, the disks may have lost them since.
+        if ends_in_outage(&self.record, &self.analysis) {
+            format!("{counted}. Only a working leader could show that none was lost.")
+        } else {
+            format!("{counted}, and none was lost.")
+        }
+    }
+
+    fn about_outages(&self) -> String {
+        let analysis = &self.analysis;
+        let longest_us = analysis.longest_outage_us();
+        let resolution_us = outages::resolution_us(analysis);
+        let longest = seconds(longest_us);
+
+        if ends_in_outage(&self.record, analysis) {
+            format!(
+                "The run ended without a working leader. The longest outage was {longest:.1} s."
+            )
+        } else if longest_us > resolution_us {
+            format!("The longest outage was {longest:.1} s without a working leader.")
+        } else {
+            format!("No outage was longer than {:.1} s.", seconds(resolution_us))
+        }
+    }
+}

@@ -288,7 +288,15 @@ pub(super) fn send(line: &str, common: &Common, console: &Console) -> Result<u8,
             Reply::Second(_) => reply = connection.receive()?,
             Reply::Refused { exit, message } => return Err(Failure { exit, message }),
             Reply::Ended(ended) => return Ok(ended.exit),
-            _ => return Ok(exit::OK),
+            Reply::Total(total) if total.done == 0 => {
+                return Err(Failure {
+                    exit: exit::UNREACHABLE,
+                    message: "no operation of the load succeeded: see `raftlab status`".into(),
+                });
+            }
+            Reply::Done { .. } | Reply::Response(_) | Reply::Total(_) | Reply::Status(_) => {
+                return Ok(exit::OK);
+            }
         }
     }
 }

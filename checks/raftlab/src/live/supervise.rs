@@ -79,6 +79,7 @@ pub fn run(
             down,
             ended,
             is_taken_over: watch::Sender::new(false),
+            request_turns: Arc::default(),
         };
         let serving = tokio::spawn(control::serve(socket, context.clone()));
 

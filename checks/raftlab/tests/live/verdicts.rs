@@ -7,7 +7,7 @@ use raftlab::live::directory;
 use raftlab_runner::Verdict;
 use raftlab_runner::report::Check;
 
-use super::support::{all_output, fresh_dir, run_lab, verdict_of};
+use super::support::{Lab, all_output, fresh_dir, run_lab, verdict_of};
 
 /// Checks that the last line of each script is false on a backend, and that nothing excuses that.
 fn check_nearly_true(on: &str) {
@@ -98,4 +98,27 @@ fn a_server_that_stops_with_an_error_or_by_itself_is_not_excused() {
     let exits =
         "until grep -q injected run/record.jsonl; do sleep 0.1; done; kill $!; wait; exit 0";
     assert_eq!(processes_of_wrapped_etcd("exits", exits), Verdict::Error);
+}
+
+#[test]
+fn no_command_reports_success_on_a_dead_cluster() {
+    let lab = &Lab::up("dead");
+    lab.run_ok(&["cut-power", "all"]);
+    std::thread::scope(|scope| {
+        for line in [
+            "put x 1",
+            "backup",
+            "propose remove n3",
+            "try kill n1",
+            "load 1 client for 100ms",
+        ] {
+            scope.spawn(move || {
+                let output = lab.run(&["do", line]);
+                assert!(
+                    matches!(output.status.code(), Some(65 | 69)),
+                    "{line}: {output:?}"
+                );
+            });
+        }
+    });
 }

@@ -92,16 +92,11 @@ async fn submit(cluster: &Cluster, operate: &Operate) -> Result<(), Failure> {
     cluster.backend.submit(name, request)
 }
 
-/// Sends a client's request, and waits for its answer.
-///
-/// # Errors
-///
-/// If there is no such server to send it to.
-pub async fn request(cluster: &Cluster, operate: &Operate) -> Result<Answer, Failure> {
-    submit(cluster, operate).await?;
+/// Waits for the answer to the latest request with this name.
+pub async fn await_answer(cluster: &Cluster, name: &str) -> Answer {
     loop {
-        match cluster.run.answer(&operate.name) {
-            Some(answer) => return Ok(answer),
+        match cluster.run.answer(name) {
+            Some(answer) => return answer,
             None => cluster.backend.sleep(POLL).await,
         }
     }

@@ -1,8 +1,10 @@
 //! Server side of the control socket: carries out lines of scenarios, with one task for each connection.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use raftlab_common::{Failure, exit};
 use raftlab_core::ServerId;
 use raftlab_monitoring::Second;
@@ -18,7 +20,7 @@ use raftlab_runner::backend::{Answer, Process};
 use raftlab_runner::cluster::Cluster;
 use raftlab_runner::cluster::faults::{LEADS_WITHIN, resolve};
 use raftlab_runner::play::{act, expect};
-use raftlab_scenario::{Command, Load, Member, Target};
+use raftlab_scenario::{Command, Fault, Load, Member, Target};
 
 /// Maximum length of a request in bytes.
 const REQUEST_BYTES_MAX: u64 = 1 << 20;
@@ -36,6 +38,8 @@ pub struct ControlContext {
     pub ended: watch::Receiver<Option<Ended>>,
     /// True once a person has sent a command. A story that is being played stops then.
     pub is_taken_over: watch::Sender<bool>,
+    /// A lock for each name of a request. Answers are found by name, so two requests must not use one at the same time.
+    pub request_turns: Arc<Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<()>>>>>,
 }
 
 /// Answers requests until the run has ended and every request has a reply.
@@ -84,14 +88,24 @@ async fn reply_to(
 
     let parsed = Command::parse_line(line).map_err(|mistake| Failure::usage(mistake.message))?;
     let mut command = parsed.ok_or_else(|| Failure::usage("the line is empty"))?;
+    if let Command::Try(fault) = command {
+        command = Command::Fault(fault);
+    }
     context.is_taken_over.send_replace(true);
     let leader = resolve_targets(cluster, &mut command).await?;
 
-    // The first three commands have replies of their own. Any other command that succeeds is answered with `Done`.
+    // A scenario goes on without waiting for some commands, or after they fail. A person is always told the outcome.
     match &command {
         Command::Operate(operate) => {
-            let answer = act::request(cluster, operate).await?;
+            let answer = request(&context, &command, &operate.name).await?;
             return response(answer, &operate.key);
+        }
+        Command::Backup { name } | Command::Member(Member::ProposeAdd { name, .. }) => {
+            return response(request(&context, &command, name).await?, name);
+        }
+        Command::Fault(Fault::Propose(proposal)) => {
+            let name = proposal.to_string();
+            return response(request(&context, &command, &name).await?, &name);
         }
         Command::Load(load) => return report_load(cluster, load, socket).await,
         Command::Down => return end_run(context).await,
@@ -112,6 +126,19 @@ async fn reply_to(
         command => act::carry_out(cluster, command).await?,
     }
     Ok(Reply::Done { command, leader })
+}
+
+/// Carries out a command that sends a request under this name, and waits for the answer.
+async fn request(
+    context: &ControlContext,
+    command: &Command,
+    name: &str,
+) -> Result<Answer, Failure> {
+    let turns = Arc::clone(context.request_turns.lock().entry(name.into()).or_default());
+    let _turn = turns.lock().await;
+
+    act::carry_out(&context.cluster, command).await?;
+    Ok(act::await_answer(&context.cluster, name).await)
 }
 
 /// Replaces `leader` and `follower` in a command by the servers that they stand for now. Returns the leader, if the
@@ -143,7 +170,7 @@ async fn end_run(mut context: ControlContext) -> Result<Reply, Failure> {
     }
 }
 
-/// Returns the reply for the answer to a `put` or a `get` of this key.
+/// Returns the reply for the answer to a request, such as a `get` of this key.
 fn response(answer: Answer, key: &str) -> Result<Reply, Failure> {
     let (outcome, reason) = answer;
     let text = match outcome {

@@ -1,9 +1,12 @@
-//! The control socket of a run.
+//! The control socket of a run, and what the terminal shows of its servers.
 
 use std::fs;
+use std::ops::RangeInclusive;
 
 use raftlab::commands::live;
 use raftlab::live::control::{Connection, Reply, RunStatus, ServerStatus, listen};
+use raftlab::live::show::screen;
+use raftlab_viewer::stream::{EntryKind, LogEntry, ServerState};
 
 #[test]
 fn a_socket_works_in_a_directory_with_a_very_long_name() {
@@ -56,4 +59,25 @@ fn the_status_fits_into_80_columns() {
         text.lines().all(|line| line.chars().count() <= 80),
         "{text}"
     );
+}
+
+#[test]
+fn the_screen_of_the_demo_marks_the_entries_that_it_leaves_out() {
+    let row = |indexes: RangeInclusive<u64>| {
+        let write = |index| LogEntry {
+            index,
+            value: format!("x={index}"),
+            kind: EntryKind::Command,
+            ..LogEntry::default()
+        };
+        let state = ServerState {
+            commit: *indexes.end(),
+            log: indexes.map(write).collect(),
+            ..ServerState::default()
+        };
+        screen::row("n1", &state, 56)
+    };
+    assert!(row(1..=2).ends_with("2  x=1 x=2"));
+    assert!(row(3..=4).ends_with("(older entries) x=3 x=4"));
+    assert!(row(1..=9).ends_with("(older entries) x=7 x=8 x=9"));
 }

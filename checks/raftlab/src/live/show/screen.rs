@@ -22,6 +22,9 @@ const CAPTION_LINES: usize = 3;
 /// Width of a server's row before its log.
 const STATE_WIDTH: usize = 28;
 
+/// Mark for the entries that a row leaves out.
+const OLDER_ENTRIES: &str = "(older entries) ";
+
 /// What the terminal has shown so far.
 #[derive(Debug, Default)]
 struct Screen {
@@ -106,7 +109,12 @@ impl Screen {
             "    role       term commit  writes in its log (?: not known to be committed)".into(),
         );
         let story = show.story.lock();
-        lines.extend(story.states().iter().map(|(name, state)| row(name, state)));
+        lines.extend(
+            story
+                .states()
+                .iter()
+                .map(|(name, state)| row(name, state, text_width())),
+        );
         lines.push(String::new());
 
         let room = LINES.saturating_sub(lines.len());
@@ -143,8 +151,9 @@ fn describe(event: &Event) -> Option<String> {
     is_news.then(|| event.label.clone())
 }
 
-/// Returns the line of a server, with as many of its newest entries as fit.
-fn row(name: &str, state: &ServerState) -> String {
+/// Returns the line of a server, with as many of its newest writes as fit into `width` columns. A mark stands for the
+/// older entries.
+pub fn row(name: &str, state: &ServerState, width: usize) -> String {
     let role = match (state.status, state.role) {
         (Status::Down, _) => "down",
         _ if state.learners.iter().any(|learner| learner == name) => "learner",
@@ -159,13 +168,22 @@ fn row(name: &str, state: &ServerState) -> String {
         is_write.then(|| format!("{}{mark}", entry.value))
     };
     let mut writes: Vec<_> = state.log.iter().filter_map(label).collect();
-    while writes.join(" ").len() > text_width().saturating_sub(STATE_WIDTH) {
+
+    // The state itself may have only the newest entries, or none after a snapshot.
+    let first_index = state
+        .log
+        .first()
+        .map_or(state.commit + 1, |entry| entry.index);
+    let mut older = if first_index > 1 { OLDER_ENTRIES } else { "" };
+    let room = width.saturating_sub(STATE_WIDTH);
+    while !writes.is_empty() && older.len() + writes.join(" ").len() > room {
         writes.remove(0);
+        older = OLDER_ENTRIES;
     }
 
     let ServerState { term, commit, .. } = state;
     format!(
-        "{name:3} {role:10} {term:4} {commit:6}  {}",
+        "{name:3} {role:10} {term:4} {commit:6}  {older}{}",
         writes.join(" ")
     )
 }

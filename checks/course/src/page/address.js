@@ -12,8 +12,9 @@ export class AddressBar {
   #window;
   /** The address of what the page shows. It lags behind while something else is being opened. */
   #shown = null;
+  #token = "";
 
-  /** @param {Pick<Window, "location" | "history" | "addEventListener">} window */
+  /** @param {Pick<Window, "location" | "history" | "addEventListener" | "sessionStorage">} window */
   constructor(window) {
     this.#window = window;
   }
@@ -38,6 +39,26 @@ export class AddressBar {
 
   get #depth() {
     return this.#window.history.state?.depth ?? 0;
+  }
+
+  /**
+   * Returns the secret of a live page, or "" on any other page. It is moved from the address, which
+   * a projector would show to everyone, to the storage of this tab, where a reload finds it.
+   */
+  takeToken() {
+    const { live } = this.parts;
+    if (live) {
+      this.#token = live;
+      this.#window.history.replaceState(null, "", "#live");
+    }
+    try {
+      const storage = this.#window.sessionStorage;
+      if (live) storage.setItem("token", live);
+      return storage.getItem("token") ?? "";
+    } catch {
+      // The browser stores nothing, so the secret lasts only until the next reload.
+      return this.#token;
+    }
   }
 
   /** Records that the page now shows what the address names. */

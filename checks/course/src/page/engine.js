@@ -6,6 +6,8 @@ const PROGRESS_INTERVAL_MS = 250;
 
 /** The HTTP status of a question that is larger than the server accepts. */
 const CONTENT_TOO_LARGE = 413;
+/** The HTTP status of a question without the secret of a live page. */
+const FORBIDDEN = 403;
 
 const BUG_NOTICE =
   "The page cannot do that, because of a bug of its own. Reload it, or start a new cluster.";
@@ -66,6 +68,14 @@ class Abandonable {
 
 export class ServerEngine extends Abandonable {
   hasServer = true;
+  #headers;
+
+  /** `token` is the secret that the server of a live page asks for. */
+  constructor(token) {
+    super();
+    this.#headers = { "Content-Type": "application/json" };
+    if (token) this.#headers.Authorization = `Bearer ${token}`;
+  }
 
   /** Makes a `Call` with a `Question`. During a search, `onProgress` gets the number of states. */
   async call(name, question = {}, onProgress = null) {
@@ -73,8 +83,7 @@ export class ServerEngine extends Abandonable {
     const poll = () => this.#request("progress").then(onProgress, () => {});
     const polling = onProgress && setInterval(poll, PROGRESS_INTERVAL_MS);
     try {
-      const headers = { "Content-Type": "application/json" };
-      return await this.#request(name, { method: "POST", headers, body: JSON.stringify(question) });
+      return await this.#request(name, { method: "POST", body: JSON.stringify(question) });
     } finally {
       clearInterval(polling);
     }
@@ -94,7 +103,8 @@ export class ServerEngine extends Abandonable {
   async #request(path, options = {}) {
     let response;
     try {
-      response = await fetch(`api/${path}`, { ...options, signal: this.signal });
+      const headers = this.#headers;
+      response = await fetch(`api/${path}`, { ...options, headers, signal: this.signal });
     } catch (error) {
       if (isAbandoned(error)) throw error;
       throw new Error("The server does not answer. Start it again with `raftlab serve`.");
@@ -104,6 +114,7 @@ export class ServerEngine extends Abandonable {
         "This session is too large for the page. Shorten it, or start a new cluster.",
       );
     }
+    if (response.status === FORBIDDEN) throw new Error(await response.text());
     if (!response.ok) {
       const message = (await response.text()) || `${path}: ${response.status}`;
       throw new Refusal(message, undefined, "The server has refused that. Reload the page.");

@@ -162,7 +162,7 @@ export class Lab {
     if (parts.break) return openSearch(this, parts);
     if (parts.lesson || parts.scenario) return this.openSession(parts);
     if (parts.run) return openRecordedRun(this, parts.run);
-    if (parts.live) return openLivePage(this, parts.live);
+    if ("live" in parts) return openLivePage(this, this.addressBar.takeToken());
     if ("incident" in parts) return openIncident(this, parts.incident);
     if ("hand-in" in parts) return this.#openHandIn(parts["hand-in"]);
     if (parts.require) return this.#requireTasks(parts.require.split(","));

@@ -10,11 +10,12 @@ import { closePanel, find, showError } from "#page/widgets.js";
 async function start() {
   // `build.sh` appends the engine to the page. Without it, the page comes from `raftlab serve`.
   const packedEngine = find("#engine")?.textContent;
+  const addressBar = new AddressBar(window);
   const engine = packedEngine
     ? new WorkerEngine(find("#worker").textContent, packedEngine)
-    : new ServerEngine();
+    : new ServerEngine(addressBar.takeToken());
   const catalogue = await engine.call("catalogue");
-  const lab = new Lab(engine, new AddressBar(window), catalogue);
+  const lab = new Lab(engine, addressBar, catalogue);
 
   connectButtons(lab);
   addEventListener("keydown", (event) => {

@@ -16,6 +16,10 @@ fn logs(page: &Page) -> BTreeSet<String> {
 #[test]
 fn the_live_page_crashes_the_real_leader_and_the_logs_agree_again() {
     in_window(PROJECTOR, &Lab::up(), |lab, page| {
+        page.leader(&[]);
+        assert_eq!(page.evaluate("location.hash"), "#live");
+        page.reload();
+
         let leader = page.leader(&[]);
         page.click(&leader);
         page.see("matchIndex[]");

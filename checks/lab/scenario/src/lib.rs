@@ -39,7 +39,7 @@ pub use self::procedure::Procedure;
 pub use self::words::Time;
 
 /// Maximum number of voters.
-const SERVERS_MAX: u64 = 9;
+pub const SERVERS_MAX: u64 = 9;
 
 /// A scenario that was parsed and checked: it starts with `up`, and names only servers that exist.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -8,10 +8,10 @@ use std::process::Command;
 use crate::support::{Lab, is_running};
 
 /// Sends a line to the server of the live page, with further headers. Returns the whole response.
-fn post(address: &str, headers: &str, line: &str) -> String {
+fn post(address: &str, path: &str, headers: &str, line: &str) -> String {
     let mut server = TcpStream::connect(address).expect("the page's server");
     let length = line.len();
-    let head = format!("POST /api/live HTTP/1.0\r\nHost: {address}\r\nContent-Length: {length}");
+    let head = format!("POST {path} HTTP/1.0\r\nHost: {address}\r\nContent-Length: {length}");
     write!(server, "{head}\r\n{headers}\r\n{line}").expect("a request");
 
     let mut response = String::new();
@@ -83,8 +83,21 @@ fn only_the_page_with_the_token_can_take_over_and_ctrl_c_leaves_no_process() {
         format!("Authorization: Bearer {}\r\n", &token[..8]),
         format!("{own}Origin: http://other.example\r\n"),
     ] {
-        let response = post(address, &headers, "kill n1");
-        assert!(response.contains(" 403 "), "{headers}: {response}");
+        for path in ["/api/live", "/api/break"] {
+            let response = post(address, path, &headers, "kill n1");
+            assert!(response.contains(" 403 "), "{headers}: {response}");
+        }
+    }
+    for line in [
+        "move-log n1 other/new/..",
+        "try move-log n1 other",
+        "wipe-disk n1",
+        "restart all --record other",
+        "load 1000 clients",
+        "put y 1",
+    ] {
+        let response = post(address, "/api/live", &own, line);
+        assert!(response.contains("no button"), "{line}: {response}");
     }
     for file in ["live.html", "control.sock"] {
         let metadata = demo.dir.join(file).metadata().expect(file);
@@ -93,7 +106,7 @@ fn only_the_page_with_the_token_can_take_over_and_ctrl_c_leaves_no_process() {
     let servers = demo.pids();
     assert_eq!(servers.len(), 3);
 
-    assert!(post(address, &own, "put y 1").contains("OK\"}"));
+    assert!(post(address, "/api/live", &own, "put x 1").contains("OK\"}"));
     demo.read_until("The cluster is yours");
 
     signal("-INT", demo.child.id().into());

@@ -3,9 +3,10 @@
 //! | request | response |
 //! |---|---|
 //! | `GET /api/live/KNOWN` | the news after the first `KNOWN` events |
-//! | `POST /api/live` | the reply to a line of the scenario language, which is the body |
+//! | `POST /api/live` | the reply to a button, whose line of the scenario language is the body |
 //!
-//! Every user of this machine can reach the port, so both need a secret token, which only the page's address has.
+//! Every user of this machine can reach the port, so everything but the page itself needs a secret token. The page
+//! takes it out of the address with which it is opened.
 
 use std::io::Write as _;
 use std::net::{Ipv4Addr, TcpListener};
@@ -22,9 +23,11 @@ use axum::routing::{get, post};
 use fs_err::os::unix::fs::OpenOptionsExt;
 use raftlab_common::Failure;
 use raftlab_course::Refused;
+use raftlab_scenario::{Command, Fault, Member, Operate, SERVERS_MAX};
 use raftlab_server::http::guard::Access;
 use raftlab_terminal::console::open_for_person;
 use raftlab_viewer::stream::Stream;
+use raftlab_workload::operation::Action;
 use serde::Serialize;
 
 use super::Show;
@@ -33,6 +36,9 @@ use crate::serve;
 
 /// File in the run's directory that leads a browser to the page.
 const SHORTCUT: &str = "live.html";
+
+/// The key that the page writes and reads.
+const KEY: &str = "x";
 
 /// What a page needs to stay up to date.
 #[derive(Debug, Serialize)]
@@ -62,10 +68,11 @@ pub fn start(show: &Arc<Show>) -> Result<String, Failure> {
     let live = axum::Router::new()
         .route("/api/live/{known}", get(news))
         .route("/api/live", post(command))
-        .route_layer(middleware::from_fn_with_state(token, authorize))
         .with_state(Arc::clone(show));
 
-    let router = serve::guarded(serve::course().merge(live), Access::default());
+    let authorization = middleware::from_fn_with_state(token, authorize);
+    let routes = serve::course().merge(live).route_layer(authorization);
+    let router = serve::guarded(routes, Access::default());
     std::thread::spawn(|| serve::listen(listener, router));
     Ok(url)
 }
@@ -83,6 +90,10 @@ pub fn open(url: &str, dir: &Path) -> bool {
 }
 
 async fn authorize(State(token): State<String>, request: Request, next: Next) -> Response {
+    if request.uri().path() == "/" {
+        return next.run(request).await;
+    }
+
     let expected = format!("Bearer {token}");
     let header = request.headers().get(AUTHORIZATION);
     let given = header.map_or(&[][..], |value| value.as_bytes());
@@ -114,9 +125,10 @@ async fn news(State(show): State<Arc<Show>>, Segment(known): Segment<usize>) -> 
     .await
 }
 
-/// Carries out a line exactly as `raftlab do` would.
+/// Carries out the line of a button, exactly as `raftlab do` would.
 async fn command(State(show): State<Arc<Show>>, line: String) -> Response {
     blocking(move || {
+        let line = button_command(&line)?.to_string();
         let connection = Connection::open(Some(&show.context.dir));
         match connection.and_then(|mut connection| connection.send(&line)) {
             Ok(Reply::Refused { message, .. }) | Err(Failure { message, .. }) => {
@@ -126,6 +138,47 @@ async fn command(State(show): State<Arc<Show>>, line: String) -> Response {
         }
     })
     .await
+}
+
+/// Parses a line, and refuses it unless a button of the page sends such a command. None of these has a path or a flag.
+fn button_command(line: &str) -> Result<Command, Refused> {
+    let no_button =
+        || Refused::new("The page has no button for that. Use `raftlab do` in a terminal.");
+    let command = Command::parse_line(line)
+        .ok()
+        .flatten()
+        .ok_or_else(no_button)?;
+
+    let has_button = match &command {
+        Command::Down
+        | Command::Fault(
+            Fault::Kill(_)
+            | Fault::Start(Some(_))
+            | Fault::Isolate(_)
+            | Fault::Partition {
+                is_one_way: false, ..
+            }
+            | Fault::Disk { .. }
+            | Fault::MoveLog { to: None, .. }
+            | Fault::Heal,
+        ) => true,
+        Command::Member(Member::Add(server)) if server.0 > SERVERS_MAX => {
+            return Err(Refused::new(format!(
+                "The page starts at most {SERVERS_MAX} servers."
+            )));
+        }
+        Command::Member(member) => matches!(member, Member::Add(_)),
+        Command::Operate(Operate { key, action, .. }) if key == KEY => match action {
+            Action::Put(value) => value.parse::<u32>().is_ok(),
+            other => *other == Action::Get,
+        },
+        _ => false,
+    };
+    if has_button {
+        Ok(command)
+    } else {
+        Err(no_button())
+    }
 }
 
 /// Does slow work on a thread of its own, and responds with its result as JSON.

@@ -4,6 +4,8 @@ use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 
+use raftlab_terminal::rundir::MARK;
+
 /// Returns the names in a directory, in order.
 fn names(dir: &Path) -> Vec<String> {
     let entries = fs::read_dir(dir).unwrap();
@@ -25,7 +27,6 @@ fn only_old_runs_are_deleted() {
         ("20260102T000000Z-killed-999999999", false),
         ("20260103T000000Z-old-1", true),
         ("20260104T000000Z-newest-1", true),
-        ("named-by-a-person-1", true),
         ("../elsewhere", true),
     ] {
         fs::create_dir_all(runs.join(name)).unwrap();
@@ -35,8 +36,12 @@ fn only_old_runs_are_deleted() {
             "record.jsonl"
         };
         fs::write(runs.join(name).join(file), "").unwrap();
+        fs::write(runs.join(name).join(MARK), name).unwrap();
     }
-    fs::create_dir(runs.join("2026-notes-999999999")).unwrap();
+    fs::create_dir(runs.join("20260101T000000Z-notes-999999999")).unwrap();
+    let renamed = runs.join("20260103T000000Z-renamed-999999999");
+    fs::create_dir(&renamed).unwrap();
+    fs::write(renamed.join(MARK), "20260103T000000Z-up-999999999").unwrap();
     symlink("../elsewhere", runs.join("20260101T000000Z-link-1")).unwrap();
     symlink("20260104T000000Z-newest-1", runs.join("latest")).unwrap();
 

@@ -125,3 +125,13 @@ fn control_characters_do_not_reach_the_terminal() {
         );
     }
 }
+
+#[test]
+fn a_run_does_not_adopt_a_directory_with_other_files() {
+    let home = home("adopted");
+    fs::create_dir(home.join("n1")).expect("a directory");
+    for dir in [".", "new/.."] {
+        assert_eq!(run(&home, "up 1", &["--dir", dir]).status.code(), Some(65));
+        assert!(home.join("n1").exists());
+    }
+}

@@ -7,6 +7,9 @@ use std::time::UNIX_EPOCH;
 
 use raftlab_common::Failure;
 
+/// File that marks a directory as created and named by raftlab. It contains that name.
+pub const MARK: &str = ".raftlab";
+
 /// The directory of one run.
 #[derive(Debug)]
 pub struct RunDir(PathBuf);
@@ -29,6 +32,8 @@ impl RunDir {
         if given.is_none()
             && let Some(name) = dir.file_name()
         {
+            fs::write(dir.join(MARK), name.as_encoded_bytes())
+                .map_err(|error| Failure::at(&dir, &error))?;
             link_latest(Path::new(name));
         }
         Ok(RunDir(dir))
@@ -56,7 +61,9 @@ impl RunDir {
 pub fn link_latest(to: &Path) {
     let _ = fs::create_dir_all("runs");
     let link = Path::new("runs/latest");
-    let _ = fs::remove_file(link);
+    if link.is_symlink() {
+        let _ = fs::remove_file(link);
+    }
     #[cfg(unix)]
     let _ = std::os::unix::fs::symlink(to, link);
 }

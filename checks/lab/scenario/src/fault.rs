@@ -100,7 +100,7 @@ pub enum Fault {
     MoveLog {
         /// Server.
         server: Target,
-        /// Directory; by default a new one beside the old one.
+        /// Parent of the log's new directory; by default the server's data directory.
         to: Option<PathBuf>,
     },
     /// Damages, copies or replaces the data of a server. [Most](DataFault::needs_stopped_server) need it stopped.
@@ -314,7 +314,7 @@ pub const FAULTS: &[Form<Fault>] = &[
     ),
     Form::new(
         "move-log SERVER [DIR]",
-        "moves a log off a faulty disk; DIR is allowed only on the command line",
+        "moves a log off a faulty disk, to a new directory in DIR, which is allowed only on the command line",
         |words| {
             let server = words.target()?;
             let to = words.optional(|words| words.word("a directory"))?;

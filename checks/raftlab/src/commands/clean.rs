@@ -7,6 +7,7 @@ use clap::Args;
 use fs_err as fs;
 use raftlab_common::{Failure, exit, format};
 use raftlab_terminal::console::Console;
+use raftlab_terminal::rundir::MARK;
 use rustix::process::{Pid, test_kill_process};
 
 use crate::live::directory::{REPORT, entries};
@@ -64,11 +65,13 @@ fn has_ended(run: &Path) -> bool {
 }
 
 /// Returns the process that created a run, from the name of its directory, such as `20261231T235959Z-election-4711`.
-/// Returns `None` for any other name.
+/// Returns `None` unless raftlab has created the directory under this very name.
 fn process(run: &Path) -> Option<Pid> {
-    let (time, rest) = run.file_name()?.to_str()?.split_once('-')?;
-    jiff::civil::DateTime::strptime("%Y%m%dT%H%M%SZ", time).ok()?;
-    Pid::from_raw(rest.rsplit('-').next()?.parse().ok()?)
+    let name = fs::read_to_string(run.join(MARK)).ok()?;
+    if run.file_name()? != name.as_str() {
+        return None;
+    }
+    Pid::from_raw(name.rsplit('-').next()?.parse().ok()?)
 }
 
 /// Returns the total size of all files in a directory, in bytes.

@@ -262,16 +262,19 @@ pub(super) fn printer(common: &Common) -> fn(&str) {
 ///
 /// # Errors
 ///
-/// If the directory contains a run already, or cannot be created.
+/// If the directory is not empty, or cannot be created.
 pub fn directory(common: &Common, name: &str) -> Result<PathBuf, Failure> {
     let given = common.dir.as_deref();
-    if let Some(dir) = given
-        && (directory::is_run(dir) || dir.join(PAGE).exists())
-    {
-        return Err(Failure::data(format!(
-            "{} already contains a run: choose another directory",
-            dir.display()
-        )));
+    if let Some(dir) = given {
+        // A run deletes files in its directory, so all of them must be its own. The path may lead through directories
+        // that do not exist yet.
+        fs_err::create_dir_all(dir)?;
+        if fs_err::read_dir(dir)?.next().is_some() {
+            return Err(Failure::data(format!(
+                "{} is not empty: a run needs a directory of its own, so choose a new one",
+                dir.display()
+            )));
+        }
     }
 
     let dir = fs_err::canonicalize(RunDir::create(given, name)?.path())?;

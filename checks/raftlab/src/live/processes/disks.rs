@@ -11,24 +11,14 @@ use raftlab_replica::wal::Damage;
 
 use raftlab_scenario::DataFault;
 
-/// Moves the log of a stopped server to an empty directory, by default `log-2` in `data_dir`. Returns the new
-/// directory. The injected faults stay behind, so the new disk has none.
+/// Moves the log of a stopped server to a new directory in `parent`, and returns that. The injected faults stay behind,
+/// so the new disk has none.
 ///
 /// # Errors
 ///
-/// If the directory is not empty, or a file cannot be moved.
-pub fn move_log(from: &Path, data_dir: &Path, to: Option<&Path>) -> Result<PathBuf, Failure> {
-    let to = match to {
-        Some(to) => std::path::absolute(to)?,
-        None => beside(data_dir),
-    };
-    if fs::read_dir(&to).is_ok_and(|mut files| files.next().is_some()) {
-        let message = format!(
-            "{} is not empty: a log needs a directory of its own",
-            to.display()
-        );
-        return Err(Failure::data(message));
-    }
+/// If the directory cannot be created, or a file cannot be moved.
+pub fn move_log(from: &Path, parent: &Path) -> Result<PathBuf, Failure> {
+    let to = create_log_dir(parent)?;
     move_files(from, &to)?;
     Ok(to)
 }
@@ -137,17 +127,23 @@ pub fn flip_bit(path: &Path) -> Result<Option<String>, Failure> {
     Ok(Some(format!("{}, byte {offset}", file.display())))
 }
 
-/// Returns `log-2` in a server's directory, or the next name that does not exist.
-fn beside(data_dir: &Path) -> PathBuf {
-    (2..=u32::MAX)
-        .map(|number| data_dir.join(format!("log-{number}")))
-        .find(|path| !path.exists())
-        .unwrap_or_else(|| data_dir.join("log-2"))
+/// Creates `log-2` in `parent`, or the next name that is free. The lab may wipe a log, so it must never adopt a
+/// directory that exists.
+fn create_log_dir(parent: &Path) -> io::Result<PathBuf> {
+    fs::create_dir_all(parent)?;
+    let parent = fs::canonicalize(parent)?;
+    let mut number = 2;
+    loop {
+        let dir = parent.join(format!("log-{number}"));
+        match fs::create_dir(&dir) {
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => number += 1,
+            created => return created.map(|()| dir),
+        }
+    }
 }
 
 /// Moves the files of a log, except its lock and the injected faults of its disk.
 fn move_files(from: &Path, to: &Path) -> Result<(), Failure> {
-    fs::create_dir_all(to).map_err(failed_at(to))?;
     let files = fs::read_dir(from)
         .and_then(Iterator::collect::<io::Result<Vec<_>>>)
         .map_err(failed_at(from))?;

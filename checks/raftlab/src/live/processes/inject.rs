@@ -58,18 +58,19 @@ pub async fn inject<S: System>(
     Ok(None)
 }
 
-/// Moves the log of a stopped server to a healthy disk. Returns the new directory, unless the caller has chosen it.
+/// Moves the log of a stopped server to a healthy disk. Returns the new directory.
 fn move_log<S: System>(
     processes: &Processes<S>,
     name: ServerId,
     to: Option<&Path>,
 ) -> Result<Option<String>, Failure> {
     let server = processes.server(name)?;
-    let moved = disks::move_log(&server.log_dir(S::LOG_DIR), &server.data_dir, to)?;
+    let parent = to.unwrap_or(&server.data_dir);
+    let moved = disks::move_log(&server.log_dir(S::LOG_DIR), parent)?;
     let text = moved.display().to_string();
     processes.update(name, |server| server.wal_dir = Some(moved));
     processes.nemesis.heal_disk(name);
-    Ok(to.is_none().then_some(text))
+    Ok(Some(text))
 }
 
 /// Flips a bit in the log of another system's server, and describes the place.

@@ -8,10 +8,12 @@
 //! | [`control`] | the socket through which other commands reach a run |
 //! | [`show`] | the live page, the story of the demo, and its screen in the terminal |
 //! | [`directory`] | the files of a run |
+//! | [`limits`] | the memory and the disk space that a run may take |
 
 pub mod clock;
 pub mod control;
 pub mod directory;
+pub mod limits;
 pub mod processes;
 pub mod show;
 pub mod supervise;

@@ -117,6 +117,8 @@ pub enum Fact {
     Story(Story),
     /// The scenario or the story could not continue.
     Stopped(Failure),
+    /// The run is ended early, because it has come near a limit on memory or disk space. The text says which.
+    Limit(String),
     /// A fault or another change of the cluster.
     Change(Change),
     /// A server reported an event.
@@ -208,6 +210,8 @@ pub struct Record {
     pub story: Option<Story>,
     /// Reason why the scenario or the story could not continue, if there was one.
     pub stopped: Option<Failure>,
+    /// Sentence about the limit that has ended the run, if one has.
+    pub limit: Option<String>,
     /// Faults and other changes.
     pub changes: Vec<Change>,
     /// What monitoring sees: samples, events, and the clients' results by the second.
@@ -319,6 +323,7 @@ impl Record {
             expectations: Vec::new(),
             story: None,
             stopped: None,
+            limit: None,
             changes: Vec::new(),
             monitoring: Monitoring::default(),
             history: Vec::new(),
@@ -359,6 +364,7 @@ impl Record {
             }),
             Fact::Story(story) => self.story = Some(story),
             Fact::Stopped(failure) => _ = self.stopped.get_or_insert(failure),
+            Fact::Limit(limit) => self.limit = Some(limit),
             Fact::Change(change) => self.changes.push(change),
             Fact::Event(event) => self.monitoring.events.push(event),
             Fact::Request(name, client) => _ = self.request_names.insert(client, name),

@@ -115,7 +115,7 @@ impl Narrator {
                 ("clients", second.to_string())
             }
             Fact::Measured(_, sample) => ("clients", sample.to_string()),
-            Fact::Note(note) => ("", note.clone()),
+            Fact::Note(note) | Fact::Limit(note) => ("", note.clone()),
             Fact::ImpossibleReply(message)
             | Fact::DamagedSnapshot(message)
             | Fact::FailedRecovery(message) => ("", format!("✗ {message}")),

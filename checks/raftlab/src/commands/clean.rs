@@ -1,6 +1,5 @@
 //! `raftlab clean`: deletes old runs.
 
-use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use clap::Args;
@@ -10,7 +9,7 @@ use raftlab_terminal::console::Console;
 use raftlab_terminal::rundir::MARK;
 use rustix::process::{Pid, test_kill_process};
 
-use crate::live::directory::{REPORT, entries};
+use crate::live::directory::{REPORT, entries, size};
 
 /// Arguments of `raftlab clean`.
 #[derive(Clone, Debug, Args)]
@@ -72,15 +71,4 @@ fn process(run: &Path) -> Option<Pid> {
         return None;
     }
     Pid::from_raw(name.rsplit('-').next()?.parse().ok()?)
-}
-
-/// Returns the total size of all files in a directory, in bytes.
-pub fn size(dir: &Path) -> u64 {
-    let sizes = entries(dir).map(|entry| match entry.metadata() {
-        Ok(data) if data.is_dir() => size(&entry.path()),
-        // The servers' logs are sparse files: count only the allocated blocks.
-        Ok(data) => data.len().min(data.blocks() * 512),
-        Err(_) => 0,
-    });
-    sizes.sum()
 }

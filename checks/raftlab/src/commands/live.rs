@@ -27,6 +27,7 @@ use super::start::{self, BackendKind, RunOptions, Start};
 use crate::live::control::{
     Connection, ControlContext, Ended, Reply, RunStatus, STATUS, ServerStatus,
 };
+use crate::live::limits::GIB_MAX;
 use crate::live::show::{Show, page, screen};
 use crate::random::RandomArgs;
 use crate::scenario::library::{self, SCENARIOS};
@@ -213,6 +214,7 @@ fn first_steps(cluster: &Cluster, dir: &Path, page: &str) -> String {
         "        raftlab start all",
         &format!("        raftlab add {}", cluster.run.next_name()),
         "        raftlab do --help",
+        &format!("limit   {GIB_MAX} GiB of memory, and of disk space: the run ends before that"),
         "end     raftlab down, or Ctrl-C: then the run is checked",
     ];
     lines.join("\n")

@@ -17,7 +17,6 @@ use raftlab_terminal::console::{
 use raftlab_terminal::rundir::{self, RunDir};
 use raftlab_terminal::{Common, WriteOut};
 
-use super::clean::size;
 use crate::live::directory::{self, PAGE};
 use crate::live::processes::{Launcher, Live, etcd::Etcd, hashicorp::Hashicorp, udp::Udp};
 use crate::live::supervise::{self, Drive};
@@ -209,7 +208,7 @@ impl Start {
     pub(super) fn trim(&self, dir: &Path, report: &Report) {
         if !self.keeps_data
             && report.verdict.verdict == Verdict::Verified
-            && size(dir) > RUN_BYTES_MAX
+            && directory::size(dir) > RUN_BYTES_MAX
         {
             // An error is ignored, because its only consequence is that the files take more disk space.
             let _ = directory::trim(dir, &report.record);

@@ -10,6 +10,7 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, BufWriter, Write};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -105,6 +106,17 @@ pub fn entries(dir: &Path) -> impl Iterator<Item = DirEntry> + use<> {
         .into_iter()
         .flatten()
         .flatten()
+}
+
+/// Returns the total size of all files in a directory, in bytes.
+pub fn size(dir: &Path) -> u64 {
+    let sizes = entries(dir).map(|entry| match entry.metadata() {
+        Ok(data) if data.is_dir() => size(&entry.path()),
+        // The servers' logs are sparse files: count only the allocated blocks.
+        Ok(data) => data.len().min(data.blocks() * 512),
+        Err(_) => 0,
+    });
+    sizes.sum()
 }
 
 /// Returns whether this is the directory of one run.

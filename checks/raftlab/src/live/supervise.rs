@@ -1,8 +1,8 @@
 //! Supervises a run from its start to its report, and saves both in a directory.
 //!
-//! A run on processes ends with its scenario, by `raftlab down`, or by Ctrl-C or SIGTERM. Then everything that it started
-//! is stopped, and its recordings are judged. A second Ctrl-C ends the program at once. If the program is killed, its
-//! servers see their stdin close, and end.
+//! A run on processes ends with its scenario, by `raftlab down`, by Ctrl-C or SIGTERM, or near one of its [`limits`].
+//! Then everything that it started is stopped, and its recordings are judged. A second Ctrl-C ends the program at once. If
+//! the program is killed, its servers see their stdin close, and end.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -22,6 +22,7 @@ use tokio::sync::{mpsc, watch};
 
 use crate::live::control::{self, ControlContext, Ended, SOCKET};
 use crate::live::directory::{self, RecordFile};
+use crate::live::limits;
 use crate::live::processes::Launcher;
 
 /// Time that other commands have to read the result after the end of a run.
@@ -101,13 +102,14 @@ pub fn run(
     })
 }
 
-/// Starts the cluster, and calls `drive`. Returns when that has returned, or the user ends the run.
+/// Starts the cluster, and calls `drive`. Returns when that has returned, or the user or a limit ends the run.
 async fn operate(
     context: ControlContext,
     drive: Drive<'_>,
     down_requests: &mut mpsc::Receiver<()>,
 ) -> Result<(), Failure> {
     let cluster = Arc::clone(&context.cluster);
+    let dir = context.dir.clone();
     let has_scenario = cluster.run.setup.scenario.is_some();
     let work = async {
         cluster.bootstrap().await?;
@@ -118,6 +120,10 @@ async fn operate(
         done = work => Some(done),
         () = interrupt() => None,
         Some(()) = down_requests.recv() => None,
+        limit = limits::await_limit(&cluster.run, &dir) => {
+            cluster.run.add(Fact::Limit(limit));
+            None
+        }
     };
 
     // While the run is ending, Ctrl-C ends the program at once.
@@ -126,12 +132,13 @@ async fn operate(
         std::process::exit(INTERRUPTED);
     });
 
+    let limit = cluster.run.record().limit.clone();
     let is_telling = cluster.run.record().story == Some(Story::Begun);
-    if finished.is_none() && is_telling {
+    if finished.is_none() && limit.is_none() && is_telling {
         cluster.run.add(Fact::Story(Story::TakenOver));
     }
     if finished.is_none() && has_scenario {
-        let message = "the scenario was interrupted".to_string();
+        let message = limit.unwrap_or_else(|| "the scenario was interrupted".into());
         cluster.run.add(Fact::Stopped(Failure {
             exit: exit::INCOMPLETE,
             message,

@@ -140,6 +140,31 @@ fn servers_end_when_their_supervisor_is_killed() {
 }
 
 #[test]
+fn a_load_ends_with_a_message_and_a_verdict_before_the_disk_is_full() {
+    let mut cluster = Lab::up("limit");
+    let home = cluster.dir.parent().expect("a parent directory");
+    let mut load = lab(home, &["do", "load 2 clients rate 100"]);
+    let load = load
+        .stdout(Stdio::piped())
+        .spawn()
+        .expect("the load starts");
+    cluster.read_until(" done · ");
+
+    // Each link to a file counts, so gigabytes cost the test no space.
+    let padding = cluster.dir.join("padding");
+    fs::write(&padding, vec![1; 8 << 20]).expect("a file");
+    for number in 0..500 {
+        fs::hard_link(&padding, padding.with_extension(number.to_string())).expect("a link");
+    }
+
+    let text = all_output(&load.wait_with_output().expect("the load ends"));
+    assert!(
+        text.contains("below 4 GiB of disk space") && text.contains("VERDICT VERIFIED"),
+        "{text}"
+    );
+}
+
+#[test]
 fn a_large_run_that_passed_keeps_its_report_but_not_its_journals() {
     let mut cluster = Lab::up("large");
     cluster.run_ok(&["put", "greeting", "hello"]);

@@ -99,6 +99,7 @@ impl Report {
             return sentences;
         }
 
+        sentences.extend(record.limit.clone());
         if record.story == Some(Story::TakenOver) {
             sentences.push("You took over before the story had ended.".into());
         }

@@ -107,7 +107,14 @@ async fn reply_to(
             let name = proposal.to_string();
             return response(request(&context, &command, &name).await?, &name);
         }
-        Command::Load(load) => return report_load(cluster, load, socket).await,
+        Command::Load(load) => {
+            let total = report_load(cluster, load, socket).await?;
+            // If the end of the run has cut the load short, the result of the run says why.
+            if cluster.run.is_ending() {
+                return end_run(context).await;
+            }
+            return Ok(total);
+        }
         Command::Down => return end_run(context).await,
         Command::Expect(expected) => {
             let outcome = expect::check(cluster, expected).await;

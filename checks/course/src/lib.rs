@@ -84,6 +84,7 @@ const MODULES: &[viewer::Module] = &[
     ("#page/task.js", include_str!("page/task.js")),
     ("#page/turns.js", include_str!("page/turns.js")),
     ("#page/widgets.js", include_str!("page/widgets.js")),
+    ("#page/write-up.js", include_str!("page/write-up.js")),
 ];
 
 /// A function that receives the number of states that a search has found so far.

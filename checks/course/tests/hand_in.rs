@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use raftlab_course::guarantee::Guarantee;
-use raftlab_course::hand_in::checklist::TaskItem;
+use raftlab_course::hand_in::checklist::{Gap, TaskItem};
 use raftlab_course::hand_in::grade::Grade;
 use raftlab_course::hand_in::review::{Review, Status};
 use raftlab_course::hand_in::{self, HandIn, REQUIRED, Recording, Solution, Source, page};
@@ -193,6 +193,46 @@ fn a_wrong_choice_or_a_missing_explanation_is_incomplete() {
     let unexplained =
         grade_changed(|hand_in| solution(hand_in, "write").explanation = " \u{200b}".into());
     assert_eq!(unexplained.verdict(), Verdict::Incomplete);
+}
+
+#[test]
+fn a_write_up_uses_each_guarantee_and_a_defensible_choice_counts() {
+    let mut hand_in = HAND_IN.clone();
+    solution(&mut hand_in, "write").guarantee = Some(Guarantee::QuorumOverlap);
+    assert_eq!(grade(&file(&hand_in)).verdict(), Verdict::Verified);
+
+    for solution in &mut hand_in.solutions {
+        solution.guarantee = Some(Guarantee::QuorumOverlap);
+    }
+    let text = file(&hand_in);
+    let monotonous = grade(&text);
+    assert_eq!(monotonous.verdict(), Verdict::Incomplete);
+    assert_eq!(
+        monotonous.checklist.gaps(),
+        Guarantee::ALL.map(Gap::Use)[1..]
+    );
+
+    let of_one_task = Grade::of(&text, &["write".into()], &Cancel::default());
+    assert_eq!(of_one_task.expect("a hand-in").verdict(), Verdict::Verified);
+}
+
+#[test]
+fn a_repeated_explanation_is_pointed_out_although_it_was_disguised() {
+    let grade = grade_changed(|hand_in| {
+        for (lesson, text) in [
+            ("write", "Any two majorities share one server."),
+            ("election", "2. any two MAJORITIES share a server!"),
+            ("truncated", "Two logs that share one entry agree up to it."),
+        ] {
+            solution(hand_in, lesson).explanation = text.into();
+        }
+    });
+
+    assert_eq!(grade.verdict(), Verdict::Incomplete);
+    assert_eq!(
+        grade.checklist.gaps(),
+        [Gap::OwnExplanation(task(&grade, "election"))]
+    );
 }
 
 #[test]

@@ -197,7 +197,7 @@ fn each_file_of_a_class_gets_its_own_row() {
         let mut hand_in = example::hand_in(name).unwrap();
         hand_in.solutions.truncate(2);
         for solution in &mut hand_in.solutions {
-            solution.explanation = format!("{name} explains this.");
+            solution.explanation = format!("{name} on {}.", solution.lesson);
         }
         hand_in
     };

@@ -1,5 +1,7 @@
 //! What a hand-in has, and what it still lacks. The web lab shows this to the learner, and a check to the teacher.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use super::invariants::{Finding, Invariant};
@@ -8,6 +10,10 @@ use crate::guarantee::Guarantee;
 
 /// Maximum length of a behaviour, in characters. A lesson that is not of the course may have one of any length.
 const BEHAVIOUR_MAX: usize = 100;
+
+/// Share of their words that two explanations must have in common to count as the same, in percent. The page applies the same
+/// rule while the learner types, in `page/write-up.js`.
+const REPEATED_PERCENT: usize = 80;
 
 /// The state of a hand-in.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,6 +24,8 @@ pub struct Checklist {
     pub seed: u64,
     /// All tasks of the course, and then the solved tasks of other lessons.
     pub tasks: Vec<TaskItem>,
+    /// Guarantees that the write-up must use: all five, or none if a teacher requires too few tasks to call for each.
+    pub needed: Vec<Guarantee>,
     /// The three invariants.
     pub invariants: Vec<InvariantItem>,
 }
@@ -51,6 +59,8 @@ pub struct TaskItem {
     pub guarantee: Option<Guarantee>,
     /// The learner's explanation.
     pub explanation: String,
+    /// True if the explanation has nearly the same words as that of an earlier task.
+    pub is_repeated: bool,
 }
 
 /// The state of one invariant.
@@ -75,6 +85,10 @@ pub enum Gap<'a> {
     RightChoice(&'a TaskItem),
     /// Its explanation.
     Explanation(&'a TaskItem),
+    /// An explanation that does not repeat another.
+    OwnExplanation(&'a TaskItem),
+    /// A task for which this guarantee is chosen.
+    Use(Guarantee),
     /// Evidence for an invariant.
     Evidence(&'a InvariantItem),
 }
@@ -82,12 +96,19 @@ pub enum Gap<'a> {
 impl Checklist {
     /// Returns the state of a hand-in of which the tasks `required` are required.
     pub fn of(review: &Review<'_>, required: &[String]) -> Checklist {
-        let tasks = review.tasks.iter();
+        let mut tasks: Vec<TaskItem> = Vec::new();
+        for task in &review.tasks {
+            let mut item = TaskItem::of(task, required);
+            item.is_repeated = tasks.iter().any(|earlier| item.repeats(earlier));
+            tasks.push(item);
+        }
+
         let invariants = Invariant::ALL.into_iter().enumerate();
         Checklist {
             name: review.hand_in.name.clone(),
             seed: super::seed(&review.hand_in.name),
-            tasks: tasks.map(|task| TaskItem::of(task, required)).collect(),
+            needed: needed_guarantees(&tasks),
+            tasks,
             invariants: invariants
                 .map(|(index, invariant)| {
                     let findings = review
@@ -114,8 +135,11 @@ impl Checklist {
             }
             if !task.is_explained() {
                 gaps.push(Gap::Explanation(task));
+            } else if task.is_repeated {
+                gaps.push(Gap::OwnExplanation(task));
             }
         }
+        gaps.extend(self.unused().into_iter().map(Gap::Use));
 
         let without_evidence = self
             .invariants
@@ -124,6 +148,49 @@ impl Checklist {
         gaps.extend(without_evidence.map(Gap::Evidence));
         gaps
     }
+
+    /// Returns the needed guarantees that explain no task of the course. As long as a required task lacks a right choice,
+    /// it is too early to tell, and none is returned.
+    pub fn unused(&self) -> Vec<Guarantee> {
+        let mut required = self.tasks.iter().filter(|task| task.is_required);
+        if !required.all(TaskItem::is_mapped) {
+            return Vec::new();
+        }
+
+        // A required task without its own explanation is a gap already. An optional one is not, so it must have one to count.
+        let mut unused = self.needed.clone();
+        for task in self
+            .tasks
+            .iter()
+            .filter(|task| task.is_of_course && task.is_mapped())
+        {
+            if task.is_required || task.has_own_explanation() {
+                unused.retain(|guarantee| task.guarantee != Some(*guarantee));
+            }
+        }
+        unused
+    }
+}
+
+/// Returns all guarantees if each is the best answer to a required task, and otherwise none.
+fn needed_guarantees(tasks: &[TaskItem]) -> Vec<Guarantee> {
+    let required = tasks.iter().filter(|task| task.is_required);
+    let best: Vec<_> = required.filter_map(|task| task.accepted.first()).collect();
+    if Guarantee::ALL
+        .iter()
+        .all(|guarantee| best.contains(&guarantee))
+    {
+        Guarantee::ALL.to_vec()
+    } else {
+        Vec::new()
+    }
+}
+
+/// Returns the different words of a text, without case, accents, digits and punctuation.
+fn words(text: &str) -> BTreeSet<String> {
+    let letters = |word| super::normalized(word).replace(char::is_numeric, "");
+    let words = text.split_whitespace().map(letters);
+    words.filter(|word| !word.is_empty()).collect()
 }
 
 impl TaskItem {
@@ -155,7 +222,29 @@ impl TaskItem {
             explanation: solution
                 .map(|solution| solution.explanation.clone())
                 .unwrap_or_default(),
+            is_repeated: false,
         }
+    }
+
+    /// Returns whether both tasks are shown, and explained in nearly the same words.
+    fn repeats(&self, other: &TaskItem) -> bool {
+        let is_written = |task: &TaskItem| task.status == Status::Shown && task.is_explained();
+        let ours = words(&self.explanation);
+        let theirs = words(&other.explanation);
+
+        let shared = ours.intersection(&theirs).count();
+        let is_alike = 100 * shared >= REPEATED_PERCENT * ours.len().max(theirs.len());
+        is_written(self) && is_written(other) && is_alike
+    }
+
+    /// Returns whether the behaviour is shown, and the learner has chosen a guarantee that explains it.
+    pub fn is_mapped(&self) -> bool {
+        self.status == Status::Shown && self.guarantee.is_some() && !self.has_wrong_choice()
+    }
+
+    /// Returns whether the learner has written something that repeats no earlier explanation.
+    pub fn has_own_explanation(&self) -> bool {
+        self.is_explained() && !self.is_repeated
     }
 
     /// Returns whether the learner has written anything. Only a teacher can tell whether it is an explanation.
@@ -195,8 +284,8 @@ impl Gap<'_> {
     pub fn is_omission(&self) -> bool {
         match self {
             Gap::Run(task) => task.status == Status::Missing,
-            Gap::RightChoice(_) => false,
-            Gap::Choice(_) | Gap::Explanation(_) | Gap::Evidence(_) => true,
+            Gap::RightChoice(_) | Gap::OwnExplanation(_) => false,
+            Gap::Choice(_) | Gap::Explanation(_) | Gap::Use(_) | Gap::Evidence(_) => true,
         }
     }
 }

@@ -216,7 +216,10 @@ fn write_up_row(row: &PrintedTask<'_>) -> String {
         Some(right) => right.name().to_string(),
     };
 
-    let explanation = if item.is_explained() {
+    let explanation = if item.is_repeated {
+        let text = escape(item.explanation.trim());
+        format!("{text} <span class=\"missing\">✗ repeated</span>")
+    } else if item.is_explained() {
         escape(item.explanation.trim())
     } else {
         "<span class=\"missing\">Not explained</span>".into()
@@ -228,9 +231,16 @@ fn definition(guarantee: Guarantee) -> String {
     format!("<dt>{}<dd>{}\n", guarantee.name(), guarantee.meaning())
 }
 
-/// Lists the missing evidence for invariants. The table of the write-up shows everything else that is missing.
+/// Lists the unused guarantees, and the missing evidence for invariants. The table of the write-up shows all other gaps.
 fn missing(checklist: &Checklist) -> String {
     let mut html = String::new();
+    for guarantee in checklist.unused() {
+        let name = guarantee.name();
+        let _ = writeln!(
+            html,
+            "<p class=\"missing\">Missing: a behaviour that is explained by {name}.</p>"
+        );
+    }
     for invariant in checklist
         .invariants
         .iter()

@@ -84,6 +84,7 @@ export interface Checklist {
   name: string;
   seed: number;
   tasks: TaskItem[];
+  needed: string[];
   invariants: { statement: string; runs: number; lacking: string[] }[];
 }
 
@@ -91,6 +92,7 @@ export interface TaskItem {
   lesson: string;
   slide: number;
   behaviour: string;
+  is_of_course: boolean;
   is_required: boolean;
   status: { kind: "shown" | "missing" | "rejected"; why?: string };
   recorded_on: string | null;

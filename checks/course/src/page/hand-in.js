@@ -6,26 +6,18 @@
 /** @import { Learner } from "#page/learner.js" */
 import { address } from "#page/address.js";
 import { button, download, find, notify, notifySuccess, showError } from "#page/widgets.js";
+import {
+  hasOwnExplanation,
+  hasWords,
+  isMapped,
+  isShown,
+  missingPart,
+  unusedGuarantees,
+} from "#page/write-up.js";
 import { html } from "#viewer/dom.js";
 
 /** Maximum length of an explanation, so that all of them fit on one printed page. */
 const EXPLANATION_MAX = 400;
-
-/**
- * Returns what a task still needs, as a few words, or `null` if it is complete.
- * @param {TaskItem} task
- */
-export function missingPart({ status, guarantee, accepted, explanation }) {
-  if (status.kind !== "shown") return "solve the task";
-  if (!guarantee) return "choose a guarantee";
-  if (!accepted.includes(guarantee)) return "choose another guarantee";
-  if (!hasWords(explanation)) return "explain it";
-  return null;
-}
-
-function hasWords(text) {
-  return /[\p{L}\p{N}]/u.test(text);
-}
 
 export class HandInPage {
   #learner;
@@ -81,20 +73,19 @@ export class HandInPage {
   // The checklist
 
   #drawChecklist() {
-    const { tasks } = this.#checklist;
+    const { tasks, needed } = this.#checklist;
     const required = tasks.filter((task) => task.is_required);
-    const isShown = (task) => task.status.kind === "shown";
-    const isMapped = (task) => isShown(task) && task.accepted.includes(task.guarantee);
+    const unused = unusedGuarantees(this.#checklist);
 
     find("#checklist").replaceChildren(
       checkItem("Required tasks solved", required, isShown),
       checkItem("Guarantees chosen", required, isMapped),
-      checkItem(
-        "Explanations written",
-        required,
-        (task) => isShown(task) && hasWords(task.explanation),
-      ),
+      checkItem("Explanations written", required, (task) => hasOwnExplanation(task, tasks)),
     );
+    if (needed.length > 0) {
+      const isUsed = (guarantee) => !unused.includes(guarantee);
+      find("#checklist").append(checkItem("Different guarantees used", needed, isUsed));
+    }
 
     const steps = this.#missingSteps();
     find("#missing").replaceChildren(...steps.map((step) => html("li", {}, step)));
@@ -109,7 +100,7 @@ export class HandInPage {
     const steps = [];
     for (const task of tasks) {
       // An optional task is listed as soon as the learner has begun it.
-      const part = missingPart(task);
+      const part = missingPart(task, tasks);
       if (!part || (!task.is_required && task.status.kind === "missing")) continue;
 
       const remark = task.is_required ? "" : " (optional)";
@@ -118,6 +109,13 @@ export class HandInPage {
         html("a", { href: address(href) }, this.#shortTitle(task)),
         `${remark}: ${part}`,
       ]);
+    }
+
+    // Until each required task has a guarantee, the learner may still be about to use the others.
+    const required = tasks.filter((task) => task.is_required);
+    const unused = required.every(isMapped) ? unusedGuarantees(this.#checklist) : [];
+    for (const [guarantee, name] of this.#catalogue.guarantees) {
+      if (unused.includes(guarantee)) steps.push(`Choose ${name} for a task that it explains.`);
     }
 
     // Any session gives evidence for the invariants, so they matter only if all runs are recorded.

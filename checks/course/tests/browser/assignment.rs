@@ -4,11 +4,11 @@ use std::fs;
 use std::path::Path;
 
 use raftlab_common::{Verdict, exit};
-use raftlab_course::Cancel;
 use raftlab_course::guarantee::Guarantee;
 use raftlab_course::hand_in::review::Review;
 use raftlab_course::hand_in::{self, EXPLANATION_MAX, HandIn, page as file};
 use raftlab_course::lesson::{BASIC_LESSONS, Lesson};
+use raftlab_course::{Cancel, example};
 use serde_json::json;
 
 use crate::course::{NAME, Pace, solve_advanced_tasks, take_lessons};
@@ -45,8 +45,9 @@ fn a_learner_does_the_whole_assignment_and_a_teacher_grades_it() {
         ));
         let text = page.text();
         assert!(text.contains(NAME), "{text}");
-        let explanations = text.matches(&explanation()).count();
-        assert_eq!(explanations, hand_in::tasks().count());
+        for (name, _) in hand_in::tasks() {
+            assert!(text.contains(explanation(name).trim()), "{name}: {text}");
+        }
         assert!(!saved.contains("class=\"missing\""), "{text}");
         check_printing(page);
 
@@ -120,6 +121,12 @@ fn write_up(page: &Page) {
     page.see("A replicated write: choose another guarantee");
     see_checklist(page, [7, 0, 0], 7);
 
+    for name in hand_in::REQUIRED {
+        choose(page, name, Guarantee::QuorumOverlap);
+    }
+    page.see("Different guarantees used 1 of 5");
+    page.see("Choose Log Matching for a task that it explains.");
+
     let tasks: Vec<(&str, Lesson)> = hand_in::tasks().collect();
     for (name, lesson) in &tasks {
         choose(page, name, lesson.guarantees[0]);
@@ -127,8 +134,8 @@ fn write_up(page: &Page) {
     see_checklist(page, [7, 7, 0], 7);
     page.see("A replicated write: explain it");
 
-    let too_long = explanation() + " There is no room for this.";
-    for (_, lesson) in &tasks {
+    for (name, lesson) in &tasks {
+        let too_long = explanation(name) + " There is no room for this.";
         page.paste(&lesson.behaviour, &too_long);
     }
     see_checklist(page, [7, 7, 7], 7);
@@ -136,9 +143,10 @@ fn write_up(page: &Page) {
     page.see("Nothing is missing.");
 }
 
-/// Returns an explanation of the maximum length.
-fn explanation() -> String {
-    let sentence = "Any two majorities share one server, which remembers what was committed. ";
+/// Returns an explanation of the maximum length for the task of a lesson.
+fn explanation(lesson: &str) -> String {
+    let example = example::all().find(|example| example.lesson == lesson);
+    let sentence = example.expect("an example").words + " ";
     sentence.chars().cycle().take(EXPLANATION_MAX).collect()
 }
 

@@ -355,6 +355,7 @@ impl GradedFile {
                 names(|task| matches!(task.status, Status::Rejected(_))),
             ),
             ("wrong guarantee", names(TaskItem::has_wrong_choice)),
+            ("repeated explanation", names(|task| task.is_repeated)),
             ("missing", list_gaps(&omissions)),
             (
                 "recorded, not replayed",

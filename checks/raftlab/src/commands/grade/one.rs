@@ -100,7 +100,7 @@ fn describe_task(task: &TaskItem) -> String {
     }
 
     let mut text = item(
-        if task.has_wrong_choice() {
+        if task.has_wrong_choice() || task.is_repeated {
             '✗'
         } else {
             '✔'
@@ -116,6 +116,9 @@ fn describe_task(task: &TaskItem) -> String {
     }
     if task.is_explained() {
         text += &detail(&format!("“{}”", task.explanation.trim()));
+    }
+    if task.is_repeated {
+        text += &detail("this repeats the explanation of an earlier task");
     }
     text
 }
@@ -189,6 +192,8 @@ pub fn list_gaps(gaps: &[Gap<'_>]) -> String {
             Gap::Choice(task) => ("a guarantee", task.lesson.clone()),
             Gap::RightChoice(task) => ("the right guarantee", task.lesson.clone()),
             Gap::Explanation(task) => ("an explanation", task.lesson.clone()),
+            Gap::OwnExplanation(task) => ("a different explanation", task.lesson.clone()),
+            Gap::Use(guarantee) => ("a use", guarantee.name().to_string()),
             Gap::Evidence(invariant) => ("evidence", format!("“{}”", invariant.statement)),
         };
         match by_kind.iter_mut().find(|(known, _)| *known == kind) {
@@ -227,10 +232,13 @@ fn summary(grade: &Grade) -> String {
     if recorded > 0 {
         parts.push(format!("{recorded} recorded and not replayed"));
     }
+    if grade.checklist.tasks.iter().any(|task| task.is_repeated) {
+        parts.push("an explanation is repeated".into());
+    }
     if grade.checklist.tasks.iter().any(TaskItem::has_wrong_choice) {
         parts.push("a chosen guarantee is wrong".into());
     } else if grade.verdict() == Verdict::Incomplete && shown == required {
-        parts.push("other parts are missing".into());
+        parts.push("the write-up or the evidence has gaps".into());
     }
     parts.join("; ")
 }
@@ -243,7 +251,7 @@ pub struct Score {
     pub shown: usize,
     /// Those of them with a right guarantee.
     pub mapped: usize,
-    /// Those of them with an explanation.
+    /// Those of them with an explanation of their own.
     pub explained: usize,
     /// Other tasks of the course whose behaviours are shown.
     pub optional: usize,
@@ -263,8 +271,8 @@ impl Score {
             score.recorded += usize::from(task.recorded_on.is_some());
             if task.is_required {
                 score.shown += 1;
-                score.mapped += usize::from(task.guarantee.is_some() && !task.has_wrong_choice());
-                score.explained += usize::from(task.is_explained());
+                score.mapped += usize::from(task.is_mapped());
+                score.explained += usize::from(task.has_own_explanation());
             } else if task.is_of_course {
                 score.optional += 1;
             }

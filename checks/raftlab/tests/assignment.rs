@@ -186,6 +186,32 @@ fn hide_match_indexes(recording: &mut Recording) {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
+#[ignore = "slow"]
+fn a_hand_in_that_takes_too_much_gets_a_row_with_an_error() {
+    let dir = TempDir::new().unwrap();
+    let dir = dir.path();
+    let mut hand_in = example::hand_in("Eve").unwrap();
+    hand_in.solutions.truncate(1);
+    let honest = file(&hand_in);
+
+    let load = r#"load 1000 clients values 30KB keys 10000\nwait 100s"},"guarantee""#;
+    fs::write(
+        dir.join("greedy.html"),
+        honest.replace(r#""},"guarantee""#, load),
+    )
+    .unwrap();
+    fs::write(dir.join("honest.html"), honest).unwrap();
+
+    let (_, text) = lab(dir, "grade . --require write");
+    assert!(
+        text.contains("greedy.html: its check was stopped, because"),
+        "{text}"
+    );
+    assert!(text.contains("1 complete, 1 unreadable"), "{text}");
+}
+
+#[test]
 #[ignore = "slow"]
 fn each_file_of_a_class_gets_its_own_row() {
     let dir = TempDir::new().unwrap();

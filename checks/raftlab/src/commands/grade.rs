@@ -1,6 +1,7 @@
 //! `raftlab grade`: grades one hand-in, or a folder of them.
 
 mod class;
+mod limits;
 pub(super) mod one;
 
 use std::path::PathBuf;

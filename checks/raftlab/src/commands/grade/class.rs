@@ -1,14 +1,13 @@
 //! Grades a folder of hand-ins, and writes a table and a CSV file.
 //!
-//! Each file is checked by a process of its own, with a time limit. So whatever a hostile file does, it affects only its
-//! own row.
+//! Each file is checked by a process of its own, which [limits](super::limits) its memory and its time. So whatever a hostile
+//! file does, it affects only its own row.
 
 use std::collections::BTreeMap;
-use std::io::{BufReader, Seek, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
 
 use fs_err as fs;
 use raftlab_common::untrusted::printable;
@@ -24,12 +23,6 @@ use serde::Serialize;
 
 use super::one::{LIMITS, Outcome, Score, describe_choice, lines, list_gaps, one_line};
 use crate::commands::assignment;
-
-/// Time for the check of one file. A complete hand-in takes less than a second.
-const DURATION_MAX: Duration = Duration::from_secs(15);
-
-/// Time between two looks at whether a check has ended.
-const POLL_INTERVAL: Duration = Duration::from_millis(3);
 
 /// Levels of subfolders that are searched. Learning platforms often make one for each learner.
 const DEPTH_MAX: usize = 8;
@@ -186,33 +179,13 @@ fn check_in_process(file: &Path, required: &[String]) -> Result<Outcome, Failure
         return Err(Failure::data("this is not a regular file"));
     }
 
-    // The output goes to a file, because a full pipe would block the process.
-    let mut output = tempfile::tempfile()?;
-    let mut child = Command::new(std::env::current_exe()?)
+    let output = Command::new(std::env::current_exe()?)
         .args(["grade", "--write-out", "json", "--require"])
         .arg(required.join(","))
         .arg("--")
         .arg(file)
-        .stdin(Stdio::null())
-        .stdout(output.try_clone()?)
-        .stderr(Stdio::null())
-        .spawn()?;
-
-    let deadline = Instant::now() + DURATION_MAX;
-    while child.try_wait()?.is_none() {
-        if Instant::now() > deadline {
-            child.kill()?;
-            child.wait()?;
-            let seconds = DURATION_MAX.as_secs();
-            return Err(Failure::data(format!(
-                "its check was stopped after {seconds} s"
-            )));
-        }
-        std::thread::sleep(POLL_INTERVAL);
-    }
-
-    output.rewind()?;
-    serde_json::from_reader(BufReader::new(output))
+        .output()?;
+    serde_json::from_slice(&output.stdout)
         .map_err(|_| Failure::data("its check failed: check it alone to see why"))
 }
 

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use raftlab_common::{Failure, Verdict, exit};
+use raftlab_common::{Failure, Verdict};
 use raftlab_course::Cancel;
 use raftlab_course::guarantee::Guarantee;
 use raftlab_course::hand_in::checklist::{Checklist, Gap, InvariantItem, TaskItem};
@@ -13,11 +13,15 @@ use raftlab_terminal::console::{Console, wrap_words};
 use raftlab_terminal::{Common, WriteOut};
 use serde::{Deserialize, Serialize};
 
+use super::limits::within_limits;
 use crate::commands::assignment;
 use crate::commands::start::print_verdict;
 
 /// The limits of every verdict about a hand-in.
 pub const LIMITS: &str = "This cannot tell who did the work, or whether an explanation is right. It trusts recorded runs.";
+
+/// Maximum size of a grade as JSON, in bytes. Those of a whole class are in memory at once, and a usual one has 20 KB.
+const GRADE_BYTES_MAX: usize = 1 << 20;
 
 /// The output of `--write-out json`.
 #[derive(Debug, Serialize, Deserialize)]
@@ -36,7 +40,11 @@ pub fn grade(
     common: &Common,
     console: &Console,
 ) -> Result<u8, Failure> {
-    let result = Grade::of(&assignment::read(file)?, required, &Cancel::default());
+    // Even reading can take forever, if the file is a link to one that the kernel makes up.
+    let path = file.to_path_buf();
+    let text = within_limits(move || assignment::read(&path))??;
+    let required = required.to_vec();
+    let result = within_limits(move || check(&text, &required)).flatten();
 
     if common.write_out == WriteOut::Json {
         let (outcome, exit) = match result {
@@ -45,15 +53,27 @@ pub fn grade(
                 let grade = Box::new(grade);
                 (Outcome::Checked { verdict, grade }, verdict.exit())
             }
-            Err(refused) => (Outcome::Unreadable(refused.error), exit::DATA),
+            Err(failure) => (Outcome::Unreadable(failure.message), failure.exit),
         };
         console.print(&format!("{}\n", serde_json::json!(outcome)));
         return Ok(exit);
     }
 
-    let grade = result.map_err(|refused| assignment::at(file, &refused))?;
+    let grade = result.map_err(|failure| Failure {
+        message: format!("{}: {}", file.display(), failure.message),
+        ..failure
+    })?;
     console.print(&describe(&grade));
     Ok(print_verdict(grade.verdict(), &summary(&grade), console))
+}
+
+/// Grades the text of a file, which may take any amount of memory and time.
+fn check(text: &str, required: &[String]) -> Result<Grade, Failure> {
+    let grade = Grade::of(text, required, &Cancel::default()).map_err(assignment::data_error)?;
+    if serde_json::json!(grade).to_string().len() > GRADE_BYTES_MAX {
+        return Err(Failure::data("its lessons or their evidence are too long"));
+    }
+    Ok(grade)
 }
 
 fn describe(grade: &Grade) -> String {

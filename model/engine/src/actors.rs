@@ -70,9 +70,9 @@ impl<S: System> Explorable for S {
         };
 
         // If the system has guessed wrongly which messages are dead, states were missed. `corrects_dead` then corrects
-        // the guess, and the search starts again with empty tables.
-        let has_missed_states =
-            matches!(report.limit, None | Some(Limit::Violation)) && model.corrects_dead();
+        // the guess, and the search starts again with empty tables. So it does if the system asks for that.
+        let has_missed_states = matches!(report.limit, None | Some(Limit::Violation))
+            && (model.corrects_dead() || exploration.system.needs_another_search());
         exploration.add_network_notes(&model, &mut report);
         // A further search builds its own tables, so those of the first search are freed before it starts.
         let needs_second_search = report.is_complete() && exploration.may_depend_on_ignored(&model);
@@ -155,8 +155,9 @@ impl<S: System> Exploration<'_, S> {
     fn compile(&self) -> Result<TypedModel<'_, Erased<'_, S>>, Error> {
         let system = self.system;
         let settings = &self.settings;
-        let properties = self.properties()?;
+        // The properties can depend on what the audit has seen.
         system.audit()?;
+        let properties = self.properties()?;
         let actors = system.model().actors.len();
         if actors > ACTORS_MAX {
             return Err(Error::TooManyActors(actors));

@@ -53,6 +53,7 @@ pub use self::audit::Audit;
 use self::execution::{Execution, Step};
 use self::purpose::Purpose;
 use self::raft::Raft;
+use self::reads::FLOORS;
 use self::walks::{Guided, Walks};
 use crate::api::error::Error;
 use crate::api::guide::Guide;
@@ -61,6 +62,9 @@ use crate::api::reductions::Terms;
 use crate::api::report::{Discovery, RESTART};
 use crate::api::symmetry::Permutation;
 use crate::api::system::{Action, Msg, Property, Reads, State, System, Timer, show};
+
+/// Stands for the budget of a read to which no limit applies. Budget 0 is for restarts, so no read has it.
+const UNLIMITED_READS: usize = 0;
 
 /// Type of messages, inputs and views. Every type with these traits implements it.
 ///
@@ -319,8 +323,6 @@ pub struct Nodes<N: Node> {
     test: Option<(String, String)>,
     /// Number of random executions in the audit before an exploration.
     audit_executions: u64,
-    /// Index in [`System::budgets`] of the limit on reads.
-    read_budget: usize,
     /// True if a command was committed whose index is above every [floor](reads).
     has_late_command: AtomicBool,
     /// [`Raft::newer_term`].
@@ -335,7 +337,8 @@ impl<N: Node> Nodes<N> {
             count,
             raft: None,
             term: |_| None,
-            checks_reads: false,
+            expects_reads: false,
+            reads: Arc::default(),
             skipped: Vec::new(),
             restarts: false,
             limits: Vec::new(),
@@ -350,7 +353,6 @@ impl<N: Node> Nodes<N> {
             revisions: Vec::new(),
             test: None,
             audit_executions: audit::EXECUTIONS,
-            read_budget: 0,
             has_late_command: AtomicBool::new(false),
             newer_term: |_| None,
         };
@@ -386,16 +388,16 @@ impl<N: Node> Nodes<N> {
         self
     }
 
-    /// Lets clients begin at most `max` reads in one execution of a [Raft](Nodes::raft), and checks that they are
-    /// linearizable. A read is an input whose first word is `Read`, and its answer is in [`raft::RaftState::reads`].
+    /// Lets clients begin at most `max` reads in one execution of a [Raft](Nodes::raft). This is a [limit](Nodes::limit) on
+    /// the inputs whose first word is `Read`, so it must come before any other that applies to them.
     ///
-    /// This is a [limit](Nodes::limit), so it must come before any other that applies to these inputs. It rules out term
-    /// order, because a read is compared with commits in all terms.
+    /// All reads in [`raft::RaftState::reads`] are checked, however their inputs are named and limited. They rule out term
+    /// order, because a read is compared with commits in all terms. If there are reads, or if this method allows some, one
+    /// must be answered that began after a command was committed. Otherwise, the verdict is `VACUOUS`.
     #[must_use]
     pub fn reads(mut self, max: u32) -> Self {
         for actor in &mut self.model.actors {
-            actor.checks_reads = max > 0;
-            self.read_budget = actor.limits.len() + 1;
+            actor.expects_reads = max > 0;
         }
         self.limit(max, |input| {
             Purpose::of(&WithText::new(input)) == Some(Purpose::Read)
@@ -559,6 +561,9 @@ impl<N: Node> System for Nodes<N> {
         if self.is_raft() {
             properties.extend(raft_properties::all::<N>(self.model.actors.len()));
         }
+        if self.checks_reads() {
+            properties.push(raft_properties::read_witness());
+        }
 
         // If nodes may restart, some restart must change a node. Otherwise the verdict is vacuous.
         if let Some(actor) = self.model.actors.first()
@@ -612,8 +617,10 @@ impl<N: Node> System for Nodes<N> {
 
     fn cause(&self, action: &Action<Self>) -> Option<usize> {
         match action {
-            ActorModelAction::Timeout(_, Event::Read { floor, .. }) => {
-                Some(self.floor_counter() + *floor as usize)
+            // The causes of reads follow all others. There is one for each pair of a budget and a floor.
+            ActorModelAction::Timeout(_, event @ Event::Read { floor, .. }) => {
+                let budget = self.budget_of(event).unwrap_or(UNLIMITED_READS);
+                Some(self.floor_counter() + budget * FLOORS + *floor as usize)
             }
             ActorModelAction::Timeout(_, event) => self.budget_of(event),
             _ => None,
@@ -624,8 +631,9 @@ impl<N: Node> System for Nodes<N> {
         let floor_counter = self.floor_counter();
         let budget = match cause.checked_sub(floor_counter) {
             None => cause,
-            Some(floor) if floor == spent[floor_counter] as usize => self.read_budget,
-            Some(_) => return false,
+            Some(read) if read % FLOORS != spent[floor_counter] as usize => return false,
+            Some(read) if read / FLOORS == UNLIMITED_READS => return true,
+            Some(read) => read / FLOORS,
         };
 
         let is_allowed = spent[budget] < budgets[budget];
@@ -688,6 +696,10 @@ impl<N: Node> System for Nodes<N> {
         messages: &[&Envelope<Msg<Self>>],
     ) -> bool {
         self.correct_lifetimes(states, messages)
+    }
+
+    fn needs_another_search(&self) -> bool {
+        self.is_raft() && self.actor().reads.has_missed_input()
     }
 
     fn terms(&self) -> Option<&dyn Terms<Replay<N>>> {
@@ -753,8 +765,11 @@ impl<N: Node> System for Nodes<N> {
     }
 
     fn audit(&self) -> Result<(), Error> {
-        self.audit_until(self.audit_executions, audit::PANICS_MAX)
-            .map(|_| ())
+        self.audit_until(self.audit_executions, audit::PANICS_MAX)?;
+        if self.is_raft() {
+            self.actor().reads.adopt();
+        }
+        Ok(())
     }
 
     fn regression_test(&self, violation: &Discovery<Self>) -> Option<String> {
@@ -799,10 +814,7 @@ impl<N: Node> Nodes<N> {
     }
 
     fn checks_reads(&self) -> bool {
-        self.model
-            .actors
-            .iter()
-            .any(|actor| actor.checks_reads && actor.raft.is_some())
+        self.model.actors.iter().any(Replay::checks_reads)
     }
 
     /// Returns the index of the counter after all budgets, which holds the floor of reads.

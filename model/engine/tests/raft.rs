@@ -297,6 +297,8 @@ struct Reader {
     value: &'static str,
     /// True if a read waits until node 1 has said what is committed. Otherwise, it is answered at once.
     asks: bool,
+    /// Name of the input that begins a read.
+    read: &'static str,
     outbox: Vec<(u64, u64)>,
 }
 
@@ -325,7 +327,10 @@ impl Node for Reader {
 
     fn inputs(&self) -> Vec<&'static str> {
         let is_first = self.state.role == Role::Leader;
-        vec![if is_first { "propose" } else { "read" }]
+        if !self.state.reads.is_empty() {
+            return Vec::new();
+        }
+        vec![if is_first { "propose" } else { self.read }]
     }
 
     fn take_messages(&mut self) -> Vec<(u64, u64)> {
@@ -343,8 +348,8 @@ impl Raft for Reader {
     }
 }
 
-/// Returns the number of steps to a stale read, if there is one. A search and random walks must agree.
-fn steps_to_stale_read(value: &'static str, asks: bool) -> Option<usize> {
+/// Returns a cluster of two [`Reader`]s with these fields.
+fn readers(value: &'static str, asks: bool, read: &'static str) -> Nodes<Reader> {
     let start = move |id| Reader {
         state: if id == 1 {
             leader(1, &[], 0)
@@ -353,15 +358,19 @@ fn steps_to_stale_read(value: &'static str, asks: bool) -> Option<usize> {
         },
         value,
         asks,
+        read,
         outbox: Vec::new(),
     };
-    let nodes = Nodes::new(2, start).raft().reads(1).skip(raft::PROGRESS);
+    Nodes::new(2, start).raft().skip(raft::PROGRESS)
+}
 
+/// Returns the number of steps to a stale read, if there is one. A search and random walks must agree.
+fn steps_to_stale_read(nodes: &Nodes<Reader>) -> Option<usize> {
     let [searched, walked] =
-        [explore(&nodes), explore(&nodes).random_walks(500, 1)].map(|exploration| {
+        [explore(nodes), explore(nodes).random_walks(500, 1)].map(|exploration| {
             let report = exploration.run().expect("a report");
             let violation = report.discovery(raft::LINEARIZABLE_READS);
-            violation.map(|violation| violation.stream(&nodes).events.len())
+            violation.map(|violation| violation.stream(nodes).events.len())
         });
     assert_eq!(searched, walked);
     searched
@@ -369,12 +378,104 @@ fn steps_to_stale_read(value: &'static str, asks: bool) -> Option<usize> {
 
 #[test]
 fn a_read_sees_every_command_that_was_committed_before_it_began() {
+    let steps_to_stale_read =
+        |value, asks| steps_to_stale_read(&readers(value, asks, "read").reads(1));
     assert_eq!(steps_to_stale_read("x", false), Some(2));
     // This read can be answered with index 0 after the commit, but only if it has begun before.
     assert_eq!(steps_to_stale_read("x", true), None);
     // No client can tell whether a read has seen these.
     assert_eq!(steps_to_stale_read("", false), None);
     assert_eq!(steps_to_stale_read("change", false), None);
+}
+
+#[test]
+fn the_reads_of_a_view_are_checked_however_they_are_named_and_limited() {
+    for name in ["read", "get"] {
+        let stale = || readers("x", false, name);
+        let is_read = move |input: &&str| *input == name;
+        for nodes in [
+            stale(),
+            stale().limit(1, is_read),
+            stale().limit(1, is_read).reads(0),
+            stale().audit_executions(0),
+        ] {
+            assert_eq!(steps_to_stale_read(&nodes), Some(2), "{name}");
+        }
+
+        // The command and the read share this limit, so only one of them can happen.
+        assert_eq!(steps_to_stale_read(&stale().limit(1, |_| true)), None);
+
+        let correct = readers("x", true, name);
+        let report = explore(&correct).run().expect("a report");
+        assert_eq!(report.verdict(), Verdict::Verified);
+    }
+}
+
+#[test]
+fn reads_that_could_not_be_stale_are_vacuous() {
+    let without_command = readers("", false, "read");
+    let report = explore(&without_command).run().expect("a report");
+    assert_eq!(
+        report.vacuities(),
+        [Vacuity::Unreached(raft::READ_IS_TESTED)]
+    );
+}
+
+#[test]
+fn a_read_sees_the_commands_with_which_the_nodes_start() {
+    let first = follower(1, &[(1, "x")], 1);
+    let stale = RaftState {
+        reads: vec![Some(0)],
+        ..first.clone()
+    };
+    let start = move |_| Scripted {
+        states: vec![first.clone(), stale.clone()],
+        position: 0,
+    };
+
+    let report = explore(&Nodes::new(1, start).raft())
+        .run()
+        .expect("a report");
+    assert!(report.discovery(raft::LINEARIZABLE_READS).is_some());
+}
+
+#[test]
+fn a_view_keeps_its_reads() {
+    let with_reads = |reads| RaftState {
+        reads,
+        ..RaftState::default()
+    };
+    for later in [vec![], vec![None]] {
+        assert_violates(
+            &[vec![Some(0)], later].map(with_reads),
+            &[raft::READS_ARE_LISTED],
+        );
+    }
+}
+
+#[test]
+fn only_committed_entries_are_applied() {
+    let applies = |commit| RaftState {
+        applied: Some(Applied {
+            index: 1,
+            state: "a".into(),
+        }),
+        ..follower(1, &[(1, "a")], commit)
+    };
+    assert_violates(&[applies(1)], &[]);
+    assert_violates(&[applies(0)], &[raft::APPLIES_COMMITTED]);
+}
+
+#[test]
+fn a_commit_of_entries_that_no_view_shows_is_vacuous() {
+    let hidden = RaftState {
+        snapshot: 1,
+        ..leader(1, &[], 1)
+    };
+    let report = explore(&scripted(2, &[hidden]).raft())
+        .run()
+        .expect("a report");
+    assert_eq!(report.verdict(), Verdict::Vacuous);
 }
 
 /// A node that writes its own name into its log, and loses that entry in a restart.

@@ -164,6 +164,7 @@ fn explore<'a>(
         walked,
         offered: program.inputs(),
         has_unusual_inputs: program.has_view(|view| !view.inputs.iter().all(Input::is_usual)),
+        shows_reads: program.has_view(|view| !view.raft.reads.is_empty()),
         shows_votes: program.has_view(|view| view.raft.vote.is_some()),
     }
 }

@@ -4,7 +4,7 @@ use raftlab_engine::PANIC;
 use raftlab_engine::raft::{self, RaftState, Role};
 
 /// All properties, the gravest first. A crash of the program is last, because it often follows from a violation.
-pub const GRAVEST_FIRST: [&str; 28] = [
+pub const GRAVEST_FIRST: [&str; 30] = [
     raft::STATE_MACHINE_SAFETY,
     raft::LEADER_COMPLETENESS,
     raft::LINEARIZABLE_READS,
@@ -12,6 +12,7 @@ pub const GRAVEST_FIRST: [&str; 28] = [
     raft::ELECTION_SAFETY,
     raft::APPEND_ONLY,
     raft::MATCH_IS_TRUE,
+    raft::APPLIES_COMMITTED,
     raft::COMMIT_IN_LOG,
     raft::COMMIT_QUORUM,
     raft::COMMIT_OWN_TERM,
@@ -32,6 +33,7 @@ pub const GRAVEST_FIRST: [&str; 28] = [
     raft::MATCH_STARTS,
     raft::MATCH_GROWS,
     raft::NEXT_ABOVE_MATCH,
+    raft::READS_ARE_LISTED,
     PANIC,
 ];
 
@@ -44,6 +46,13 @@ pub const GUARANTEES: [&str; 7] = [
     raft::ELECTION_SAFETY,
     raft::PROGRESS,
     PANIC,
+];
+/// The safety properties of the paper. A check that skips all of them shows nothing.
+pub const SAFETY: [&str; 4] = [
+    raft::STATE_MACHINE_SAFETY,
+    raft::LEADER_COMPLETENESS,
+    raft::LOG_MATCHING,
+    raft::ELECTION_SAFETY,
 ];
 /// Properties that only walks check.
 pub const ONLY_IN_WALKS: [&str; 5] = [

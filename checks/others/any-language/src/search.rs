@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use raftlab_common::format::grouped;
-use raftlab_engine::raft::Finding;
+use raftlab_engine::raft::{Finding, READ_IS_TESTED};
 use raftlab_engine::{Error, PANIC, Reductions, Report, System, Vacuity, explore};
 
 use crate::Listener;
@@ -101,7 +101,9 @@ impl Search {
 
     /// Returns the reason why the search shows next to nothing, if it does: for example, no entry was committed.
     pub fn vacuity(&self) -> Option<Vacuity> {
-        let optional = properties::witnesses();
+        // The walks may reach these instead.
+        let mut optional = properties::witnesses();
+        optional.push(READ_IS_TESTED);
         let is_optional = |vacuity: &Vacuity| matches!(vacuity, Vacuity::Unreached(name) if optional.contains(name));
         let mut vacuities = self.report.vacuities().into_iter();
         vacuities.find(|vacuity| !is_optional(vacuity))

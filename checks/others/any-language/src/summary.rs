@@ -5,12 +5,14 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use raftlab_common::Verdict;
 use raftlab_common::format::grouped;
-use raftlab_engine::Limit;
-use raftlab_engine::raft::{DURABLE, LINEARIZABLE_READS, NEXT_ABOVE_MATCH, PROGRESS, Purpose};
+use raftlab_engine::raft::{
+    DURABLE, LINEARIZABLE_READS, NEXT_ABOVE_MATCH, PROGRESS, Purpose, READ_IS_TESTED,
+};
+use raftlab_engine::{Limit, Vacuity};
 use serde_json::{Value, json};
 
 use crate::Options;
-use crate::properties::{self, NEED_PROGRESS, NEED_VOTE, ONLY_IN_WALKS};
+use crate::properties::{self, NEED_PROGRESS, NEED_VOTE, ONLY_IN_WALKS, SAFETY};
 use crate::protocol::READ;
 use crate::search::{REQUIRED, Search};
 use crate::walks::{WALKS_REQUIRED, Walked};
@@ -28,6 +30,8 @@ pub struct Summary<'a> {
     pub(crate) offered: BTreeSet<String>,
     /// True if the checker does not know the meaning of one of them.
     pub(crate) has_unusual_inputs: bool,
+    /// True if a view has listed a read.
+    pub(crate) shows_reads: bool,
     /// True if a view has had a `vote`.
     pub(crate) shows_votes: bool,
 }
@@ -100,9 +104,7 @@ impl Summary<'_> {
         if without_data.contains(NEXT_ABOVE_MATCH) {
             without_data.extend(NEED_PROGRESS);
         }
-        if !self.offered.contains(READ) {
-            without_data.remove(LINEARIZABLE_READS);
-        }
+        let misses_reads = without_data.remove(LINEARIZABLE_READS) && self.has_reads();
         if !self.shows_votes {
             without_data.extend(NEED_VOTE);
         }
@@ -123,6 +125,9 @@ impl Summary<'_> {
             None => "not checked with --max",
         };
         let mut only_in_walks = ONLY_IN_WALKS.to_vec();
+        if misses_reads && (self.walked.is_none() || self.walks_have_tested_read()) {
+            only_in_walks.insert(0, LINEARIZABLE_READS);
+        }
         only_in_walks.retain(|name| !skipped.contains(name) && !without_data.contains(name));
 
         let mut lines = Vec::new();
@@ -165,6 +170,13 @@ impl Summary<'_> {
             "no execution of {} servers within {limits} violates a property",
             self.servers
         )];
+        let skipped = properties::named(&self.options.skip);
+        if !skipped.is_empty() {
+            sentences.push(format!(
+                "except perhaps for those of --skip: {}",
+                skipped.join("; ")
+            ));
+        }
         let unreached = search.unreached();
         if !unreached.is_empty() {
             sentences.push(format!(
@@ -242,6 +254,16 @@ impl Summary<'_> {
             return Some(format!("{vacuity}. Try other limits with --max"));
         }
 
+        let skipped = properties::named(&self.options.skip);
+        if SAFETY.iter().all(|name| skipped.contains(name)) {
+            return Some("--skip leaves out all safety properties. Skip fewer".to_string());
+        }
+        if !skipped.contains(&LINEARIZABLE_READS) && self.has_untested_reads(search) {
+            return Some(format!(
+                "never reached: {READ_IS_TESTED}. List the answers in the view's `reads`, or try other limits with --max"
+            ));
+        }
+
         // A whole Raft with three servers can reach every witness. If not even the walks do, a part of it does not work.
         let walked = self.walked.as_ref().filter(|_| self.servers >= 3)?;
         let mut unreached = search.unreached();
@@ -252,6 +274,28 @@ impl Summary<'_> {
                 unreached.join("; ")
             )
         })
+    }
+
+    fn has_reads(&self) -> bool {
+        self.shows_reads || self.offered.contains(READ)
+    }
+
+    fn walks_have_tested_read(&self) -> bool {
+        self.walked
+            .as_ref()
+            .is_some_and(|walked| walked.has_tested_read)
+    }
+
+    /// Returns whether reads were allowed, but none could have been found stale.
+    fn has_untested_reads(&self, search: &Search) -> bool {
+        let report = &search.report;
+        if self.walked.is_none() {
+            return report
+                .vacuities()
+                .contains(&Vacuity::Unreached(READ_IS_TESTED));
+        }
+        let is_tested = report.discovery(READ_IS_TESTED).is_some() || self.walks_have_tested_read();
+        self.has_reads() && !is_tested
     }
 
     /// Returns the searches and walks for `report.json`.

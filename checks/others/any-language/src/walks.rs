@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::mpsc::Sender;
 
 use raftlab_common::format::grouped;
-use raftlab_engine::raft::Walks;
+use raftlab_engine::raft::{READ_IS_TESTED, Walks};
 use raftlab_engine::walk::Rng;
 use raftlab_engine::{RESTART, catch_panic};
 use serde::Serialize;
@@ -25,6 +25,8 @@ pub struct Walked {
     pub steps: u64,
     /// Number of walks after which a majority has made progress.
     pub recoveries: u64,
+    /// True if a walk has checked the answer to a read against a committed command.
+    pub has_tested_read: bool,
     /// Sizes of the clusters.
     pub servers: Vec<u64>,
     pub highest_term: u64,
@@ -106,6 +108,7 @@ fn add_up(walkers: &[Walks<Remote>]) -> Walked {
         total.walks += walked.walks;
         total.steps += walked.steps;
         total.recoveries += walked.recoveries;
+        total.has_tested_read |= walked.reached.contains(READ_IS_TESTED);
         total.highest_term = total.highest_term.max(walked.highest_term);
         total.longest_log = total.longest_log.max(walked.longest_log);
         total.unreached.retain(|witness| match *witness {

@@ -158,6 +158,32 @@ fn a_search_that_does_less_than_asked_is_vacuous() {
 
 #[test]
 #[ignore = "needs Python"]
+fn a_check_that_skips_all_safety_properties_is_vacuous() {
+    let flags = "--max timeout=1 --audit 1 --term-order off --skip e --skip log";
+    assert_result(&[], flags, 15, &["leaves out all safety properties"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn the_reads_of_a_view_are_checked_whatever_their_input_is_called() {
+    let proposes = r#"elif name == "propose":"#;
+    for (answer, exit, phrase) in [
+        ("self.commit", 12, "“linearizable reads” is violated"),
+        ("None", 15, "never reached: a read begins"),
+    ] {
+        let reads = format!("elif name == 'get': self.reads.append({answer})\n        {proposes}");
+        let edits = [
+            FIX,
+            ("self.restart()", "self.reads = []; self.restart()"),
+            (proposes, &reads),
+            ("inputs=inputs", "inputs=inputs + ['get'], reads=self.reads"),
+        ];
+        assert_result(&edits, "--max timeout=1,get=1 --audit 5", exit, &[phrase]);
+    }
+}
+
+#[test]
+#[ignore = "needs Python"]
 fn a_counter_in_the_view_is_named() {
     let counts = format!("self.received += 1\n        {NEWER_TERM}");
     let starts = ("self.commit = 0", "self.commit = self.received = 0");

@@ -92,6 +92,12 @@ pub trait System: Sync {
         Vec::new()
     }
 
+    /// Returns whether the system has learned something in the last search without which that search has checked too
+    /// little. The engine then calls [`System::audit`], and searches again. By default, it has not.
+    fn needs_another_search(&self) -> bool {
+        false
+    }
+
     /// Returns whether [`ActorModel::within_boundary`] can reject a state. If not, the engine never calls it, and
     /// saves building whole states for it.
     fn has_boundary(&self) -> bool {

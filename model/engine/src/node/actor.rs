@@ -8,9 +8,8 @@ use std::sync::Arc;
 
 use stateright::actor::{Actor, Id, Out, model_timeout};
 
-use super::purpose::Purpose;
-use super::raft::{RaftState, Record};
-use super::reads::FLOOR_MAX;
+use super::raft::{LINEARIZABLE_READS, RaftState, Record};
+use super::reads::{FLOOR_MAX, KnownReads};
 use super::rules::Change;
 use super::terms::Lifetimes;
 use super::{Node, OfInput};
@@ -289,7 +288,9 @@ pub struct Replay<N: Node> {
     /// [`Raft::term`](super::raft::Raft::term).
     pub(super) term: fn(&N::Message) -> Option<u64>,
     /// True if [`Nodes::reads`](super::Nodes::reads) allows any.
-    pub(super) checks_reads: bool,
+    pub(super) expects_reads: bool,
+    /// Facts about reads, which all nodes share.
+    pub(super) reads: Arc<KnownReads>,
     /// Names of the properties and rules that are not checked.
     pub(super) skipped: Vec<&'static str>,
     /// True if nodes can crash and restart.
@@ -305,6 +306,7 @@ impl<N: Node> Clone for Replay<N> {
         Replay {
             start: Arc::clone(&self.start),
             lifetimes: Arc::clone(&self.lifetimes),
+            reads: Arc::clone(&self.reads),
             limits: self.limits.clone(),
             skipped: self.skipped.clone(),
             ..*self
@@ -401,9 +403,15 @@ impl<N: Node> Replay<N> {
         inputs
     }
 
-    /// Returns whether an input begins a read whose answer is checked.
+    /// Returns whether the nodes have reads whose answers are checked.
+    pub(super) fn checks_reads(&self) -> bool {
+        let has_reads = self.expects_reads || !self.reads.is_empty();
+        has_reads && self.raft.is_some() && !self.skipped.contains(&LINEARIZABLE_READS)
+    }
+
+    /// Returns whether a search gives this input a floor.
     pub(super) fn is_checked_read(&self, input: &InputOf<N>) -> bool {
-        self.checks_reads && self.raft.is_some() && Purpose::of(input) == Some(Purpose::Read)
+        self.checks_reads() && self.reads.contains(input.first_word())
     }
 
     /// Returns the state of a node that has just started.
@@ -411,6 +419,8 @@ impl<N: Node> Replay<N> {
         let mut state = self.state_without_past(node);
         if let Some(now) = &state.raft {
             state.record = Record::first(now);
+            state.floors = vec![0; now.reads.len()];
+            self.reads.record_start(&state.record);
         }
         state
     }
@@ -446,14 +456,18 @@ impl<N: Node> Replay<N> {
         };
 
         next.record = before.record.after(old, now);
-        next.floors.clone_from(&before.floors);
-        if self.checks_reads {
-            let floor = match event {
-                Event::Read { floor, .. } => *floor,
-                _ => 0,
-            };
-            next.floors.resize(now.reads.len(), floor);
+
+        if let Event::Input(input) | Event::Read { input, .. } = event
+            && now.reads.len() > old.reads.len()
+        {
+            self.reads.record_input(input.first_word());
         }
+        let floor = match event {
+            Event::Read { floor, .. } => self.reads.first_floor().max(*floor),
+            _ => 0,
+        };
+        next.floors.clone_from(&before.floors);
+        next.floors.resize(now.reads.len(), floor);
 
         next.broken.clone_from(&before.broken);
         for rule in Change::new(self, id, event, old, now).broken_rules() {

@@ -222,6 +222,9 @@ impl<'a, N: Node> Execution<'a, N> {
                 let src = actor_id(from);
                 ActorModelAction::Deliver { src, dst, msg }
             }
+            Event::Read { input, .. } if !self.cluster.actor().is_checked_read(&input) => {
+                ActorModelAction::Timeout(dst, Event::Input(input))
+            }
             event => ActorModelAction::Timeout(dst, event),
         });
         actions
@@ -262,10 +265,10 @@ impl<'a, N: Node> Execution<'a, N> {
             && self.cluster.model.lossy_network == LossyNetwork::No
     }
 
-    /// Returns the event of a step that is next. A read gets its floor.
+    /// Returns the event of a step that is next. Any input may turn out to be a read, so each gets a floor.
     fn event_of(&self, step: &Step<N>) -> EventOf<N> {
         match &step.event {
-            Event::Input(input) if self.cluster.actor().is_checked_read(input) => {
+            Event::Input(input) => {
                 let records = self.servers.iter().map(|server| &server.state.record);
                 let last_command = records.map(reads::last_command).max();
                 Event::Read {

@@ -12,13 +12,14 @@ pub use super::counterexample::{Confirmed, Finding};
 pub use super::purpose::Purpose;
 pub use super::raft_properties::{
     ELECTION_SAFETY, LEADER_COMPLETENESS, LINEARIZABLE_READS, LOG_MATCHING, MATCH_IS_TRUE,
-    NEXT_ABOVE_MATCH, STATE_MACHINE_SAFETY, log_matching, state_machine_safety,
+    NEXT_ABOVE_MATCH, READ_IS_TESTED, STATE_MACHINE_SAFETY, log_matching, state_machine_safety,
 };
 pub use super::recovery::PROGRESS;
 pub use super::rules::{
-    APPEND_ONLY, COMMIT_GROWS, COMMIT_IN_LOG, COMMIT_OWN_TERM, COMMIT_QUORUM, DURABLE,
-    ELECTION_QUORUM, LEARNER, MATCH_GROWS, MATCH_STARTS, NO_SECOND_VOTE, ONE_CHANGE, ONE_VOTE,
-    OVERLAP, STALE_IS_IGNORED, STEPS_DOWN, TERM_GROWS, TRANSFER, UP_TO_DATE,
+    APPEND_ONLY, APPLIES_COMMITTED, COMMIT_GROWS, COMMIT_IN_LOG, COMMIT_OWN_TERM, COMMIT_QUORUM,
+    DURABLE, ELECTION_QUORUM, LEARNER, MATCH_GROWS, MATCH_STARTS, NO_SECOND_VOTE, ONE_CHANGE,
+    ONE_VOTE, OVERLAP, READS_ARE_LISTED, STALE_IS_IGNORED, STEPS_DOWN, TERM_GROWS, TRANSFER,
+    UP_TO_DATE,
 };
 pub use super::walks::{Walked, Walks};
 use crate::api::error::ACTORS_MAX;
@@ -50,7 +51,7 @@ use crate::api::error::ACTORS_MAX;
 /// A property is *not checked* if [`RaftState`] never has the data for it, such as [`RaftState::progress`].
 ///
 /// Two more properties report whether a leader is ever elected, and whether an entry is ever committed. Without that,
-/// the others would hold only because nothing happens.
+/// the others would hold only because nothing happens. Nodes with reads must also reach [`READ_IS_TESTED`].
 pub trait Raft: Node {
     /// Returns the part of a view that every Raft server has.
     fn raft(view: &Self::View) -> RaftState;

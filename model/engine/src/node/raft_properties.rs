@@ -36,6 +36,8 @@ pub const LINEARIZABLE_READS: &str = "linearizable reads";
 pub const MATCH_IS_TRUE: &str = "the logs match up to matchIndex";
 /// Name of the property that a leader does not send again what it knows a follower to have.
 pub const NEXT_ABOVE_MATCH: &str = "nextIndex above matchIndex";
+/// Name of the witness without which [`LINEARIZABLE_READS`] could not be violated.
+pub const READ_IS_TESTED: &str = "a read begins after a command is committed, and is answered";
 
 /// A property that compares each node with every other node, and with its own past.
 #[derive(Clone, Copy)]
@@ -223,11 +225,22 @@ pub(super) fn all<N: Node>(count: usize) -> Vec<Property<Nodes<N>>> {
         of_state(Expectation::Always, RULES, |state| state.broken.is_empty()),
         of_one(Expectation::Always, NEXT_ABOVE_MATCH, next_above_match),
         of_one(Expectation::Sometimes, "a leader is elected", is_leader),
-        of_one(Expectation::Sometimes, "an entry is committed", |node| {
-            node.raft.commit > 0
-        }),
+        of_one(
+            Expectation::Sometimes,
+            "an entry is committed",
+            knows_committed_entry,
+        ),
     ]);
     properties
+}
+
+/// Returns the witness that a cluster with reads must reach.
+pub(super) fn read_witness<N: Node>() -> Property<Nodes<N>> {
+    of_state(
+        Expectation::Sometimes,
+        READ_IS_TESTED,
+        NodeState::has_tested_read,
+    )
 }
 
 /// Returns the [preconditions](crate::System::preconditions) of these properties.
@@ -242,9 +255,11 @@ pub(super) fn preconditions<N: Node>() -> Vec<Property<Nodes<N>>> {
         needs(STATE_MACHINE_SAFETY, knows_committed_entry),
         needs(MATCH_IS_TRUE, tracks_followers),
         needs(NEXT_ABOVE_MATCH, tracks_followers),
-        of_state(Expectation::Sometimes, LINEARIZABLE_READS, |state| {
-            state.answered_reads().any(|(floor, _)| floor > 0)
-        }),
+        of_state(
+            Expectation::Sometimes,
+            LINEARIZABLE_READS,
+            NodeState::has_tested_read,
+        ),
     ]
 }
 

@@ -4,6 +4,8 @@
 //! A server that breaks a rule may need thirty more steps, and much bad luck, to lose a committed entry. The broken rule
 //! itself shows within bounds that are small enough to exhaust. Only [`DURABLE`] applies to a restart.
 
+use std::cmp::Ordering;
+
 use super::actor::EventOf;
 use super::execution::{Execution, Server};
 use super::purpose::Purpose;
@@ -51,6 +53,11 @@ pub const COMMIT_GROWS: &str = "commitIndex never decreases";
 pub const MATCH_STARTS: &str = "matchIndex starts at 0";
 /// Name of the rule that a leader does not forget what a follower has.
 pub const MATCH_GROWS: &str = "matchIndex never decreases";
+/// Name of the rule that a state machine does not get ahead of commitIndex.
+pub const APPLIES_COMMITTED: &str = "only committed entries are applied";
+/// Name of the rule that a read appears in [`RaftState::reads`] with the client's input, and stays there. Otherwise, it is not
+/// known which commands the read must see.
+pub const READS_ARE_LISTED: &str = "reads are listed from their beginning";
 
 /// One step of one server.
 pub(super) struct Change<'a> {
@@ -58,6 +65,8 @@ pub(super) struct Change<'a> {
     /// Number of servers in the cluster.
     servers: u64,
     is_restart: bool,
+    /// True if the step is an input that can come from a client.
+    may_begin_read: bool,
     /// The message that the step delivers, if the rules about terms apply to it.
     delivery: Option<Delivery<'a>>,
     before: &'a RaftState,
@@ -75,7 +84,7 @@ struct Delivery<'a> {
 type Rule = fn(&Change) -> bool;
 
 /// The rules that read only the server that takes the step.
-const LOCAL: [(&str, Rule); 15] = [
+const LOCAL: [(&str, Rule); 17] = [
     (APPEND_ONLY, leader_only_appends),
     (COMMIT_IN_LOG, commit_is_in_log),
     (COMMIT_QUORUM, commit_has_majority),
@@ -91,6 +100,8 @@ const LOCAL: [(&str, Rule); 15] = [
     (COMMIT_GROWS, |step| step.before.commit <= step.after.commit),
     (MATCH_STARTS, match_starts_at_zero),
     (MATCH_GROWS, match_grows),
+    (APPLIES_COMMITTED, applies_only_committed),
+    (READS_ARE_LISTED, reads_are_listed),
 ];
 
 impl<'a> Change<'a> {
@@ -116,10 +127,18 @@ impl<'a> Change<'a> {
             delivery = Some(Delivery { from, kind, term });
         }
 
+        let may_begin_read = match event {
+            Event::Input(input) | Event::Read { input, .. } => {
+                !Purpose::of(input).is_some_and(Purpose::is_background)
+            }
+            Event::Deliver { .. } | Event::Restart => false,
+        };
+
         Change {
             id,
             servers: actor.count,
             is_restart: matches!(event, Event::Restart),
+            may_begin_read,
             delivery,
             before,
             after,
@@ -347,6 +366,29 @@ fn match_grows(step: &Change) -> bool {
         later.is_some_and(|later| later.matched < earlier.matched)
     });
     !shrinks || !step.stays_leader() || !step.keeps_configuration()
+}
+
+/// A snapshot or a restart may leave a state machine ahead of commitIndex, so only applying from the log counts.
+fn applies_only_committed(step: &Change) -> bool {
+    let Change { before, after, .. } = step;
+    let applied = |state: &RaftState| state.applied.as_ref().map_or(0, |applied| applied.index);
+
+    let is_from_log = before.snapshot == after.snapshot && applied(after) > after.snapshot;
+    let applies = is_from_log && applied(after) > applied(before);
+    !applies || applied(after) <= after.commit
+}
+
+fn reads_are_listed(step: &Change) -> bool {
+    let Change { before, after, .. } = step;
+    let mut reads = before.reads.iter().zip(&after.reads);
+    let reuses_place = reads.any(|(old, new)| old.is_some() && new.is_none());
+
+    match after.reads.len().cmp(&before.reads.len()) {
+        _ if reuses_place => false,
+        Ordering::Less => false,
+        Ordering::Equal => true,
+        Ordering::Greater => step.may_begin_read,
+    }
 }
 
 fn election_has_majority<N: Node>(step: &Change, execution: &Execution<N>) -> bool {

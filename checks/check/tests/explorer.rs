@@ -36,6 +36,9 @@ impl Explorer {
     /// Sends a request such as `GET /`, and returns the status code and the body of the response.
     fn ask(&self, request: &str, headers: &str) -> (u16, String) {
         let mut server = TcpStream::connect(&self.address).expect("the Explorer");
+        server
+            .set_read_timeout(Some(Duration::from_secs(100)))
+            .expect("a timeout");
         write!(server, "{request} HTTP/1.0\r\n{headers}\r\n\r\n").expect("a request");
 
         let mut response = String::new();
@@ -87,6 +90,55 @@ fn requests_of_other_sites_are_refused() {
         }
         assert_eq!(explorer.ask(request, OWN_HOST).0, 200, "{request}");
     }
+}
+
+#[test]
+fn no_request_ends_or_blocks_the_explorer() {
+    let explorer = Explorer::start(&["election"]);
+    let post = |rest: &str| format!("POST /.status HTTP/1.1\r\n{OWN_HOST}\r\n{rest}");
+    let get = |path: &str| format!("GET {path} HTTP/1.1\r\n{OWN_HOST}\r\n\r\n");
+
+    // All these connections stay open, and none reads its response.
+    let mut connections = Vec::new();
+    for request in [
+        post("Content-Length: 99999999999999999\r\n\r\n"),
+        post("Content-Length: 5000\r\n\r\nhalf a body"),
+        post("Transfer-Encoding: chunked\r\n\r\nffffffffffffff\r\n"),
+        post("Half-A-Head"),
+        post(&"x".repeat(100_000)),
+        get(&format!("/.states{}", "/0".repeat(20_000))),
+        get("/knockout-3.5.0.js").repeat(500),
+        "\0\u{ff}\r\n\r\n".to_string(),
+        String::new(),
+    ] {
+        let mut connection = TcpStream::connect(&explorer.address).expect("the Explorer");
+        connection.write_all(request.as_bytes()).expect("a request");
+        connections.push(connection);
+        explorer.get("/.status");
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn the_explorer_has_no_second_port() {
+    let explorer = Explorer::start(&["election"]);
+    let process = format!("/proc/{}", explorer.process.id());
+    let files = std::fs::read_dir(format!("{process}/fd")).expect("open files");
+    let targets: Vec<_> = files
+        .flatten()
+        .flat_map(|file| file.path().read_link())
+        .collect();
+
+    let is_open = |line: &&str| {
+        let inode = line.split_whitespace().nth(9).expect("an inode");
+        targets.contains(&format!("socket:[{inode}]").into())
+    };
+    let sockets = std::fs::read_to_string(format!("{process}/net/tcp")).expect("sockets");
+    let others = sockets.lines().filter(is_open).filter(|line| {
+        let address: std::net::SocketAddr = explorer.address.parse().expect("an address");
+        !line.contains(&format!(":{:04X} ", address.port()))
+    });
+    assert_eq!(others.count(), 0);
 }
 
 #[test]

@@ -2,13 +2,15 @@
 //!
 //! stateright's own server answers every web page that can reach it, and its search has no limit and cannot be stopped.
 
+mod http;
 mod page;
 mod words;
 mod world;
 
-use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread::{self, Scope};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -20,8 +22,9 @@ use raftlab_viewer::draw;
 use serde::Serialize;
 use serde_json::{Value, json};
 use stateright::{Expectation, Model};
-use tiny_http::{Method, Request, Response, Server};
 
+use self::http::{Request, Response};
+pub use self::page::Files;
 pub use self::world::World;
 use crate::browse;
 use crate::execution::Execution;
@@ -33,13 +36,21 @@ const KNOWN_VIOLATION_TIME: Duration = Duration::from_secs(1);
 /// background ask for the status only once a minute.
 const ABSENCE: Duration = Duration::from_secs(150);
 
+/// Pause after a connection could not be accepted, for example because too many are open.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+
+/// Maximum number of steps in a path. Each request repeats and draws all of them.
+const PATH_STEPS_MAX: usize = 1000;
+
 /// An Explorer that has its port.
 pub struct Explorer {
-    server: Server,
+    listener: TcpListener,
     address: SocketAddr,
     /// Host name in the address that was asked for.
     hosts: Vec<String>,
-    files: BTreeMap<&'static str, String>,
+    files: Files,
+    /// Lock that a request holds while it starts a search.
+    starting: Mutex<()>,
 }
 
 /// Status of the search, with the names that the page expects.
@@ -99,15 +110,12 @@ impl Tab<'_> {
 }
 
 impl Explorer {
-    /// Listens on an address, such as `127.0.0.1:3000`.
+    /// Listens on an address, such as `127.0.0.1:3000`, to serve the page with these `files`.
     ///
     /// # Errors
     ///
     /// If the address cannot be used.
-    pub fn bind(address: &str) -> Result<Explorer, Failure> {
-        let failed = |error: &dyn std::fmt::Display| {
-            Failure::io(format!("cannot start the Explorer: {error}"))
-        };
+    pub fn bind(address: &str, files: Files) -> Result<Explorer, Failure> {
         let listener = TcpListener::bind(address).map_err(|error| {
             Failure::io(format!(
                 "cannot listen on {address}: {error}; try another port, such as --addr 127.0.0.1:3001"
@@ -117,9 +125,10 @@ impl Explorer {
         let host = address.rsplit_once(':').map(|(host, _)| host.to_string());
         Ok(Explorer {
             hosts: Vec::from_iter(host),
-            address: listener.local_addr().map_err(|error| failed(&error))?,
-            server: Server::from_listener(listener, None).map_err(|error| failed(&error))?,
-            files: page::files().map_err(|error| failed(&error))?,
+            address: listener.local_addr()?,
+            listener,
+            files,
+            starting: Mutex::new(()),
         })
     }
 
@@ -140,39 +149,66 @@ impl Explorer {
             })
             .collect();
 
-        std::thread::scope(|scope| {
-            while let Ok(request) = self.server.recv_timeout(ABSENCE) {
-                let Some(request) = request else {
-                    tabs.iter().for_each(Tab::abandon);
-                    continue;
-                };
+        let tabs = &tabs[..];
+        let (visit, visits) = mpsc::channel();
+        let visit = &visit;
 
-                let (tab, file) = route(&tabs, request.url());
-                let (code, body) = match (request.method(), file) {
-                    _ if self.is_foreign(&request) => {
-                        (403, "use the address that the Explorer printed".to_string())
+        thread::scope(|scope| {
+            scope.spawn(move || {
+                loop {
+                    if visits.recv_timeout(ABSENCE) == Err(RecvTimeoutError::Timeout) {
+                        tabs.iter().for_each(Tab::abandon);
                     }
-                    (Method::Post, "/.runtocompletion") => {
-                        let was_searching =
-                            std::mem::replace(&mut tab.status.lock().is_searching, true);
-                        if !was_searching {
-                            // Only one search runs at a time, because each may use all the memory that is allowed.
-                            tabs.iter().for_each(Tab::abandon);
-                            tab.is_abandoned.store(false, Ordering::Relaxed);
-                            scope.spawn(move || search(tab, bytes_max));
-                        }
-                        (200, String::new())
-                    }
-                    _ => match self.content(worlds, tab, file) {
-                        Some(body) => (200, body),
-                        None => (404, String::new()),
-                    },
-                };
+                }
+            });
 
-                // Ignore errors, because the client may have closed the connection.
-                let _ = request.respond(Response::from_data(body).with_status_code(code));
+            let answer = move |request: &Request| {
+                if self.is_foreign(request) {
+                    return Response::Foreign;
+                }
+                let _ = visit.send(());
+
+                let (tab, file) = route(tabs, &request.path);
+                if request.method == "POST" && file == "/.runtocompletion" {
+                    self.start_search(tab, tabs, bytes_max, scope);
+                    return Response::Content(String::new());
+                }
+                self.content(worlds, tab, file)
+                    .map_or(Response::NotFound, Response::Content)
+            };
+
+            // Each connection has a thread of its own, so whatever goes wrong with it affects no other.
+            for connection in self.listener.incoming() {
+                let started = connection.and_then(|stream| {
+                    thread::Builder::new()
+                        .spawn_scoped(scope, move || http::converse(&stream, answer))
+                });
+                if started.is_err() {
+                    thread::sleep(ACCEPT_PAUSE);
+                }
             }
         });
+    }
+
+    /// Starts the search of a tab, unless it is running. The searches of the other `tabs` end, because each may use all the
+    /// memory that is allowed.
+    fn start_search<'s>(
+        &self,
+        tab: &'s Tab<'_>,
+        tabs: &[Tab<'_>],
+        bytes_max: u64,
+        scope: &'s Scope<'s, '_>,
+    ) {
+        let _starting = self.starting.lock();
+        let mut status = tab.status.lock();
+        if status.is_searching {
+            return;
+        }
+
+        tabs.iter().for_each(Tab::abandon);
+        tab.is_abandoned.store(false, Ordering::Relaxed);
+        let started = thread::Builder::new().spawn_scoped(scope, move || search(tab, bytes_max));
+        status.is_searching = started.is_ok();
     }
 
     /// Returns what a path names in a world: its page, its status, the steps that are possible in a state, or a file.
@@ -183,20 +219,15 @@ impl Explorer {
             return Some(steps.to_string());
         }
         match file {
-            "/" => Some(page::of_world(&self.files[file], worlds, tab.world)),
+            "/" => Some(page::of_world(self.files.get(file)?, worlds, tab.world)),
             "/.status" => Some(json!(*tab.status.lock()).to_string()),
-            _ => self.files.get(file).cloned(),
+            _ => self.files.get(file).map(String::from),
         }
     }
 
     /// Returns whether a request may come from another web site.
     fn is_foreign(&self, request: &Request) -> bool {
-        let header = |name: &str| {
-            let mut headers = request.headers().iter();
-            let found =
-                headers.find(|header| header.field.as_str().as_str().eq_ignore_ascii_case(name))?;
-            Some(found.value.as_str())
-        };
+        let header = |name: &str| request.headers.get(name).map(String::as_str);
         foreign(header, &self.hosts).is_some()
     }
 }
@@ -218,8 +249,11 @@ fn relative(path: &str) -> String {
     path.trim_start_matches('/').to_string()
 }
 
-/// Returns the steps that are possible after a [path](browse::path), or `None` if the path is not possible.
+/// Returns the steps that are possible after a [path](browse::path), or `None` if the path is not possible, or too long.
 fn steps(model: &RaftModel, path: &str, properties: &Value) -> Option<Value> {
+    if path.matches('/').count() > PATH_STEPS_MAX {
+        return None;
+    }
     let execution = browse::follow(model, path)?;
 
     // Describes the last state of an execution, as the page expects it.

@@ -1,13 +1,14 @@
 //! `check explore`: stateright's web Explorer, with our step labels and our pictures.
 
 use std::net::ToSocketAddrs;
+use std::process::{Command, Stdio};
 use std::sync::atomic::Ordering;
 
 use raftlab_common::Failure;
 use raftlab_model::Setup;
 use raftlab_terminal::console::open_for_person;
 use raftlab_worlds::browse::path;
-use raftlab_worlds::explorer::{Explorer, World};
+use raftlab_worlds::explorer::{Explorer, Files, World};
 use raftlab_worlds::search::INTERRUPTED;
 use raftlab_worlds::trace::Trace;
 use raftlab_worlds::{catalogue, gallery, memory};
@@ -15,8 +16,16 @@ use raftlab_worlds::{catalogue, gallery, memory};
 use super::{Context, invalid};
 use crate::cli::ExploreArgs;
 
+/// Environment variable that marks the child process of [`files_from_child`].
+const IS_CHILD: &str = "RAFTLAB_EXPLORER_CHILD";
+
 /// Starts the web server, which runs until the process ends.
 pub(super) fn explore(args: &ExploreArgs, context: &Context) -> Result<(), Failure> {
+    if std::env::var_os(IS_CHILD).is_some() {
+        println!("{}", serde_json::json!(Files::download()?));
+        return Ok(());
+    }
+
     let worlds = worlds(args)?;
     let address = match args.addr.parse::<u16>() {
         Ok(port) => format!("127.0.0.1:{port}"),
@@ -29,10 +38,7 @@ pub(super) fn explore(args: &ExploreArgs, context: &Context) -> Result<(), Failu
         )));
     }
 
-    // If the working directory has a directory `ui`, stateright serves the files in it in place of its own page.
-    std::env::set_current_dir("/")?;
-
-    let explorer = Explorer::bind(&address)?;
+    let explorer = Explorer::bind(&address, files_from_child()?)?;
     if let [only] = &worlds[..] {
         let bounds = &only.model.setup().bounds;
         context.warn_if_trivial(bounds);
@@ -48,6 +54,21 @@ pub(super) fn explore(args: &ExploreArgs, context: &Context) -> Result<(), Failu
     INTERRUPTED.store(true, Ordering::Relaxed);
     explorer.serve(&worlds, memory::sensible_limit().unwrap_or(u64::MAX));
     Ok(())
+}
+
+/// Returns the files of the page. A child process [downloads](Files::download) them, so that stateright's own server is
+/// gone before ours starts.
+fn files_from_child() -> Result<Files, Failure> {
+    // If the working directory has a directory `ui`, stateright serves the files in it in place of its own page.
+    let output = Command::new(std::env::current_exe()?)
+        .arg("explore")
+        .env(IS_CHILD, "1")
+        .current_dir("/")
+        .stderr(Stdio::inherit())
+        .output()?;
+
+    serde_json::from_slice(&output.stdout)
+        .map_err(|_| Failure::io("cannot get the Explorer's page from stateright: try again"))
 }
 
 /// Returns the worlds to browse: that of the trace, of the disabled rule or of the check, or else those of the four

@@ -1,7 +1,7 @@
 //! The page of stateright's Explorer, with our additions.
 //!
 //! We change nothing in stateright's files, and only append to them. stateright hands these files out only through its
-//! own web server, so that server runs beside ours with an empty model, and we download them from it.
+//! own web server, so we start that server with an empty model, and download them from it.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -11,6 +11,7 @@ use std::thread::{sleep, spawn};
 use std::time::Duration;
 
 use raftlab_viewer::escape;
+use serde::{Deserialize, Serialize};
 use stateright::Model;
 
 use super::World;
@@ -23,17 +24,32 @@ const FILES: [(&str, &str); 4] = [
     ("/knockout-3.5.0.js", include_str!("additions.js")),
 ];
 
-/// Returns the contents of the files, by their paths.
-pub fn files() -> io::Result<BTreeMap<&'static str, String>> {
-    let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
-    spawn(move || drop(Empty.checker().serve(address)));
-    wait_for(address)?;
+/// The contents of the files of the page, by their paths.
+#[derive(Serialize, Deserialize)]
+pub struct Files(BTreeMap<String, String>);
 
-    let mut files = BTreeMap::new();
-    for (path, addition) in FILES {
-        files.insert(path, download(address, path)? + addition);
+impl Files {
+    /// Gets the files from stateright's web server. That server cannot be stopped, and a single request can make it abort
+    /// its process. So call this only in a process that ends right afterwards.
+    ///
+    /// # Errors
+    ///
+    /// If that server does not start, or does not answer.
+    pub fn download() -> io::Result<Files> {
+        let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+        spawn(move || drop(Empty.checker().serve(address)));
+        wait_for(address)?;
+
+        let mut files = BTreeMap::new();
+        for (path, addition) in FILES {
+            files.insert(path.to_string(), download(address, path)? + addition);
+        }
+        Ok(Files(files))
     }
-    Ok(files)
+
+    pub(super) fn get(&self, path: &str) -> Option<&str> {
+        self.0.get(path).map(String::as_str)
+    }
 }
 
 /// Returns the `page` for the world `shown`: with its description, links to the other worlds, and the state to open.
@@ -77,6 +93,7 @@ fn wait_for(address: SocketAddr) -> io::Result<()> {
 
 fn download(address: SocketAddr, path: &str) -> io::Result<String> {
     let mut server = TcpStream::connect(address)?;
+    server.set_read_timeout(Some(Duration::from_secs(30)))?;
     // In HTTP/1.0, the body has no chunks, and ends with the connection.
     write!(server, "GET {path} HTTP/1.0\r\n\r\n")?;
 

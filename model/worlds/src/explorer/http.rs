@@ -1,0 +1,106 @@
+//! As much of HTTP as the Explorer needs: one request for each connection, of which only the head is read.
+//!
+//! No request of the page has a body, so nothing here depends on a length that a client claims. The small servers among
+//! the libraries trust such lengths, and the others need an asynchronous runtime, which would slow down the build.
+
+use std::collections::BTreeMap;
+use std::io::{self, Read, Write};
+use std::net::{Shutdown, TcpStream};
+use std::time::{Duration, Instant};
+
+/// Maximum size of the head of a request, in bytes.
+const HEAD_BYTES_MAX: usize = 64 << 10;
+/// Maximum number of headers in a request.
+const HEADERS_MAX: usize = 100;
+/// Time for which a connection waits for its client: for the request, for each write, and for its end.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// The head of a request.
+pub struct Request {
+    pub method: String,
+    pub path: String,
+    /// Values of the headers, by their names in lower case.
+    pub headers: BTreeMap<String, String>,
+}
+
+/// The answer to a request.
+pub enum Response {
+    Content(String),
+    Malformed,
+    Foreign,
+    NotFound,
+}
+
+/// Reads a request, and sends what `answer` returns for it. Fails if the client is too slow, or has gone.
+pub fn converse(
+    mut stream: &TcpStream,
+    answer: impl FnOnce(&Request) -> Response,
+) -> io::Result<()> {
+    let response = match read_request(stream)? {
+        Some(request) => answer(&request),
+        None => Response::Malformed,
+    };
+    let (status, body) = match &response {
+        Response::Content(body) => ("200 OK", body.as_str()),
+        Response::Malformed => ("400 Bad Request", ""),
+        Response::Foreign => ("403 Forbidden", "use the address that the Explorer printed"),
+        Response::NotFound => ("404 Not Found", ""),
+    };
+
+    let length = body.len();
+    let text =
+        format!("HTTP/1.1 {status}\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{body}");
+    stream.set_write_timeout(Some(PATIENCE))?;
+    stream.write_all(text.as_bytes())?;
+
+    // Closing a connection with unread data would reset it, and the client could lose the response.
+    stream.shutdown(Shutdown::Write)?;
+    let deadline = Instant::now() + PATIENCE;
+    while !read_some(stream, deadline)?.is_empty() {}
+    Ok(())
+}
+
+/// Returns `None` if the head is malformed, cut off, or too large.
+fn read_request(stream: &TcpStream) -> io::Result<Option<Request>> {
+    let deadline = Instant::now() + PATIENCE;
+    let mut head = Vec::new();
+    while head.len() < HEAD_BYTES_MAX {
+        let bytes = read_some(stream, deadline)?;
+        head.extend(&bytes);
+
+        let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
+        let mut parsed = httparse::Request::new(&mut headers);
+        match parsed.parse(&head) {
+            Ok(httparse::Status::Complete(_)) => return Ok(Request::of(&parsed)),
+            Ok(httparse::Status::Partial) if !bytes.is_empty() => {}
+            _ => break,
+        }
+    }
+    Ok(None)
+}
+
+/// Returns the next bytes from the client, or none if it has closed the connection. Fails at the deadline.
+fn read_some(mut stream: &TcpStream, deadline: Instant) -> io::Result<Vec<u8>> {
+    let remaining = deadline.checked_duration_since(Instant::now());
+    stream.set_read_timeout(Some(remaining.ok_or(io::ErrorKind::TimedOut)?))?;
+
+    let mut buffer = [0; 4096];
+    let length = stream.read(&mut buffer)?;
+    Ok(buffer[..length].to_vec())
+}
+
+impl Request {
+    fn of(parsed: &httparse::Request) -> Option<Request> {
+        let mut headers = BTreeMap::new();
+        for header in &*parsed.headers {
+            let value = String::from_utf8_lossy(header.value).into_owned();
+            headers.entry(header.name.to_lowercase()).or_insert(value);
+        }
+
+        Some(Request {
+            method: parsed.method?.to_string(),
+            path: parsed.path?.to_string(),
+            headers,
+        })
+    }
+}

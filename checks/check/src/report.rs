@@ -100,19 +100,14 @@ enum PropertyKind {
 impl Suite {
     /// Returns the worst verdict of all parts of the run. A run that was cut short is at best INCOMPLETE.
     pub fn verdict(&self) -> Verdict {
-        let start = if self.is_cut_short {
-            Verdict::Incomplete
-        } else {
-            Verdict::Verified
-        };
         let of_worlds = self.worlds.iter().map(WorldReport::verdict);
         let of_servers = self.servers.iter().map(ServerResult::verdict);
         let of_main = self.main.iter().map(|result| result.verdict);
-        of_worlds
+        let verdicts = of_worlds
             .chain(of_servers)
             .chain(of_main)
-            .chain(self.recount.map(|recount| recount.verdict()))
-            .fold(start, Verdict::worse)
+            .chain(self.recount.map(|recount| recount.verdict()));
+        overall(verdicts, self.is_cut_short)
     }
 
     /// Returns the worlds of each check.
@@ -914,4 +909,12 @@ fn table<const N: usize>(head: [&str; N], rows: impl Iterator<Item = [String; N]
     } else {
         format!("{table}\n")
     }
+}
+
+/// Returns the verdict of a command from those of its parts. It is a success only if there are parts, all of them have
+/// succeeded, and the command was not cut short before others.
+pub fn overall(parts: impl IntoIterator<Item = Verdict>, is_cut_short: bool) -> Verdict {
+    let of_missing = is_cut_short.then_some(Verdict::Incomplete);
+    let worst = parts.into_iter().chain(of_missing).reduce(Verdict::worse);
+    worst.unwrap_or(Verdict::Vacuous)
 }

@@ -133,6 +133,36 @@ fn a_search_that_misses_a_witness_is_vacuous() {
 }
 
 #[test]
+fn walks_without_a_step_are_vacuous() {
+    for walks in ["0", "5 --max-steps 0", "1 --shard 2/2"] {
+        let command = format!("run election --allow-incomplete --walks {walks}");
+        let arguments: Vec<_> = command.split(' ').collect();
+        assert_eq!(exit(&check("no-steps", &arguments)), 15, "{walks}");
+    }
+}
+
+#[test]
+fn weaken_claims_nothing_after_a_search_that_was_stopped() {
+    let output = check("undecided", &["weaken", "commit-own-term", "--for", "1ms"]);
+    assert_eq!(exit(&output), 3);
+    assert!(stdout(&output).contains("it is not known whether"));
+}
+
+#[test]
+fn output_that_cannot_be_written_is_no_success() {
+    let (reader, writer) = std::io::pipe().expect("a pipe");
+    drop(reader);
+
+    let mut vacuous = crate::check();
+    vacuous.args(["run", "election", "--max-term", "1"]);
+    let status = vacuous
+        .current_dir(scratch("unread"))
+        .stdout(writer)
+        .status();
+    assert!(!status.expect("check runs").success());
+}
+
+#[test]
 fn a_random_walk_with_a_violation_writes_a_trace_that_replays() {
     let args = [
         "run",

@@ -26,3 +26,14 @@ fn progress_tolerates_counters_that_change_while_they_are_read() {
             && describe(&later).contains("75 % duplicates")
     );
 }
+
+#[test]
+fn success_needs_all_parts_and_at_least_one() {
+    use raftlab_check::report::overall;
+    use raftlab_common::Verdict::{Incomplete, Vacuous, Verified};
+
+    assert_eq!(overall([Verified], false), Verified);
+    assert_eq!(overall([Verified], true), Incomplete);
+    assert_eq!(overall([Verified, Vacuous], false), Vacuous);
+    assert_eq!(overall([], false), Vacuous);
+}

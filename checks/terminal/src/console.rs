@@ -101,11 +101,15 @@ impl Console {
         }
     }
 
-    /// Prints results on stdout. Ends the program quietly if the reader is gone, as with `| head`.
+    /// Prints results on stdout. Ends the program quietly if the reader is gone, as with `| head`. Its exit code is
+    /// then not 0, because the verdict is not known.
     pub fn print(&self, text: &str) {
         let write = || std::io::stdout().write_all(for_terminal(text).as_bytes());
-        if self.without_status_line(write).is_err() {
-            std::process::exit(0);
+        if let Err(error) = self.without_status_line(write) {
+            if error.kind() != std::io::ErrorKind::BrokenPipe {
+                print_error(&format!("cannot write the output: {error}"));
+            }
+            std::process::exit(raftlab_common::exit::IO.into());
         }
     }
 

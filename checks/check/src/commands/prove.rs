@@ -258,8 +258,17 @@ fn counterexample<'p>(
     Ok(None)
 }
 
-/// Returns the verdict of a complete proof: it counts only if its assumptions allow each of the examples.
+/// Returns the verdict of a complete proof: it counts only if it has theorems and examples, and its assumptions allow each
+/// of the examples.
 fn examples(proof: &Proof, solver: &Solver) -> Result<(Verdict, String), Failure> {
+    let lacks = |keyword| proof.all(keyword).next().is_none();
+    if lacks(Keyword::Theorem) || lacks(Keyword::Example) {
+        return Ok((
+            Verdict::Vacuous,
+            "model/proof/PROOF.md needs a theorem and an example".into(),
+        ));
+    }
+
     for Statement { name, text, .. } in proof.all(Keyword::Example) {
         let query = proof.small(name, &[]).map_err(|error| mistake(&error))?;
         match solver.solve(&query.assertions)? {

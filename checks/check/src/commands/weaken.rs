@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 
 use super::Context;
 use crate::cli::WeakenArgs;
-use crate::report::{describe, mark};
+use crate::report::{describe, mark, overall};
 
 /// The bounds and liveness properties of a rule's world. Rules for which they are equal share the search with all rules
 /// enabled.
@@ -73,11 +73,13 @@ pub(super) fn weaken(args: &WeakenArgs, context: &Context) -> Result<u8, Failure
     let dir = RunDir::create(common.dir.as_deref(), "weaken")?;
 
     let results = run_experiments(&entries, args, &dir, context)?;
-    let mut verdict = Verdict::Verified;
+    let verdict = overall(
+        results.iter().map(|result| result.verdict),
+        results.len() < entries.len(),
+    );
     let mut rules = Vec::new();
     let mut proven = Vec::new();
     for result in results {
-        verdict = verdict.worse(result.verdict);
         rules.push(result.json);
         if result.verdict == Verdict::ViolatedAsExpected {
             proven.extend(result.trace);
@@ -222,8 +224,9 @@ fn print_details(experiment: &Experiment, trace_path: Option<&str>, console: &Co
     let mark = mark(experiment.verdict(), console);
     let outcome_without_rule = match steps_to_violation(experiment) {
         Some(steps) => format!("without this rule, {property} is violated after {steps} steps"),
+        None if without_rule.is_complete() => format!("{property} holds without this rule, too"),
         None => format!(
-            "{property} holds without this rule, too ({})",
+            "it is not known whether {property} holds without this rule ({})",
             without_rule.ending()
         ),
     };
@@ -251,7 +254,8 @@ fn print_line(experiment: &Experiment, console: &Console) {
     let mark = mark(experiment.verdict(), console);
     let steps = match steps_to_violation(experiment) {
         Some(steps) => format!("{steps} steps"),
-        None => "no violation".to_string(),
+        None if experiment.without_rule.is_complete() => "no violation".to_string(),
+        None => "undecided".to_string(),
     };
     let doubt = if experiment.with_rule.is_complete() {
         ""

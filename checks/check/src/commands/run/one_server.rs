@@ -5,7 +5,7 @@ use raftlab_core::Rule;
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::fit;
 use raftlab_terminal::rundir::RunDir;
-use raftlab_worlds::one_server::ServerCheck;
+use raftlab_worlds::one_server::{ServerCheck, ServerResult};
 use raftlab_worlds::search::Plan;
 use serde_json::json;
 
@@ -13,7 +13,7 @@ use super::{refuse_options, run_until_decided};
 use crate::cli::RunArgs;
 use crate::commands::Context;
 use crate::commands::prove::unknown_name;
-use crate::report::{one_server, paint};
+use crate::report::{one_server, overall, paint};
 
 /// Name of this check on the command line.
 pub const NAME: &str = "one-server";
@@ -34,19 +34,25 @@ pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
     };
     let results = run_until_decided(&checks, true, run)?;
 
-    let mut verdict = if results.len() < checks.len() {
-        Verdict::Incomplete
-    } else {
-        Verdict::Verified
-    };
     for result in &results {
-        verdict = verdict.worse(result.verdict());
         context.print(WriteOut::Table, &one_server::text(result, console));
         context.print(WriteOut::Simple, &one_server::line(result));
     }
 
+    // A core that lacks a rule must not be called verified, only because these checks do not notice it.
+    let of_checks = overall(
+        results.iter().map(ServerResult::verdict),
+        results.len() < checks.len(),
+    );
+    let is_unnoticed = without.is_some() && of_checks == Verdict::Verified;
+    let verdict = if is_unnoticed {
+        Verdict::Vacuous
+    } else {
+        of_checks
+    };
+
     let meaning = match verdict {
-        Verdict::Verified if without.is_some() => {
+        _ if is_unnoticed => {
             "one server alone does not show that this rule is missing. `check weaken` shows what it protects"
         }
         Verdict::Verified => {

@@ -100,6 +100,9 @@ pub(super) fn run(count: u64, args: &RunArgs, context: &Context) -> Result<u8, F
         format!("“{name}” is violated in step {steps} (shortened from {unshrunk})")
     } else if INTERRUPTED.load(Ordering::Relaxed) {
         "no violation found before Ctrl-C".to_string()
+    } else if walks.steps == 0 {
+        verdict = Verdict::Vacuous;
+        "no walk took a step: raise --walks, --max-steps or the bounds".to_string()
     } else {
         "no violation found, but random walks do not cover all states".to_string()
     };

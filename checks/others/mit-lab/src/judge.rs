@@ -1,4 +1,4 @@
-//! Finds the first problem in a record. Only what the lab's interface shows is judged.
+//! Finds the first problem in a record. Only what the lab's interface shows decides whether a run fails.
 
 use std::collections::BTreeMap;
 use std::mem::discriminant;
@@ -54,6 +54,15 @@ pub enum Problem {
     },
     /// An expectation failed although no fault was left.
     NoProgress(Command),
+    /// The same, and the reason is known: the leader lacks a command that was applied.
+    LeaderCompleteness {
+        leader: Server,
+        term: i64,
+        /// The server that has applied the command first.
+        server: Server,
+        index: u64,
+        command: u64,
+    },
     /// An expectation failed during a fault.
     Unmet(Command),
     /// A call into the solution never returned.
@@ -85,14 +94,23 @@ impl Problem {
         }
     }
 
-    /// Returns whether the problem is only that a scenario's own expectation failed.
+    /// Returns whether the problem has shown only in that a scenario's own expectation failed.
     pub fn is_expectation(&self) -> bool {
-        matches!(self, Problem::NoProgress(_) | Problem::Unmet(_))
+        matches!(
+            self,
+            Problem::NoProgress(_) | Problem::LeaderCompleteness { .. } | Problem::Unmet(_)
+        )
     }
 
     /// Returns whether two problems are probably the same bug.
     pub fn is_like(&self, other: &Problem) -> bool {
         discriminant(self) == discriminant(other) && self.crash_site() == other.crash_site()
+    }
+
+    /// Returns whether both problems are panics in the same line, whatever their messages are.
+    pub fn has_same_place(&self, other: &Problem) -> bool {
+        let sites = self.crash_site().zip(other.crash_site());
+        sites.is_some_and(|((place, _), (other_place, _))| place == other_place)
     }
 
     /// Returns the place and the message of a panic, without the numbers in it, which differ from run to run.
@@ -111,7 +129,9 @@ impl Problem {
 /// Judges a run of one of the course's tests.
 pub fn test(record: &Record) -> Outcome {
     let problem = match record.exit {
-        0 => return Outcome::Passed,
+        // The solution itself can exit with 0, so only Go's own word counts.
+        0 if record.output().any(|line| line.ends_with("PASS")) => return Outcome::Passed,
+        0 => Problem::TestFailed(vec!["the process exited before the test had ended".into()]),
         TOO_MANY_STEPS => return Outcome::Unfinished,
         _ if record.last_words.starts_with("panic: test timed out") => Problem::TestStuck,
         _ if record.last_words.is_empty() => Problem::TestFailed(complaints(record)),
@@ -151,7 +171,8 @@ fn crash(record: &Record) -> Problem {
 
     // Both `log.Fatal` and Go's fatal errors print their message as ordinary output.
     let message = if first_line.starts_with("panic: ") {
-        first_line
+        // Go marks a panic that has passed through a test's own goroutine. It is still the same panic.
+        first_line.split(" [recovered").next().unwrap_or_default()
     } else {
         record
             .output()
@@ -352,7 +373,8 @@ fn no_progress(record: &Record, scenario: &Scenario) -> Found {
             } if !has_flag(scenario, LENIENT) => {
                 let expectation = scenario.statements[*statement].command.clone();
                 if *is_healthy {
-                    Problem::NoProgress(expectation)
+                    incomplete_leader(&record.entries[..position])
+                        .unwrap_or(Problem::NoProgress(expectation))
                 } else {
                     Problem::Unmet(expectation)
                 }
@@ -362,4 +384,74 @@ fn no_progress(record: &Record, scenario: &Scenario) -> Found {
         Some((position, problem))
     });
     found.last()
+}
+
+/// Returns the first applied command that the leader of the newest term lacks after these entries, as far as that can be told.
+fn incomplete_leader(entries: &[(u64, Entry)]) -> Option<Problem> {
+    let entries = || entries.iter().map(|(_, entry)| entry);
+    let leaders = entries().filter_map(|entry| match *entry {
+        Entry::State {
+            server,
+            term,
+            is_leader: true,
+        } => Some((term, server)),
+        _ => None,
+    });
+    let (term, leader) = leaders.max()?;
+
+    let mut promised = BTreeMap::new();
+    let mut own_commands = BTreeMap::new();
+    let mut guessed_log: &[u64] = &[];
+    let mut last_snapshot = 0;
+    for entry in entries() {
+        match entry {
+            Entry::Accepted {
+                server,
+                command,
+                index,
+                term: accepted_in,
+            } => {
+                promised.insert(*command, *index);
+                if *server == leader && accepted_in.cast_signed() == term {
+                    own_commands.insert(*index, *command);
+                }
+            }
+            Entry::Inspected {
+                server, commands, ..
+            } if *server == leader => guessed_log = commands,
+            Entry::Snapshot { index, .. } => last_snapshot = last_snapshot.max(*index),
+            _ => {}
+        }
+    }
+
+    // The leader lacks a command if it has given its index to another one. The guess at its log counts only if it has
+    // commands, and a snapshot cannot explain the gap.
+    let lacks = |index: u64, command: u64| {
+        let is_rival = |other: &u64| *other != command && promised.get(other) == Some(&index);
+        let is_visible =
+            index > last_snapshot && !guessed_log.is_empty() || guessed_log.iter().any(is_rival);
+        own_commands.get(&index).is_some_and(is_rival)
+            || is_visible && !guessed_log.contains(&command)
+    };
+    entries().find_map(|entry| {
+        let Entry::Applied {
+            server,
+            index,
+            command,
+        } = entry
+        else {
+            return None;
+        };
+        let index = u64::try_from(*index).ok()?;
+        let command = command.parse().ok()?;
+
+        let is_lost = promised.get(&command) == Some(&index) && lacks(index, command);
+        is_lost.then_some(Problem::LeaderCompleteness {
+            leader,
+            term,
+            server: *server,
+            index,
+            command,
+        })
+    })
 }

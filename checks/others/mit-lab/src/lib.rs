@@ -12,7 +12,7 @@
 //! | `judge` | finds the first problem in a record |
 //! | `stage` | finds out how much of the lab a solution has |
 //! | `random` | makes a scenario from a seed |
-//! | `search` | runs tests and scenarios with many seeds, on all cores |
+//! | `search` | runs tests and scenarios with many seeds, on all cores, and chooses the failures to explain |
 //! | `shrink` | makes a failing scenario short |
 //! | `trace` | turns a record into the steps that matter |
 //! | [`report`] | the words and the page |
@@ -33,5 +33,5 @@ mod trace;
 mod workdir;
 
 pub use self::checkout::Checkout;
-pub use self::search::{Finding, Limit, Options, Results, search};
+pub use self::search::{Finding, Limit, Listener, Options, Results, search};
 pub use self::solution::Solution;

@@ -14,7 +14,7 @@ use crate::checkout::{Checkout, Edition};
 use crate::judge::Problem;
 use crate::random::Extra;
 use crate::record::{Entry, Record};
-use crate::search::{FailedRun, Finding, Part, Results, TestResults};
+use crate::search::{FailedRun, Finding, Part, Relevance, Results, TestResults};
 use crate::stage::{Reach, Stage};
 use crate::trace::name;
 
@@ -126,7 +126,11 @@ pub fn finding(finding: &Finding) -> String {
         title(problem),
         description(problem)
     );
-    for line in stacks(finding).into_iter().chain(relevance(finding)) {
+    let mut lines = stacks(finding);
+    if finding.scenario.is_some() {
+        lines.push(relevance(&finding.relevance));
+    }
+    for line in lines {
         let _ = writeln!(text, "  {line}");
     }
 
@@ -170,6 +174,16 @@ pub fn finding(finding: &Finding) -> String {
 /// Returns the limits of the search, and the verdict.
 pub fn ending(results: &Results) -> String {
     let mut text = String::from("\n");
+    for failure in &results.unexplained {
+        let _ = writeln!(
+            text,
+            "also    {} fails with seed {}: {}. {}",
+            failure.name,
+            failure.seed,
+            description(&failure.problem),
+            relevance(&failure.relevance)
+        );
+    }
     if let Some(stack) = &results.polling {
         let _ = writeln!(
             text,
@@ -214,6 +228,7 @@ fn reason(results: &Results) -> String {
     let unfinished: u64 = rows().map(|row| row.unfinished).sum();
 
     let mut clauses = vec![match failures {
+        0 if results.passed() == 0 => "no run came to its end, so nothing was tested".to_string(),
         0 => format!("no failure in {runs} runs, but other seeds may find one"),
         _ => format!("{failures} of {runs} runs failed"),
     }];
@@ -260,7 +275,11 @@ pub fn json(results: &Results) -> Value {
             "problem": title(&finding.problem),
             "description": description(&finding.problem),
             "steps": finding.trace.steps.len(),
-            "needs_extra_faults": finding.needed_extras.as_ref().map(|extras| !extras.is_empty()),
+            "needs_extra_faults": match finding.relevance {
+                Relevance::CostsPoints => Some(false),
+                Relevance::Unknown => None,
+                Relevance::OnlyWith { .. } => Some(true),
+            },
         })
     };
 

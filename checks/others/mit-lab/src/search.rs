@@ -1,5 +1,7 @@
 //! Runs the course's tests, the scenarios and random faults with many seeds, on all cores.
 
+mod explain;
+
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -11,15 +13,15 @@ use raftlab_common::suggest::unknown;
 use raftlab_common::{Failure, Verdict};
 use raftlab_scenario::Scenario;
 
+pub use self::explain::{Case, Finding, Relevance};
 use crate::checkout::Edition;
 use crate::judge::{self, Outcome, Problem};
 use crate::plan::{Detail, with_seed};
+use crate::random;
 use crate::random::Extra;
 use crate::record::{Entry, Place, Record};
 use crate::solution::Solution;
 use crate::stage::{Reach, Stage};
-use crate::trace::{SETTLING, Trace};
-use crate::{random, shrink};
 
 const SCENARIOS: [(&str, &str); 6] = [
     ("election", include_str!("../scenarios/election.scenario")),
@@ -33,14 +35,9 @@ const SCENARIOS: [(&str, &str); 6] = [
     ("figure-8", include_str!("../scenarios/figure-8.scenario")),
 ];
 
-/// Number of failures that are explained for each part. One bug often fails many tests.
-const FINDINGS_MAX: usize = 3;
-
-/// Virtual microseconds at the end of a failed test whose steps are shown. The tester waits 10 s before it complains.
-const TEST_TAIL: u64 = 15_000_000;
-
-/// Number of commands at the end of a failed test that are recorded in detail.
-const DETAILED_COMMANDS: usize = 100;
+/// Limits of the second search, which has only the course's faults.
+const RECHECK_SEEDS: u64 = 300;
+const RECHECK_TIME: Duration = Duration::from_secs(30);
 
 /// Time after Ctrl-C in which failures are still repeated, to explain them.
 const GRACE: Duration = Duration::from_secs(3);
@@ -57,6 +54,18 @@ pub struct Options {
     pub has_only_course_faults: bool,
     /// Once this is set, the search ends, and nothing more is shrunk.
     pub interrupted: Arc<AtomicBool>,
+}
+
+/// Receives the progress of a search.
+pub trait Listener: Sync {
+    /// Receives a line about the state of the work, after each run.
+    fn progress(&self, text: &str);
+
+    /// Receives the results as soon as the search ends, before its failures are shrunk and explained.
+    fn ended(&self, results: &Results);
+
+    /// Receives a line that announces a further piece of work.
+    fn note(&self, text: &str);
 }
 
 /// End of a search.
@@ -80,7 +89,11 @@ pub struct TestResults {
     pub part: Part,
     pub name: String,
     scenario: Option<Scenario>,
+    /// True for the random faults of the second search, which are only the course's.
+    is_recheck: bool,
     pub runs: u64,
+    /// Number of runs that came to their end without a problem.
+    passed: u64,
     pub unfinished: u64,
     /// The runs that failed, in the order of their seeds.
     pub failures: Vec<FailedRun>,
@@ -113,25 +126,12 @@ pub struct Results {
     pub(crate) is_instrumented: bool,
     /// The failures that are explained, first those that need no extra faults.
     pub findings: Vec<Finding>,
+    /// The other failures, one of each kind. They are only named.
+    pub(crate) unexplained: Vec<Case>,
     /// Names and seeds of the failed runs that passed when they were repeated.
     pub(crate) unrepeated: Vec<(String, u64)>,
     /// The record of a search that had only one run, if that did not fail.
     pub(crate) only_run: Option<Record>,
-}
-
-/// A failure that was repeated, to explain it.
-pub struct Finding {
-    /// Name of the test or scenario.
-    pub name: String,
-    /// Seed of the failed run, before it was shrunk.
-    pub seed: u64,
-    /// The scenario that fails, with its own seed. The course's tests have none.
-    pub scenario: Option<Scenario>,
-    /// Those of the faults beyond the course's without which it did not fail. `None` if that was not tried.
-    pub(crate) needed_extras: Option<Vec<Extra>>,
-    pub(crate) problem: Problem,
-    pub(crate) record: Record,
-    pub(crate) trace: Trace,
 }
 
 struct Search<'a> {
@@ -144,11 +144,11 @@ struct Search<'a> {
     rows: Mutex<Vec<TestResults>>,
     polling: Mutex<Option<Vec<Place>>>,
     only_run: Mutex<Option<Record>>,
-    interrupted: &'a AtomicBool,
+    interrupted: &'a Arc<AtomicBool>,
+    listener: &'a dyn Listener,
 }
 
-/// Tests a solution. `progress` gets a line about the state of the search now and then. `ended` gets the results as soon as
-/// the search ends, before its failures are shrunk and explained.
+/// Tests a solution.
 ///
 /// # Errors
 ///
@@ -156,8 +156,7 @@ struct Search<'a> {
 pub fn search(
     solution: &Solution,
     options: &Options,
-    progress: &(dyn Fn(&str) + Sync),
-    ended: &dyn Fn(&Results),
+    listener: &dyn Listener,
 ) -> Result<Results, Failure> {
     let interrupted = Arc::clone(&options.interrupted);
     solution.stop_while(move || interrupted.load(Ordering::Relaxed));
@@ -182,22 +181,14 @@ pub fn search(
         polling: Mutex::new(None),
         only_run: Mutex::new(None),
         interrupted: &options.interrupted,
+        listener,
     };
 
-    let interrupted = Arc::clone(&options.interrupted);
-    let limit = search.limit;
-    solution.stop_while(move || {
-        let is_late = matches!(limit, Limit::Time(time) if start.elapsed() >= time);
-        is_late || interrupted.load(Ordering::Relaxed)
-    });
-    rayon::broadcast(|_| search.work(progress))
-        .into_iter()
-        .collect::<Result<(), _>>()?;
-
-    let mut rows = std::mem::take(&mut *search.rows.lock());
-    for row in &mut rows {
-        row.failures.sort_by_key(|run| run.seed);
-    }
+    let time = match search.limit {
+        Limit::Time(time) => time,
+        Limit::Seeds(_) => Duration::MAX,
+    };
+    let rows = search.run(time, &|_| false)?;
     let mut results = Results {
         reach,
         skipped,
@@ -206,12 +197,13 @@ pub fn search(
         polling: search.polling.lock().take(),
         is_instrumented: solution.is_instrumented,
         findings: Vec::new(),
+        unexplained: Vec::new(),
         unrepeated: Vec::new(),
         only_run: search.only_run.lock().take(),
     };
-    ended(&results);
+    listener.ended(&results);
+    search.recheck(&mut results.rows)?;
 
-    progress("repeating and shrinking the failures");
     let interrupted = Arc::clone(&options.interrupted);
     let noticed = OnceLock::new();
     solution.stop_while(move || {
@@ -297,34 +289,68 @@ fn select_by_name(rows: Vec<TestResults>, name: &str) -> Result<Vec<TestResults>
     Ok(meant)
 }
 
-/// Returns one failure of each of the course's tests, and one of each kind of problem in our own runs.
-fn worth_explaining(rows: &[TestResults]) -> Vec<(&TestResults, &FailedRun)> {
-    let tests = rows.iter().filter(|row| row.part == Part::Course);
-    let of_tests = tests.filter_map(|row| Some((row, *row.shortest_failures().first()?)));
-
-    // Runs without extra faults come first. Among those that are alike in that, random runs do, because they shrink best.
-    let mut candidates = Vec::new();
-    for row in rows.iter().rev().filter(|row| row.part != Part::Course) {
-        candidates.extend(row.shortest_failures().into_iter().map(|run| (row, run)));
-    }
-    candidates.sort_by_key(|(_, run)| run.has_extras);
-
-    let mut own: Vec<(&TestResults, &FailedRun)> = Vec::new();
-    for (row, run) in candidates {
-        if !own
-            .iter()
-            .any(|(_, other)| other.problem.is_like(&run.problem))
-        {
-            own.push((row, run));
-        }
-    }
-    own.truncate(FINDINGS_MAX);
-    of_tests.take(FINDINGS_MAX).chain(own).collect()
-}
+/// A condition on the results so far under which a search ends early.
+type IsEnough<'a> = &'a (dyn Fn(&[TestResults]) -> bool + Sync);
 
 impl Search<'_> {
-    fn work(&self, progress: &dyn Fn(&str)) -> Result<(), Failure> {
-        while let Some((position, job, seed)) = self.next_job() {
+    /// Runs the rows on all cores, until at most `time` after the start, and returns their results.
+    fn run(&self, time: Duration, is_enough: IsEnough) -> Result<Vec<TestResults>, Failure> {
+        let interrupted = Arc::clone(self.interrupted);
+        let start = self.start;
+        self.solution
+            .stop_while(move || start.elapsed() >= time || interrupted.load(Ordering::Relaxed));
+        rayon::broadcast(|_| self.work(is_enough))
+            .into_iter()
+            .collect::<Result<(), _>>()?;
+
+        let mut rows = std::mem::take(&mut *self.rows.lock());
+        for row in &mut rows {
+            row.failures.sort_by_key(|run| run.seed);
+        }
+        Ok(rows)
+    }
+
+    /// Searches afresh with only the course's faults, if a problem has shown only with others, and adds the row of that search.
+    ///
+    /// It is not enough to take the extra faults out of a failed run: quite another run may not need them.
+    fn recheck(&self, rows: &mut Vec<TestResults>) -> Result<(), Failure> {
+        let mut doubtful = Vec::new();
+        for (row, run) in explain::one_of_each_kind(rows) {
+            if self.can_shrink(row, &run.problem) && !shows_with_course_faults(rows, &run.problem) {
+                doubtful.push(&run.problem);
+            }
+        }
+        if doubtful.is_empty() {
+            return Ok(());
+        }
+
+        self.listener
+            .note("searching again with only the course's faults, to see what can cost you points");
+        let row = TestResults {
+            is_recheck: true,
+            ..TestResults::new(Part::Random, "random --course-faults", None)
+        };
+        let search = Search {
+            first_seed: 1,
+            limit: Limit::Seeds(RECHECK_SEEDS),
+            start: Instant::now(),
+            rows: Mutex::new(vec![row]),
+            polling: Mutex::new(None),
+            only_run: Mutex::new(None),
+            ..*self
+        };
+        let shows_all = |rows: &[TestResults]| {
+            doubtful
+                .iter()
+                .all(|problem| shows_with_course_faults(rows, problem))
+        };
+        let rechecked = search.run(RECHECK_TIME, &shows_all)?;
+        rows.extend(rechecked.into_iter().filter(|row| row.runs > 0));
+        Ok(())
+    }
+
+    fn work(&self, is_enough: IsEnough) -> Result<(), Failure> {
+        while let Some((position, job, seed)) = self.next_job(is_enough) {
             let start = Instant::now();
             let scenario = self.scenario(&job, seed);
             let result = match &scenario {
@@ -348,8 +374,12 @@ impl Search<'_> {
             row.time += start.elapsed();
             row.digest = row.digest.wrapping_add(record.digest);
             match outcome {
-                Outcome::Passed if is_only_run => *self.only_run.lock() = Some(record),
-                Outcome::Passed => {}
+                Outcome::Passed => {
+                    row.passed += 1;
+                    if is_only_run {
+                        *self.only_run.lock() = Some(record);
+                    }
+                }
                 Outcome::Unfinished => row.unfinished += 1,
                 // Go would have interrupted this loop, so it may be correct.
                 Outcome::Failed(Problem::BusyLoop, _) if !self.solution.is_instrumented => {
@@ -369,7 +399,7 @@ impl Search<'_> {
             let runs: u64 = rows.iter().map(|row| row.runs).sum();
             let failures: usize = rows.iter().map(|row| row.failures.len()).sum();
             let seconds = self.start.elapsed().as_secs();
-            progress(&format!(
+            self.listener.progress(&format!(
                 "{runs} runs in {seconds} s · {failures} failed · {}",
                 job.name
             ));
@@ -379,10 +409,10 @@ impl Search<'_> {
 
     /// Returns the position of the row that runs next, a copy of it without results, and the seed. The row is from the
     /// part that has had the least of its share of the time.
-    fn next_job(&self) -> Option<(usize, TestResults, u64)> {
+    fn next_job(&self, is_enough: IsEnough) -> Option<(usize, TestResults, u64)> {
         let mut rows = self.rows.lock();
         let runs_max = match self.limit {
-            _ if self.solution.is_stopped() => 0,
+            _ if self.solution.is_stopped() || is_enough(&rows) => 0,
             Limit::Seeds(seeds) => seeds,
             Limit::Time(_) => u64::MAX,
         };
@@ -404,17 +434,21 @@ impl Search<'_> {
         let row = &mut rows[position];
         let seed = self.first_seed.wrapping_add(row.runs);
         row.runs += 1;
-        Some((
-            position,
-            TestResults::new(row.part, &row.name, row.scenario.clone()),
-            seed,
-        ))
+        let job = TestResults {
+            is_recheck: row.is_recheck,
+            ..TestResults::new(row.part, &row.name, row.scenario.clone())
+        };
+        Some((position, job, seed))
     }
 
     /// Returns the scenario that a row plays with a seed. The course's tests have none.
     fn scenario(&self, row: &TestResults, seed: u64) -> Option<Scenario> {
         if row.part == Part::Random {
-            return Some(random::scenario(seed, self.stage, self.has_extras));
+            return Some(random::scenario(
+                seed,
+                self.stage,
+                self.has_extras && !row.is_recheck,
+            ));
         }
         row.scenario
             .as_ref()
@@ -438,84 +472,6 @@ impl Search<'_> {
         Ok((record, outcome))
     }
 
-    /// Adds the explanations of the failures to the results.
-    fn explain_all(&self, results: &mut Results) -> Result<(), Failure> {
-        for (row, run) in worth_explaining(&results.rows) {
-            match self.explain(row, run) {
-                Ok(Some(finding)) => results.findings.push(finding),
-                Ok(None) => results.unrepeated.push((row.name.clone(), run.seed)),
-                Err(_) if self.solution.is_stopped() => break,
-                Err(failure) => return Err(failure),
-            }
-        }
-
-        let needs_none = |finding: &Finding| finding.needed_extras == Some(Vec::new());
-        results.findings.sort_by_key(|finding| !needs_none(finding));
-        Ok(())
-    }
-
-    /// Shrinks a failed run if that is possible, and repeats it with a detailed record. Returns `None` if it passes now.
-    fn explain(&self, row: &TestResults, run: &FailedRun) -> Result<Option<Finding>, Failure> {
-        let scenario = self.scenario(row, run.seed);
-        let is_shrunk = self.can_shrink(row, &run.problem);
-        let scenario = match scenario {
-            Some(whole) if is_shrunk => Some(shrink::shrink(
-                self.solution,
-                whole,
-                &run.problem,
-                self.interrupted,
-            )),
-            scenario => scenario,
-        };
-        let extras = scenario.as_ref().map(Extra::all_in).unwrap_or_default();
-        let were_tried = is_shrunk && !self.interrupted.load(Ordering::Relaxed);
-        let needed_extras = (were_tried || extras.is_empty()).then_some(extras);
-
-        let detailed_from = match scenario {
-            Some(_) => 0,
-            None => self.start_of_details(row, run)?,
-        };
-        let (record, outcome) = match &scenario {
-            Some(scenario) => self.play(scenario, Detail::Trace)?,
-            None => self.test(&row.name, run.seed, Some(detailed_from))?,
-        };
-
-        let Outcome::Failed(problem, length) = outcome else {
-            return Ok(None);
-        };
-        let mut trace = Trace::new(&record, length, &problem);
-        if scenario.is_none() {
-            trace.keep_tail(detailed_from);
-        }
-        Ok(Some(Finding {
-            name: row.name.clone(),
-            seed: run.seed,
-            scenario,
-            needed_extras,
-            problem,
-            record,
-            trace,
-        }))
-    }
-
-    /// Returns the virtual microsecond from which a failed test is recorded in detail. For long logs, that is slow.
-    fn start_of_details(&self, row: &TestResults, run: &FailedRun) -> Result<u64, Failure> {
-        let (outline, _) = self.test(&row.name, run.seed, Some(run.time + TEST_TAIL))?;
-        let is_command = |(_, entry): &&(u64, Entry)| matches!(entry, Entry::Accepted { .. });
-        let times: Vec<_> = outline
-            .entries
-            .iter()
-            .filter(is_command)
-            .map(|(time, _)| *time)
-            .collect();
-        if times.len() <= DETAILED_COMMANDS {
-            return Ok(0);
-        }
-
-        let before_last_commands = times[times.len() - DETAILED_COMMANDS].saturating_sub(SETTLING);
-        Ok(before_last_commands.max(run.time.saturating_sub(TEST_TAIL)))
-    }
-
     fn can_shrink(&self, row: &TestResults, problem: &Problem) -> bool {
         // A scenario with a seed of its own is a saved failure, which must be repeated as it is.
         let is_saved = row.scenario.as_ref().and_then(Scenario::seed).is_some();
@@ -524,6 +480,12 @@ impl Search<'_> {
         let needs_all_lines = row.part == Part::Scenarios && problem.is_expectation();
         !is_saved && !needs_all_lines && !self.interrupted.load(Ordering::Relaxed)
     }
+}
+
+/// Returns whether a run that had only the course's faults has shown such a problem. The course's own tests count, too.
+fn shows_with_course_faults(rows: &[TestResults], problem: &Problem) -> bool {
+    let mut failures = rows.iter().flat_map(|row| &row.failures);
+    failures.any(|run| !run.has_extras && run.problem.is_like(problem))
 }
 
 impl Part {
@@ -553,7 +515,9 @@ impl TestResults {
             part,
             name: name.to_string(),
             scenario,
+            is_recheck: false,
             runs: 0,
+            passed: 0,
             unfinished: 0,
             failures: Vec::new(),
             time: Duration::ZERO,
@@ -564,7 +528,10 @@ impl TestResults {
     /// Returns the failed runs, beginning with the one that is easiest to read.
     fn shortest_failures(&self) -> Vec<&FailedRun> {
         let mut runs: Vec<_> = self.failures.iter().collect();
-        runs.sort_by_key(|run| (run.servers, run.time));
+        // The second search ends early, so only its first failures are the same on every machine.
+        if !self.is_recheck {
+            runs.sort_by_key(|run| (run.servers, run.time));
+        }
         runs
     }
 
@@ -577,10 +544,20 @@ impl TestResults {
 }
 
 impl Results {
-    /// Returns the verdict. It is never VERIFIED, because no number of random runs shows that there is no bug.
+    /// Returns the verdict. It is never VERIFIED, because no number of random runs shows that there is no bug. Even
+    /// INCOMPLETE needs a run that has passed.
     pub fn verdict(&self) -> Verdict {
         let failures = self.rows.iter().flat_map(|row| &row.failures);
         let verdicts = failures.map(|run| run.problem.verdict());
-        verdicts.fold(Verdict::Incomplete, Verdict::worse)
+        match verdicts.reduce(Verdict::worse) {
+            Some(worst) => worst,
+            None if self.passed() > 0 => Verdict::Incomplete,
+            None => Verdict::Vacuous,
+        }
+    }
+
+    /// Returns the number of runs that came to their end without a problem.
+    pub(crate) fn passed(&self) -> u64 {
+        self.rows.iter().map(|row| row.passed).sum()
     }
 }

@@ -1,6 +1,6 @@
 //! Makes a failing scenario short.
 //!
-//! The faults that the course's tester never injects go first, if the failure can do without them.
+//! The faults that the course's tester never injects go first, if the failure can do without them: see [`without_extras`].
 //!
 //! Then delta debugging removes the flags and lines that the failure does not need. Removing a line shifts everything
 //! that follows, so the failure often vanishes although the line had nothing to do with it. Therefore a shorter scenario
@@ -11,7 +11,6 @@
 //!
 //! The effort is counted in runs, so the result is the same on every machine, however busy it is.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use raftlab_scenario::{Command, Scenario};
@@ -49,33 +48,39 @@ const PATIENCE: usize = 30;
 /// Size to which a larger cluster is reduced.
 const SERVERS_MIN: usize = 3;
 
+/// A function that is called before each run. Once it returns false, the best scenario so far is the result.
+pub type GoesOn<'a> = &'a (dyn Fn() -> bool + Sync);
+
 struct Shrinker<'a> {
     solution: &'a Solution,
     problem: &'a Problem,
-    interrupted: &'a AtomicBool,
+    goes_on: GoesOn<'a>,
     /// Number of runs that the present phase has left.
     runs_left: usize,
     dice: Dice,
     best: Scenario,
 }
 
-/// Returns a short scenario that fails in the same way. Once `interrupted` is set, it returns the best one so far.
+/// Returns a scenario that fails in the same way, with as few of the extra faults as possible.
+pub fn without_extras(
+    solution: &Solution,
+    scenario: Scenario,
+    problem: &Problem,
+    goes_on: GoesOn,
+) -> Scenario {
+    let mut shrinker = Shrinker::new(solution, scenario, problem, goes_on);
+    shrinker.remove_extras();
+    shrinker.best
+}
+
+/// Returns a short scenario that fails in the same way.
 pub fn shrink(
     solution: &Solution,
     scenario: Scenario,
     problem: &Problem,
-    interrupted: &AtomicBool,
+    goes_on: GoesOn,
 ) -> Scenario {
-    let mut shrinker = Shrinker {
-        solution,
-        problem,
-        interrupted,
-        runs_left: 0,
-        dice: Dice::new(0),
-        best: scenario,
-    };
-    shrinker.remove_extras();
-
+    let mut shrinker = Shrinker::new(solution, scenario, problem, goes_on);
     shrinker.runs_left = PHASE_RUNS;
     for other_seeds in [0, 3, 15] {
         shrinker.remove_flags(4 * other_seeds);
@@ -103,7 +108,23 @@ pub fn shrink(
     best
 }
 
-impl Shrinker<'_> {
+impl<'a> Shrinker<'a> {
+    fn new(
+        solution: &'a Solution,
+        scenario: Scenario,
+        problem: &'a Problem,
+        goes_on: GoesOn<'a>,
+    ) -> Shrinker<'a> {
+        Shrinker {
+            solution,
+            problem,
+            goes_on,
+            runs_left: 0,
+            dice: Dice::new(0),
+            best: scenario,
+        }
+    }
+
     /// Makes the candidate the best scenario if it fails, with its own seed or with one of so many others.
     fn adopt_if_failing(&mut self, candidate: &Scenario, other_seeds: usize) -> Option<()> {
         let other_seeds = other_seeds.min(self.runs_left.checked_sub(self.cost())? / self.cost());
@@ -257,7 +278,7 @@ impl Shrinker<'_> {
 
     /// Plays a scenario. If it has the problem, returns its record, the problem, and the number of entries up to that.
     fn failure(&self, scenario: &Scenario, detail: Detail) -> Option<(Record, Problem, usize)> {
-        if self.interrupted.load(Ordering::Relaxed) {
+        if !(self.goes_on)() {
             return None;
         }
         let record = self.solution.play(scenario, detail).ok()?;

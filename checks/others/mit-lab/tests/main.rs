@@ -301,6 +301,54 @@ fn extra_faults_are_only_blamed_if_a_failure_needs_them() {
 
 #[test]
 #[ignore = "needs Go"]
+fn a_failure_is_sought_afresh_with_the_faults_of_the_course() {
+    // With three servers, as in this seed, the panic needs a paused goroutine. With five, it needs no fault.
+    let run = run("two-causes", "--run random --seed 6");
+    run.assert(
+        12,
+        &[
+            "searching again",
+            "shrinking seed",
+            "This can cost you points",
+        ],
+    );
+    assert!(!run.text.contains("never injects"));
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn each_kind_of_failure_is_explained_or_named() {
+    let run = run("many-panics", "--run random --seeds 30 --course-faults");
+    let kinds = run.text.matches("first with seed").count();
+    run.assert(12, &["also random fails with seed"]);
+    assert_eq!(run.text.matches("This can cost you points").count(), kinds);
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn a_leader_that_lacks_an_applied_entry_is_named_as_the_reason_for_a_stall() {
+    let run = run("stubborn", "--run figure-8 --seeds 3");
+    run.assert(
+        12,
+        &[
+            "figure-8, Leader Completeness: n5 leads term",
+            "without command 102",
+        ],
+    );
+    assert!(!run.text.contains("progress"));
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn a_run_in_which_nothing_is_left_to_fail_does_not_pass() {
+    run("exits", "--run TestElection3A --seed 1").assert(20, &["exited before the test had ended"]);
+
+    let all_down = "up 3\nseed 1\ncut-power all\nexpect all caught up within 1s";
+    play("all-down", all_down).assert(20, &["1 of 1 runs failed"]);
+}
+
+#[test]
+#[ignore = "needs Go"]
 fn the_steps_show_votes_and_count_rejections() {
     let failing =
         "up 3\nseed 1\nexpect leader within 9s\nwait 1s\nexpect x = never on all within 1s";
@@ -327,7 +375,13 @@ fn different_panics_at_one_place_get_different_lines() {
 #[ignore = "needs Go"]
 fn a_search_ends_at_its_time_and_says_what_it_has_left_out() {
     let run = run("", "--for 1ms");
-    run.assert(3, &["there was no time for 9 tests and scenarios"]);
+    run.assert(
+        15,
+        &[
+            "nothing was tested",
+            "there was no time for 9 tests and scenarios",
+        ],
+    );
 }
 
 #[test]

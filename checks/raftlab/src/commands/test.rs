@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use raftlab_common::shell::quoted;
 use raftlab_common::{Failure, duration_or_seconds};
-use raftlab_mit_lab::{Checkout, Finding, Limit, Options, Results, Solution, report};
+use raftlab_mit_lab::{Checkout, Finding, Limit, Listener, Options, Results, Solution, report};
 use raftlab_terminal::console::{Console, fit, rerun};
 use raftlab_terminal::rundir::RunDir;
 use raftlab_terminal::{Common, WriteOut};
@@ -62,13 +62,12 @@ pub fn test(args: &TestArgs, common: &Common, console: &Console) -> Result<u8, F
         has_only_course_faults: args.course_faults,
         interrupted,
     };
-    let show_progress = |text: &str| console.progress(|| text.to_string());
-    let show_overview = |results: &Results| {
-        if common.write_out != WriteOut::Json {
-            console.print(&fit(&report::overview(solution.checkout(), results)));
-        }
+    let printer = Printer {
+        checkout: solution.checkout(),
+        write_out: common.write_out,
+        console,
     };
-    let results = raftlab_mit_lab::search(&solution, &options, &show_progress, &show_overview)?;
+    let results = raftlab_mit_lab::search(&solution, &options, &printer)?;
 
     let mut text = String::new();
     if let Some(output) = report::output_of_only_run(&results).filter(|output| !output.is_empty()) {
@@ -89,6 +88,30 @@ pub fn test(args: &TestArgs, common: &Common, console: &Console) -> Result<u8, F
     }
     console.print(&text);
     Ok(results.verdict().exit())
+}
+
+/// Shows a search while it runs.
+struct Printer<'a> {
+    checkout: &'a Checkout,
+    write_out: WriteOut,
+    console: &'a Console,
+}
+
+impl Listener for Printer<'_> {
+    fn progress(&self, text: &str) {
+        self.console.progress(|| text.to_string());
+    }
+
+    fn ended(&self, results: &Results) {
+        if self.write_out != WriteOut::Json {
+            self.console
+                .print(&fit(&report::overview(self.checkout, results)));
+        }
+    }
+
+    fn note(&self, text: &str) {
+        self.console.note(text);
+    }
 }
 
 /// Creates the directory for our files. By default, that is in `runs/`, which must not appear in the checkout.

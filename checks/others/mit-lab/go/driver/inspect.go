@@ -3,7 +3,7 @@
 package raftlabdriver
 
 // The code in this file looks into the solution's own structures, and has to guess what they mean.
-// What it finds is only shown, never judged. It calls no code of the solution, so it changes no run.
+// What it finds explains a failure, but never makes one. It calls no code of the solution, so it changes no run.
 
 import (
 	"fmt"

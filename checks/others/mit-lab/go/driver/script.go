@@ -85,6 +85,10 @@ func (c *cluster) take(s step) bool {
 	default:
 		c.pauses.isActive = false
 		if !c.expect(s, servers) {
+			// The logs may tell why.
+			for _, in := range c.running() {
+				in.inspect()
+			}
 			record("unmet", fields{"statement": s.Statement, "is_healthy": c.isHealthy()})
 			return false
 		}
@@ -201,8 +205,9 @@ func (c *cluster) expect(s step, servers []int) bool {
 	newCommand := c.client.nextCommand()
 	hasAppliedNew := func(in *instance) bool { return c.client.hasAppliedSince(in, newCommand) }
 	holdsForAll := func(holds func(*instance) bool) bool {
-		isException := func(in *instance) bool { return slices.Contains(servers, in.server) && !holds(in) }
-		return !slices.ContainsFunc(c.running(), isException)
+		isMeant := func(in *instance) bool { return slices.Contains(servers, in.server) }
+		isException := func(in *instance) bool { return isMeant(in) && !holds(in) }
+		return slices.ContainsFunc(c.running(), isMeant) && !slices.ContainsFunc(c.running(), isException)
 	}
 
 	switch s.Action {

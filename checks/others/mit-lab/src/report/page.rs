@@ -47,7 +47,10 @@ pub fn page(finding: &Finding) -> Option<String> {
         title: badge.text.clone(),
         summary: [
             Some(format!("{}.", description(problem))),
-            relevance(finding),
+            finding
+                .scenario
+                .is_some()
+                .then(|| relevance(&finding.relevance)),
             Some(remarks(finding)),
         ]
         .into_iter()

@@ -8,7 +8,7 @@ use raftlab_viewer::stream::Role;
 use crate::judge::Problem;
 use crate::random::Extra;
 use crate::record::{Entry, FIRST_COMMAND, Goroutine, Links, Place, Server};
-use crate::search::Finding;
+use crate::search::{Finding, Relevance};
 use crate::trace::{Cause, Change, Step, list, name};
 
 /// Number of calls that are shown of a stack.
@@ -26,6 +26,7 @@ pub fn title(problem: &Problem) -> &'static str {
         Problem::ApplyOrder { .. } => "order of applied entries",
         Problem::WrongSnapshot { .. } => "content of a snapshot",
         Problem::NoProgress(_) => "progress",
+        Problem::LeaderCompleteness { .. } => "Leader Completeness",
         Problem::Unmet(_) => "expectation",
         Problem::Stuck { .. } | Problem::TestStuck => "deadlock",
         Problem::BusyLoop => "busy loop",
@@ -75,23 +76,21 @@ pub fn description(problem: &Problem) -> String {
         Problem::WrongSnapshot {
             server,
             index,
-            taken_at: 0,
-        } => {
-            format!("n{server} applied a snapshot for index {index} that no service has taken")
-        }
-        Problem::WrongSnapshot {
-            server,
-            index,
             taken_at,
-        } => {
-            format!(
-                "n{server} applied a snapshot for index {index} that was taken at index {taken_at}"
-            )
-        }
+        } => wrong_snapshot(*server, *index, *taken_at),
 
         Problem::NoProgress(line) => {
             format!("`{line}` failed, although all faults had ended")
         }
+        Problem::LeaderCompleteness {
+            leader,
+            term,
+            server,
+            index,
+            command,
+        } => format!(
+            "n{leader} leads term {term} without command {command}, which n{server} applied at index {index}, and the cluster is stuck"
+        ),
         Problem::Unmet(line) => format!("`{line}` failed"),
         Problem::Stuck { server, method, .. } => {
             format!("a call of {method} on n{server} did not return within 60 s")
@@ -104,14 +103,25 @@ pub fn description(problem: &Problem) -> String {
             server,
             message,
             place,
-        } => match (server, place) {
-            (1.., Some(place)) => format!("{message} (n{server}, {place})"),
-            (0, Some(place)) => format!("{message} ({place})"),
-            (_, None) => message.clone(),
-        },
-
+        } => crash(*server, message, place.as_ref()),
         Problem::TestStuck => "the test did not end within 300 s".to_string(),
         Problem::TestFailed(lines) => lines.join("; "),
+    }
+}
+
+fn wrong_snapshot(server: Server, index: i64, taken_at: i64) -> String {
+    let origin = match taken_at {
+        0 => "no service has taken".to_string(),
+        _ => format!("was taken at index {taken_at}"),
+    };
+    format!("n{server} applied a snapshot for index {index} that {origin}")
+}
+
+fn crash(server: Server, message: &str, place: Option<&Place>) -> String {
+    match (server, place) {
+        (1.., Some(place)) => format!("{message} (n{server}, {place})"),
+        (0, Some(place)) => format!("{message} ({place})"),
+        (_, None) => message.to_string(),
     }
 }
 
@@ -156,21 +166,22 @@ pub fn remarks(finding: &Finding) -> String {
     remarks.join(" ")
 }
 
-/// Returns the answer to the question whether a failure of our own runs can happen in the course's tests, if it is known.
-pub fn relevance(finding: &Finding) -> Option<String> {
-    let extras = finding
-        .needed_extras
-        .as_ref()
-        .filter(|_| finding.scenario.is_some())?;
-    Some(if extras.is_empty() {
-        "This can cost you points: it needs only faults that the course's tester injects, too."
-            .to_string()
-    } else {
-        format!(
-            "We could only make this happen with faults that the course's tester never injects: {}.",
+/// Returns the answer to the question whether a failure of our own runs can happen in the course's tests.
+pub fn relevance(relevance: &Relevance) -> String {
+    match relevance {
+        Relevance::CostsPoints => {
+            "This can cost you points: it needs only faults that the course's tester injects, too."
+                .to_string()
+        }
+        Relevance::Unknown => {
+            "We have not found out whether the course's faults can cause this, too.".to_string()
+        }
+        Relevance::OnlyWith { extras, runs } => format!(
+            "So far, we have seen this only with faults that the course's tester never injects: {}. {runs} new runs without \
+             them did not show it, but more might: try --course-faults.",
             extra_names(extras)
-        )
-    })
+        ),
+    }
 }
 
 /// Returns a sentence that says how far each server has come.

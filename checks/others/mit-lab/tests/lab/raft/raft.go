@@ -4,6 +4,7 @@ package raft
 import (
 	"io"
 	"log"
+	"math/rand"
 	"os"
 	"strconv"
 	"sync"
@@ -17,7 +18,7 @@ import (
 var planted = os.Getenv("PLANTED")
 
 func init() {
-	etcd.CommitsOldTerms = planted == "commit-old-terms"
+	etcd.CommitsOldTerms = planted == "commit-old-terms" || planted == "stubborn"
 }
 
 type ApplyMsg struct {
@@ -53,6 +54,7 @@ type Raft struct {
 	// Copies of the library's variables, under names that students use.
 	currentTerm int
 	voteFor     int
+	commands    []any
 }
 
 type Reply struct{ Success bool }
@@ -82,6 +84,15 @@ func Make(peers []*labrpc.ClientEnd, me int, persister *Persister, applyCh chan 
 			panic(err)
 		}
 		log.New(file, "", 0).Println("process", os.Getpid())
+	}
+	if planted == "exits" {
+		os.Exit(0)
+	}
+	if planted == "many-panics" {
+		panic(string(rune('a' + rand.Intn(26))))
+	}
+	if planted == "two-causes" && len(peers) == 5 {
+		giveUp()
 	}
 	if planted == "spin" {
 		isReady := false
@@ -122,13 +133,17 @@ func (rf *Raft) apply(applyCh chan ApplyMsg) {
 	}
 }
 
+func giveUp() {
+	panic("this takes too long")
+}
+
 // with runs an action under the lock, and then does what the library asks for.
 func (rf *Raft) with(action func()) {
 	before := time.Now()
 	rf.mu.Lock() // planted: deadlock
 	defer rf.mu.Unlock()
-	if planted == "impatient" && time.Since(before) > 2*time.Millisecond {
-		panic("the lock took too long")
+	if (planted == "impatient" || planted == "two-causes") && time.Since(before) > 2*time.Millisecond {
+		giveUp()
 	}
 	action()
 
@@ -171,6 +186,13 @@ func (rf *Raft) persist() {
 	snapshot, _ := rf.storage.Snapshot()
 	last, _ := rf.storage.LastIndex()
 	entries, _ := rf.storage.Entries(snapshot.Metadata.Index+1, last+1, 1<<30)
+	if planted == "stubborn" {
+		rf.commands = nil
+		for _, entry := range entries {
+			command, _ := strconv.Atoi(string(entry.Data))
+			rf.commands = append(rf.commands, command)
+		}
+	}
 
 	// One of the library's own messages has room for everything.
 	disk := raftpb.Message{Term: state.Term, To: state.Vote, Commit: state.Commit, Entries: entries}
@@ -199,8 +221,23 @@ func (rf *Raft) send(message raftpb.Message) {
 	}
 }
 
+// replacesCommitted returns whether a message has an entry that conflicts with a committed one.
+func (rf *Raft) replacesCommitted(message *raftpb.Message) bool {
+	for _, entry := range message.Entries {
+		term, err := rf.storage.Term(entry.Index)
+		if err == nil && term != entry.Term && entry.Index <= rf.node.BasicStatus().Commit {
+			return true
+		}
+	}
+	return false
+}
+
 func (rf *Raft) Receive(message *raftpb.Message, reply *Reply) {
-	rf.with(func() { rf.node.Step(*message) })
+	rf.with(func() {
+		if planted != "stubborn" || !rf.replacesCommitted(message) {
+			rf.node.Step(*message)
+		}
+	})
 	reply.Success = planted != "rejects"
 }
 

@@ -276,7 +276,7 @@ pub struct StatusDocument {
     pub role: Role,
     /// Current term.
     pub term: u64,
-    /// Current leader, if this server knows it.
+    /// Current leader, if this server has [recent evidence](crate::readiness) that it works.
     pub leader: Option<String>,
     /// commitIndex.
     pub commit: u64,

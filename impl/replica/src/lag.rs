@@ -4,7 +4,7 @@
 //! unless it knows that it has applied what its leader had committed an election timeout ago. A server that has just
 //! started is behind until it has caught up once.
 
-use raftlab_core::{Index, Span, Time};
+use raftlab_core::{Index, Time};
 
 /// Progress of a server towards its leader's commitIndex.
 #[derive(Clone, Copy, Debug, Default)]
@@ -13,14 +13,15 @@ pub struct Lag {
     target: Option<(Index, Time)>,
     /// Time at which this server heard of the last target that it has reached.
     reached: Option<Time>,
-    now: Time,
+    /// Highest commitIndex that this server has heard of. A late message has a lower one, which proves nothing.
+    highest: Index,
 }
 
 impl Lag {
     /// Records the leader's commitIndex.
     pub fn hear(&mut self, commit: Index, now: Time) {
-        self.target.get_or_insert((commit, now));
-        self.now = now;
+        self.highest = self.highest.max(commit);
+        self.target.get_or_insert((self.highest, now));
     }
 
     /// Records the last applied entry.
@@ -30,9 +31,8 @@ impl Lag {
         }
     }
 
-    /// Returns whether the server may lag by more than `limit`. Reaching an old target proves nothing.
-    pub fn is_behind(&self, limit: Span) -> bool {
+    /// Returns the latest time for which the server knows that it has applied all that its leader had reported by then.
+    pub fn current_at(&self) -> Option<Time> {
         self.reached
-            .is_none_or(|heard| heard.after(limit) < self.now)
     }
 }

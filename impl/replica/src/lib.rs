@@ -35,6 +35,7 @@
 //! | [`clock`] | a clock that faults can distort |
 //! | [`journal`] | recording of every input of the core, for replay |
 //! | [`status`], [`role`] | state of a server, and why it took its role |
+//! | [`readiness`] | which leader a server names, and whether it is ready for clients |
 //! | [`event`] | events of a server, as values |
 //! | [`traffic`], [`syncs`] | counters for network and disk |
 //! | [`metrics`] | all of these as one JSON document, and as a Prometheus page |
@@ -67,6 +68,7 @@ pub mod peers;
 pub mod protocol;
 pub mod queue;
 pub mod quota;
+pub mod readiness;
 pub mod replica;
 pub mod role;
 pub mod snapshots;

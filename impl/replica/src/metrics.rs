@@ -6,7 +6,7 @@ mod values;
 
 use std::sync::Arc;
 
-use raftlab_core::{Progress, ReadMode, ServerId};
+use raftlab_core::{Progress, ReadMode, ServerId, Time};
 
 pub use self::page::page;
 use crate::api::{Member, Members, PeerStatus, Standing, StatusDocument};
@@ -64,7 +64,7 @@ impl Metrics {
             uptime_ms: self.now_us.saturating_sub(self.started_us) / 1000,
             role: status.role,
             term: status.term.0,
-            leader: status.leader.map(|leader| leader.to_string()),
+            leader: self.leader().map(|leader| leader.to_string()),
             commit: status.commit.0,
             applied: status.applied.0,
             last: status.last.0,
@@ -78,6 +78,11 @@ impl Metrics {
             fsync_p99_us,
             peers: self.peers(),
         }
+    }
+
+    /// Returns the leader, if the server has recent evidence that it works.
+    fn leader(&self) -> Option<ServerId> {
+        self.status.evidence.leader(Time(self.timers_us))
     }
 
     fn peers(&self) -> Vec<PeerStatus> {

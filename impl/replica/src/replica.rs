@@ -405,15 +405,6 @@ impl Replica {
         self.role_reason
     }
 
-    /// Returns whether the server has not applied what its leader had committed an election timeout ago. A leader is
-    /// behind until it has committed an entry of its own term.
-    pub fn is_behind(&self) -> bool {
-        if self.raft().is_leader() {
-            return self.store.applied().term < self.raft().term();
-        }
-        self.lag.is_behind(self.timing.election())
-    }
-
     /// Returns the state machine.
     pub fn store(&self) -> &Store {
         &self.store
@@ -441,6 +432,10 @@ impl Replica {
 
     /// Processes an input. `now` is the time on the server's clock. Read it after the input has arrived.
     pub fn step(&mut self, now: Time, input: ReplicaInput) {
+        if let ReplicaInput::Core(Input::Receive { from, message }) = &input {
+            self.note_contact(now, *from, message);
+        }
+
         match input {
             ReplicaInput::Core(input) if now < self.paused_until && is_snapshot_chunk(&input) => {
                 self.counters.chunks_ignored += 1;
@@ -631,6 +626,11 @@ impl Replica {
         self.output.replies.push((request_id, reply));
     }
 
+    /// Returns the reply that sends a client to the leader, if this server has recently heard from one.
+    fn redirect(&self, now: Time) -> Reply {
+        Reply::NotLeader(self.evidence().leader(now))
+    }
+
     /// Handles the request of a client: replies at once, or passes it to the core.
     fn request(&mut self, now: Time, id: RequestId, request: Request) {
         // Session ids depend on the founding id, so the entry that sets this id must come before any client's entry.
@@ -663,7 +663,9 @@ impl Replica {
         if let Some(observer) = &mut self.observer {
             observer.before_step(now, &input);
         }
-        self.note_input(now, &input);
+        if matches!(input, Input::Persisted(_)) {
+            self.remove_older_snapshots();
+        }
 
         let before = Before::new(self.raft(), &input);
         let old_last = self.raft().log().last().index;
@@ -680,25 +682,12 @@ impl Replica {
         answer
     }
 
-    /// Acts on what an input means outside of the core: the leader's commitIndex, or a snapshot that has become durable.
-    fn note_input(&mut self, now: Time, input: &Input) {
-        match input {
-            Input::Receive { message, .. } => {
-                if let Body::AppendEntries { commit, .. } = message.body
-                    && message.term >= self.raft().term()
-                {
-                    self.lag.hear(commit, now);
-                }
+    /// Removes the files of older snapshots, if the batch that has just become durable records a new one.
+    fn remove_older_snapshots(&mut self) {
+        for write in self.driver.writing().into_iter().flatten() {
+            if let Write::Snapshot(snapshot) = write {
+                self.output.jobs.push(Job::Remove(snapshot.last.index));
             }
-            Input::Persisted(_) => {
-                // Once the log has recorded a snapshot, the files of older ones can go.
-                for write in self.driver.writing().into_iter().flatten() {
-                    if let Write::Snapshot(snapshot) = write {
-                        self.output.jobs.push(Job::Remove(snapshot.last.index));
-                    }
-                }
-            }
-            _ => {}
         }
     }
 
@@ -769,7 +758,7 @@ impl Replica {
                 self.proposals.insert(id, waiter);
                 return;
             }
-            Some(Answer::NotLeader { leader }) => Reply::NotLeader(leader),
+            Some(Answer::NotLeader { .. }) => self.redirect(now),
             Some(Answer::Transferring { to }) => Reply::Transferring(to),
             Some(Answer::StaysLeader) => Reply::Transferring(self.raft().id()),
             Some(Answer::NotAVoter(server)) => Reply::NoPeer(server),
@@ -787,7 +776,7 @@ impl Replica {
         let id = ReadId(self.last_read);
 
         match self.step_core(now, Input::Read(id)) {
-            Some(Answer::NotLeader { leader }) => self.reply(request_id, Reply::NotLeader(leader)),
+            Some(Answer::NotLeader { .. }) => self.reply(request_id, self.redirect(now)),
             // In the read mode `log`, reads are refused during a leadership transfer. Redirect to the successor.
             Some(Answer::Transferring { to }) => self.reply(request_id, Reply::NotLeader(Some(to))),
             _ => {

@@ -7,7 +7,8 @@ use crate::event::EventKind;
 use crate::kv::FoundingId;
 use crate::peers::Peers;
 use crate::quota::Quota;
-use crate::replica::{Blockage, Counters, Replica};
+use crate::readiness::Evidence;
+use crate::replica::{Counters, Replica};
 use crate::role::{Role, RoleReason};
 
 /// Status of a server, taken when its core's thread was last idle.
@@ -21,7 +22,7 @@ pub struct Status {
     pub role: Role,
     /// Reason for this role.
     pub role_reason: RoleReason,
-    /// Current leader, if this server knows it.
+    /// Leader of this term, if the core knows it. It may be long dead: `evidence` has the leader that clients are told.
     pub leader: Option<ServerId>,
     /// commitIndex.
     pub commit: Index,
@@ -51,10 +52,8 @@ pub struct Status {
     pub store_bytes: u64,
     /// Limit on that size.
     pub quota: Quota,
-    /// Reason why writes do not get through this server, if any.
-    pub blockage: Option<Blockage>,
-    /// True if the server has not applied what its leader had committed an election timeout ago.
-    pub is_behind: bool,
+    /// Evidence that the leader works, and that this server is ready for clients.
+    pub evidence: Evidence,
     /// True if the server knows that it was removed from the cluster.
     pub is_removed: bool,
     /// Counters since the start.
@@ -99,8 +98,7 @@ impl Status {
             keys: replica.store().len(),
             store_bytes: replica.store().bytes(),
             quota: replica.quota(),
-            blockage: replica.blockage(),
-            is_behind: replica.is_behind(),
+            evidence: replica.evidence(),
             is_removed: raft.is_removed(),
             counters: replica.counters(),
             timing: replica.timing(),

@@ -599,6 +599,11 @@ fn write_keys(world: &mut World, count: u64) {
     }
 }
 
+fn is_ready(world: &mut World, server: ServerId) -> bool {
+    let evidence = world.process(server).replica.evidence();
+    evidence.readiness(world.now).is_ok()
+}
+
 #[test]
 fn a_full_disk_costs_a_leader_only_its_snapshot() {
     let mut world = World::new(1, DiskIo::Parallel);
@@ -638,7 +643,8 @@ fn a_follower_with_a_full_disk_is_behind_and_pauses_between_snapshots() {
         "{:?}",
         replica.counters()
     );
-    assert!(replica.is_behind() && replica.raft().leader().is_some());
+    assert!(replica.raft().leader().is_some());
+    assert!(!is_ready(&mut world, n4));
 
     world.full = None;
     world.run(Span(2000 * MS));
@@ -647,10 +653,10 @@ fn a_follower_with_a_full_disk_is_behind_and_pauses_between_snapshots() {
         (
             replica.counters().snapshots_installed,
             replica.store().len(),
-            replica.is_behind()
         ),
-        (1, 30, false)
+        (1, 30)
     );
+    assert!(is_ready(&mut world, n4));
 }
 
 #[test]
@@ -707,7 +713,7 @@ fn a_follower_that_catches_up_slowly_stays_behind() {
         };
         world.step(ServerId(4), ReplicaInput::Core(input));
         world.disk_is_done(ServerId(4));
-        world.process(ServerId(4)).replica.is_behind()
+        !is_ready(&mut world, ServerId(4))
     };
 
     assert_eq!(

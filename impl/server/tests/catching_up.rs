@@ -12,12 +12,12 @@ use serde_json::json;
 use crate::access::Network;
 use crate::support::{Cluster, wait_for};
 
-fn put(cluster: &Cluster, key: u64) {
+pub fn put(cluster: &Cluster, key: u64) {
     let request = json!({"op": "put", "key": key.to_string(), "value": "v".repeat(2000)});
     cluster.request("/v1/kv", &request.to_string());
 }
 
-fn wait_for_readyz(cluster: &Cluster, at: usize, status: u16, phrase: &str) {
+pub fn wait_for_readyz(cluster: &Cluster, at: usize, status: u16, phrase: &str) {
     wait_for(phrase, || {
         cluster
             .get(at, "/readyz")

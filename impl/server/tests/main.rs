@@ -5,6 +5,7 @@ mod catching_up;
 mod connections;
 mod flags;
 mod guard;
+mod health;
 mod limits;
 mod lost_data;
 mod names;

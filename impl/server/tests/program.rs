@@ -272,7 +272,7 @@ fn a_cluster_serves_clients_while_leaders_are_killed() {
             .status,
         403
     );
-    assert_eq!(cluster.get(leader, "/readyz").unwrap().body, "ok\n");
+    crate::catching_up::wait_for_readyz(&cluster, leader, 200, "ok");
     assert_eq!(cluster.get(leader, "/nothing").unwrap().status, 404);
     for server in 0..3 {
         assert_eq!(

@@ -209,7 +209,7 @@ impl Arrival {
             last: raft.log().last(),
             term: raft.term(),
             is_leader: raft.is_leader(),
-            leader: raft.leader(),
+            leader: replica.evidence().leader(now),
             successor,
             is_busy: is_busy(request, replica),
             names_voter: matches!(request, Request::Transfer(to) if raft.membership().voters().contains(*to)),

@@ -89,12 +89,12 @@ fn leadership(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
     page.add(
         "has_leader",
         "1 if this server knows the leader, else 0",
-        gauge(status.leader.is_some()),
+        gauge(metrics.leader().is_some()),
     )?;
     page.add(
         "is_leader",
         "1 if this server is the leader, else 0",
-        gauge(is_leader),
+        gauge(metrics.leader() == Some(status.server)),
     )?;
     page.add(
         "leader_changes_seen",

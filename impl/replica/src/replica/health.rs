@@ -1,27 +1,36 @@
-//! Reasons why a server cannot store writes, although it runs and has a leader.
+//! Collection of the [`Evidence`] for a server's readiness: its contact with the others, and reasons why it cannot store writes.
 
-use raftlab_core::{Index, Span, Time};
+use std::collections::BTreeMap;
+
+use raftlab_core::{Body, Index, Message, ServerId, Span, Term, Time};
 
 use super::Replica;
+use crate::readiness::Evidence;
 
 /// Number of election timeouts for which a leader may commit nothing while entries wait.
 const STALL_TIMEOUTS: u64 = 3;
 
 /// Reason why writes do not get through a server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Blockage {
     /// The server needs a snapshot to go on, and its disk has no room for one.
+    #[error("the disk has no room for a snapshot: free some space")]
     DiskFull,
     /// The server leads, and a majority answers, but does not store its entries.
+    #[error("the leader cannot commit: check the disks of the voters")]
     NoCommits,
 }
 
-/// Latest findings of a server about its writes.
+/// Latest findings of a server about its writes and its peers.
 #[derive(Debug, Default)]
 pub(super) struct Health {
     blockage: Option<Blockage>,
     /// Set while this server leads and has uncommitted entries.
     waiting: Option<Waiting>,
+    /// Term and time of each peer's last message as this server's leader, or as its supporter.
+    heard: BTreeMap<ServerId, (Term, Time)>,
+    /// Time of the last [`wake`](Replica::wake).
+    awake_at: Option<Time>,
 }
 
 /// A leader's commitIndex, and the time since which entries have waited behind it.
@@ -37,8 +46,64 @@ impl Replica {
         self.health.blockage
     }
 
+    /// Returns what this server knows of its leader, and of its own readiness.
+    pub fn evidence(&self) -> Evidence {
+        let raft = self.raft();
+        let (contact_at, current_at) = if raft.is_leader() {
+            let majority_at = self.majority_heard_at();
+            (majority_at, majority_at)
+        } else {
+            let leader_at = raft.leader().and_then(|leader| self.heard_at(leader));
+            (leader_at, self.lag.current_at())
+        };
+
+        // Until a new leader has committed an entry, even its own commitIndex may be far behind (§8).
+        let has_applied_in_term = self.store.applied().term >= raft.term();
+
+        Evidence {
+            contact: raft.leader().zip(contact_at),
+            current_at: current_at.filter(|_| has_applied_in_term),
+            blockage: self.blockage(),
+            is_removed: raft.is_removed(),
+            election: self.timing.election(),
+        }
+    }
+
+    /// Returns the latest time since which a majority of the voters has supported this leader.
+    pub(super) fn majority_heard_at(&self) -> Option<Time> {
+        let voters = self.raft().membership().voters();
+        voters.quorum_value(|voter| self.heard_at(voter))
+    }
+
+    /// Returns the time of the last contact with a server in the current term. For this server itself, that is when it last ran.
+    pub(super) fn heard_at(&self, server: ServerId) -> Option<Time> {
+        if server == self.raft().id() {
+            return self.health.awake_at;
+        }
+        let (term, time) = *self.health.heard.get(&server)?;
+        (term >= self.raft().term()).then_some(time)
+    }
+
+    /// Notes what a message shows of its sender. A request for a vote shows nothing: its sender may not hear this server.
+    pub(super) fn note_contact(&mut self, now: Time, from: ServerId, message: &Message) {
+        if message.term < self.raft().term() {
+            return;
+        }
+        match message.body {
+            Body::AppendEntries { commit, .. } => self.lag.hear(commit, now),
+            Body::InstallSnapshot(_)
+            | Body::AppendReply { .. }
+            | Body::SnapshotReply { .. }
+            | Body::VoteReply { granted: true } => {}
+            _ => return,
+        }
+        self.health.heard.insert(from, (message.term, now));
+    }
+
     /// Updates the [`blockage`](Replica::blockage).
     pub(super) fn check_health(&mut self, now: Time) {
+        self.health.awake_at = Some(now);
+
         let commit = self.raft().commit();
         let has_uncommitted = self.raft().is_leader() && commit < self.raft().log().last().index;
         self.health.waiting = match self.health.waiting {

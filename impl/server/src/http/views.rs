@@ -6,15 +6,16 @@ use axum::body::{Body, Bytes};
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use raftlab_core::Time;
 use raftlab_replica::api::{ChaosDocument, Code};
 use raftlab_replica::chaos::ChaosRequest;
 use raftlab_replica::metrics;
-use raftlab_replica::replica::{Blockage, Reply, Request};
+use raftlab_replica::replica::{Reply, Request};
 use tokio::sync::Semaphore;
 
 use super::connections::end_at;
 use super::{App, ErrorResponse, error_response, ok, read};
-use crate::process::ChaosError;
+use crate::process::{ChaosError, Shared};
 
 /// Time without a published status after which the core thread counts as stuck.
 const STUCK_AFTER: Duration = Duration::from_secs(5);
@@ -41,39 +42,36 @@ pub async fn metrics(State(app): State<App>) -> Result<Response, StatusCode> {
 
 /// Handles `GET /livez`: reports whether the core thread is running.
 pub async fn livez(State(app): State<App>) -> Response {
-    let unpublished = app.handle.shared().since_published();
-    if app.handle.shared().is_stopping() {
-        (StatusCode::SERVICE_UNAVAILABLE, "the server is stopping\n").into_response()
-    } else if unpublished > STUCK_AFTER {
-        let message = format!(
-            "the core thread has been stuck for {} s\n",
-            unpublished.as_secs()
-        );
-        (StatusCode::SERVICE_UNAVAILABLE, message).into_response()
-    } else {
-        "ok\n".into_response()
-    }
+    health_response(liveness(app.handle.shared()))
 }
 
 /// Handles `GET /readyz`: reports whether the server can serve clients or redirect them to the leader.
 pub async fn readyz(State(app): State<App>) -> Response {
-    let status = app.handle.status();
-    let reason = if app.handle.shared().is_stopping() {
-        "the server is stopping\n"
-    } else if status.is_removed {
-        "this server was removed from the cluster\n"
-    } else if status.blockage == Some(Blockage::DiskFull) {
-        "the disk has no room for a snapshot: free some space\n"
-    } else if status.leader.is_none() {
-        "no leader is known\n"
-    } else if status.blockage == Some(Blockage::NoCommits) {
-        "the leader cannot commit: check the disks of the voters\n"
-    } else if status.is_behind {
-        "this server has not caught up with the leader\n"
-    } else {
-        return "ok\n".into_response();
-    };
-    (StatusCode::SERVICE_UNAVAILABLE, reason).into_response()
+    let shared = app.handle.shared();
+    let now = Time(shared.timers_us());
+    let readiness = shared.status().evidence.readiness(now);
+    health_response(liveness(shared).and(readiness.map_err(|reason| reason.to_string())))
+}
+
+/// Checks that the core thread has recently published a status, and is not about to end.
+fn liveness(shared: &Shared) -> Result<(), String> {
+    if shared.is_stopping() {
+        return Err("the server is stopping".into());
+    }
+
+    let unpublished = shared.since_published();
+    if unpublished > STUCK_AFTER {
+        let seconds = unpublished.as_secs();
+        return Err(format!("the core thread has been stuck for {seconds} s"));
+    }
+    Ok(())
+}
+
+fn health_response(health: Result<(), String>) -> Response {
+    match health {
+        Ok(()) => "ok\n".into_response(),
+        Err(reason) => (StatusCode::SERVICE_UNAVAILABLE, reason + "\n").into_response(),
+    }
 }
 
 /// Handles `GET /v1/snapshot`: sends the current contents of the store, in the format that

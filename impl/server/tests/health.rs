@@ -1,0 +1,60 @@
+//! What a server says about itself when its cluster, its thread or its directory fails.
+
+use raftlab_replica::chaos::ChaosRequest;
+use serde_json::json;
+
+use crate::catching_up::{put, wait_for_readyz};
+use crate::support::{Cluster, wait_for};
+
+const PUT: &str = r#"{"op":"put","key":"k","value":"v"}"#;
+
+/// Position of n3, which [`cluster_with_learner`] makes a learner.
+const LEARNER: usize = 2;
+
+fn cluster_with_learner(name: &str, flags: &[&str]) -> Cluster {
+    let cluster = Cluster::start(name, flags);
+    cluster.request("/v1/members", r#"{"op":"demote","server":"n3"}"#);
+    put(&cluster, 0);
+    wait_for("the key at the learner", || {
+        (cluster.status(LEARNER)?["keys"] == 1).then_some(())
+    });
+    wait_for_readyz(&cluster, LEARNER, 200, "ok");
+    cluster
+}
+
+/// Waits until a server names no leader, and asserts that its other routes agree.
+fn expect_no_leader(cluster: &Cluster, server: usize) {
+    wait_for("no leader", || {
+        cluster.status(server)?["leader"].is_null().then_some(())
+    });
+    assert_eq!(cluster.get(server, "/readyz").unwrap().status, 503);
+
+    let metrics = cluster.get(server, "/metrics").unwrap().body;
+    assert!(metrics.contains("raftlab_has_leader 0"), "{metrics}");
+    assert!(metrics.contains("raftlab_is_leader 0"), "{metrics}");
+}
+
+#[test]
+fn the_learner_of_a_dead_cluster_is_not_ready_and_names_no_leader() {
+    let mut cluster = cluster_with_learner("dead-cluster", &[]);
+    cluster.kill(0);
+    cluster.kill(1);
+
+    expect_no_leader(&cluster, LEARNER);
+    let refusal = cluster.post(LEARNER, "/v1/kv", PUT).unwrap().json();
+    assert!(refusal["leader"].is_null(), "{refusal}");
+}
+
+#[test]
+fn a_leader_whose_thread_is_stuck_is_not_ready() {
+    let cluster = Cluster::start("stuck", &["--chaos"]);
+    let leader = cluster.wait_for_leader();
+    wait_for_readyz(&cluster, leader, 200, "ok");
+
+    let pause = json!(ChaosRequest::Pause { ms: 60_000 });
+    cluster.post(leader, "/v1/chaos", &pause.to_string());
+    expect_no_leader(&cluster, leader);
+    wait_for("a failure of /livez", || {
+        (cluster.get(leader, "/livez")?.status == 503).then_some(())
+    });
+}

@@ -41,6 +41,8 @@ pub enum Flaw {
     ReadsClockTooEarly,
     /// The clock stops while the server is paused.
     StopsClockInPause,
+    /// A paused server goes on reporting the leader and the readiness of its last turn.
+    KeepsStatusInPause,
 }
 
 /// The bugs of all hosts in a simulation. Every default method behaves correctly.

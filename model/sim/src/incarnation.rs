@@ -1,5 +1,6 @@
 //! One incarnation of a server's process: its inbox, its core, and the write in progress.
 
+mod claims;
 mod peers;
 
 use std::collections::VecDeque;
@@ -36,6 +37,7 @@ use crate::buggify::{
     TEST_CUT_IN_SNAPSHOT, coin_flip,
 };
 use crate::client::ClientId;
+use crate::contacts::Contacts;
 use crate::host::{EndError, Host, size_of_entries};
 use crate::host_bugs::{Flaw, HostBugs};
 use crate::moments::{self, Moment};
@@ -63,6 +65,9 @@ pub struct Incarnation {
     pub trusts_members: bool,
     inbox: VecDeque<Input>,
     tickets: Tickets,
+    contacts: Contacts,
+    /// Time on the server's clock from which its leader and its readiness are checked again.
+    claims_due: Time,
     /// True if the process has begun a transfer of its snapshot after a fault damaged that file.
     has_begun_damaged_transfer: bool,
     /// End of the current pause, if the process is paused.
@@ -193,6 +198,8 @@ impl Incarnation {
             trusts_members: false,
             inbox: VecDeque::new(),
             tickets: Tickets::default(),
+            contacts: Contacts::default(),
+            claims_due: local,
             has_begun_damaged_transfer: false,
             paused_until: None,
             writing: None,
@@ -434,6 +441,10 @@ impl Incarnation {
         let Host {
             endpoint, replica, ..
         } = &mut self.host;
+        if endpoint.guard.waits_for_leader(now).is_none() {
+            self.contacts.note_awake(local);
+        }
+
         let last_before = replica.raft().log().last();
         endpoint.wake_replica(replica, local, now);
         self.tickets.note_change(last_before, replica.raft());
@@ -579,6 +590,8 @@ impl Incarnation {
 
     /// Passes an event to the core, and then the messages that a host bug injects.
     fn step(&mut self, local: Time, event: ReplicaInput) {
+        self.note_contact(local, &event);
+
         // A bug that injects messages needs the received message, and the core as it was before. The step consumes the
         // one and changes the other, so copy both.
         let before_message = match &event {
@@ -605,7 +618,9 @@ impl Incarnation {
         };
         let after = self.host.replica.raft();
         for (from, message) in self.bugs.inject_messages(&before, after, from, &message) {
-            self.host.replica.step(local, receive(from, message));
+            let injected = receive(from, message);
+            self.note_contact(local, &injected);
+            self.host.replica.step(local, injected);
         }
     }
 

@@ -46,6 +46,7 @@
 //! | [`host`] | replica, log and disk without a schedule |
 //! | [`client`] | clients that retry, as the real client library does |
 //! | [`tickets`], `violation` | the replies that a request can get, and what is reported otherwise |
+//! | [`contacts`] | the leader and the readiness that a server may report |
 //! | [`host_bugs`] | bugs that a test can give to the hosts |
 //! | [`buggify`] | rare events, made frequent |
 //! | [`physics`] | latencies and bandwidths without faults |
@@ -59,6 +60,7 @@
 
 pub mod buggify;
 pub mod client;
+pub mod contacts;
 pub mod host;
 pub mod host_bugs;
 mod incarnation;

@@ -584,7 +584,10 @@ impl SimulatedServer {
             syncs: &self.syncs,
             physics,
         };
-        let out = incarnation.turn(now, local, &disk, rng);
+        // The claims are checked before the turn, when their evidence is oldest.
+        let false_claim = incarnation.check_claims(local);
+        let mut out = incarnation.turn(now, local, &disk, rng);
+        out.violations.extend(false_claim);
 
         if self.clock.rate_ppm() != TRUE_RATE_PPM {
             self.fired.increment(Fault::ClockRate);

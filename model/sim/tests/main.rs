@@ -2,6 +2,7 @@
 
 mod amnesia;
 mod clients;
+mod contacts;
 mod faults;
 mod host;
 mod host_bugs;

@@ -27,7 +27,7 @@ fn settle(replica: &mut Replica) -> Vec<Reply> {
     }
 }
 
-fn sole_leader() -> Replica {
+pub fn sole_leader() -> Replica {
     let config = Config::new(N1, Voters::new([N1])).unwrap();
     let timing = Timing::new(Span(100), Span(1000)).unwrap();
     let settings = Settings {

@@ -143,6 +143,8 @@ pub enum Fact {
     Panic(String),
     /// A server gave a reply that the protocol cannot give. The text says why. Only the first one is recorded.
     ImpossibleReply(String),
+    /// A server was wrong about its leader or its readiness. Only the first one is recorded.
+    FalseStatus(String),
     /// A snapshot was not taken, or is damaged without a reason, or was passed on damaged. Only the first one is recorded.
     DamagedSnapshot(String),
     /// A server would not recover from a power cut. Only the first one is recorded.

@@ -117,6 +117,7 @@ impl Narrator {
             Fact::Measured(_, sample) => ("clients", sample.to_string()),
             Fact::Note(note) | Fact::Limit(note) => ("", note.clone()),
             Fact::ImpossibleReply(message)
+            | Fact::FalseStatus(message)
             | Fact::DamagedSnapshot(message)
             | Fact::FailedRecovery(message) => ("", format!("✗ {message}")),
             Fact::Stopping => ("", "stopping the cluster".into()),

@@ -79,6 +79,7 @@ fn violations(record: &Record) -> impl Iterator<Item = CheckResult> {
     record.log.iter().filter_map(|entry| {
         let (check, message) = match &entry.fact {
             Fact::ImpossibleReply(message) => (Check::Replies, message),
+            Fact::FalseStatus(message) => (Check::Status, message),
             Fact::DamagedSnapshot(message) => (Check::Snapshots, message),
             Fact::FailedRecovery(message) => (Check::Recovery, message),
             _ => return None,

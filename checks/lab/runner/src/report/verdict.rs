@@ -42,6 +42,9 @@ pub enum Check {
     /// Servers gave only replies that the protocol can give.
     #[strum(to_string = "possible replies")]
     Replies,
+    /// Servers told the truth about their leader and their readiness.
+    #[strum(to_string = "true status")]
+    Status,
     /// No damaged snapshot was passed on.
     #[strum(to_string = "intact snapshots")]
     Snapshots,

@@ -180,6 +180,7 @@ impl Inner {
         for violation in self.simulation.take_violations() {
             run.add_first(match violation {
                 Violation::Reply(message) => Fact::ImpossibleReply(message),
+                Violation::Status(message) => Fact::FalseStatus(message),
                 Violation::Snapshot(message) => Fact::DamagedSnapshot(message),
                 Violation::Recovery(message) => Fact::FailedRecovery(message),
             });

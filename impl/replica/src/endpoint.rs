@@ -14,7 +14,8 @@
 mod routes;
 mod stream;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -24,12 +25,15 @@ use self::routes::Routes;
 use self::stream::{Pace, Progress};
 use crate::amnesia::{Amnesia, AmnesiaGuard};
 use crate::peers::{Address, AddressBook, HostPort, Peers};
-use crate::replica::Replica;
+use crate::replica::{PeerReports, Replica};
 use crate::traffic::{Kind, Traffic};
 use crate::wire::{self, Announcement, Content, Dropped, Header, Part, Received};
 
 /// Minimum time between two challenges of one process. Two servers that doubt each other would never stop otherwise.
 const CHALLENGE_INTERVAL: Span = Span(20_000);
+
+/// Number of election timeouts without a datagram after which a peer counts as silent. A member greets once in each.
+const SILENCE_TIMEOUTS: u64 = 2;
 
 /// Maximum number of gaps in one request, so that it fits into a packet.
 const GAPS_MAX: usize = 40;
@@ -46,6 +50,12 @@ pub struct Endpoint {
     address: Address,
     /// Leader of the replica, after its last turn.
     leader: Option<ServerId>,
+    /// True if the replica was a leader that could not commit when all members were last greeted.
+    is_blocked_leader: bool,
+    /// True if a peer has reported the removal of this server.
+    is_removed: bool,
+    /// Servers whose greetings have arrived since the replica's last turn.
+    greeted_by: BTreeSet<ServerId>,
     /// Time at which all members are next greeted.
     announces_at: Time,
     routes: Routes,
@@ -62,6 +72,10 @@ struct Contact {
     receiver: stream::Receiver,
     /// Time of the last datagram that was admitted.
     heard_at: Option<Time>,
+    /// True if the peer's last greeting said that it does not hear this server, and it has not replied since.
+    is_unreached: bool,
+    /// True if the peer's last greeting said that it leads, but cannot commit.
+    is_blocked_leader: bool,
     /// Time of the last challenge, and the incarnation that it was for.
     challenged: Option<(Time, u64)>,
 }
@@ -147,6 +161,9 @@ impl Endpoint {
             election: replica.timing().election(),
             address,
             leader: None,
+            is_blocked_leader: false,
+            is_removed: false,
+            greeted_by: BTreeSet::new(),
             announces_at: Time(0),
             routes,
             contacts: BTreeMap::new(),
@@ -175,11 +192,17 @@ impl Endpoint {
         &self.routes.book
     }
 
-    /// Returns the servers that this one has heard from at `since` or later.
-    pub fn heard_from(&self, since: Time) -> Vec<ServerId> {
-        let contacts = self.contacts.iter();
-        let recent = contacts.filter(|(_, contact)| contact.heard_at >= Some(since));
-        recent.map(|(server, _)| *server).collect()
+    /// Returns whether datagrams have recently got through to `peer` and back.
+    pub fn reaches(&self, peer: ServerId, now: Time) -> bool {
+        self.recent_contact(peer, now)
+            .is_some_and(|contact| !contact.is_unreached)
+    }
+
+    /// Returns the state of the exchange with `peer`, unless that peer is silent.
+    fn recent_contact(&self, peer: ServerId, now: Time) -> Option<&Contact> {
+        let contact = self.contacts.get(&peer)?;
+        let silence = Span(self.election.0.saturating_mul(SILENCE_TIMEOUTS));
+        (now <= contact.heard_at?.after(silence)).then_some(contact)
     }
 
     /// Takes the addresses that the host name of a server resolves to. Returns whether any is new.
@@ -203,6 +226,15 @@ impl Endpoint {
     /// Lets the replica do whatever is due, unless this server may have lost its directory and waits for a leader.
     /// `local` is the time on the replica's clock.
     pub fn wake_replica(&self, replica: &mut Replica, local: Time, now: Time) {
+        let leader = replica
+            .raft()
+            .leader()
+            .and_then(|leader| self.contacts.get(&leader));
+        replica.set_reports(PeerReports {
+            is_removed: self.is_removed,
+            is_leader_blocked: leader.is_some_and(|leader| leader.is_blocked_leader),
+        });
+
         if self.guard.waits_for_leader(now).is_none() {
             replica.wake(local);
         }
@@ -234,13 +266,20 @@ impl Endpoint {
             self.routes.book.logged = store.peers().clone();
             self.update_routes(now, effects);
         }
-        if raft.is_removed() {
+        if replica.is_removed() {
             return Ok(());
+        }
+
+        for peer in mem::take(&mut self.greeted_by) {
+            if store.is_removed(peer) {
+                self.send_content(peer, Content::Removed, now, effects);
+            }
         }
 
         // Messages usually take the place of greetings. But only a greeting has the address, which a member may lack.
         if self.announces_at <= now {
             self.announces_at = now.after(self.election);
+            self.is_blocked_leader = replica.is_blocked_leader();
             for member in raft.peers() {
                 self.greet(member, now, effects);
             }
@@ -314,7 +353,13 @@ impl Endpoint {
             Content::Greeting(announcement) => {
                 self.receive_greeting(from, &announcement, now, effects);
             }
-            Content::Message(message) => self.deliver(from, message, effects),
+            Content::Message(message) => {
+                if message.body.is_reply() {
+                    self.contact(from).is_unreached = false;
+                }
+                self.deliver(from, message, effects);
+            }
+            Content::Removed => self.is_removed = true,
             Content::Part(part) => self.receive_part(from, part, now, effects),
             Content::Missing(gaps) => {
                 let pace = self.pace(from);
@@ -508,6 +553,11 @@ impl Endpoint {
         now: Time,
         effects: &mut Effects,
     ) {
+        self.greeted_by.insert(from);
+        let contact = self.contact(from);
+        contact.is_unreached = !announcement.hears_receiver;
+        contact.is_blocked_leader = announcement.is_blocked_leader;
+
         if announcement.election.0 / 2 > self.election.0 {
             self.notify(
                 from,
@@ -572,6 +622,8 @@ impl Endpoint {
             address: self.address.clone(),
             election: self.election,
             leader: followed.and_then(|leader| Some((leader, self.routes.get(leader)?))),
+            hears_receiver: self.recent_contact(to, now).is_some(),
+            is_blocked_leader: self.is_blocked_leader,
         };
         self.datagram(to, destination, Content::Greeting(announcement), now)
     }

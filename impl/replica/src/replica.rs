@@ -42,6 +42,7 @@ use raftlab_core::{
 use self::catch_up::Round;
 pub use self::health::Blockage;
 use self::health::Health;
+pub(crate) use self::health::PeerReports;
 pub use self::pending::PendingWork;
 use self::space::Space;
 use self::upkeep::Upkeep;

@@ -99,7 +99,7 @@ impl Status {
             store_bytes: replica.store().bytes(),
             quota: replica.quota(),
             evidence: replica.evidence(),
-            is_removed: raft.is_removed(),
+            is_removed: replica.is_removed(),
             counters: replica.counters(),
             timing: replica.timing(),
             features: raft.config().features(),
@@ -123,7 +123,7 @@ impl Status {
             || self.role != Role::of(raft)
             || self.leader != raft.leader()
             || event_counts(self.counters) != event_counts(replica.counters())
-            || self.is_removed != raft.is_removed()
+            || self.is_removed != replica.is_removed()
             || self.membership != *raft.membership()
     }
 

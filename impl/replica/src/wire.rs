@@ -1,7 +1,7 @@
 //! Datagrams between servers.
 //!
-//! A datagram carries one [`Content`]: a message, a part of one, a request for lost parts, or a greeting. This module only
-//! encodes and decodes. The [`endpoint`](crate::endpoint) decides what is sent, and what is accepted.
+//! A datagram carries one [`Content`]: a message, a part of one, a request for lost parts, a greeting, or the news
+//! of a removal. This module only encodes and decodes. The [`endpoint`](crate::endpoint) decides what is sent, and what is accepted.
 //!
 //! | offset | bytes | field |
 //! |---|---|---|
@@ -52,7 +52,7 @@ use crate::amnesia::Claims;
 use crate::peers::Address;
 
 /// Version of the wire format.
-pub const VERSION: u8 = 7;
+pub const VERSION: u8 = 8;
 
 /// Maximum length of a UDP datagram's payload over IPv4.
 pub const DATAGRAM_BYTES_MAX: usize = 65_507;
@@ -129,6 +129,8 @@ pub enum Content {
     Part(Part),
     /// Positions in the receiver's stream that have not arrived.
     Missing(Vec<Range<u64>>),
+    /// Reply to the greeting of a removed server. The core tells only servers that ask for votes, which a learner never does.
+    Removed,
 }
 
 /// Bytes of a message in a leader's *stream* to one follower. That is the sequence of its `AppendEntries` and
@@ -159,6 +161,10 @@ pub struct Announcement {
     /// Otherwise a server that has moved could be left out for good: the leader knows only its old address, and it may
     /// know no address of a leader that joined later.
     pub leader: Option<(ServerId, SocketAddr)>,
+    /// True if it has recently heard from the receiver. If not, the receiver may be sending to a wrong address.
+    pub hears_receiver: bool,
+    /// True if it leads, but cannot commit. Its heartbeats alone would keep its followers ready.
+    pub is_blocked_leader: bool,
 }
 
 /// Reason why a datagram was dropped.

@@ -76,6 +76,8 @@ fn announcement() -> Announcement {
         address,
         election: Span(1000),
         leader: None,
+        hears_receiver: true,
+        is_blocked_leader: false,
     }
 }
 

@@ -403,7 +403,7 @@ fn datagram_format_is_stable() {
         .collect();
 
     let golden = [
-        "7261667407000000",
+        "7261667408000000",
         "edfe000000000000",
         "0000000000000000",
         "0100000000000000",
@@ -419,9 +419,9 @@ fn datagram_format_is_stable() {
         "ffffffffffff0101",
         "020707ffffffffff",
         "ffffffff01ffffff",
-        "ffffffffffff010f",
-        "17cc7f64f871c744",
-        "e367451c8e5785",
+        "ffffffffffff0150",
+        "efb9e946c3502765",
+        "2128511f8d6de4",
     ];
     assert_eq!(lines, golden, "{lines:#?}");
 }

@@ -584,11 +584,9 @@ impl Handle {
         self.shared.endpoint().address_book().clone()
     }
 
-    /// Returns the servers of this cluster that this one has heard from within `period`. A running member greets it
-    /// once per election timeout.
-    pub fn heard_from(&self, period: Span) -> Vec<ServerId> {
-        let since = self.shared.micros().saturating_sub(period.0);
-        self.shared.endpoint().heard_from(Time(since))
+    /// Returns whether datagrams have recently got through to `peer` and back.
+    pub fn reaches(&self, peer: ServerId) -> bool {
+        self.shared.endpoint().reaches(peer, self.shared.now())
     }
 
     /// Returns whether the server was started with fault injection.

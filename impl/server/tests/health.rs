@@ -58,3 +58,37 @@ fn a_leader_whose_thread_is_stuck_is_not_ready() {
         (cluster.get(leader, "/livez")?.status == 503).then_some(())
     });
 }
+
+#[test]
+fn heartbeats_of_a_leader_without_a_majority_keep_no_server_ready() {
+    let mut cluster = cluster_with_learner("minority", &["--check-quorum", "false"]);
+    let leader = cluster.wait_for_leader();
+    let follower = 1 - leader;
+    cluster.kill(follower);
+
+    expect_no_leader(&cluster, leader);
+    wait_for_readyz(&cluster, LEARNER, 503, "leader");
+
+    cluster.start_one(follower);
+    wait_for_readyz(&cluster, LEARNER, 200, "ok");
+}
+
+#[test]
+fn a_learner_that_was_removed_while_it_was_down_is_told() {
+    let mut cluster = cluster_with_learner("removed-learner", &[]);
+
+    // A server whose demotion is its latest change asks for votes after a restart, and would be told in the replies.
+    let add = r#"{"op":"add-learner","server":"n4","peer":"127.0.0.1:9"}"#;
+    cluster.request("/v1/members", add);
+    put(&cluster, 1);
+    wait_for("the later change at the learner", || {
+        (cluster.status(LEARNER)?["keys"] == 2).then_some(())
+    });
+
+    cluster.kill(LEARNER);
+    cluster.request("/v1/members", r#"{"op":"remove","server":"n3"}"#);
+
+    cluster.start_one(LEARNER);
+    wait_for_readyz(&cluster, LEARNER, 503, "was removed");
+    cluster.wait_for_log(LEARNER, "is no longer a member");
+}

@@ -19,6 +19,9 @@ pub enum Blockage {
     /// The server leads, and a majority answers, but does not store its entries.
     #[error("the leader cannot commit: check the disks of the voters")]
     NoCommits,
+    /// The server's leader reports that it cannot commit.
+    #[error("the leader cannot commit: check that a majority of the voters works")]
+    AtLeader,
 }
 
 /// Latest findings of a server about its writes and its peers.
@@ -31,6 +34,16 @@ pub(super) struct Health {
     heard: BTreeMap<ServerId, (Term, Time)>,
     /// Time of the last [`wake`](Replica::wake).
     awake_at: Option<Time>,
+    reports: PeerReports,
+}
+
+/// What peers have told this server outside of Raft's messages.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct PeerReports {
+    /// True if a peer has applied the removal of this server. That is final, because a name is never used twice.
+    pub is_removed: bool,
+    /// True if the last greeting of the leader said that it cannot commit.
+    pub is_leader_blocked: bool,
 }
 
 /// A leader's commitIndex, and the time since which entries have waited behind it.
@@ -44,6 +57,23 @@ impl Replica {
     /// Returns why writes do not get through this server, as of the last [`wake`](Replica::wake).
     pub fn blockage(&self) -> Option<Blockage> {
         self.health.blockage
+    }
+
+    /// Returns whether this server knows that it was removed from its cluster.
+    pub fn is_removed(&self) -> bool {
+        self.raft().is_removed() || self.health.reports.is_removed
+    }
+
+    /// Replaces what peers have reported.
+    pub(crate) fn set_reports(&mut self, reports: PeerReports) {
+        self.health.reports = reports;
+    }
+
+    /// Returns whether this server leads, but has lost its majority or cannot store writes, as of the last [`wake`](Replica::wake).
+    pub(crate) fn is_blocked_leader(&self) -> bool {
+        let lacks_majority = |now| self.evidence().leader(now).is_none();
+        self.raft().is_leader()
+            && (self.blockage().is_some() || self.health.awake_at.is_some_and(lacks_majority))
     }
 
     /// Returns what this server knows of its leader, and of its own readiness.
@@ -64,7 +94,7 @@ impl Replica {
             contact: raft.leader().zip(contact_at),
             current_at: current_at.filter(|_| has_applied_in_term),
             blockage: self.blockage(),
-            is_removed: raft.is_removed(),
+            is_removed: self.is_removed(),
             election: self.timing.election(),
         }
     }
@@ -120,6 +150,8 @@ impl Replica {
 
         self.health.blockage = if self.is_stuck_without_snapshot(now) {
             Some(Blockage::DiskFull)
+        } else if self.health.reports.is_leader_blocked {
+            Some(Blockage::AtLeader)
         } else {
             is_stalled.then_some(Blockage::NoCommits)
         };

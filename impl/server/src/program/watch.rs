@@ -3,7 +3,7 @@
 use std::thread;
 use std::time::Duration;
 
-use raftlab_core::{ServerId, Span};
+use raftlab_core::ServerId;
 use raftlab_replica::peers::AddressBook;
 use tracing::warn;
 
@@ -13,10 +13,7 @@ use crate::process::Handle;
 /// Time between two looks at the server.
 const INTERVAL: Duration = Duration::from_millis(100);
 
-/// Number of election timeouts without a datagram after which a member counts as silent.
-const SILENCE_TIMEOUTS: u64 = 2;
-
-/// Number of election timeouts for which the same members must then stay silent, before that is logged.
+/// Number of election timeouts for which the same members must stay silent, before that is logged.
 const PATIENCE_TIMEOUTS: u64 = 3;
 
 /// Starts the thread. It ends with the server, or with its removal: a removed server expects no messages.
@@ -62,11 +59,10 @@ fn watch(server: &Handle, remedies: &Remedies) {
     }
 }
 
-/// Returns the other members from which this server has heard nothing for a while.
+/// Returns the other members that this server has not heard for a while, or that do not hear it.
 fn silent_members(server: &Handle) -> Vec<ServerId> {
     let status = server.status();
-    let heard = server.heard_from(Span(status.timing.election().0 * SILENCE_TIMEOUTS));
-    let is_silent = |member: &ServerId| *member != status.server && !heard.contains(member);
+    let is_silent = |member: &ServerId| *member != status.server && !server.reaches(*member);
     status.membership.servers().filter(is_silent).collect()
 }
 

@@ -92,7 +92,7 @@ use self::segment::{HEADER_BYTES, Header, UNFINISHED, marker_name, marker_number
 pub use self::segment::{segment_number, snapshot_index, snapshot_name};
 use self::spare::Spare;
 use crate::amnesia::KnownWrites;
-use crate::disk::{Disk, File, remove_if_present};
+use crate::disk::{Disk, File, SECTOR_BYTES, remove_if_present};
 
 /// Length of a segment that is prepared in the background.
 pub const SEGMENT_BYTES: u64 = 32 << 20;
@@ -358,6 +358,34 @@ impl<D: Disk> Wal<D> {
             None => !others.iter().flatten().any(|needed| needed == name),
         });
         names
+    }
+
+    /// Returns the name of a segment that was deleted, moved or replaced while the log was open, if there is one. Writes to
+    /// such a file still succeed, but the next start would not find them.
+    ///
+    /// Other errors, such as a lack of file descriptors, prove no loss, and are ignored.
+    pub fn lost_segment(&self) -> Option<String> {
+        let lacks = |name: &str, offset, expected: &[u8]| match self.disk.read_at(
+            name,
+            offset,
+            expected.len() as u64,
+        ) {
+            Ok(found) => found != expected,
+            Err(error) => matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory),
+        };
+
+        // A copy in place of the open file has the same name, but not the latest record.
+        let newest = segment_name(self.header.number);
+        if self.offset > self.header.initial_end {
+            let record_offset = self.offset - self.frame.len() as u64;
+            let beginning = &self.frame[..self.frame.len().min(SECTOR_BYTES)];
+            if lacks(&newest, record_offset, beginning) {
+                return Some(newest);
+            }
+        }
+
+        let needed = self.header.entries_from..=self.header.number;
+        needed.map(segment_name).find(|name| lacks(name, 0, &[]))
     }
 
     /// Returns the contents of the log.

@@ -15,7 +15,7 @@
 //! in memory, the core thread also receives datagrams, because waking up another thread would take longer than the
 //! work itself.
 //!
-//! **Errors.** If the disk fails, or a leader sends an invalid snapshot, the whole process stops, and
+//! **Errors.** If the disk fails, its files are gone, or a leader sends an invalid snapshot, the whole process stops, and
 //! [`Process::join`] returns why. Everything that was acknowledged is on disk, and the next start continues from
 //! there. It also stops if a peer proves that the log has lost data ([`amnesia`](raftlab_replica::amnesia)).
 
@@ -58,10 +58,11 @@ use raftlab_replica::replica::{Observer, Replica, Reply, Request, Settings};
 use raftlab_replica::snapshots::{self, JobError, SnapshotInput};
 use raftlab_replica::status::Status;
 use raftlab_replica::traffic::Kind;
-use raftlab_replica::wal::{Identity, Opened, Recovery, Wal, WriteError};
+use raftlab_replica::wal::{Identity, Opened, Recovery, Wal};
 use raftlab_replica::wire::{self, COMMAND_BYTES_MAX, Codec, Key, cluster_id};
 
 use self::core_thread::{Core, Disk};
+use self::disk_thread::Log;
 pub use self::error::{ChaosError, EndError, Rejected, StartError};
 use self::inbox::Inbox;
 use self::inputs::Inputs;
@@ -168,7 +169,7 @@ impl Drop for WaitingClient {
 enum Input {
     Message(ServerId, Message),
     Request(Request, Respond),
-    Written(Result<raftlab_core::Input, WriteError>),
+    Written(Result<raftlab_core::Input, EndError>),
     Snapshot(Result<SnapshotInput, JobError>),
     Amnesia(Amnesia),
     Pause(Duration),
@@ -205,7 +206,7 @@ struct OpenedDisk {
 /// Parts of a server that has recovered, but has no threads yet.
 struct Parts {
     replica: Replica,
-    wal: disk_thread::Log,
+    wal: Wal<Directory>,
     journal: Option<Journal>,
     port: Arc<Port>,
     key: Key,
@@ -301,6 +302,7 @@ impl Process {
         } = parts;
         let (mut inputs, mut inbox) = Inbox::new();
         let mut threads = Vec::new();
+        let log = Log::new(wal, &options);
         port.send_with(|endpoint, now, effects| endpoint.start(options.peers, now, effects));
 
         if options.chaos {
@@ -310,19 +312,19 @@ impl Process {
         }
 
         // Injected disk faults apply only to the log, so snapshots use the disk without them.
-        let snapshot_disk = wal.disk().without_faults();
+        let snapshot_disk = log.wal.disk().without_faults();
 
         // If writes never wait for a disk, other threads would only cost time: a hand-over takes longer than a write.
         // Fault injection needs the other threads, because it delays messages and disk writes.
-        let is_single_threaded = !options.chaos && !wal.disk().sync_takes_time();
+        let is_single_threaded = !options.chaos && !log.wal.disk().sync_takes_time();
         let disk = if is_single_threaded || options.settings.disk_io == DiskIo::Inline {
-            Disk::OwnThread(Box::new(wal))
+            Disk::OwnThread(Box::new(log))
         } else {
             let (sender, batches) = sync_channel(1);
             let core = inputs.clone();
             let shared = Arc::clone(&port.shared);
             threads.push(thread::spawn(move || {
-                disk_thread::write_batches(wal, &batches, &core, &shared);
+                disk_thread::write_batches(log, &batches, &core, &shared);
             }));
             Disk::Thread(sender)
         };

@@ -1,6 +1,10 @@
 //! What a server says about itself when its cluster, its thread or its directory fails.
 
+use std::fs;
+use std::path::PathBuf;
+
 use raftlab_replica::chaos::ChaosRequest;
+use raftlab_replica::wal::segment_number;
 use serde_json::json;
 
 use crate::catching_up::{put, wait_for_readyz};
@@ -91,4 +95,35 @@ fn a_learner_that_was_removed_while_it_was_down_is_told() {
     cluster.start_one(LEARNER);
     wait_for_readyz(&cluster, LEARNER, 503, "was removed");
     cluster.wait_for_log(LEARNER, "is no longer a member");
+}
+
+/// In redpanda#321, servers went on confirming writes into deleted files.
+#[test]
+fn a_server_stops_when_its_files_are_gone_or_replaced() {
+    for disk_io in ["parallel", "inline"] {
+        let mut cluster = Cluster::start("gone", &["--disk-io", disk_io]);
+        put(&cluster, 0);
+        (0..3).for_each(|server| wait_for_readyz(&cluster, server, 200, "ok"));
+
+        let copy = cluster.dir.join("copy");
+        fs::copy(segment(&cluster, 0), &copy).unwrap();
+        fs::rename(&copy, segment(&cluster, 0)).unwrap();
+        put(&cluster, 1);
+        assert_eq!(cluster.wait_for_end(0), Some(65));
+
+        fs::remove_file(segment(&cluster, 1)).unwrap();
+        assert_eq!(cluster.wait_for_end(1), Some(65));
+
+        fs::rename(cluster.data_dir(2), cluster.dir.join("moved")).unwrap();
+        assert_ne!(cluster.wait_for_end(2), Some(0));
+    }
+}
+
+/// Returns the only segment of a server's log.
+fn segment(cluster: &Cluster, server: usize) -> PathBuf {
+    let mut files = fs::read_dir(cluster.data_dir(server).join("log"))
+        .unwrap()
+        .flatten();
+    let segment = files.find(|file| segment_number(&file.file_name().to_string_lossy()).is_some());
+    segment.unwrap().path()
 }

@@ -95,8 +95,8 @@ impl Core {
         // Requests that still wait may take effect or not, so their clients get no reply.
         self.clients.clear();
         self.shared.stop_all();
-        if let Disk::OwnThread(wal) = &mut self.disk {
-            disk_thread::save_before_exit(wal, &self.shared);
+        if let Disk::OwnThread(log) = &mut self.disk {
+            disk_thread::save_before_exit(log, &self.shared);
         }
 
         // After any other error, the journal gets no end record: the stop was not clean.
@@ -178,19 +178,20 @@ impl Core {
 
             // Without a disk thread, this thread writes the batch itself. The finished write can release more messages,
             // replies and writes, so the loop then runs again.
-            let (Disk::OwnThread(wal), Some(batch)) = (&mut self.disk, batch) else {
+            let (Disk::OwnThread(log), Some(batch)) = (&mut self.disk, batch) else {
                 break;
             };
-            let confirmation = disk_thread::write(wal, batch, &self.shared)?;
+            let confirmation = disk_thread::write(log, batch, &self.shared)?;
             self.step(ReplicaInput::Core(confirmation));
             has_written = true;
         }
 
         // Preparing the next segment also syncs the disk. It comes last, so that no reply has to wait for it.
-        if let Disk::OwnThread(wal) = &mut self.disk {
-            disk_thread::save_if_due(wal, &self.shared)?;
+        if let Disk::OwnThread(log) = &mut self.disk {
+            log.check_files()?;
+            disk_thread::save_if_due(log, &self.shared)?;
             if has_written {
-                wal.prepare()?;
+                log.wal.prepare()?;
             }
         }
         Ok(())

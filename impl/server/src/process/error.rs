@@ -195,6 +195,13 @@ pub enum EndError {
          continues from what is there"
     )]
     Disk(WriteError),
+    /// This file was deleted, moved or replaced while the server ran.
+    #[error(
+        "{} is gone or was replaced, so the server stops: a restart would not find its writes. If it was moved, move it \
+         back. Otherwise do not start this server again, but see the section \"Recovery\" of impl/README.md",
+        .0.display()
+    )]
+    Gone(PathBuf),
     /// A job on snapshot files failed.
     #[error(transparent)]
     Snapshot(#[from] JobError),
@@ -228,9 +235,10 @@ impl From<EndError> for Failure {
             | EndError::Disk(_)
             | EndError::Journal(_)
             | EndError::Snapshot(JobError::Disk(_)) => Failure::io,
-            EndError::Snapshot(_) | EndError::Amnesia(..) | EndError::OtherCluster(_) => {
-                Failure::data
-            }
+            EndError::Gone(_)
+            | EndError::Snapshot(_)
+            | EndError::Amnesia(..)
+            | EndError::OtherCluster(_) => Failure::data,
             EndError::Panic => Failure::internal,
         };
         failure(error.to_string())

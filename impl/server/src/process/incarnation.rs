@@ -12,7 +12,7 @@ use raftlab_replica::disk::replace_file;
 use super::StartError;
 
 /// Name of the file in the data directory that contains the latest incarnation number.
-const FILE: &str = "incarnation";
+pub const FILE: &str = "incarnation";
 
 /// Returns whether this server has been started before.
 pub fn exists(data_dir: &Path) -> bool {

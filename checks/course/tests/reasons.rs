@@ -235,7 +235,7 @@ fn a_forced_election_is_not_blamed_on_a_silent_leader() {
 /// A leader that has stepped down no longer knows which replicas it has counted.
 #[test]
 fn a_leader_that_commits_its_own_removal_breaks_no_rule() {
-    let events = events("up 3\nmove-leader n1\nwait 200ms\npropose remove n1\nwait 200ms");
+    let events = events("up 3\nmove-leader n1\nwait 200ms\npropose force-remove n1\nwait 200ms");
     let reasons: Vec<_> = events.into_iter().flat_map(|event| event.because).collect();
     let has = |phrase| reasons.iter().any(|reason| reason.contains(phrase));
     assert!(has("no longer a voter") && !has("against"), "{reasons:#?}");

@@ -24,6 +24,7 @@
 //! that does not know the outcome of its command sends it again, in the same session and with the same number.
 
 mod catch_up;
+mod hand_over;
 mod health;
 mod pending;
 mod space;
@@ -40,6 +41,7 @@ use raftlab_core::{
 };
 
 use self::catch_up::Round;
+use self::hand_over::HandOver;
 pub use self::health::Blockage;
 use self::health::Health;
 pub(crate) use self::health::PeerReports;
@@ -103,6 +105,8 @@ pub struct Replica {
     store: Store,
     /// Membership changes that wait for the servers that they rely on.
     rounds: Vec<Round>,
+    /// Hand-over for which an orderly stop waits.
+    hand_over: Option<HandOver>,
     space: Space,
     upkeep: Upkeep,
     health: Health,
@@ -336,6 +340,7 @@ impl Replica {
             limits: ReplicaLimits::default(),
             store,
             rounds: Vec::new(),
+            hand_over: None,
             space: Space::default(),
             upkeep: Upkeep::default(),
             health: Health::default(),
@@ -520,6 +525,9 @@ impl Replica {
         }
         self.propose_founding_id(now);
         self.end_rounds(now);
+        if let Some(hand_over) = self.hand_over {
+            self.hand_over = self.continue_hand_over(now, hand_over);
+        }
         self.compact_long_log(now);
         self.keep_up_files(now);
         self.check_health(now);

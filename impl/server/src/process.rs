@@ -180,6 +180,8 @@ enum Input {
     },
     /// The endpoint has a new deadline.
     Wake,
+    /// Stop as soon as this server has handed over its leadership.
+    HandOverAndStop,
     Stop,
 }
 
@@ -192,7 +194,7 @@ impl Input {
             Input::Snapshot(_) => "snapshot",
             Input::Wake => "wake",
             Input::Pause(_) | Input::ElectionTimeout | Input::Clock { .. } => "fault",
-            Input::Stop | Input::Amnesia(_) => "stop",
+            Input::HandOverAndStop | Input::Stop | Input::Amnesia(_) => "stop",
         }
     }
 }
@@ -559,6 +561,12 @@ impl Handle {
     pub fn stop(&self) {
         // This fails only if the server has already ended.
         let _ = self.inputs.send(Input::Stop);
+    }
+
+    /// Tells the server to stop, without waiting for it. A leader first hands over, for at most one election timeout.
+    pub fn hand_over_and_stop(&self) {
+        // This fails only if the server has already ended.
+        let _ = self.inputs.send(Input::HandOverAndStop);
     }
 
     /// Returns the state that the threads share.

@@ -52,6 +52,9 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time to print an error message before the process exits because of [`STOP_TIMEOUT`].
 const MESSAGE_TIMEOUT: Duration = Duration::from_millis(100);
 
+/// Way to stop a server: with a hand-over, or without.
+type Stop = fn(&Handle);
+
 /// Runs the program and returns its exit code. The first argument is the program's name.
 pub fn main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     let arguments: Vec<OsString> = arguments.into_iter().collect();
@@ -178,7 +181,8 @@ fn log_panics(server: ServerId) {
 }
 
 /// Stops the server on SIGTERM and Ctrl-C. With `until_stdin_closes`, also when stdin closes: a supervisor holds the
-/// other end of that pipe, which closes however the supervisor ends.
+/// other end of that pipe, which closes however the supervisor ends. That stops all of its servers, so a leader does not
+/// hand over then.
 ///
 /// The caller puts the server into the returned cell as soon as it runs. If the process still runs [`STOP_TIMEOUT`]
 /// after the signal, it exits without waiting any longer: the core may be paused, the disk may stall, or the start
@@ -206,24 +210,24 @@ fn stop_when_asked(name: ServerId, until_stdin_closes: bool) -> io::Result<Arc<O
     let server = Arc::new(OnceLock::<Handle>::new());
     let started = Arc::clone(&server);
     thread::spawn(move || {
-        let reason = runtime.block_on(async {
+        let (reason, stop) = runtime.block_on(async {
             tokio::select! {
-                _ = terminate.recv() => "SIGTERM",
-                _ = interrupt.recv() => "Ctrl-C",
-                _ = stdin_closed, if until_stdin_closes => "stdin closed",
+                _ = terminate.recv() => ("SIGTERM", Handle::hand_over_and_stop as Stop),
+                _ = interrupt.recv() => ("Ctrl-C", Handle::hand_over_and_stop as Stop),
+                _ = stdin_closed, if until_stdin_closes => ("stdin closed", Handle::stop as Stop),
             }
         });
-        stop_or_exit(name, started, reason);
+        stop_or_exit(name, started, reason, stop);
     });
     Ok(server)
 }
 
 /// Stops the server as soon as it is in the cell, and ends the process if that takes longer than [`STOP_TIMEOUT`].
-fn stop_or_exit(name: ServerId, server: Arc<OnceLock<Handle>>, reason: &'static str) {
+fn stop_or_exit(name: ServerId, server: Arc<OnceLock<Handle>>, reason: &'static str, stop: Stop) {
     let term = server.get().map_or(Term(0), |server| server.status().term);
     let signal = reason.into();
     log_event(name, term, EventKind::Stopping { signal });
-    thread::spawn(move || server.wait().stop());
+    thread::spawn(move || stop(server.wait()));
     thread::sleep(STOP_TIMEOUT);
 
     // Printing blocks if nothing reads stderr.

@@ -127,3 +127,27 @@ fn segment(cluster: &Cluster, server: usize) -> PathBuf {
     let segment = files.find(|file| segment_number(&file.file_name().to_string_lossy()).is_some());
     segment.unwrap().path()
 }
+
+#[test]
+fn a_leader_hands_over_after_sigterm() {
+    // No election timer fires during this test, so only a hand-over can make a second leader.
+    let flags = [
+        "--chaos",
+        "--election-timeout",
+        "600s",
+        "--heartbeat-interval",
+        "500ms",
+    ];
+    let mut cluster = Cluster::start("hand-over", &flags);
+    (0..3).for_each(|server| cluster.wait_for_start(server));
+    wait_for("the first leader", || {
+        if cluster.status(0)?["term"] == 0 {
+            cluster.post(0, "/v1/chaos", &json!(ChaosRequest::Timeout).to_string());
+        }
+        cluster.leader()
+    });
+    (0..3).for_each(|server| wait_for_readyz(&cluster, server, 200, "ok"));
+
+    assert_eq!(cluster.terminate(0), Some(0));
+    put(&cluster, 0);
+}

@@ -447,7 +447,7 @@ impl Incarnation {
 
         let last_before = replica.raft().log().last();
         endpoint.wake_replica(replica, local, now);
-        self.tickets.note_change(last_before, replica.raft());
+        self.tickets.note_change(last_before, replica.raft(), local);
     }
 
     /// Carries out the replica's output, and starts its next write if the disk is idle.

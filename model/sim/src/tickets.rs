@@ -126,8 +126,9 @@ impl Tickets {
         }
     }
 
-    /// Notes the entry of a change that has waited for a round, if the core has appended one after `before`.
-    pub fn note_change(&mut self, before: LogId, raft: &Raft) {
+    /// Notes the entry of a change that has waited for a round, if the core has appended one after `before`. The client's time
+    /// limit then begins again at `now`, on the server's clock.
+    pub fn note_change(&mut self, before: LogId, raft: &Raft, now: Time) {
         let latest_change = raft.log().changes().next_back();
         let Some((index, members)) = latest_change.filter(|(index, _)| *index > before.index)
         else {
@@ -147,6 +148,7 @@ impl Tickets {
         for ticket in waiting {
             ticket.entry = Some((entry, Fate::of(entry, raft)));
             ticket.is_entry_shared = is_entry_shared;
+            ticket.arrival.at = now;
         }
     }
 

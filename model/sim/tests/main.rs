@@ -4,6 +4,7 @@ mod amnesia;
 mod clients;
 mod contacts;
 mod faults;
+mod hand_over;
 mod host;
 mod host_bugs;
 mod physics;

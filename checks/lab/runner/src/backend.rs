@@ -176,7 +176,16 @@ pub trait Lifecycle {
     fn await_start(&self, server: ServerId) -> Pending<'_, Result<(), Failure>>;
 
     /// Stops a server. Returns whether it stopped in an orderly way; if not, it was killed.
-    fn stop(&self, server: ServerId) -> Pending<'_, bool>;
+    fn stop(&self, server: ServerId, mode: StopMode) -> Pending<'_, bool>;
+}
+
+/// Way in which a leader stops.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StopMode {
+    /// It hands over first, because the other servers go on.
+    HandOver,
+    /// It needs no successor, as when all servers stop.
+    AtOnce,
 }
 
 /// Injects and repairs faults.

@@ -22,7 +22,7 @@ use raftlab_scenario::{Fault, Target};
 use raftlab_sim::JoinMode;
 
 use self::view::View;
-use crate::backend::Backend;
+use crate::backend::{Backend, StopMode};
 use crate::record::{ChangeKind, Fact, Run, ServerFailure};
 use crate::recording::Recording;
 use crate::simulated::spec;
@@ -225,10 +225,10 @@ impl Cluster {
     /// # Errors
     ///
     /// If the server is not running.
-    pub async fn stop(&self, name: ServerId) -> Result<(), Failure> {
+    pub async fn stop(&self, name: ServerId, mode: StopMode) -> Result<(), Failure> {
         self.require_running(name)?;
         let at_us = self.run.now();
-        let is_orderly = self.end(name).await;
+        let is_orderly = self.end(name, mode).await;
         if is_orderly {
             let stop = Fault::Stop(Target::Server(name));
             self.run
@@ -238,12 +238,12 @@ impl Cluster {
     }
 
     /// Stops a server, and records if it had to be killed. Returns whether it stopped in an orderly way.
-    async fn end(&self, name: ServerId) -> bool {
+    async fn end(&self, name: ServerId, mode: StopMode) -> bool {
         // Read the metrics a last time: they are lost when the process ends.
         self.backend.read_metrics(name).await;
 
         let at_us = self.run.now();
-        let is_orderly = self.backend.stop(name).await;
+        let is_orderly = self.backend.stop(name, mode).await;
         if !is_orderly {
             let text =
                 format!("{name} did not stop in time, or stopped with an error: see {name}.log");
@@ -268,7 +268,12 @@ impl Cluster {
         self.backend.stop_load().await;
         self.backend.stop_monitoring();
         self.run.abandon_requests();
-        join_all(self.running().into_iter().map(|server| self.end(server))).await;
+        join_all(
+            self.running()
+                .into_iter()
+                .map(|server| self.end(server, StopMode::AtOnce)),
+        )
+        .await;
         self.finish()
     }
 

@@ -27,7 +27,7 @@ use raftlab_replica::api::{Consistency, StatusDocument};
 use raftlab_workload::load::STOP_TIMEOUT;
 use raftlab_workload::operation::Outcome;
 
-use raftlab_replica::replica::{Observer, PendingWork};
+use raftlab_replica::replica::{Observer, PendingWork, Replica};
 
 use raftlab_common::{Failure, micros};
 use raftlab_scenario::{Injection, Load, Proposal, Scenario};
@@ -43,7 +43,7 @@ pub(crate) use self::workers::PATIENT_TIMEOUT;
 
 use crate::backend::{
     Backend, FaultInjector, KnownDifferences, Lifecycle, LogRepair, Monitor, Operator, Pending,
-    Request, Work, Workload, ready,
+    Request, StopMode, Work, Workload, ready,
 };
 use crate::cluster::Cluster;
 use crate::play::play;
@@ -310,8 +310,37 @@ impl Lifecycle for Simulated {
         ready(Ok(()))
     }
 
-    fn stop(&self, server: ServerId) -> Pending<'_, bool> {
-        ready(self.inner().simulation.stop(server))
+    fn stop(&self, server: ServerId, mode: StopMode) -> Pending<'_, bool> {
+        Box::pin(async move {
+            let was_up = self.is_up(server);
+            if mode == StopMode::HandOver {
+                self.hand_over(server).await;
+            }
+            // If the server has ended by itself meanwhile, that is recorded already.
+            self.inner().simulation.stop(server);
+            was_up
+        })
+    }
+}
+
+impl Simulated {
+    /// Lets a leader hand over, and waits for that. Like a real server, it gets one election timeout, whatever its clock shows.
+    async fn hand_over(&self, server: ServerId) {
+        let is_handing_over = || {
+            let inner = self.inner();
+            let replica = inner
+                .simulation
+                .server(server)
+                .and_then(SimulatedServer::replica);
+            replica.is_some_and(Replica::is_handing_over)
+        };
+        let patience = Duration::from_micros(self.inner().simulation.spec().timing.election().0);
+        let began = self.run.now();
+
+        self.inner().simulation.prepare_stop(server);
+        while is_handing_over() && self.run.since(began) < patience {
+            self.sleep(Duration::from_millis(1)).await;
+        }
     }
 }
 

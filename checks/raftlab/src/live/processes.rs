@@ -41,7 +41,7 @@ use raftlab_replica::journal;
 use raftlab_replica::role::Role;
 use raftlab_runner::backend::{
     Backend, FaultInjector, JoinMode, KnownDifferences, Lifecycle, LogRepair, Monitor, Pending,
-    Process, Request, Workload,
+    Process, Request, StopMode, Workload,
 };
 use raftlab_runner::cluster::Cluster;
 use raftlab_runner::play::procedures::only_simulated;
@@ -492,10 +492,13 @@ impl<S: System> Lifecycle for Processes<S> {
         })
     }
 
-    fn stop(&self, server: ServerId) -> Pending<'_, bool> {
+    fn stop(&self, server: ServerId, mode: StopMode) -> Pending<'_, bool> {
         Box::pin(async move {
             S::release(self, server).await;
             match self.process_of(server) {
+                Some(process) if mode == StopMode::AtOnce && S::STOPS_WITH_STDIN => {
+                    process.stop_by_stdin(S::is_orderly).await
+                }
                 Some(process) => process.stop(S::is_orderly).await,
                 None => true,
             }

@@ -24,11 +24,15 @@
 //! Raft allows the removal of a healthy voter while another one is dead. Then too few voters may be left to commit
 //! anything, even the change that would undo it. So a majority of the *remaining* voters must acknowledge the probe first.
 //! etcd refuses such a removal, too. The core does not, so the model checker still explores it.
+//!
+//! If the leader itself is to lose its vote, it uses the rest of the election timeout to hand over (`hand_over.rs`), and sends the
+//! client to its successor. Only if it finds none does it make the change itself.
 
 use std::mem;
 
 use raftlab_core::{Change, Index, Input, Membership, ServerId, Time};
 
+use super::hand_over::HandOver;
 use super::{Replica, Reply, RequestId};
 use crate::kv::Command;
 
@@ -42,6 +46,8 @@ pub(super) struct Round {
     began: Time,
     /// Index of the probe, once it is appended.
     probe: Option<Index>,
+    /// Hand-over that follows the round, if the leader itself is to lose its vote.
+    hand_over: Option<HandOver>,
 }
 
 impl Replica {
@@ -69,6 +75,7 @@ impl Replica {
             server,
             began: now,
             probe: None,
+            hand_over: None,
         };
         self.append_probe(now, &mut round);
         self.rounds.push(round);
@@ -88,6 +95,11 @@ impl Replica {
     /// Ends the rounds that are complete, have taken too long, or have become pointless.
     pub(super) fn end_rounds(&mut self, now: Time) {
         for mut round in mem::take(&mut self.rounds) {
+            if round.hand_over.is_some() {
+                self.change_after_hand_over(now, round);
+                continue;
+            }
+
             let request_id = round.request_id;
             let Some(next) = self.membership_after_round(&round.change) else {
                 // This server no longer leads, or another change came first. Pass the request to the core anyway, so
@@ -100,13 +112,30 @@ impl Replica {
             let is_late = round.began.after(self.timing.election()) <= now;
             let is_too_slow = is_late && matches!(round.change, Change::Promote(_));
             if !is_too_slow && let Some(change) = self.confirmed_change(&round, &next) {
-                self.change(now, request_id, change, None);
+                round.change = change;
+                if round.server == self.raft().id() {
+                    round.hand_over = self.new_hand_over(round.began);
+                }
+                self.change_after_hand_over(now, round);
             } else if is_late {
                 self.refuse(now, &round, &next);
             } else {
                 self.append_probe(now, &mut round);
                 self.rounds.push(round);
             }
+        }
+    }
+
+    /// Passes a confirmed change to the core, unless its hand-over is still in progress. If that has worked, the core refuses,
+    /// and the client is sent to the new leader.
+    fn change_after_hand_over(&mut self, now: Time, mut round: Round) {
+        round.hand_over = round
+            .hand_over
+            .and_then(|hand_over| self.continue_hand_over(now, hand_over));
+        if round.hand_over.is_some() {
+            self.rounds.push(round);
+        } else {
+            self.change(now, round.request_id, round.change, None);
         }
     }
 

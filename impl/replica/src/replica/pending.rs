@@ -19,6 +19,7 @@ impl Replica {
             driver,
             store,
             rounds,
+            hand_over,
             unapplied,
             received,
             proposals,
@@ -60,6 +61,7 @@ impl Replica {
                 "unapplied entries",
                 raft.commit().0.saturating_sub(store.applied().index.0),
             ),
+            ("hand-overs before a stop", u64::from(hand_over.is_some())),
             ("tasks for the state machine", unapplied.len() as u64),
             (
                 "received snapshots that are not installed",

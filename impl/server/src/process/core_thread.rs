@@ -40,6 +40,9 @@ const WAIT_MAX: Duration = Duration::from_millis(50);
 /// published at once.
 const PUBLISH_INTERVAL: Duration = Duration::from_millis(1);
 
+/// Maximum time for a hand-over before a stop, however long the election timeout is. Supervisors do not wait much longer.
+const HAND_OVER_MAX: Span = Span(2_000_000);
+
 /// Choice of the thread that writes the log to disk.
 #[derive(Debug)]
 pub enum Disk {
@@ -63,6 +66,8 @@ pub struct Core {
     /// Id of the latest request.
     request_id: u64,
     published_at: Option<Instant>,
+    /// Real time at which the server stops even if its hand-over has not ended. `None` until it is asked to stop.
+    stops_at: Option<Time>,
 }
 
 impl Core {
@@ -85,6 +90,7 @@ impl Core {
             clients: BTreeMap::new(),
             request_id: 0,
             published_at: None,
+            stops_at: None,
         }
     }
 
@@ -137,6 +143,12 @@ impl Core {
                 endpoint.finish_turn(&self.replica, now, effects)
             })?;
             self.publish_if_due();
+
+            if let Some(deadline) = self.stops_at
+                && (!self.replica.is_handing_over() || deadline <= self.shared.now())
+            {
+                return Ok(());
+            }
         }
     }
 
@@ -208,11 +220,11 @@ impl Core {
         let are_timers_running = endpoint.guard.waits_for_leader(now).is_none();
 
         let replica_due = self.replica.next_due().filter(|_| are_timers_running);
+        let until = |due: Time| Span(due.0.saturating_sub(now.0));
         let spans = [
             replica_due.and_then(|due| self.clock.until(due, now)),
-            endpoint
-                .next_due()
-                .map(|due| Span(due.0.saturating_sub(now.0))),
+            endpoint.next_due().map(until),
+            self.stops_at.map(until),
         ];
         let waits = spans
             .into_iter()
@@ -252,6 +264,12 @@ impl Core {
                 self.step(ReplicaInput::Core(CoreInput::Timeout(Timer::Election)));
             }
             Input::Clock { rate_ppm, jump_us } => self.adjust_clock(rate_ppm, jump_us),
+            Input::HandOverAndStop => {
+                let patience = self.replica.timing().election().min(HAND_OVER_MAX);
+                self.stops_at
+                    .get_or_insert(self.shared.now().after(patience));
+                self.replica.prepare_stop(self.now());
+            }
             Input::Wake | Input::Stop => {}
         }
         Ok(())

@@ -36,7 +36,19 @@ impl Simulation {
         was_up
     }
 
-    /// Stops a server in an orderly way. Returns whether the server was running.
+    /// Lets a leader begin the hand-over before its stop. The caller lets time pass while its replica is handing over.
+    pub fn prepare_stop(&mut self, id: ServerId) {
+        if let Some(server) = self.servers.get_mut(&id)
+            && let Some(running) = &mut server.incarnation
+        {
+            running
+                .host
+                .replica
+                .prepare_stop(server.clock.now(self.now));
+        }
+    }
+
+    /// Stops a server at once, in an orderly way. Returns whether the server was running.
     pub fn stop(&mut self, id: ServerId) -> bool {
         let is_orderly = true;
         self.end(id, is_orderly)

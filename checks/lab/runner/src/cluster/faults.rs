@@ -11,6 +11,7 @@ use raftlab_replica::chaos::{Fault as Counter, LinkFault};
 use raftlab_scenario::{DataFault, Fault, Proposal, Target};
 
 use super::Cluster;
+use crate::backend::StopMode;
 use crate::record::{Change, ChangeKind, Fact};
 
 /// Time to wait for a leader if a fault needs one.
@@ -51,14 +52,16 @@ pub async fn inject(
 
     // Starting, stopping and adding servers is the cluster's work. The backend does the rest.
     match &fault {
-        Fault::Stop(Target::Server(server)) => return cluster.stop(*server).await,
+        Fault::Stop(Target::Server(server)) => {
+            return cluster.stop(*server, StopMode::HandOver).await;
+        }
         Fault::Start(Some(server)) => return start(cluster, *server).await,
         Fault::Start(None) => return start_all(cluster).await,
         Fault::MoveLog {
             server: Target::Server(server),
             ..
         } => {
-            cluster.stop(*server).await?;
+            cluster.stop(*server, StopMode::AtOnce).await?;
             let moved = carry_out(cluster, &fault, insistence).await;
             // The server starts again even if its log could not be moved.
             start(cluster, *server).await?;

@@ -6,7 +6,7 @@ use raftlab_common::Failure;
 use raftlab_scenario::{Command, Load, Operate};
 
 use super::{members, procedures};
-use crate::backend::{Answer, Request};
+use crate::backend::{Answer, Request, StopMode};
 use crate::cluster::faults::{self, Insistence};
 use crate::cluster::{Cluster, ELECTED_WITHIN};
 use crate::record::{ChangeKind, Fact};
@@ -116,7 +116,7 @@ async fn restart(cluster: &Cluster, flags: &[String]) -> Result<(), Failure> {
     cluster.change_flags(flags)?;
 
     for server in &running {
-        cluster.stop(*server).await?;
+        cluster.stop(*server, StopMode::AtOnce).await?;
     }
 
     for server in &running {

@@ -9,7 +9,7 @@ use raftlab_core::ServerId;
 use raftlab_replica::api::{Standing, StatusDocument};
 use raftlab_scenario::{Member, Proposal, Target};
 
-use crate::backend::Request;
+use crate::backend::{Request, StopMode};
 use crate::cluster::faults::{LEADS_WITHIN, resolve};
 use crate::cluster::{Cluster, LOOKS_EVERY};
 use crate::record::ChangeKind;
@@ -131,7 +131,7 @@ async fn remove(cluster: &Cluster, server: ServerId) -> Result<(), Failure> {
     record(cluster, server, ChangeKind::Removed);
 
     if cluster.backend.is_up(server) {
-        cluster.stop(server).await?;
+        cluster.stop(server, StopMode::AtOnce).await?;
     }
     cluster.run.remove_server(server);
     Ok(())

@@ -5,6 +5,7 @@ use std::time::Duration;
 use raftlab_common::Failure;
 use raftlab_scenario::Procedure;
 
+use crate::backend::StopMode;
 use crate::cluster::Cluster;
 use crate::record::{Change, ChangeKind, Fact};
 
@@ -38,7 +39,7 @@ pub async fn carry_out(cluster: &Cluster, procedure: &Procedure) -> Result<(), F
         to_stop.clear();
     }
     for server in to_stop {
-        cluster.stop(server).await?;
+        cluster.stop(server, StopMode::AtOnce).await?;
     }
     if founders.is_some() {
         backend.sleep(GAP).await;

@@ -12,6 +12,7 @@ use std::process::{ExitStatus, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use raftlab_common::exit;
 use raftlab_replica::clock::monotonic_micros;
 use rustix::process::{Pid, Signal, kill_process};
@@ -30,7 +31,7 @@ pub struct Incarnation {
     /// Time of the start on the monotonic clock, in microseconds.
     pub started_us: u64,
     /// The process ends when this pipe is dropped.
-    _stdin: ChildStdin,
+    stdin: Mutex<Option<ChildStdin>>,
     ended: watch::Receiver<Option<ExitStatus>>,
     is_asked_to_end: AtomicBool,
 }
@@ -72,7 +73,7 @@ impl Incarnation {
             pid,
             number,
             started_us: monotonic_micros(),
-            _stdin: stdin,
+            stdin: Mutex::new(Some(stdin)),
             ended,
             is_asked_to_end: AtomicBool::new(false),
         })
@@ -118,7 +119,21 @@ impl Incarnation {
         if !self.signal(Signal::TERM) {
             return true;
         }
-        // A paused process handles SIGTERM only after SIGCONT.
+        self.await_stop(is_orderly).await
+    }
+
+    /// Does the same as [`stop`](Incarnation::stop), but closes the stdin of the process instead of sending a signal.
+    pub async fn stop_by_stdin(&self, is_orderly: fn(ExitStatus) -> bool) -> bool {
+        self.is_asked_to_end.store(true, Ordering::Relaxed);
+        if self.exit_status().is_some() {
+            return true;
+        }
+        *self.stdin.lock() = None;
+        self.await_stop(is_orderly).await
+    }
+
+    async fn await_stop(&self, is_orderly: fn(ExitStatus) -> bool) -> bool {
+        // A paused process can stop only after SIGCONT.
         self.signal(Signal::CONT);
         if let Ok(end) = tokio::time::timeout(STOPS_WITHIN, self.ended()).await {
             return end.is_none_or(is_orderly);

@@ -56,6 +56,7 @@ impl System for Udp {
 
     const NAME: &'static str = "udp";
 
+    const STOPS_WITH_STDIN: bool = true;
     const LOG_DIR: &'static str = "log";
 
     // These servers mostly wait.

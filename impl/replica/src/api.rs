@@ -191,7 +191,7 @@ pub enum MemberRequest {
         /// Name of the server.
         server: String,
     },
-    /// Removes a server, even if that stops the cluster. Only a server with `--chaos` does this.
+    /// Removes a server, even if that stops the cluster. This is a fault, so it needs the same token as `POST /v1/chaos`.
     ForceRemove {
         /// Name of the server.
         server: String,

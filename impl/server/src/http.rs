@@ -96,8 +96,8 @@ fn router(app: App) -> Router {
             .await
             .map_err(|error| error.or_redirect("/v1/kv"))
     };
-    let change = async |app, body| {
-        members::change(app, body)
+    let change = async |app, headers, body| {
+        members::change(app, headers, body)
             .await
             .map_err(|error| error.or_redirect("/v1/members"))
     };

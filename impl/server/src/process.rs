@@ -599,9 +599,18 @@ impl Handle {
         self.shared.endpoint().reaches(peer, self.shared.now())
     }
 
-    /// Returns whether the server was started with fault injection.
-    pub fn offers_faults(&self) -> bool {
-        self.fault_key.is_some()
+    /// Checks that a request with this `token` may inject faults.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if fault injection is disabled, or the token is not the [cluster's](Key::fault_token).
+    pub fn authorize_fault(&self, token: Option<&str>) -> Result<(), ChaosError> {
+        let key = self.fault_key.as_ref().ok_or(ChaosError::NotOffered)?;
+        if token.is_some_and(|token| key.is_fault_token(token)) {
+            Ok(())
+        } else {
+            Err(ChaosError::NoToken)
+        }
     }
 
     /// Injects a fault, or heals all faults. `token` is the cluster's [token for fault injection](Key::fault_token).
@@ -615,10 +624,7 @@ impl Handle {
         request: &ChaosRequest,
         token: Option<&str>,
     ) -> Result<(), ChaosError> {
-        let key = self.fault_key.as_ref().ok_or(ChaosError::NotOffered)?;
-        if !token.is_some_and(|token| key.is_fault_token(token)) {
-            return Err(ChaosError::NoToken);
-        }
+        self.authorize_fault(token)?;
         if !request.has_valid_durations() {
             return Err(ChaosError::TooLong);
         }

@@ -104,7 +104,7 @@ fn the_removal_of_a_healthy_voter_is_refused_while_another_is_dead() {
     put(&cluster, 0);
     cluster.kill(2);
 
-    for (op, server) in [("remove", "n1"), ("demote", "n2"), ("force-remove", "n2")] {
+    for (op, server) in [("remove", "n1"), ("demote", "n2")] {
         let request = json!({"op": op, "server": server}).to_string();
         let refusal = wait_for("a refusal", || {
             let answer = cluster
@@ -116,6 +116,24 @@ fn the_removal_of_a_healthy_voter_is_refused_while_another_is_dead() {
     }
     put(&cluster, 1);
     cluster.request("/v1/members", r#"{"op":"remove","server":"n3"}"#);
+}
+
+#[test]
+fn a_forced_removal_needs_the_token_for_faults() {
+    let cluster = Cluster::start("force", &["--chaos"]);
+    let leader = cluster.wait_for_leader();
+    let request = r#"{"op":"force-remove","server":"n3"}"#;
+
+    for headers in [
+        "Host: localhost",
+        "Host: localhost\r\nAuthorization: Bearer guess",
+    ] {
+        let answer = cluster
+            .post_with(leader, "/v1/members", headers, request)
+            .unwrap();
+        assert_eq!(answer.json()["code"], "unauthorized");
+    }
+    cluster.request("/v1/members", request);
 }
 
 #[test]

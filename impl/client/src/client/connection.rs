@@ -82,6 +82,13 @@ impl HttpRequest {
         }
     }
 
+    /// Adds the cluster's [token for fault injection](raftlab_replica::wire::Key::fault_token).
+    #[must_use]
+    pub fn with_token(self, token: &str) -> HttpRequest {
+        let token = HeaderValue::try_from(format!("Bearer {token}")).ok();
+        HttpRequest { token, ..self }
+    }
+
     /// Returns a request with a JSON body.
     ///
     /// # Panics

@@ -3,7 +3,6 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use hyper::header::HeaderValue;
 use raftlab_replica::api::{ChaosDocument, Members, StatusDocument};
 use raftlab_replica::chaos::ChaosRequest;
 use serde::de::DeserializeOwned;
@@ -73,8 +72,7 @@ impl ServerHandle {
         request: &ChaosRequest,
         token: &str,
     ) -> Result<ChaosDocument, Reason> {
-        let mut http = HttpRequest::post("/v1/chaos", request);
-        http.token = HeaderValue::try_from(format!("Bearer {token}")).ok();
+        let http = HttpRequest::post("/v1/chaos", request).with_token(token);
         self.read(&http).await
     }
 

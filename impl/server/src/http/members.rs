@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use axum::body::Bytes;
 use axum::extract::State;
+use axum::http::HeaderMap;
 use axum::response::Response;
 use raftlab_core::{Change, Index, ServerId};
 use raftlab_replica::api::{Code, MemberRequest};
@@ -12,6 +13,7 @@ use raftlab_replica::peers::{Address, server_name};
 use raftlab_replica::replica::{Reply, Request};
 use raftlab_replica::status::Status;
 
+use super::views::bearer_token;
 use super::{App, ErrorResponse, error_response, ok, read};
 use crate::process::Handle;
 
@@ -27,17 +29,26 @@ pub async fn list(State(app): State<App>) -> Response {
 }
 
 /// Handles `POST /v1/members`.
-pub async fn change(State(app): State<App>, body: Bytes) -> Result<Response, ErrorResponse> {
-    let index = apply(&app, read::<MemberRequest>(&body)?).await?;
+pub async fn change(
+    State(app): State<App>,
+    headers: HeaderMap,
+    body: Bytes,
+) -> Result<Response, ErrorResponse> {
+    let index = apply(&app, read::<MemberRequest>(&body)?, bearer_token(&headers)).await?;
     let status = status_with(&app.handle, index).await;
     Ok(ok(&members(&status, &app.handle.addresses())))
 }
 
-/// Carries out a request. Returns the index of its log entry, or 0 if it has none.
+/// Carries out a request. Returns the index of its log entry, or 0 if it has none. A forced removal is a fault, and needs
+/// the `token` for fault injection.
 ///
 /// While leadership is being transferred, membership changes are refused. Another transfer is accepted: it replaces the
 /// transfer in progress, or just cancels it if the target is the leader itself.
-async fn apply(app: &App, request: MemberRequest) -> Result<Index, ErrorResponse> {
+async fn apply(
+    app: &App,
+    request: MemberRequest,
+    token: Option<&str>,
+) -> Result<Index, ErrorResponse> {
     let request = match request {
         MemberRequest::AddLearner { server, peer, http } => {
             let server = parse_name(&server)?;
@@ -48,12 +59,9 @@ async fn apply(app: &App, request: MemberRequest) -> Result<Index, ErrorResponse
         MemberRequest::Promote { server } => Request::Change(Change::Promote(parse_name(&server)?)),
         MemberRequest::Demote { server } => Request::Change(Change::Demote(parse_name(&server)?)),
         MemberRequest::Remove { server } => Request::Change(Change::Remove(parse_name(&server)?)),
-        MemberRequest::ForceRemove { server } if app.handle.offers_faults() => {
+        MemberRequest::ForceRemove { server } => {
+            app.handle.authorize_fault(token)?;
             Request::ForceRemoval(parse_name(&server)?)
-        }
-        MemberRequest::ForceRemove { .. } => {
-            let message = "a forced removal is a fault, so the server needs --chaos";
-            return Err(error_response(Code::Refused, message));
         }
         MemberRequest::MoveLeader { to } => Request::Transfer(parse_name(&to)?),
     };

@@ -118,14 +118,19 @@ pub async fn inject_fault(
     body: Bytes,
 ) -> Result<Response, ErrorResponse> {
     let request = read::<ChaosRequest>(&body)?;
-    let credentials = headers
-        .get(header::AUTHORIZATION)
-        .and_then(|value| value.to_str().ok());
-    let token = credentials.and_then(|value| value.strip_prefix("Bearer "));
+    app.handle.inject_fault(&request, bearer_token(&headers))?;
+    Ok(faults(State(app)).await)
+}
 
-    match app.handle.inject_fault(&request, token) {
-        Ok(()) => Ok(faults(State(app)).await),
-        Err(error) => Err(error_response(code_of(&error), error.to_string())),
+/// Returns the token in the header `Authorization`, if there is one.
+pub fn bearer_token(headers: &HeaderMap) -> Option<&str> {
+    let credentials = headers.get(header::AUTHORIZATION)?.to_str().ok()?;
+    credentials.strip_prefix("Bearer ")
+}
+
+impl From<ChaosError> for ErrorResponse {
+    fn from(error: ChaosError) -> ErrorResponse {
+        error_response(code_of(&error), error.to_string())
     }
 }
 

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use raftlab_client::client::RequestError;
-use raftlab_client::client::{Client, Options, Reason};
+use raftlab_client::client::{Client, HttpRequest, Options, Reason};
 use raftlab_common::{Failure, exit};
 use raftlab_core::ServerId;
 use raftlab_judge::history::Outcome;
@@ -329,14 +329,36 @@ pub async fn change<S: System<Client = Client>>(
         on_failure,
         ..Options::default()
     };
-    let request = match member_request(processes, proposal) {
+    let request = match change_request(processes, proposal) {
         Ok(request) => request,
         Err(failure) => return (Outcome::Failed, Some(failure.message)),
     };
     match S::client(&processes.endpoints(), options) {
-        Ok(mut client) => written(client.change(&request).await.map(drop)),
+        Ok(mut client) => {
+            let is_change = true;
+            written(client.request(request, is_change).await.map(drop))
+        }
         Err(failure) => (Outcome::Failed, Some(failure.message)),
     }
+}
+
+/// Returns the HTTP request for a proposal. A forced removal is a fault, so it carries the token.
+fn change_request<S: System>(
+    processes: &Processes<S>,
+    proposal: Proposal,
+) -> Result<HttpRequest, Failure> {
+    let request = HttpRequest::post("/v1/members", &member_request(processes, proposal)?);
+    if matches!(proposal, Proposal::ForceRemove(_)) {
+        return Ok(request.with_token(&fault_token(processes)?));
+    }
+    Ok(request)
+}
+
+/// Returns the cluster's token for fault injection.
+fn fault_token<S: System>(processes: &Processes<S>) -> Result<String, Failure> {
+    let key = Key::read_or_create(&processes.dir.join(KEY))
+        .map_err(|error| Failure::io(error.to_string()))?;
+    Ok(key.fault_token())
 }
 
 fn member_request<S: System>(
@@ -447,9 +469,7 @@ async fn tell(
     request: &ChaosRequest,
 ) -> Result<(), Failure> {
     let deadline = Instant::now() + KNOWS_WITHIN;
-    let key = Key::read_or_create(&processes.dir.join(KEY))
-        .map_err(|error| Failure::io(error.to_string()))?;
-    let token = key.fault_token();
+    let token = fault_token(processes)?;
     let mut connection = processes.connect(server)?;
 
     loop {

@@ -45,6 +45,8 @@ struct Context<'a> {
     endpoints: Vec<SocketAddr>,
     stdout: &'a mut dyn Write,
     stderr: &'a mut dyn Write,
+    /// True once the reader of `stdout` has closed it. That changes no exit code.
+    is_stdout_closed: bool,
 }
 
 /// Runs a command line, and returns its exit code. The first argument is the program's name. `default_endpoints` is
@@ -79,6 +81,7 @@ pub fn execute(
         endpoints: Vec::new(),
         stdout,
         stderr,
+        is_stdout_closed: false,
     };
     if cli.command.needs_servers() {
         let list = context.flags.endpoints.clone().or_else(default_endpoints);
@@ -94,12 +97,7 @@ pub fn execute(
     let result = runtime.block_on(context.dispatch(cli.command));
     // Do not wait for a lookup of a host name that has timed out.
     runtime.shutdown_background();
-
-    // A closed stdout ends a command early, but not with an error.
-    match result {
-        Err(Failure { exit: exit::OK, .. }) => Ok(()),
-        result => result,
-    }
+    result
 }
 
 impl Context<'_> {
@@ -164,14 +162,12 @@ impl Context<'_> {
             text.to_string()
         };
 
-        writeln!(self.stdout, "{}", printable(&text)).map_err(|error| Failure {
-            exit: if error.kind() == ErrorKind::BrokenPipe {
-                exit::OK
-            } else {
-                exit::IO
-            },
-            message: format!("cannot print the result: {error}"),
-        })
+        match writeln!(self.stdout, "{}", printable(&text)) {
+            Ok(()) => {}
+            Err(error) if error.kind() == ErrorKind::BrokenPipe => self.is_stdout_closed = true,
+            Err(error) => return Err(Failure::io(format!("cannot print the result: {error}"))),
+        }
+        Ok(())
     }
 
     /// Prints several results: as a table, as lines, or as JSON. `columns` are separated by commas.
@@ -211,6 +207,14 @@ fn try_again(message: String) -> Failure {
     Failure {
         exit: exit::TRY_AGAIN,
         message,
+    }
+}
+
+/// Returns an error for servers that do not answer, or cannot serve.
+fn unavailable(message: impl Into<String>) -> Failure {
+    Failure {
+        exit: exit::UNREACHABLE,
+        message: message.into(),
     }
 }
 

@@ -13,7 +13,7 @@ use raftlab_replica::wal::{Identity, Wal};
 use raftlab_testing::wording;
 use serde_json::{Value, json};
 
-use crate::stub::{Cluster, Fault};
+use crate::stub::{Cluster, Fault, Trouble};
 
 /// Exit code and output of a command.
 #[derive(Debug)]
@@ -400,6 +400,69 @@ fn endpoint_status_and_health_work() {
         "{}",
         finished.stdout
     );
+}
+
+/// Runs a command with a short timeout against the first server, and returns its exit code.
+fn exit_code(cluster: &Cluster, command: &str) -> Option<i32> {
+    let arguments: Vec<_> = command.split(' ').chain(["--timeout", "500ms"]).collect();
+    run(&cluster.addresses()[0].to_string(), &arguments).exit
+}
+
+#[test]
+fn a_stuck_server_is_not_healthy_and_has_no_status() {
+    let cluster = Cluster::start(1);
+    cluster.state().failures.push_back(Fault::Hang);
+    assert_eq!(exit_code(&cluster, "endpoint health"), Some(69));
+
+    cluster.state().trouble = Some(Trouble::Stuck);
+    assert_eq!(exit_code(&cluster, "endpoint status"), Some(69));
+}
+
+#[test]
+fn a_cluster_is_healthy_only_if_each_member_itself_responds() {
+    let cluster = Cluster::start(2);
+    let first = cluster.addresses()[0];
+    cluster.state().addresses[1] = first;
+    assert_eq!(exit_code(&cluster, "endpoint health --cluster"), Some(69));
+
+    cluster.state().members.clear();
+    for command in ["endpoint health", "endpoint status", "watch"] {
+        assert_eq!(
+            exit_code(&cluster, &format!("{command} --cluster")),
+            Some(69)
+        );
+    }
+}
+
+#[test]
+fn a_closed_stdout_hides_no_failure() {
+    let (reader, mut writer) = std::io::pipe().unwrap();
+    drop(reader);
+    let cli = Cli::parse_from(["client", "endpoint", "health"]);
+    let result = execute(cli, || Some(unused_address()), &mut writer, &mut Vec::new());
+    assert_eq!(result.unwrap_err().exit, 69);
+}
+
+#[test]
+fn a_list_of_members_without_a_leader_is_a_failure() {
+    let cluster = Cluster::start(1);
+    cluster.state().leader = None;
+    assert_eq!(exit_code(&cluster, "member list"), Some(69));
+}
+
+#[test]
+fn an_uncommitted_change_is_no_success() {
+    let cluster = Cluster::start(3);
+    cluster.state().trouble = Some(Trouble::PendingChange);
+
+    cluster.state().failures.push_back(Fault::BreakDone);
+    let add_learner = "member add n4 --peer 127.0.0.1:7004 --learner";
+    assert_ne!(exit_code(&cluster, add_learner), Some(0));
+
+    cluster.state().failures.push_back(Fault::CloseAfter);
+    cluster.state().failures.extend(vec![Fault::BreakDone; 100]);
+    let add_voter = "member add n5 --peer 127.0.0.1:7005 --wait 300ms";
+    assert_ne!(exit_code(&cluster, add_voter), Some(0));
 }
 
 #[test]

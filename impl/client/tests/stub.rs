@@ -37,6 +37,15 @@ pub enum Fault {
     LeaderMovesTo(usize),
 }
 
+/// Lasting trouble of all servers.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Trouble {
+    /// Their core threads are stuck.
+    Stuck,
+    /// The last membership change is not committed.
+    PendingChange,
+}
+
 /// State of the cluster, and planned failures.
 #[derive(Debug, Default)]
 pub struct State {
@@ -61,6 +70,8 @@ pub struct State {
     pub members: Vec<(String, &'static str)>,
     /// Hides the client addresses in the list of members.
     pub are_addresses_unknown: bool,
+    /// Trouble that the servers report.
+    pub trouble: Option<Trouble>,
     /// Ignores requests to transfer leadership.
     pub is_transfer_lost: bool,
     /// Number of promotions to refuse, because the learner has not caught up.
@@ -450,6 +461,7 @@ impl State {
             quorum: voters / 2 + 1,
             tolerates: voters.saturating_sub(1) / 2,
             members: self.members.iter().enumerate().map(member).collect(),
+            is_pending: self.trouble == Some(Trouble::PendingChange),
         }
     }
 
@@ -459,6 +471,8 @@ impl State {
         match path {
             "/status" => ok(&self.status(server_index)),
             "/v1/members" => ok(&self.members()),
+            "/livez" if self.trouble == Some(Trouble::Stuck) => (503, "stuck".into()),
+            "/livez" => (200, "ok".into()),
             "/readyz" if self.leader.is_some() => (200, "ok".into()),
             "/readyz" => (503, "no leader is known\n".into()),
             "/metrics" => (200, "raftlab_has_leader 1\n".into()),

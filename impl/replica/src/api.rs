@@ -212,6 +212,9 @@ pub struct Members {
     pub tolerates: usize,
     /// All voters and learners.
     pub members: Vec<Member>,
+    /// True if the server does not know that this configuration is committed. Another leader may still undo it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_pending: bool,
 }
 
 /// Member of the cluster.

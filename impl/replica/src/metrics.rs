@@ -122,6 +122,7 @@ pub fn members(status: &Status, addresses: &Peers) -> Members {
         quorum: status.membership.voters().majority(),
         tolerates: status.membership.tolerates(),
         members: status.membership.servers().map(member).collect(),
+        is_pending: status.membership_at > status.commit,
     }
 }
 

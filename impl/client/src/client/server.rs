@@ -3,7 +3,9 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use raftlab_replica::api::{ChaosDocument, Members, StatusDocument};
+use raftlab_replica::api::{
+    ChaosDocument, Code, Consistency, KvRequest, Members, StatusDocument, Value,
+};
 use raftlab_replica::chaos::ChaosRequest;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
@@ -76,24 +78,60 @@ impl ServerHandle {
         self.read(&http).await
     }
 
-    /// Returns `Ok(Ok(()))` if the server can serve clients or redirect them to the leader. Otherwise the inner error
-    /// says why not.
+    /// Returns `Ok(Ok(()))` if the server says that it can serve clients or redirect them to the leader. Otherwise the inner
+    /// error says why not.
     ///
     /// # Errors
     ///
-    /// Returns an error if there is no response.
+    /// Returns an error if there is no response, or none that a server would give.
     pub async fn ready(&mut self) -> Result<Result<(), String>, Reason> {
+        self.health("/readyz").await
+    }
+
+    /// Returns `Ok(Ok(()))` if the server says that its core thread runs. Otherwise the inner error says why not.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if there is no response, or none that a server would give.
+    pub async fn live(&mut self) -> Result<Result<(), String>, Reason> {
+        self.health("/livez").await
+    }
+
+    async fn health(&mut self, path: &'static str) -> Result<Result<(), String>, Reason> {
         let deadline = Instant::now() + self.timeout;
         let (status, body) = self
             .connection
-            .send(&HttpRequest::get("/readyz"), deadline)
+            .send(&HttpRequest::get(path), deadline)
             .await?;
-        if status == 200 {
-            return Ok(Ok(()));
-        }
 
-        let reason = String::from_utf8_lossy(&body).trim().to_string();
-        Ok(Err(reason))
+        match (status, String::from_utf8_lossy(&body).trim()) {
+            (200, "ok") => Ok(Ok(())),
+            (503, reason) => Ok(Err(reason.into())),
+            _ => Err(Reason::InvalidResponse {
+                server: self.address(),
+                status,
+            }),
+        }
+    }
+
+    /// Sends a linearizable read, which a leader must answer, and any other server must refuse as not the leader.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the server does neither.
+    pub async fn try_read(&mut self) -> Result<(), Reason> {
+        let read = KvRequest::Get {
+            key: String::new(),
+            consistency: Consistency::Linearizable,
+            timeout_ms: None,
+        };
+        match self
+            .read::<Value>(&HttpRequest::post("/v1/kv", &read))
+            .await
+        {
+            Err(reason) if reason.code() == Some(Code::NotLeader) => Ok(()),
+            result => result.map(drop),
+        }
     }
 
     /// Returns the metrics in the text format of Prometheus.

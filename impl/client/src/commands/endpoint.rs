@@ -5,12 +5,12 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
+use raftlab_common::Failure;
 use raftlab_common::format::{float, latency};
-use raftlab_common::{Failure, exit};
 use raftlab_replica::api::{Member, Members, StatusDocument};
 use serde_json::{Value, json};
 
-use super::Context;
+use super::{Context, unavailable};
 use crate::client::{Reason, ServerHandle, resolve};
 
 /// Client address of a server, or only its name if the address is unknown.
@@ -23,12 +23,24 @@ struct Response<T> {
     result: Result<T, String>,
 }
 
+/// Members of a cluster according to one server.
+pub struct MemberList {
+    pub members: Members,
+    /// Readiness of that server. If it is not ready, its list may be of any age.
+    pub readiness: Result<(), String>,
+}
+
+impl MemberList {
+    /// Returns whether the list comes from a server that keeps up with a working leader.
+    pub fn is_current(&self) -> bool {
+        self.readiness.is_ok()
+    }
+}
+
 impl Context<'_> {
     /// Prints role, term, log position and disk latency of each server.
     pub async fn status(&mut self) -> Result<(), Failure> {
-        let responses = self
-            .query_all(async |mut server| server.status().await.map(Ok))
-            .await?;
+        let responses = self.query_all(current_status).await?;
         let columns = "endpoint, server, role, term, leader, commit, applied, last, base, keys, waiting, \
                        fsync p50, fsync p99, reads, version";
         self.print_responses(&responses, columns, |Response { result, .. }| {
@@ -42,9 +54,7 @@ impl Context<'_> {
 
     /// Prints whether each server can serve clients.
     pub async fn health(&mut self) -> Result<(), Failure> {
-        let responses = self
-            .query_all(async |mut server| server.ready().await)
-            .await?;
+        let responses = self.query_all(check_health).await?;
         let columns = "endpoint, health, took, error";
         self.print_responses(&responses, columns, |Response { took, result, .. }| {
             let took_ms = took.as_secs_f64() * 1e3;
@@ -63,7 +73,7 @@ impl Context<'_> {
     async fn query_all<T>(
         &self,
         request: impl AsyncFn(ServerHandle) -> Result<Result<T, String>, Reason>,
-    ) -> Result<Vec<Response<T>>, Reason> {
+    ) -> Result<Vec<Response<T>>, Failure> {
         let query = async |server: ServerAddress| {
             let began = Instant::now();
             let (endpoint, result) = match server {
@@ -103,22 +113,26 @@ impl Context<'_> {
         self.print_rows(json!({ "servers": servers }), columns, &rows)?;
 
         if responses.iter().any(|response| response.result.is_err()) {
-            let message = "at least one server cannot be reached, or is not healthy".into();
-            return Err(Failure {
-                exit: exit::UNREACHABLE,
-                message,
-            });
+            return Err(unavailable(
+                "at least one server cannot be reached, or is not healthy",
+            ));
         }
         Ok(())
     }
 
     /// Returns the endpoints, or with `--cluster` all members of their cluster. If the member list lacks a member's
-    /// address, uses the endpoint at which that member responds.
-    pub async fn selected_servers(&self) -> Result<Vec<ServerAddress>, Reason> {
+    /// address, or another server responds there, uses the endpoint at which that member responds.
+    pub async fn selected_servers(&self) -> Result<Vec<ServerAddress>, Failure> {
         if !self.flags.cluster {
             return Ok(self.endpoints.iter().copied().map(Ok).collect());
         }
-        let members = self.members().await?.members;
+        let list = self.members().await?;
+        let members = list.members.members;
+        if members.is_empty() {
+            return Err(unavailable(
+                "the endpoint has not joined a cluster yet: name a member in --endpoints",
+            ));
+        }
 
         let identify = async |endpoint: &SocketAddr| {
             let status = self.server(*endpoint).status().await.ok()?;
@@ -128,7 +142,15 @@ impl Context<'_> {
         let endpoints_by_name: BTreeMap<_, _> = identified.into_iter().flatten().collect();
 
         let locate = async |member: Member| {
-            let advertised = self.client_address(&member).await;
+            // Servers on different machines may all advertise the same loopback address.
+            let mut advertised = self.client_address(&member).await;
+            if let Some(address) = advertised
+                && identify(&address)
+                    .await
+                    .is_some_and(|(name, _)| name != member.server)
+            {
+                advertised = None;
+            }
             let endpoint = endpoints_by_name.get(&member.server).copied();
             advertised.or(endpoint).ok_or(member.server)
         };
@@ -140,16 +162,52 @@ impl Context<'_> {
         resolve(member.http.as_ref()?, self.flags.timeout).await
     }
 
-    /// Returns the members of the cluster, from the first endpoint that responds.
-    pub async fn members(&self) -> Result<Members, Reason> {
-        let mut members = self.server(self.endpoints[0]).members().await;
+    /// Returns the members of the cluster, from the first endpoint that is ready, or else from the first that responds.
+    pub async fn members(&self) -> Result<MemberList, Reason> {
+        let mut best = self.members_at(self.endpoints[0]).await;
         for endpoint in &self.endpoints[1..] {
-            if members.is_err() {
-                members = self.server(*endpoint).members().await;
+            if best.as_ref().is_ok_and(MemberList::is_current) {
+                break;
+            }
+            let next = self.members_at(*endpoint).await;
+            if best.is_err() || next.as_ref().is_ok_and(MemberList::is_current) {
+                best = next;
             }
         }
-        members
+        best
     }
+
+    async fn members_at(&self, endpoint: SocketAddr) -> Result<MemberList, Reason> {
+        let mut server = self.server(endpoint);
+        let members = server.members().await?;
+        let readiness = server
+            .ready()
+            .await
+            .unwrap_or_else(|reason| Err(reason.to_string()));
+        Ok(MemberList { members, readiness })
+    }
+}
+
+/// Returns the status of a server, unless its thread is stuck: it then only repeats an old one.
+async fn current_status(
+    mut server: ServerHandle,
+) -> Result<Result<StatusDocument, String>, Reason> {
+    let status = server.status().await?;
+    match server.live().await {
+        Ok(liveness) => Ok(liveness.map(|()| status)),
+        // The lab's servers for other libraries have no such route.
+        Err(Reason::InvalidResponse { status: 404, .. }) => Ok(Ok(status)),
+        Err(reason) => Err(reason),
+    }
+}
+
+/// Asks whether a server is ready. That answer may be an election timeout old, so a read must confirm it.
+async fn check_health(mut server: ServerHandle) -> Result<Result<(), String>, Reason> {
+    let readiness = server.ready().await?;
+    if readiness.is_ok() {
+        server.try_read().await?;
+    }
+    Ok(readiness)
 }
 
 fn status_cells(status: &StatusDocument) -> Vec<String> {

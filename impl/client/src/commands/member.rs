@@ -10,7 +10,7 @@ use raftlab_replica::wire::cluster_id;
 use serde_json::json;
 
 use super::args::{AddArgs, MemberCommand};
-use super::{Context, try_again};
+use super::{Context, try_again, unavailable};
 use crate::client::{Client, RequestError, ServerHandle};
 
 /// Time between two checks whether a learner has caught up, or leadership has moved.
@@ -23,7 +23,7 @@ impl Context<'_> {
         let mut client = self.client()?;
 
         let members = match command {
-            MemberCommand::List => self.members().await?,
+            MemberCommand::List => return self.list_members().await,
             MemberCommand::Add(args) => self.add(&mut client, &args).await?,
             MemberCommand::Promote { server } => {
                 client.change(&MemberRequest::Promote { server }).await?
@@ -35,10 +35,30 @@ impl Context<'_> {
                 client.change(&MemberRequest::Remove { server }).await?
             }
         };
+        self.print_members(&members)
+    }
 
+    /// Prints the members. If no endpoint becomes ready in time, prints what one of them remembers, and fails.
+    async fn list_members(&mut self) -> Result<(), Failure> {
+        let deadline = Instant::now() + self.flags.timeout;
+        let mut list = self.members().await?;
+        while !list.is_current() && Instant::now() < deadline {
+            tokio::time::sleep(POLL_INTERVAL).await;
+            list = self.members().await?;
+        }
+
+        self.print_members(&list.members)?;
+        list.readiness.map_err(|reason| {
+            unavailable(format!(
+                "this list may be outdated, because no endpoint is ready: {reason}"
+            ))
+        })
+    }
+
+    fn print_members(&mut self, members: &Members) -> Result<(), Failure> {
         let rows: Vec<_> = members.members.iter().map(member_cells).collect();
         self.print_rows(
-            &members,
+            members,
             "server, standing, peer address, client address",
             &rows,
         )?;
@@ -46,25 +66,40 @@ impl Context<'_> {
             "quorum: {}; tolerated failures: {}",
             members.quorum, members.tolerates
         ));
+        if members.is_pending {
+            self.note("the last change is not known to be committed, and may still be undone");
+        }
         Ok(())
     }
 
     /// Checks `--expect-token`. A restored cluster has the names and addresses of the old one, whose commands may still be
-    /// around.
-    async fn check_token(&self) -> Result<(), Failure> {
+    /// around. Endpoints that do not respond are not used afterwards, because they may belong to any cluster.
+    async fn check_token(&mut self) -> Result<(), Failure> {
         let Some(token) = &self.flags.expect_token else {
             return Ok(());
         };
         let expected = format!("{:032x}", cluster_id(token));
+
+        let mut confirmed = Vec::new();
         for endpoint in &self.endpoints {
-            let status = self.server(*endpoint).status().await;
-            if status.is_ok_and(|status| status.cluster != expected) {
+            let Ok(status) = self.server(*endpoint).status().await else {
+                continue;
+            };
+            if status.cluster != expected {
                 return Err(Failure::data(format!(
                     "{endpoint} belongs to a cluster whose token is not `{token}`, so nothing was changed. If the \
                      cluster was restored, start the server with the command that its restore has printed"
                 )));
             }
+            confirmed.push(*endpoint);
         }
+
+        if confirmed.is_empty() {
+            return Err(unavailable(
+                "no endpoint responds, so nothing was changed: check that the servers run",
+            ));
+        }
+        self.endpoints = confirmed;
         Ok(())
     }
 
@@ -90,7 +125,7 @@ impl Context<'_> {
                         && member.peer.as_ref() == Some(&args.peer)
                 };
                 match self.server(client.server()).members().await {
-                    Ok(members) if members.members.iter().any(is_added) => {
+                    Ok(members) if !members.is_pending && members.members.iter().any(is_added) => {
                         self.note(&format!("{server} is already a learner"));
                         members
                     }
@@ -133,9 +168,14 @@ impl Context<'_> {
                 .as_ref()
                 .and_then(|members| members.standing(server));
             match (standing, members) {
-                (Some(Standing::Voter), Some(members)) => return Ok(members),
+                (Some(Standing::Voter), Some(members)) if !members.is_pending => {
+                    return Ok(members);
+                }
                 (Some(_), _) if Instant::now() < deadline => {
                     tokio::time::sleep(POLL_INTERVAL).await;
+                }
+                (Some(Standing::Voter), _) => {
+                    break format!("is being promoted, but that is not committed ({reason})");
                 }
                 (Some(_), _) => {
                     let seconds = wait.as_secs_f64();

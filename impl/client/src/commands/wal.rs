@@ -65,7 +65,7 @@ impl Context<'_> {
         // The inspection cannot be stopped, so after an error in printing the remaining records are skipped.
         let mut printed = Ok(());
         let inspected = inspect(&open(dir)?, &mut |record| {
-            if printed.is_ok() {
+            if printed.is_ok() && !self.is_stdout_closed {
                 printed = self.print(record, &line(record));
             }
         });

@@ -7,7 +7,7 @@ use raftlab_common::Failure;
 use raftlab_replica::event::Event;
 use tokio::sync::mpsc;
 
-use super::Context;
+use super::{Context, unavailable};
 use crate::client::{Reason, ServerHandle};
 
 /// Time before the next attempt to connect to a server.
@@ -33,14 +33,18 @@ impl Context<'_> {
         drop(sender);
 
         let mut printed = 0;
-        while count != Some(printed) {
+        while count != Some(printed) && !self.is_stdout_closed {
             match receiver.recv().await {
                 Some(Ok(event)) => {
                     self.print(&event, &line(&event))?;
                     printed += 1;
                 }
                 Some(Err(lost)) => self.note(&format!("{lost}; trying again")),
-                None => break,
+                None => {
+                    return Err(unavailable(
+                        "no server can be watched: name their addresses in --endpoints",
+                    ));
+                }
             }
         }
         Ok(())

@@ -157,6 +157,7 @@ impl System for Etcd {
                 quorum: 0,
                 tolerates: 0,
                 members: Vec::new(),
+                is_pending: false,
             }),
             listed: Mutex::default(),
             syncs: Mutex::default(),
@@ -593,6 +594,7 @@ fn members_of(processes: &Processes<Etcd>, members: &[EtcdMember]) -> Members {
         quorum,
         tolerates: voters.saturating_sub(quorum),
         members,
+        is_pending: false,
     }
 }
 

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use raftlab_replica::chaos::ChaosRequest;
+use raftlab_replica::chaos::{ChaosRequest, Direction, LinkFault};
 use raftlab_replica::wal::segment_number;
 use serde_json::json;
 
@@ -150,4 +150,39 @@ fn a_leader_hands_over_after_sigterm() {
 
     assert_eq!(cluster.terminate(0), Some(0));
     put(&cluster, 0);
+}
+
+#[test]
+fn a_server_warns_of_a_peer_that_it_hears_but_does_not_reach() {
+    let cluster = Cluster::start("one-way", &["--chaos"]);
+    (0..3).for_each(|server| wait_for_readyz(&cluster, server, 200, "ok"));
+
+    let cut = ChaosRequest::Link {
+        peer: Some("n2".into()),
+        direction: Direction::Out,
+        link: LinkFault {
+            cut: true,
+            ..LinkFault::default()
+        },
+    };
+    cluster.post(0, "/v1/chaos", &json!(cut).to_string());
+    cluster.wait_for_log(0, &format!("cannot reach n2 at {}", cluster.peers[1]));
+}
+
+/// In nomad#1140, no log named the wrong address that had cost a cluster its leader.
+#[test]
+fn a_wrong_advertised_address_is_named_on_both_sides() {
+    let mut cluster = Cluster::start("advertise", &[]);
+    put(&cluster, 0);
+    let leader = cluster.wait_for_leader();
+    let wrong = format!("192.0.2.1:{}", cluster.peers[leader].port());
+
+    cluster.terminate(leader);
+    cluster.start_with(
+        leader,
+        cluster.command(leader).args(["--advertise-peer", &wrong]),
+    );
+    for server in 0..3 {
+        cluster.wait_for_log(server, &format!("reach n{} at {wrong}", leader + 1));
+    }
 }

@@ -48,7 +48,8 @@ pub fn log(own: ServerId, notice: &Notice) {
             listed,
             ..
         } => info!(
-            "{server} is at {announced}, although --initial-cluster has it at {listed}: update its address there"
+            "{server} is at {announced}, although --initial-cluster has it at {listed}: if it has moved, update its \
+             address there. If not, correct its --advertise-peer"
         ),
     }
 }

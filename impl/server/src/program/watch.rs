@@ -66,7 +66,7 @@ fn silent_members(server: &Handle) -> Vec<ServerId> {
     status.membership.servers().filter(is_silent).collect()
 }
 
-/// Logs which members are silent, and the addresses at which this server looks for them.
+/// Logs which members are silent, where this server looks for them, and where they look for it. Any of these may be wrong.
 fn warn_of_silence(server: &Handle, silent: &[ServerId]) {
     let addresses = server.address_book().current();
     let with_address = |member: &ServerId| match addresses.get(*member) {
@@ -75,9 +75,10 @@ fn warn_of_silence(server: &Handle, silent: &[ServerId]) {
     };
     let members: Vec<String> = silent.iter().map(with_address).collect();
 
+    let name = server.status().server;
     warn!(
-        "{} cannot reach {}: see {GUIDE}",
-        server.status().server,
-        members.join(", ")
+        "{name} cannot reach {}: check that a server runs there, and that it can reach {} (--advertise-peer). See {GUIDE}",
+        members.join(", "),
+        with_address(&name)
     );
 }

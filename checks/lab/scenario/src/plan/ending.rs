@@ -233,7 +233,28 @@ impl Plan {
         }
         let Part { property, lines } = self.check_part(check, members, unused);
         let lines = format!("\n# Check: {property}.\n{lines}heal\ntry start all\n");
-        vec![Part::liveness(lead(members[0])), Part::new(property, lines)]
+        let mut parts = vec![Part::liveness(lead(members[0])), Part::new(property, lines)];
+
+        // These checks are short, and leave the name `unused` free.
+        if matches!(
+            check,
+            Check::LostTimeoutNow | Check::SecondTransfer | Check::SingleWrite
+        ) {
+            parts.push(self.leader_removes_itself(unused));
+        }
+        parts
+    }
+
+    /// Returns lines in which the new server `unused` leads, and commits its own removal. That takes force, because a leader
+    /// otherwise hands over first.
+    fn leader_removes_itself(&self, unused: ServerId) -> Part {
+        let joins = format!("{STOP_LOAD}expect all caught up within 20s\nadd {unused}\n");
+        let leads = lead(unused);
+        let leaves = format!(
+            "propose force-remove {unused}\nwait {}\nremove {unused}\n",
+            self.timeouts(1)
+        );
+        Part::liveness(joins + &leads + &leaves + &write("succeeded"))
     }
 
     /// Returns the fault and the expectations of a check. The first of `members` leads.

@@ -141,7 +141,7 @@ pub use api::system::{
 #[doc(hidden)]
 pub use node::MissingMethod;
 pub use node::{Audit, Event, Network, Node, NodeState, Nodes, Replay, Value, WithText, raft};
-pub use panics::{catch_panic, panic_message};
+pub use panics::{catch_panic, located_panic_message, panic_message};
 pub use plain::{Plain, PlainModel, explore_model};
 pub use raftlab_common::Verdict;
 pub use search::growth::growing_fields;

@@ -1,7 +1,7 @@
 //! Panics of the code under test, which are results of an exploration.
 
 use std::any::Any;
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Once;
@@ -19,6 +19,8 @@ pub(crate) enum Print {
 
 thread_local! {
     static PRINT: Cell<Print> = const { Cell::new(Print::Always) };
+    /// File and line of this thread's latest panic.
+    static PLACE: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
 /// The host's way to catch a panic for [`catch_panic`] in WebAssembly, which cannot unwind. It calls its argument, and
@@ -38,14 +40,15 @@ impl Print {
             let default_hook = panic::take_hook();
             let printed_places = Mutex::new(BTreeSet::new());
             panic::set_hook(Box::new(move |panic| {
+                let place = panic.location().map(ToString::to_string);
+                // The variable is gone if the thread is ending.
+                let _ = PLACE.try_with(|latest| latest.replace(place.clone()));
+
                 let is_printed = match PRINT.get() {
                     // In WebAssembly, the hook is the only way to the message.
                     _ if cfg!(target_family = "wasm") => true,
                     Print::Always => true,
-                    Print::Once => {
-                        let place = panic.location().map(ToString::to_string);
-                        printed_places.lock().insert(place)
-                    }
+                    Print::Once => printed_places.lock().insert(place),
                     Print::Never => false,
                 };
                 if is_printed {
@@ -94,4 +97,13 @@ pub fn panic_message(panic: &(dyn Any + Send)) -> String {
         .map(String::as_str)
         .or_else(|| panic.downcast_ref::<&str>().copied());
     text.unwrap_or("panic without a message").to_string()
+}
+
+/// Returns the message of the panic that [`catch_panic`] has just caught on this thread, after its file and line.
+pub fn located_panic_message(panic: &(dyn Any + Send)) -> String {
+    let message = panic_message(panic);
+    match PLACE.take() {
+        Some(place) => format!("{place}: {message}"),
+        None => message,
+    }
 }

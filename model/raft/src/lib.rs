@@ -84,7 +84,7 @@ pub use property::{
     MEMBERSHIP, NO_PANIC, PROOF_OBLIGATIONS, PROPERTIES, Phase, Property, SESSIONS, Schedule,
     Stopwatch, Timeouts, restart_meets_obligations,
 };
-pub use raftlab_engine::{catch_panic, panic_message};
+pub use raftlab_engine::{catch_panic, located_panic_message, panic_message};
 pub use raftlab_proof::ConfigScan;
 pub use server::{
     AppliedHistory, Clock, CommitQuorum, Ghosts, Group, Observed, Server, StaleRead, StepViolation,

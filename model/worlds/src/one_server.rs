@@ -32,7 +32,7 @@ use std::time::{Duration, Instant};
 use raftlab_common::format::grouped;
 use raftlab_common::{Failure, Verdict};
 use raftlab_core::{Config, Features, Lease, Limits, Raft, ReadMode, Rule, ServerId, Span};
-use raftlab_engine::{Growth, catch_panic, panic_message};
+use raftlab_engine::{Growth, catch_panic, located_panic_message};
 use raftlab_model::LongLogs;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -279,7 +279,7 @@ impl Host {
     fn after_or_panic(&self, event: &Event) -> Option<Host> {
         catch_panic(|| self.after(event)).unwrap_or_else(|panic| {
             let mut host = self.clone();
-            host.broken = vec![Broken::panic(panic_message(&*panic))];
+            host.broken = vec![Broken::panic(located_panic_message(&*panic))];
             Some(host)
         })
     }

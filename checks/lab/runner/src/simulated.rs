@@ -12,6 +12,7 @@ pub mod procedure_bugs;
 pub mod spec;
 mod workers;
 
+use std::any::Any;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -22,7 +23,7 @@ use futures_util::FutureExt;
 use parking_lot::{Mutex, MutexGuard};
 use raftlab_core::{Change, ServerId, Span, Time};
 use raftlab_judge::journals::Recorder;
-use raftlab_model::{catch_panic, panic_message};
+use raftlab_model::{catch_panic, located_panic_message, panic_message};
 use raftlab_replica::api::{Consistency, StatusDocument};
 use raftlab_workload::load::STOP_TIMEOUT;
 use raftlab_workload::operation::Outcome;
@@ -116,7 +117,7 @@ pub fn simulate_with(setup: Setup, listener: Listener) -> Result<Run, Failure> {
         play(&cluster).await;
         cluster.shut_down().await
     };
-    complete(&cluster, run).unwrap_or_else(|| {
+    complete_with(&cluster, run, located_panic_message).unwrap_or_else(|| {
         // A core without one of its rules may never stop sending. What happened until then is still judged.
         let endless =
             Failure::data("servers exchange messages without end: --max-inputs is reached");
@@ -130,9 +131,19 @@ pub fn complete(
     cluster: &Cluster,
     run: impl Future<Output = Result<Run, Failure>>,
 ) -> Option<Result<Run, Failure>> {
+    // The record must be the same in WebAssembly, where the place of a panic is not known.
+    complete_with(cluster, run, panic_message)
+}
+
+/// Does the same as [`complete`], and records a panic in the words of `describe`.
+fn complete_with(
+    cluster: &Cluster,
+    run: impl Future<Output = Result<Run, Failure>>,
+    describe: fn(&(dyn Any + Send)) -> String,
+) -> Option<Result<Run, Failure>> {
     match catch_panic(|| run.now_or_never()) {
         Ok(ended) => ended,
-        Err(panic) => Some(abort(cluster, Fact::Panic(panic_message(&*panic)))),
+        Err(panic) => Some(abort(cluster, Fact::Panic(describe(&*panic)))),
     }
 }
 
@@ -494,6 +505,9 @@ impl Backend for Simulated {
             // In WebAssembly, a panic does not release locks. Release this one before passing the panic on, because the
             // run must still be finished, which needs the lock.
             drop(inner);
+            if cfg!(panic = "unwind") {
+                std::panic::resume_unwind(panic);
+            }
             panic!("{}", panic_message(&*panic));
         }
 

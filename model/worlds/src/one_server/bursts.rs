@@ -17,7 +17,7 @@ use raftlab_core::{
     Payload, ReadId, ReadMode, Role, Round, Rule, ServerId, Span, Term, Timer, Voters,
 };
 use raftlab_engine::walk::Rng;
-use raftlab_engine::{catch_panic, panic_message};
+use raftlab_engine::{catch_panic, located_panic_message};
 
 use super::host::{Host, receive, reference};
 use super::{Broken, Ending, Event, LEASES, ME, MustStop, SHIPPED_FEATURES};
@@ -187,7 +187,9 @@ impl Walk {
                 number == length || (is_wanted && self.waiting_reads() <= READS_CHECKED_MAX);
 
             if let Err(panic) = catch_panic(|| self.take_step(&event, is_checked)) {
-                self.host.broken.push(Broken::panic(panic_message(&*panic)));
+                self.host
+                    .broken
+                    .push(Broken::panic(located_panic_message(&*panic)));
             }
             if !self.host.broken.is_empty() {
                 return Err(Box::new(BurstViolation {

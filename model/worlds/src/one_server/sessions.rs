@@ -8,7 +8,7 @@ use std::num::NonZeroUsize;
 
 use raftlab_core::{Index, Request, Sequence, SessionId, SessionOutcome, Sessions};
 use raftlab_engine::walk::Rng;
-use raftlab_engine::{catch_panic, panic_message};
+use raftlab_engine::{catch_panic, located_panic_message};
 
 use super::{Broken, Ending, FAR, MustStop, survives_saving};
 
@@ -78,7 +78,7 @@ pub(super) fn run(must_stop: MustStop) -> (u64, Ending) {
             let at = Index(entry * walk.traffic.distance);
             count += 1;
             let outcome = catch_panic(|| walk.apply(at));
-            if let Err(why) = outcome.unwrap_or_else(|panic| Err(panic_message(&*panic))) {
+            if let Err(why) = outcome.unwrap_or_else(|panic| Err(located_panic_message(&*panic))) {
                 let case = format!("a table of {} sessions, at entry {at}", walk.sessions_max);
                 let name = PROPERTY;
                 return (count, Ending::Case(case, Broken { name, why }));

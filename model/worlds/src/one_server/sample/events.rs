@@ -29,11 +29,25 @@ const GROUP_MAX: usize = 5;
 struct Kind {
     /// Weights for a follower, a pre-candidate, a candidate and a leader.
     weights: [usize; 4],
-    /// Returns `None` if no such event is possible now.
-    draw: fn(&mut Generator, &Host) -> Option<Event>,
+    draw: Draw,
+}
+
+/// A function that draws an event. It returns `None` if no such event is possible now.
+#[derive(Clone, Copy)]
+enum Draw {
+    /// The event involves the host's disk, clock or clients.
+    ForHost(fn(&mut Generator, &Host) -> Option<Event>),
+    /// The event is an input that suits a core under any host.
+    ForCore(fn(&mut Generator, &Raft) -> Option<Event>),
 }
 
 const fn kind(weights: [usize; 4], draw: fn(&mut Generator, &Host) -> Option<Event>) -> Kind {
+    let draw = Draw::ForHost(draw);
+    Kind { weights, draw }
+}
+
+const fn input(weights: [usize; 4], draw: fn(&mut Generator, &Raft) -> Option<Event>) -> Kind {
+    let draw = Draw::ForCore(draw);
     Kind { weights, draw }
 }
 
@@ -44,7 +58,7 @@ const KINDS: [Kind; 21] = [
     }),
     kind([20, 20, 10, 10], Generator::store),
     kind([4, 2, 2, 2], Generator::crash),
-    kind([20, 4, 4, 16], Generator::timeout),
+    input([20, 4, 4, 16], Generator::timeout),
     kind([6, 6, 6, 8], Generator::compaction),
     kind([2, 1, 1, 2], |_, host| {
         host.is_saving().then_some(Event::FailToSave)
@@ -55,23 +69,24 @@ const KINDS: [Kind; 21] = [
         Some(Event::Input(Input::Propose(generator.command())))
     }),
     kind([1, 1, 1, 12], |_, host| read(host)),
-    kind([1, 1, 1, 4], |generator, _| {
+    input([1, 1, 1, 4], |generator, _| {
         Some(Event::Input(Input::Transfer(generator.server())))
     }),
-    kind([1, 1, 1, 12], Generator::change),
-    kind([8, 4, 4, 2], Generator::vote_request),
-    kind([1, 2, 50, 1], Generator::vote_reply),
-    kind([3, 2, 2, 1], Generator::pre_vote_request),
-    kind([1, 40, 2, 1], Generator::pre_vote_reply),
-    kind([30, 4, 4, 2], Generator::append_request),
-    kind([1, 1, 1, 50], Generator::append_reply),
-    kind([12, 3, 2, 1], Generator::chunk),
-    kind([1, 1, 1, 8], Generator::chunk_reply),
-    kind([6, 3, 3, 1], Generator::notice),
+    input([1, 1, 1, 12], Generator::change),
+    input([8, 4, 4, 2], Generator::vote_request),
+    input([1, 2, 50, 1], Generator::vote_reply),
+    input([3, 2, 2, 1], Generator::pre_vote_request),
+    input([1, 40, 2, 1], Generator::pre_vote_reply),
+    input([30, 4, 4, 2], Generator::append_request),
+    input([1, 1, 1, 50], Generator::append_reply),
+    input([12, 3, 2, 1], Generator::chunk),
+    input([1, 1, 1, 8], Generator::chunk_reply),
+    input([6, 3, 3, 1], Generator::notice),
 ];
 
 /// A source of random events.
-pub(super) struct Generator {
+#[derive(Debug)]
+pub struct Generator {
     /// All servers, the one under test first.
     servers: Vec<ServerId>,
     /// Distance by which terms and rounds sometimes jump.
@@ -101,12 +116,13 @@ impl Generator {
     }
 
     /// Returns an event that can happen to the server now. It may have no effect.
-    pub fn event(&mut self, host: &Host) -> Event {
+    pub(super) fn event(&mut self, host: &Host) -> Event {
         loop {
             let event = if self.one_in(GROUP_EVERY) {
                 self.group(host)
             } else {
-                (self.kind(host).draw)(self, host)
+                let kind = self.kind(host.raft());
+                self.draw(kind, host)
             };
             if let Some(event) = event {
                 return event;
@@ -114,8 +130,26 @@ impl Generator {
         }
     }
 
-    fn kind(&mut self, host: &Host) -> &'static Kind {
-        let role = match host.raft().role() {
+    /// Returns a message, a timeout or an operator's request for `raft`. This is for a host with its own disk and clients.
+    pub fn input(&mut self, raft: &Raft) -> Input {
+        loop {
+            if let Draw::ForCore(draw) = self.kind(raft).draw
+                && let Some(Event::Input(input)) = draw(self, raft)
+            {
+                return input;
+            }
+        }
+    }
+
+    fn draw(&mut self, kind: &Kind, host: &Host) -> Option<Event> {
+        match kind.draw {
+            Draw::ForHost(draw) => draw(self, host),
+            Draw::ForCore(draw) => draw(self, host.raft()),
+        }
+    }
+
+    fn kind(&mut self, raft: &Raft) -> &'static Kind {
+        let role = match raft.role() {
             Role::Follower { .. } => 0,
             Role::PreCandidate { .. } => 1,
             Role::Candidate { .. } => 2,
@@ -159,7 +193,7 @@ impl Generator {
     }
 
     /// Fires a running timer, or now and then one that has stopped meanwhile.
-    fn timeout(&mut self, host: &Host) -> Option<Event> {
+    fn timeout(&mut self, raft: &Raft) -> Option<Event> {
         let timers: Vec<Timer> = if self.one_in(10) {
             vec![
                 Timer::Election,
@@ -171,7 +205,7 @@ impl Generator {
                 Timer::Transfer,
             ]
         } else {
-            host.raft().timers().collect()
+            raft.timers().collect()
         };
         Some(Event::Input(Input::Timeout(self.any(&timers)?)))
     }
@@ -208,14 +242,14 @@ impl Generator {
     fn group(&mut self, host: &Host) -> Option<Event> {
         let mut ahead = host.clone();
         let mut events = Vec::new();
-        let mut kind = self.kind(host);
+        let mut kind = self.kind(host.raft());
 
         for _ in 0..GROUP_MAX {
             // Events of one kind have the effects that the driver joins.
             if self.one_in(2) {
-                kind = self.kind(&ahead);
+                kind = self.kind(ahead.raft());
             }
-            if let Some(event) = (kind.draw)(self, &ahead)
+            if let Some(event) = self.draw(kind, &ahead)
                 && let Some(input) = ahead.input_of(&event)
             {
                 events.push(event);
@@ -228,8 +262,7 @@ impl Generator {
         (!events.is_empty()).then_some(Event::Group(events))
     }
 
-    fn change(&mut self, host: &Host) -> Option<Event> {
-        let raft = host.raft();
+    fn change(&mut self, raft: &Raft) -> Option<Event> {
         let server = self.server();
         let learners: Vec<_> = raft.membership().learners().collect();
         let learner = self.any(&learners).unwrap_or(server);
@@ -255,8 +288,7 @@ impl Generator {
 /// Messages.
 #[expect(clippy::unnecessary_wraps, reason = "all kinds have one signature")]
 impl Generator {
-    fn vote_request(&mut self, host: &Host) -> Option<Event> {
-        let raft = host.raft();
+    fn vote_request(&mut self, raft: &Raft) -> Option<Event> {
         let term = self.term_of_request(raft, 2);
         let body = Body::RequestVote {
             last: self.entry_near_end(raft, term),
@@ -265,23 +297,20 @@ impl Generator {
         Some(receive(self.peer(raft), term, body))
     }
 
-    fn vote_reply(&mut self, host: &Host) -> Option<Event> {
-        let raft = host.raft();
+    fn vote_reply(&mut self, raft: &Raft) -> Option<Event> {
         let body = Body::VoteReply {
             granted: !self.one_in(8),
         };
         Some(receive(self.peer(raft), self.term_of_reply(raft), body))
     }
 
-    fn pre_vote_request(&mut self, host: &Host) -> Option<Event> {
-        let raft = host.raft();
+    fn pre_vote_request(&mut self, raft: &Raft) -> Option<Event> {
         let term = Term(self.near(raft.term().0));
         let last = self.entry_near_end(raft, term);
         Some(receive(self.peer(raft), term, Body::PreVote { last }))
     }
 
-    fn pre_vote_reply(&mut self, host: &Host) -> Option<Event> {
-        let raft = host.raft();
+    fn pre_vote_reply(&mut self, raft: &Raft) -> Option<Event> {
         let body = Body::PreVoteReply {
             asked: Term(self.near(raft.term().0)),
             granted: !self.one_in(8),
@@ -293,8 +322,7 @@ impl Generator {
         ))
     }
 
-    fn append_request(&mut self, host: &Host) -> Option<Event> {
-        let raft = host.raft();
+    fn append_request(&mut self, raft: &Raft) -> Option<Event> {
         let term = self.term_of_request(raft, 4);
         let prev = self.entry_near_end(raft, term);
 
@@ -317,8 +345,7 @@ impl Generator {
         Some(receive(self.leader(raft), term, body))
     }
 
-    fn append_reply(&mut self, host: &Host) -> Option<Event> {
-        let raft = host.raft();
+    fn append_reply(&mut self, raft: &Raft) -> Option<Event> {
         let from = self.peer(raft);
         let term = self.term_of_reply(raft);
         let last = raft.log().last().index.0;
@@ -352,8 +379,7 @@ impl Generator {
     }
 
     /// Returns a chunk of the snapshot that is arriving, or of another one.
-    fn chunk(&mut self, host: &Host) -> Option<Event> {
-        let raft = host.raft();
+    fn chunk(&mut self, raft: &Raft) -> Option<Event> {
         let term = self.term_of_request(raft, 6);
 
         let (last, expected) = match raft.incoming() {
@@ -387,8 +413,7 @@ impl Generator {
         ))
     }
 
-    fn chunk_reply(&mut self, host: &Host) -> Option<Event> {
-        let raft = host.raft();
+    fn chunk_reply(&mut self, raft: &Raft) -> Option<Event> {
         let mut transfers = Vec::new();
         for (peer, progress) in raft.all_progress() {
             if let Flow::Snapshot { held, sent } = progress.flow {
@@ -412,8 +437,7 @@ impl Generator {
     }
 
     /// Returns one of the messages that need no reply.
-    fn notice(&mut self, host: &Host) -> Option<Event> {
-        let raft = host.raft();
+    fn notice(&mut self, raft: &Raft) -> Option<Event> {
         let term = self.term_of_reply(raft);
         let body = match self.random.below(6) {
             0 => Body::NewerTerm,

@@ -22,12 +22,12 @@ use std::fmt;
 use std::sync::Arc;
 
 use raftlab_core::{
-    Compaction, Config, DiskIo, Entry, Features, Limits, Options, ReadMode, Rule, ServerId, Span,
-    Timing, Voters,
+    Compaction, Config, DiskIo, Entry, Features, Lease, Limits, Options, Raft, ReadMode, Rule,
+    ServerId, Span, Timer, Timing, Voters,
 };
 use raftlab_engine::walk::Rng;
 
-use self::events::Generator;
+pub use self::events::Generator;
 use self::traits::Seen;
 use super::host::Host;
 use super::{ELECTION, Ending, Event, FAR, LEASES, ME, MustStop, StepsViolation, shipped_limits};
@@ -45,6 +45,15 @@ const SHORTER_DEPTHS: [usize; 3] = [8, 14, 22];
 
 /// Situation that each campaign must reach.
 const WITNESS: &str = "a leader with a snapshot commits a change of the members";
+
+/// A lease whose promise outlasts any election timeout, and so decides when a follower may vote again.
+pub const LONG_LEASE: Lease = Lease {
+    promise: Span(3 * ELECTION),
+    drift: Span(1),
+};
+
+/// Situation that a campaign with the [`LONG_LEASE`] must reach, too.
+pub const PROMISE_WITNESS: &str = "a promise from before a restart decides a timer";
 
 /// One run of the sampler: the settings with which the server starts, and the effort.
 #[derive(Clone, Copy, Debug)]
@@ -96,7 +105,7 @@ impl Campaign {
             (2, Variant::SmallLimits, ReadMode::Index),
             (3, Variant::ShippedLimits, ReadMode::Index),
             (1, Variant::SmallLimits, lease),
-            (4, Variant::SmallLimits, lease),
+            (4, Variant::SmallLimits, ReadMode::Lease(LONG_LEASE)),
             (2, Variant::Joining, ReadMode::Log),
             (5, Variant::LargeNumbers, ReadMode::Index),
             (3, Variant::InlineWrites, ReadMode::Log),
@@ -194,10 +203,20 @@ impl Campaign {
             }
         }
 
-        if archive.iter().any(|kept| is_witness(&kept.host)) {
-            (steps, Ending::Passed)
+        (steps, self.ending(&archive))
+    }
+
+    /// Returns the ending of a campaign without a violation, which has kept the states in `archive`.
+    fn ending(self, archive: &[Kept]) -> Ending {
+        let hosts = || archive.iter().map(|kept| &kept.host);
+        let has_long_lease = self.reads == ReadMode::Lease(LONG_LEASE);
+
+        if !hosts().any(is_witness) {
+            Ending::Missed(WITNESS)
+        } else if has_long_lease && !hosts().any(|host| is_promise_witness(host.raft())) {
+            Ending::Missed(PROMISE_WITNESS)
         } else {
-            (steps, Ending::Missed(WITNESS))
+            Ending::Passed
         }
     }
 
@@ -317,6 +336,12 @@ fn is_witness(host: &Host) -> bool {
         .changes()
         .any(|(index, _)| is_own_and_committed(index));
     raft.is_leader() && raft.snapshot().is_some() && has_changed
+}
+
+/// Returns whether a server waits out the promise of the [`LONG_LEASE`], although it has restarted without that lease.
+pub fn is_promise_witness(raft: &Raft) -> bool {
+    let has_other_settings = raft.config().features().reads != ReadMode::Lease(LONG_LEASE);
+    has_other_settings && raft.promise() == LONG_LEASE.promise && raft.runs(Timer::LeaderContact)
 }
 
 impl fmt::Display for Campaign {

@@ -11,6 +11,7 @@
 //! cheap, and another thread encodes it. There is no order between keys of different shards, and nothing depends on
 //! one.
 
+mod audit;
 mod command;
 mod shard;
 mod stream;

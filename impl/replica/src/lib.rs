@@ -40,6 +40,7 @@
 //! | [`traffic`], [`syncs`] | counters for network and disk |
 //! | [`metrics`] | all of these as one JSON document, and as a Prometheus page |
 //! | [`api`] | request and response bodies of the HTTP API |
+//! | [`audit`] | comparisons of derived state with its definition, for the simulator |
 //! | [`chaos`], [`queue`] | fault injection, and events that are due later |
 //!
 //! # Invariants
@@ -54,6 +55,7 @@
 
 pub mod amnesia;
 pub mod api;
+pub mod audit;
 pub mod backup;
 pub mod chaos;
 pub mod clock;

@@ -50,6 +50,9 @@ impl Quota {
     /// Smallest quota: 1 MiB.
     pub const MIN: Quota = Quota(MIB);
 
+    /// Quota that a few values fill, so that a short simulation reaches its limits. No real server can have it.
+    pub const TINY: Quota = Quota(2000);
+
     /// Default quota: 256 MiB, which needs a disk of 1.6 GB.
     pub const DEFAULT: Quota = Quota(256 * MIB);
 

@@ -23,6 +23,7 @@
 //! If an entry is truncated, its client gets no reply yet, because a later leader may still commit the entry. A client
 //! that does not know the outcome of its command sends it again, in the same session and with the same number.
 
+mod audit;
 mod catch_up;
 mod hand_over;
 mod health;

@@ -69,6 +69,7 @@
 //! - An empty directory and an old copy of the whole directory are valid logs. Only other servers can tell that writes
 //!   are missing: see [`amnesia`](crate::amnesia).
 
+mod audit;
 mod damage;
 mod error;
 mod frame;

@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use raftlab_core::{Body, Change, Entry, Index, Input, Log, LogId, ReadMode, Span, Time};
 
 use super::{FULL_DISK_PAUSE, Replica, Reply, Request};
+use crate::audit::{AuditResult, equal, log_bytes};
 use crate::kv::{Command, Operation, SESSIONS_MAX, UNANSWERED_MAX};
 use crate::quota::{Exceeded, Quota};
 
@@ -31,7 +32,7 @@ struct ForcedSnapshot {
 }
 
 /// Running totals of the disk space of a log's entries, so that no request has to walk through the log.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct LogBytes {
     /// Last entry that is counted.
     last: LogId,
@@ -49,6 +50,26 @@ impl Default for Space {
             log: LogBytes::default(),
             forced: None,
         }
+    }
+}
+
+impl Space {
+    /// Compares the running totals, as their next use would find them, with the entries of `log`.
+    pub fn audit(&self, log: &Log, applied: Index) -> AuditResult {
+        let mut counted = self.log.clone();
+        counted.update(log);
+        equal(
+            "the bytes of the log",
+            log_bytes(log.entries()),
+            counted.total(),
+        )?;
+
+        let unapplied = log.after(applied.max(log.base().index), usize::MAX);
+        equal(
+            "the bytes of the unapplied entries",
+            log_bytes(unapplied),
+            counted.after(applied),
+        )
     }
 }
 

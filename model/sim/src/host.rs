@@ -10,6 +10,7 @@ use raftlab_core::{
     Batch, Config, ConfigError, Durable, Entry, Index, LogId, ServerId, Time, Write,
 };
 use raftlab_replica::amnesia::{Amnesia, AmnesiaGuard, GuardError};
+use raftlab_replica::audit::{AuditResult, equal_durable};
 use raftlab_replica::backup;
 use raftlab_replica::disk::{Disk, Fault, MemoryDisk};
 use raftlab_replica::endpoint::{Endpoint, OtherCluster};
@@ -19,6 +20,7 @@ use raftlab_replica::replica::{Observer, Output, Replica, ReplicaInput, ReplicaL
 use raftlab_replica::snapshots::{self, JobError, Snapshots};
 use raftlab_replica::wal::{Identity, OpenError, Wal, WriteError};
 
+use crate::audit::{Auditor, CoreSteps};
 use crate::host_bugs::{Flaw, HostBugs, NoBugs};
 use crate::violation::Violation;
 
@@ -40,8 +42,10 @@ pub struct Host {
     identity: Identity,
     /// Size of a log segment in bytes.
     segment_bytes: u64,
-    /// Failed tests of the recovery that the simulation has not taken yet.
-    pub(crate) violations: Vec<Violation>,
+    /// `None` after the first mismatch, or if the server has a deliberate defect.
+    pub(crate) auditor: Option<Auditor>,
+    /// Failed audits and tests of the recovery that the caller has not taken yet.
+    pub violations: Vec<Violation>,
     /// Batch that the disk is writing.
     writing: Option<Batch>,
     /// Snapshot file that a fault has damaged while this process ran.
@@ -151,20 +155,21 @@ impl Host {
             None => Store::new(settings.sessions_max, Peers::default()),
             snapshot => snapshots::load(&disk, snapshot)?,
         };
+        let core_steps = CoreSteps::default();
         let mut replica = Replica::recover(
             config,
             opened.durable,
             store,
             settings.replica,
             now,
-            observer(),
+            Some(core_steps.observer(observer())),
         )
         .with_limits(settings.limits);
         if let Some(candidate) = settings.founding_id {
             replica = replica.with_founding_id(amnesia.new_founding_id(candidate.0));
         }
 
-        Ok(Host {
+        let mut host = Host {
             endpoint: Endpoint::new(&replica, amnesia, settings.address),
             replica,
             snapshots: Snapshots::new(disk.clone()),
@@ -172,11 +177,17 @@ impl Host {
             disk,
             identity,
             segment_bytes,
+            auditor: None,
             violations: Vec::new(),
             writing: None,
             damaged_snapshot: None,
             bugs: Arc::new(NoBugs),
-        })
+        };
+        match Auditor::start(core_steps, &host.replica) {
+            Ok(auditor) => host.auditor = Some(auditor),
+            Err(mismatch) => host.note_audit(Err(mismatch)),
+        }
+        Ok(host)
     }
 
     /// Gives the host these bugs.
@@ -190,6 +201,36 @@ impl Host {
         &self.disk
     }
 
+    pub(crate) fn wal(&self) -> &Wal<MemoryDisk> {
+        &self.wal
+    }
+
+    /// Passes an input to the replica, at the time `now` on its clock.
+    pub fn step(&mut self, now: Time, input: ReplicaInput) {
+        let Some(auditor) = &mut self.auditor else {
+            return self.replica.step(now, input);
+        };
+        let result = auditor.step(&mut self.replica, now, input);
+        self.note_audit(result);
+    }
+
+    /// Audits the health that the replica has found when it was woken at the time `now` on its clock.
+    pub(crate) fn audit_health(&mut self, now: Time) {
+        if let Some(auditor) = &mut self.auditor {
+            let result = auditor.after_wake(&self.replica, now);
+            self.note_audit(result);
+        }
+    }
+
+    /// Records a mismatch as a violation, and ends the audit: any later one would only be its consequence.
+    pub(crate) fn note_audit(&mut self, result: AuditResult) {
+        if let Err(mismatch) = result {
+            let message = format!("on {}, {mismatch}", self.identity.server);
+            self.violations.push(Violation::Audit(message));
+            self.auditor = None;
+        }
+    }
+
     /// Returns whether the disk has this committed entry, in the log or in a snapshot.
     pub(crate) fn has_synced(&self, entry: LogId) -> bool {
         let log = &self.wal.durable().log;
@@ -201,6 +242,10 @@ impl Host {
         let mut output = self.replica.output_applying(applied_max);
         if let Some(batch) = output.batch.take() {
             self.writing = Some(batch);
+        }
+        if let Some(auditor) = &mut self.auditor {
+            let result = auditor.after_output(&self.replica, &output, &self.wal);
+            self.note_audit(result);
         }
         output
     }
@@ -220,7 +265,7 @@ impl Host {
             return Ok(());
         };
         let confirmation = batch.write(|writes| self.write_with_ids(writes))?;
-        self.replica.step(now, ReplicaInput::Core(confirmation));
+        self.step(now, ReplicaInput::Core(confirmation));
         Ok(())
     }
 
@@ -239,14 +284,7 @@ impl Host {
         operation: u64,
         survives: impl FnMut() -> bool,
     ) -> Result<(), WriteError> {
-        // A cut may leave the log as it is now, or as it is after any of the writes.
-        let mut possible = vec![self.wal.durable().clone()];
-        for write in self.writing() {
-            let mut next = possible[possible.len() - 1].clone();
-            next.apply(write);
-            possible.push(next);
-        }
-
+        let possible = self.possible_contents();
         let disk = self.disk.clone();
         let (finished, copy) = disk.copy_during(operation, || self.finish(now));
         finished?;
@@ -259,6 +297,17 @@ impl Host {
             self.test_recovery(&self.disk.crash(survives), complete);
         }
         Ok(())
+    }
+
+    /// Returns what a crash may leave of the log: its contents now, and after each of the writes in progress.
+    pub(crate) fn possible_contents(&self) -> Vec<Durable> {
+        let mut possible = vec![self.wal.durable().clone()];
+        for write in self.writing() {
+            let mut next = possible[possible.len() - 1].clone();
+            next.apply(write);
+            possible.push(next);
+        }
+        possible
     }
 
     /// Tests that the server would survive a power cut now.
@@ -296,17 +345,15 @@ impl Host {
         };
         let recovered =
             recover(disk).and_then(|first| Ok((first, recover(&disk.crash(|| false))?)));
-        let problem = match recovered {
-            Err(error) => format!("{id} could not start after a power cut: {error}"),
-            Ok((first, _)) if !possible.contains(&first) => {
-                format!("{id} would not recover its confirmed writes after a power cut")
-            }
-            Ok((first, second)) if first != second => {
-                format!("{id} would lose writes in a second power cut")
-            }
-            Ok(_) => return,
+        let result = match recovered {
+            Err(error) => Err(format!("{id} could not start after a power cut: {error}")),
+            Ok((first, _)) if !possible.contains(&first) => equal_durable(&possible[0], &first)
+                .map_err(|lost| format!("{id} would lose confirmed writes in a power cut; {lost}")),
+            Ok((first, second)) => equal_durable(&first, &second)
+                .map_err(|lost| format!("{id} would lose writes in a second power cut; {lost}")),
         };
-        self.violations.push(Violation::Recovery(problem));
+        self.violations
+            .extend(result.err().map(Violation::Recovery));
     }
 
     /// Finishes the writes in progress without syncing them, but reports them as durable.
@@ -364,6 +411,11 @@ impl Host {
     /// Kills the process during a write, of which the first `operations` disk operations take effect. The machine
     /// keeps running, so the returned disk includes the page cache.
     pub fn kill(mut self, operations: u64) -> MemoryDisk {
+        self.interrupt(operations)
+    }
+
+    /// Does what [`kill`](Host::kill) does, for a caller that replaces the host afterwards.
+    pub(crate) fn interrupt(&mut self, operations: u64) -> MemoryDisk {
         if operations > 0
             && let Some(batch) = self.writing.take()
         {

@@ -383,7 +383,7 @@ impl Incarnation {
                 format!("{id} lets a client wait for longer than its limit, without a reply");
             self.out.violations.push(Violation::Reply(message));
         }
-        self.check_nothing_is_forgotten();
+        self.check_snapshot_is_begun();
 
         // Save what peers have announced of their writes. The simulator gives this save no duration, so a slow or
         // stalled disk could not delay it. It is therefore put off until the disk is idle and has no faults.
@@ -441,13 +441,14 @@ impl Incarnation {
         let Host {
             endpoint, replica, ..
         } = &mut self.host;
-        if endpoint.guard.waits_for_leader(now).is_none() {
-            self.contacts.note_awake(local);
-        }
-
         let last_before = replica.raft().log().last();
         endpoint.wake_replica(replica, local, now);
         self.tickets.note_change(last_before, replica.raft(), local);
+
+        if endpoint.guard.waits_for_leader(now).is_none() {
+            self.contacts.note_awake(local);
+            self.host.audit_health(local);
+        }
     }
 
     /// Carries out the replica's output, and starts its next write if the disk is idle.
@@ -496,16 +497,11 @@ impl Incarnation {
         });
     }
 
-    /// Checks that the replica has forgotten no work: it still knows of every client that waits for a reply, and it has
-    /// begun a snapshot if one is due.
-    fn check_nothing_is_forgotten(&mut self) {
+    /// Checks that the replica has begun a snapshot if one is due.
+    fn check_snapshot_is_begun(&mut self) {
         let replica = &self.host.replica;
         let raft = replica.raft();
         let id = raft.id();
-        if self.tickets.waiting() > replica.proposals() + replica.rounds() + replica.reads() {
-            let message = format!("{id} will never answer a request");
-            self.out.violations.push(Violation::Reply(message));
-        }
 
         // A snapshot may wait for the previous one, for the state machine, or for a follower that still needs the old one.
         let applied = replica.store().applied().index;
@@ -607,7 +603,7 @@ impl Incarnation {
             _ => None,
         };
 
-        self.host.replica.step(local, event);
+        self.host.step(local, event);
         if let Some(id) = request {
             self.tickets.note_entry(id, self.host.replica.raft());
         }
@@ -620,7 +616,7 @@ impl Incarnation {
         for (from, message) in self.bugs.inject_messages(&before, after, from, &message) {
             let injected = receive(from, message);
             self.note_contact(local, &injected);
-            self.host.replica.step(local, injected);
+            self.host.step(local, injected);
         }
     }
 

@@ -44,6 +44,8 @@
 //! | `incarnation` | one run of that process: its inbox, its core, and the write in progress |
 //! | `moments` | what else happens while a snapshot is written, sent or received |
 //! | [`host`] | replica, log and disk without a schedule |
+//! | `audit` | the definitions of a replica's derived state, compared after each step |
+//! | [`lone`] | one replica without a cluster, whose writes and jobs finish in any order |
 //! | [`client`] | clients that retry, as the real client library does |
 //! | [`tickets`], `violation` | the replies that a request can get, and what is reported otherwise |
 //! | [`contacts`] | the leader and the readiness that a server may report |
@@ -58,12 +60,14 @@
 //! injected faults of links, disks and clocks are the code that real processes run. A datagram travels in packets of 1,500
 //! bytes. There are no threads, and a core needs no time to compute.
 
+mod audit;
 pub mod buggify;
 pub mod client;
 pub mod contacts;
 pub mod host;
 pub mod host_bugs;
 mod incarnation;
+pub mod lone;
 mod moments;
 pub mod physics;
 pub mod server;

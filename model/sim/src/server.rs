@@ -128,6 +128,8 @@ pub struct SimulatedServer {
     pub(crate) cluster: ClusterFlags,
     /// True if the server founds its cluster and logs its address, as real ones do.
     pub(crate) has_operator: bool,
+    /// True if the server lacks a rule, or its host has a bug. It is then not audited, so that the run shows the harm.
+    pub(crate) has_defect: bool,
     /// Address at which the server listens.
     pub(crate) address: Address,
     /// Addresses that the server is started with. It learns others from the log, and from datagrams.
@@ -200,6 +202,7 @@ impl SimulatedServer {
             join_mode,
             cluster: ClusterFlags::default(),
             has_operator: false,
+            has_defect: false,
             address: address_of(id),
             peers: Peers::default(),
             disk: MemoryDisk::default(),
@@ -322,7 +325,7 @@ impl SimulatedServer {
             self.disk = MemoryDisk::default();
         }
         let number = self.incarnations + 1;
-        let host = Host::start(
+        let mut host = Host::start(
             self.disk.clone(),
             identity,
             number,
@@ -331,6 +334,9 @@ impl SimulatedServer {
             local,
             observer,
         )?;
+        if self.has_defect {
+            host.auditor = None;
+        }
 
         self.traffic = Arc::clone(host.endpoint.traffic());
         let codec = Codec::new(identity.cluster, self.id, number, Key::new(KEY));

@@ -50,6 +50,8 @@ pub struct Simulation {
     physics: Durations,
     shape: Shape,
     bugs: Arc<dyn HostBugs>,
+    /// True if a shape or bugs were set.
+    has_defect: bool,
     now: Time,
     /// A copy of `now` that observers can read.
     real: Arc<AtomicU64>,
@@ -122,6 +124,7 @@ impl Simulation {
             physics,
             shape: Box::new(|config| config),
             bugs: Arc::new(NoBugs),
+            has_defect: false,
             now: Time(0),
             real: Arc::default(),
             queue: Queue::default(),
@@ -146,13 +149,21 @@ impl Simulation {
     /// Sets a function that changes the configuration of every server that starts.
     #[must_use]
     pub fn with_shape(self, shape: Shape) -> Simulation {
-        Simulation { shape, ..self }
+        Simulation {
+            shape,
+            has_defect: true,
+            ..self
+        }
     }
 
     /// Injects `bugs` into all servers that are added from now on.
     #[must_use]
     pub fn with_host_bugs(self, bugs: Arc<dyn HostBugs>) -> Simulation {
-        Simulation { bugs, ..self }
+        Simulation {
+            bugs,
+            has_defect: true,
+            ..self
+        }
     }
 
     /// Returns the simulated time. The servers' own clocks may differ from it.
@@ -242,6 +253,7 @@ impl Simulation {
         server.peers = self.addresses(|peer| self.is_in_cluster(peer));
         server.cluster = self.operator.cluster.clone();
         server.has_operator = self.operator.is_enabled;
+        server.has_defect = self.has_defect;
         self.servers.insert(id, server);
         self.clients.servers.push(id);
     }

@@ -14,6 +14,7 @@ use raftlab_replica::kv::{Applied, Command, Operation, Response, Store};
 use raftlab_replica::quota::Exceeded;
 use raftlab_replica::replica::{Replica, Reply, Request, RequestId};
 
+use crate::audit::space;
 use crate::client::ClientId;
 
 /// Result of checking a reply. The error completes the sentence "…, but".
@@ -63,6 +64,8 @@ struct Arrival {
     snapshots_installed: u64,
     /// The only possible reply, if the request just reads the server's own store.
     local_reply: Option<Reply>,
+    /// The only possible reply, if the server has no space for the request.
+    refusal: Option<Reply>,
 }
 
 /// What a server knows about an entry that it has appended.
@@ -217,6 +220,7 @@ impl Arrival {
             names_voter: matches!(request, Request::Transfer(to) if raft.membership().voters().contains(*to)),
             snapshots_installed: replica.counters().snapshots_installed,
             local_reply,
+            refusal: space::refusal(request, replica),
         }
     }
 }
@@ -304,9 +308,17 @@ impl Ticket {
                 Ok(())
             };
         }
+        if let Some(expected) = &self.arrival.refusal {
+            let why = match expected {
+                Reply::OverQuota(Exceeded::Log) => "its log was at its limit",
+                Reply::OverQuota(_) => "the value did not fit into its store",
+                _ => "it could not know yet whether the value fits, so it was busy",
+            };
+            return require(reply == expected, why);
+        }
         if self.arrival.is_busy && matches!(self.request, Request::Execute(_) | Request::Get(_)) {
             return require(
-                matches!(reply, Reply::Busy | Reply::OverQuota(Exceeded::Log)),
+                *reply == Reply::Busy,
                 "it was at its limit of waiting requests",
             );
         }
@@ -406,10 +418,7 @@ impl Ticket {
             (Reply::NoMajority(silent), Request::Change(Change::Demote(_) | Change::Remove(_))) => {
                 require(!silent.is_empty(), "it names no voter that was silent")
             }
-            (Reply::OverQuota(Exceeded::Log), _) => require(
-                replica.limits().log_bytes < u64::MAX,
-                "its log has no small limit",
-            ),
+            (Reply::OverQuota(_), _) => Err("it had enough space"),
             (Reply::NoPeer(server), Request::Transfer(wanted)) => require(
                 server == wanted && !names_voter,
                 "the client named a voter, or another server",

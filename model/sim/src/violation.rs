@@ -3,6 +3,8 @@
 /// Something that a correct server never does. The text says what happened, in one sentence.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Violation {
+    /// A server's derived state differs from its definition.
+    Audit(String),
     /// A server gave a reply that the protocol cannot give, or gave none in time.
     Reply(String),
     /// A server named the wrong leader or none, or was wrong about its readiness.

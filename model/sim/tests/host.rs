@@ -1,5 +1,7 @@
 //! A host that a test controls step by step: writes that survive a crash.
 
+use std::sync::Arc;
+
 use raftlab_core::{
     Config, DiskIo, Durable, Input, ServerId, Span, Term, Time, Timer, Timing, Voters, Write,
 };
@@ -11,6 +13,7 @@ use raftlab_replica::wal::{Identity, Wal};
 use raftlab_sim::Host;
 use raftlab_sim::host::HostSettings;
 use raftlab_sim::server::address_of;
+use raftlab_sim::{HostBugs, Violation};
 
 const N1: ServerId = ServerId(1);
 const SEGMENT_BYTES: u64 = 4096;
@@ -113,4 +116,26 @@ fn a_crash_keeps_the_finished_disk_operations() {
         Term(1),
         "a synced write survives"
     );
+}
+
+#[test]
+fn the_audit_notices_a_lost_write_without_a_restart() {
+    #[derive(Debug)]
+    struct LosesWrites;
+    impl HostBugs for LosesWrites {
+        fn writes_kept(&self, _: &[Write]) -> Option<Vec<Write>> {
+            Some(Vec::new())
+        }
+    }
+
+    let mut host = candidate().with_host_bugs(Arc::new(LosesWrites));
+    let _ = host.output(usize::MAX);
+    host.finish(Time(100)).unwrap();
+    // An ordinary step does not compare the whole log, but one of the next few hundred does.
+    for _ in 0..300 {
+        let _ = host.output(usize::MAX);
+    }
+
+    let message = "on n1, the stored term: expected 1, actual 0";
+    assert_eq!(host.violations, [Violation::Audit(message.into())]);
 }

@@ -141,6 +141,8 @@ pub enum Fact {
     Note(String),
     /// A server's log has a panic: its file, line and text.
     Panic(String),
+    /// A server's derived state differs from its definition. Only the first one is recorded.
+    FailedAudit(String),
     /// A server gave a reply that the protocol cannot give. The text says why. Only the first one is recorded.
     ImpossibleReply(String),
     /// A server was wrong about its leader or its readiness. Only the first one is recorded.

@@ -118,6 +118,7 @@ impl Narrator {
             Fact::Note(note) | Fact::Limit(note) => ("", note.clone()),
             Fact::ImpossibleReply(message)
             | Fact::FalseStatus(message)
+            | Fact::FailedAudit(message)
             | Fact::DamagedSnapshot(message)
             | Fact::FailedRecovery(message) => ("", format!("✗ {message}")),
             Fact::Stopping => ("", "stopping the cluster".into()),

@@ -7,6 +7,7 @@ mod expectations;
 mod fired;
 mod measured;
 mod observed;
+mod one_replica;
 mod parts;
 mod procedures;
 mod promotion;

@@ -78,6 +78,7 @@ fn shutdown(record: &Record) -> CheckResult {
 fn violations(record: &Record) -> impl Iterator<Item = CheckResult> {
     record.log.iter().filter_map(|entry| {
         let (check, message) = match &entry.fact {
+            Fact::FailedAudit(message) => (Check::Audit, message),
             Fact::ImpossibleReply(message) => (Check::Replies, message),
             Fact::FalseStatus(message) => (Check::Status, message),
             Fact::DamagedSnapshot(message) => (Check::Snapshots, message),

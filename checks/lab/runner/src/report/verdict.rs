@@ -39,6 +39,9 @@ pub enum Check {
     Property(&'static str),
     /// The clients' history is linearizable.
     Linearizability,
+    /// The derived state of each replica equals its definition.
+    #[strum(to_string = "audit of the replica")]
+    Audit,
     /// Servers gave only replies that the protocol can give.
     #[strum(to_string = "possible replies")]
     Replies,

@@ -179,6 +179,7 @@ impl Inner {
     pub fn record_violations(&mut self, run: &Recording) {
         for violation in self.simulation.take_violations() {
             run.add_first(match violation {
+                Violation::Audit(message) => Fact::FailedAudit(message),
                 Violation::Reply(message) => Fact::ImpossibleReply(message),
                 Violation::Status(message) => Fact::FalseStatus(message),
                 Violation::Snapshot(message) => Fact::DamagedSnapshot(message),

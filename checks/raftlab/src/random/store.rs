@@ -7,10 +7,10 @@ mod load;
 mod model;
 
 use std::fmt::Debug;
-use std::panic::catch_unwind;
 
 use raftlab_core::{Entry, Index, LogId, Payload, Term};
-use raftlab_replica::kv::{Applied, Store};
+use raftlab_model::{catch_panic, located_panic_message};
+use raftlab_replica::kv::{Applied, Command, Store};
 use raftlab_replica::peers::Peers;
 
 use self::load::{EntryContents, Load, SERVERS};
@@ -46,12 +46,10 @@ pub fn check(seed: u64) -> Result<(), Mismatch> {
 ///
 /// As for [`check`].
 pub fn check_with(seed: u64, apply: fn(&mut Store, &Entry) -> Applied) -> Result<(), Mismatch> {
-    catch_unwind(|| play(seed, apply)).unwrap_or_else(|panic| {
-        let text = panic.downcast_ref::<String>().map(String::as_str);
-        let text = text.or(panic.downcast_ref::<&str>().copied());
+    catch_panic(|| play(seed, apply)).unwrap_or_else(|panic| {
         Err(Mismatch {
             message: "a panic".into(),
-            details: text.unwrap_or("no message").into(),
+            details: located_panic_message(&*panic),
         })
     })
 }
@@ -71,6 +69,19 @@ fn play(seed: u64, apply: fn(&mut Store, &Entry) -> Applied) -> Result<(), Misma
             payload: contents.payload(),
         };
         let index = entry.id.index;
+        if let EntryContents::Command(Command::Execute {
+            request: Some(request),
+            ..
+        }) = contents
+        {
+            let question = || format!("whether entry {index}, {contents}, is a retry");
+            compare(
+                "wrong state",
+                &store.has_executed(request),
+                &model.has_executed(request),
+                question,
+            )?;
+        }
         let response = apply(&mut store, &entry);
         let expected = model.apply(entry.id, &contents);
         compare("wrong response", &response, &expected, || {
@@ -169,6 +180,15 @@ fn compare_state(message: &str, store: &Store, model: &Model, load: &Load) -> Re
         place("the number of keys")
     })?;
 
+    compare(message, &store.founding_id(), &model.founding_id, || {
+        place("the founding id")
+    })?;
+    compare(
+        message,
+        &store.kept_responses(),
+        &model.kept_responses(),
+        || place("the number of kept responses"),
+    )?;
     for &session in model.sessions.keys() {
         let question = || place(&format!("whether session {session} is open"));
         compare(
@@ -209,7 +229,7 @@ fn compare<T: Debug + PartialEq>(
     if actual == expected {
         return Ok(());
     }
-    let details = format!("{}\nstore: {actual:?}\nmodel: {expected:?}", place());
+    let details = format!("{}\nexpected: {expected:?}\nactual:   {actual:?}", place());
     Err(Mismatch {
         message: message.into(),
         details,

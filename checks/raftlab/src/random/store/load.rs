@@ -5,7 +5,7 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use raftlab_core::{Payload, Request, Sequence, ServerId, SessionId};
-use raftlab_replica::kv::{Bytes, Command, MemberChange, Operation};
+use raftlab_replica::kv::{Bytes, Command, FoundingId, MemberChange, Operation};
 use raftlab_replica::peers::Address;
 use raftlab_replica::wire::COMMAND_BYTES_MAX;
 use rand_chacha::ChaCha8Rng;
@@ -84,8 +84,8 @@ impl Load {
     pub fn next(&mut self, model: &Model) -> Option<EntryContents> {
         self.entries_left = self.entries_left.checked_sub(1)?;
 
-        // A session's id is the index of the entry that opened it. If the last entry opened one, it needs a client.
-        let latest = SessionId(model.applied.index);
+        // If the last entry has opened a session, that needs a client.
+        let latest = model.latest_session();
         if model.is_open(latest) {
             self.add_client(latest);
         }
@@ -263,7 +263,7 @@ impl Load {
     /// configuration follows a prepared membership change.
     fn without_client(&mut self, model: &Model) -> EntryContents {
         let server = self.pick(&SERVERS);
-        match self.below(8) {
+        match self.below(10) {
             0 => EntryContents::Noop,
             1 => EntryContents::Truncated(Command::Execute {
                 request: None,
@@ -277,6 +277,8 @@ impl Load {
                 EntryContents::Command(Command::Prepare(MemberChange::Add(server, self.address())))
             }
             4 => EntryContents::Command(Command::Prepare(MemberChange::Remove(server))),
+            5 => EntryContents::Command(Command::Found(FoundingId(self.random.next_u64()))),
+            6 => EntryContents::Command(Command::Probe(server)),
             _ => EntryContents::Configuration,
         }
     }

@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftlab_core::{LogId, Request, Sequence, ServerId, SessionId};
-use raftlab_replica::kv::{Applied, Bytes, Command, MemberChange, Operation, Pair, Response};
+use raftlab_core::{Index, LogId, Request, Sequence, ServerId, SessionId};
+use raftlab_replica::kv::{
+    Applied, Bytes, Command, FoundingId, MemberChange, Operation, Pair, Response,
+};
 use raftlab_replica::peers::Address;
 
 use super::load::EntryContents;
@@ -19,6 +21,7 @@ pub struct Model {
     pub removed: BTreeSet<ServerId>,
     /// Every session that was ever opened, with its lowest unacknowledged number.
     pub sessions: BTreeMap<SessionId, Sequence>,
+    pub founding_id: Option<FoundingId>,
     sessions_max: usize,
     /// Open sessions without a command, oldest first.
     unused: Vec<SessionId>,
@@ -38,6 +41,31 @@ impl Model {
 
     pub fn is_open(&self, session: SessionId) -> bool {
         self.used.contains(&session) || self.unused.contains(&session)
+    }
+
+    /// Returns the id that a session has if the last applied entry opens it.
+    pub fn latest_session(&self) -> SessionId {
+        let offset = self.founding_id.map_or(0, |id| id.0 % (1 << 52));
+        SessionId(Index(self.applied.index.0 + offset))
+    }
+
+    /// Returns the number of responses that a client may still ask for.
+    pub fn kept_responses(&self) -> u64 {
+        let open = self.used.iter();
+        let unacknowledged =
+            open.map(|&session| (session, self.sessions[&session])..=(session, Sequence(u64::MAX)));
+        unacknowledged
+            .map(|range| self.responses.range(range).count() as u64)
+            .sum()
+    }
+
+    /// Returns whether a request is the retry of a command whose response is kept.
+    pub fn has_executed(&self, request: Request) -> bool {
+        self.is_open(request.session)
+            && request.sequence >= self.sessions[&request.session]
+            && self
+                .responses
+                .contains_key(&(request.session, request.sequence))
     }
 
     /// Applies the entry `id`, and returns the outcome that the real store must have, too.
@@ -71,8 +99,11 @@ impl Model {
                 Applied::AddressSet
             }
             Command::Open => self.open(),
-            Command::Probe(_) => unreachable!("the load promotes no learner"),
-            Command::Found(_) => unreachable!("the load founds no cluster"),
+            Command::Probe(_) => Applied::Nothing,
+            Command::Found(id) => {
+                self.founding_id = self.founding_id.or(Some(id));
+                Applied::Nothing
+            }
             Command::Execute { request, operation } => match request {
                 Some(request) => self.execute_once(request, operation),
                 None => Applied::Done {
@@ -106,7 +137,7 @@ impl Model {
             candidates.remove(0);
         }
 
-        let session = SessionId(self.applied.index);
+        let session = self.latest_session();
         self.unused.push(session);
         self.sessions.insert(session, Sequence(0));
         Applied::Opened(session)

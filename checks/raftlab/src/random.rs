@@ -2,8 +2,8 @@
 //!
 //! Each cluster has faults for a while, under load. Then everything is repaired, and the cluster must recover. The run is
 //! judged as any other. A failure is shrunk, and written as a scenario file that repeats it exactly.
-//! Each seed also tests the state machine alone: see [`store`]. Some seeds have a second run, in which an operator works on
-//! the cluster.
+//! Each seed also tests the state machine alone ([`store`]), and one replica alone ([`one_replica`]). Some seeds have a
+//! second run, in which an operator works on the cluster.
 
 pub mod store;
 pub mod trial;
@@ -15,7 +15,8 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use raftlab_common::format::grouped;
 use raftlab_common::{Failure, Verdict, exit};
-use raftlab_model::{HostBug, Weakening};
+use raftlab_model::{HostBug, Weakening, catch_panic, located_panic_message};
+use raftlab_runner::one_replica::{self, WITNESSES, Walk};
 use raftlab_runner::simulated::host_bugs::simulated;
 use raftlab_runner::simulated::procedure_bugs::ProcedureBug;
 use raftlab_runner::simulated::spec;
@@ -41,6 +42,13 @@ const REPEATED: u64 = 20;
 
 /// Every seed that is a multiple of this has a second run, with procedures of an operator.
 const PROCEDURES_EVERY: u64 = 4;
+
+/// Number of walks of one replica for each seed.
+const WALKS: u64 = 2;
+
+/// Number of seeds from which these walks must reach every witness. Each is reached by at least 7 % of them, so
+/// chance alone misses one in fewer than one of a million such samples.
+const WITNESSED_FROM: u64 = 100;
 
 /// Number of seeds between two progress reports.
 const CHUNK: usize = 64;
@@ -81,18 +89,22 @@ pub struct RandomArgs {
     pub run: RunOptions,
 }
 
-/// A plan that has failed, with its problem.
+/// The first problem of a seed.
 struct Failed {
-    plan: Plan,
+    seed: u64,
+    /// Plan that shows the problem. Without one, only the seed repeats it.
+    plan: Option<Plan>,
     problem: Problem,
 }
 
-/// A plan with the result of playing it.
+/// Everything that one seed has tested.
+#[derive(Default)]
 struct Played {
-    plan: Plan,
-    trial: Trial,
-    /// Whether it was played twice, to compare the results.
+    walks: Vec<Walk>,
+    trials: Vec<Trial>,
+    /// True if each plan was played twice, to compare the results.
     is_repeated: bool,
+    failed: Option<Failed>,
 }
 
 /// A disabled rule or an injected bug that a search should notice.
@@ -104,13 +116,21 @@ enum Planted {
 
 /// Totals of all runs.
 #[derive(Debug, Default)]
-struct Tally {
-    seeds: u64,
+pub struct Tally {
+    /// Number of seeds that were played.
+    pub seeds: u64,
     runs: u64,
     repeated: u64,
     operations: u64,
+    /// Number of acknowledged writes.
+    pub writes: u64,
     passed_us: u64,
-    faults: BTreeMap<String, u64>,
+    /// Number of events in the walks of one replica.
+    events: u64,
+    /// Number of those walks that reached each witness.
+    pub witnesses: BTreeMap<String, u64>,
+    /// Number of faults that took effect, by kind.
+    pub faults: BTreeMap<String, u64>,
     /// Number of requests that servers handled, by their names in the API.
     requests: BTreeMap<String, u64>,
     /// Number of an operator's procedures, by their verbs.
@@ -147,7 +167,8 @@ pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u
     let Some(failed) = failed else {
         console.print(&format!("{totals}\n"));
         tally.print_counts(console);
-        let exit = print_verdict(Verdict::Verified, ONLY_A_SAMPLE, console);
+        let (verdict, reason) = tally.verdict();
+        let exit = print_verdict(verdict, &reason, console);
         console.print(&rerun(
             &args.command_line(first_seed, args.seeds, args.shard),
         ));
@@ -155,20 +176,16 @@ pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u
     };
 
     // After a failure, the counts of faults and requests are not printed: they would push the failure off the screen.
-    let seed = failed.plan.seed;
+    let seed = failed.seed;
     let verdict = failed.problem.verdict;
     let reason = format!("{} (seed {seed})", failed.problem.property);
-    if failed.problem.property == store::PROPERTY {
-        print_mismatch(seed, &failed.problem, console);
-    } else {
-        if !args.no_shrink {
-            console.note(&format!(
-                "seed {seed} fails: {}. Shrinking its scenario",
-                failed.problem.property
-            ));
-        }
-        save(failed, args, common, console)?;
+    if failed.plan.is_some() && !args.no_shrink {
+        console.note(&format!(
+            "seed {seed} fails: {}. Shrinking its scenario",
+            failed.problem.property
+        ));
     }
+    save(failed, args, common, console)?;
     console.print(&format!("{totals}\n"));
     let exit = print_verdict(verdict, &reason, console);
     // The seed that failed is the only one of its rerun, so there is nothing to divide.
@@ -188,6 +205,12 @@ fn check_flags(args: &RandomArgs) -> Result<(), Failure> {
     if args.settings.servers.is_some() {
         return Err(Failure::usage(
             "in the simulator, the seed chooses the number of servers: remove --servers, or add --on udp",
+        ));
+    }
+
+    if args.offsets().next().is_none() {
+        return Err(Failure::usage(
+            "this shard has no seed: raise --seeds, or use fewer shards",
         ));
     }
 
@@ -253,21 +276,9 @@ fn search(
         if tally.runs > 0 {
             progress(&tally);
         }
-        let results = play_until_failure(args, chunk, without);
-        for runs_of_seed in results {
-            tally.seeds += 1;
-            for Played {
-                plan,
-                trial,
-                is_repeated,
-            } in runs_of_seed
-            {
-                let has_failed = ends_search(&trial, without);
-                if let Some(problem) = tally.add(trial, is_repeated)
-                    && has_failed
-                {
-                    return (tally, Some(Failed { plan, problem }));
-                }
+        for played in play_until_failure(args, chunk, without) {
+            if let Some(failed) = tally.add(played) {
+                return (tally, Some(failed));
             }
         }
     }
@@ -276,52 +287,77 @@ fn search(
 
 /// Plays seeds in parallel, and begins no further one after a failure. The results are in order, and complete up to the
 /// first seed that fails, so they do not depend on timing.
-fn play_until_failure(
-    args: &RandomArgs,
-    seeds: &[u64],
-    without: Option<Planted>,
-) -> Vec<Vec<Played>> {
+fn play_until_failure(args: &RandomArgs, seeds: &[u64], without: Option<Planted>) -> Vec<Played> {
     let has_failed = AtomicBool::new(false);
     let wanted = seeds
         .iter()
         .enumerate()
         .take_while(|_| !has_failed.load(Ordering::Relaxed));
     let played = wanted.par_bridge().map(|(position, seed)| {
-        let runs = play(args, *seed, without);
-        let is_failure = runs.iter().any(|run| ends_search(&run.trial, without));
-        has_failed.fetch_or(is_failure, Ordering::Relaxed);
-        (position, runs)
+        let played = catch_panic(|| play(args, *seed, without)).unwrap_or_else(|panic| {
+            // The checks catch the panics of servers themselves, so this one is their own.
+            let problem = Problem {
+                property: "the checks have a bug".into(),
+                message: located_panic_message(&*panic),
+                details: None,
+                verdict: Verdict::Error,
+            };
+            Played::failed(*seed, problem)
+        });
+        has_failed.fetch_or(played.failed.is_some(), Ordering::Relaxed);
+        (position, played)
     });
     played.collect::<BTreeMap<_, _>>().into_values().collect()
 }
 
-/// Returns whether a run ends the search. Any problem does, but a planted defect counts as found only if a property is
-/// violated.
-fn ends_search(trial: &Trial, without: Option<Planted>) -> bool {
-    let counts = |problem: &Problem| without.is_none() || problem.verdict == Verdict::Violated;
-    trial.problem.as_ref().is_some_and(counts)
-}
-
-/// Tests the store with a seed, and plays the seed's plans.
-fn play(args: &RandomArgs, seed: u64, without: Option<Planted>) -> Vec<Played> {
-    let mut plans = plans(args, seed, without);
-    if without.is_none()
-        && let Err(mismatch) = store::check(seed)
-    {
-        return vec![Played {
-            plan: plans.remove(0),
-            trial: Trial::of_store(mismatch),
-            is_repeated: false,
-        }];
+/// Tests the store and one replica with a seed, and then plays the seed's plans, up to the first problem.
+fn play(args: &RandomArgs, seed: u64, without: Option<Planted>) -> Played {
+    let mut played = Played::default();
+    if without.is_none() {
+        if let Err(mismatch) = store::check(seed) {
+            return Played::failed(seed, Problem::of_store(mismatch));
+        }
+        for number in 0..WALKS {
+            match one_replica::walk(seed.wrapping_mul(WALKS).wrapping_add(number)) {
+                Ok(walk) => played.walks.push(walk),
+                Err(failed) => return Played::failed(seed, Problem::of_walk(failed)),
+            }
+        }
+        played.is_repeated = seed.is_multiple_of(REPEATED);
     }
 
-    let is_repeated = without.is_none() && seed.is_multiple_of(REPEATED);
-    let played = plans.into_iter().map(|plan| Played {
-        trial: Trial::of(&plan, is_repeated),
-        plan,
-        is_repeated,
-    });
-    played.collect()
+    for plan in plans(args, seed, without) {
+        let mut trial = Trial::of(&plan, played.is_repeated);
+        let problem = trial.problem.take();
+        played.trials.push(trial);
+
+        // A planted defect counts as found only if a property is violated.
+        if let Some(problem) = problem
+            && (without.is_none() || problem.verdict == Verdict::Violated)
+        {
+            played.failed = Some(Failed {
+                seed,
+                plan: Some(plan),
+                problem,
+            });
+            break;
+        }
+    }
+    played
+}
+
+impl Played {
+    /// Returns the result of a seed whose problem is not that of a plan.
+    fn failed(seed: u64, problem: Problem) -> Played {
+        Played {
+            failed: Some(Failed {
+                seed,
+                plan: None,
+                problem,
+            }),
+            ..Played::default()
+        }
+    }
 }
 
 /// Returns the plans of a seed. A planted defect is tried only in the kind of run that is made for it.
@@ -359,40 +395,33 @@ fn plans(args: &RandomArgs, seed: u64, without: Option<Planted>) -> Vec<Plan> {
     plans
 }
 
-/// Prints how the store differs from its model. No scenario is involved, so only the seed repeats it.
-fn print_mismatch(seed: u64, problem: &Problem, console: &Console) {
-    console.print(&format!(
-        "✗ {}: {} (seed {seed})\n",
-        problem.property, problem.message
-    ));
-    console.print(&format!("repeat  raftlab random --seeds 1 --seed {seed}\n"));
+fn print_problem(problem: &Problem, console: &Console) {
+    let headline = format!("{}: {}", problem.property, problem.message);
+    console.print(&format!("✗ {}\n", wrap_words(&headline, 2)));
     for line in problem.details.iter().flat_map(|details| details.lines()) {
-        console.print(&format!("  {}\n", wrap_words(line, 4)));
+        console.print(&format!("  {}\n", wrap_words(line, 6)));
     }
 }
 
-/// Shrinks a plan that has failed, writes its scenario into a file, and prints the problem.
+/// Prints the problem of a seed. If a plan shows it, shrinks that plan first, and writes its scenario into a file.
 fn save(
     failed: Failed,
     args: &RandomArgs,
     common: &Common,
     console: &Console,
 ) -> Result<(), Failure> {
-    let Failed {
-        mut plan,
-        mut problem,
-    } = failed;
+    let mut problem = failed.problem;
+    let Some(mut plan) = failed.plan else {
+        print_problem(&problem, console);
+        return Ok(());
+    };
     if !args.no_shrink {
         (plan, problem) = shrink(plan, problem);
     }
     let dir = RunDir::create(common.dir.as_deref(), "random")?;
     let file = dir.write(&format!("seed-{}.scenario", plan.seed), &plan.text())?;
 
-    let headline = format!("{}: {}", problem.property, problem.message);
-    console.print(&format!("✗ {}\n", wrap_words(&headline, 2)));
-    if let Some(details) = problem.details {
-        console.print(&format!("  {}\n", wrap_words(&details, 2)));
-    }
+    print_problem(&problem, console);
     console.print(&format!("\nrepeat  raftlab run {}\n", file.display()));
     Ok(())
 }
@@ -437,6 +466,10 @@ fn table(
             print(name, &format!(">{}", args.seeds), "not found");
             continue;
         };
+        if failed.problem.verdict != Verdict::Violated {
+            print_problem(&failed.problem, console);
+            return Ok(failed.problem.verdict.exit());
+        }
         found += 1;
         print(name, &tally.seeds.to_string(), &failed.problem.property);
         if rows.len() == 1 {
@@ -500,11 +533,26 @@ impl Planted {
 }
 
 impl Tally {
-    /// Adds a trial, and returns its problem.
-    fn add(&mut self, trial: Trial, is_repeated: bool) -> Option<Problem> {
+    /// Adds what a seed has tested, and returns its failure.
+    fn add(&mut self, played: Played) -> Option<Failed> {
+        self.seeds += 1;
+        for walk in played.walks {
+            self.events += walk.events;
+            for witness in walk.witnesses {
+                *self.witnesses.entry(witness.into()).or_default() += 1;
+            }
+        }
+        for trial in played.trials {
+            self.add_trial(trial, played.is_repeated);
+        }
+        played.failed
+    }
+
+    fn add_trial(&mut self, trial: Trial, is_repeated: bool) {
         self.runs += 1;
         self.repeated += u64::from(is_repeated);
         self.operations += trial.operations;
+        self.writes += trial.writes;
         self.passed_us += trial.passed_us;
 
         for (fault, count) in trial.faults {
@@ -522,7 +570,22 @@ impl Tally {
         for property in trial.properties {
             *self.properties.entry(property.into()).or_default() += 1;
         }
-        trial.problem
+    }
+
+    /// Returns the verdict of seeds that have found no problem, and its reason.
+    pub fn verdict(&self) -> (Verdict, String) {
+        let has_faults = self.faults.values().any(|count| *count > 0);
+        let mut names = WITNESSES.iter().map(|witness| witness.name);
+        let missed =
+            names.find(|name| self.seeds >= WITNESSED_FROM && !self.witnesses.contains_key(*name));
+
+        let lack = match (self.writes, has_faults, missed) {
+            (1.., true, None) => return (Verdict::Verified, ONLY_A_SAMPLE.into()),
+            (0, _, _) => "no write was acknowledged: raise --for".into(),
+            (_, false, _) => "no fault took effect: raise --for or --seeds".into(),
+            (_, _, Some(witness)) => format!("never reached: {witness}"),
+        };
+        (Verdict::Vacuous, lack)
     }
 
     /// Prints how often each fault, request, procedure, rare moment and property occurred.
@@ -533,6 +596,11 @@ impl Tally {
             console.print(&format!("ops     {}\n", counts(&self.procedures)));
         }
         console.print(&format!("moments {}\n", counts(&self.moments)));
+        let events = grouped(self.events);
+        console.print(&format!("replica {events} events without a cluster\n"));
+        if !self.witnesses.is_empty() {
+            console.print(&format!("        {}\n", counts(&self.witnesses)));
+        }
         console.print(&format!("checked {}\n", counts(&self.properties)));
     }
 

@@ -3,8 +3,9 @@
 use std::path::Path;
 use std::time::Duration;
 
-use raftlab::random::store;
-use raftlab::random::trial::{Trial, shrink};
+use raftlab::random::trial::{Problem, Trial, shrink};
+use raftlab::random::{Tally, store};
+use raftlab_runner::one_replica::WITNESSES;
 use raftlab_runner::report::Check;
 use raftlab_runner::simulated::procedure_bugs::ProcedureBug;
 use raftlab_runner::{Report, Setup, Verdict, simulate};
@@ -53,7 +54,7 @@ fn a_store_that_skips_long_commands_is_a_violation() {
         .find_map(|seed| store::check_with(seed, skip_long).err())
         .unwrap();
 
-    let problem = Trial::of_store(mismatch).problem.unwrap();
+    let problem = Problem::of_store(mismatch);
     assert_eq!(problem.verdict, Verdict::Violated);
     assert_eq!(problem.message, "wrong response");
 }
@@ -257,4 +258,34 @@ fn a_failure_is_a_file_that_run_repeats() {
     let report: Value =
         serde_json::from_slice(&std::fs::read(dir.join("run/report.json")).unwrap()).unwrap();
     assert_eq!(report["summary"], verdict.summary());
+}
+
+#[test]
+fn a_shard_without_a_seed_is_refused() {
+    let arguments = ["random", "--seeds", "1", "--shard", "2/2"];
+    let output = crate::lab().args(arguments).output().unwrap();
+    assert_eq!(output.status.code(), Some(2), "{output:?}");
+}
+
+#[test]
+fn seeds_are_verified_only_with_writes_faults_and_all_witnesses() {
+    let verdict_after = |change: fn(&mut Tally)| {
+        let mut tally = Tally::default();
+        tally.seeds = 100;
+        tally.writes = 1;
+        tally.faults = [("kill".into(), 1)].into();
+        tally.witnesses = WITNESSES.map(|witness| (witness.name.into(), 1)).into();
+        change(&mut tally);
+        let (verdict, _) = tally.verdict();
+        verdict
+    };
+    assert_eq!(verdict_after(|_| {}), Verdict::Verified);
+
+    let gaps: [fn(&mut Tally); 4] = [
+        |tally| *tally = Tally::default(),
+        |tally| tally.writes = 0,
+        |tally| tally.faults = [("kill".into(), 0)].into(),
+        |tally| _ = tally.witnesses.pop_last(),
+    ];
+    assert_eq!(gaps.map(verdict_after), [Verdict::Vacuous; 4]);
 }

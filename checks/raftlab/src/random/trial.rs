@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use raftlab_judge::history::HistoryReport;
 use raftlab_judge::journals::{Options, brief};
+use raftlab_runner::one_replica::FailedWalk;
 use raftlab_runner::record::{Change, Samples, ServerFailure};
 use raftlab_runner::report::{Check, CheckResult, Replay, replay};
 use raftlab_runner::simulated::spec;
@@ -14,6 +16,12 @@ use super::store::{self, Mismatch};
 
 /// Maximum number of runs in which smaller plans are tried.
 const TRIES: usize = 300;
+
+/// Maximum number of events of a failed walk that are shown.
+const SHOWN_EVENTS_MAX: usize = 40;
+
+/// Name of the property that a panic violates.
+const NO_PANIC: &str = "no panic";
 
 /// The first problem of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,6 +45,8 @@ pub struct Trial {
     pub passed_us: u64,
     /// Number of the clients' operations.
     pub operations: u64,
+    /// Number of writes that the clients have seen acknowledged.
+    pub writes: u64,
     /// Number of faults that took effect, by kind.
     pub faults: BTreeMap<String, u64>,
     /// Number of requests that servers handled, by their names in the API.
@@ -87,7 +97,17 @@ impl Trial {
 
         let is_deterministic =
             !is_repeated || simulate(setup).is_ok_and(|again| again.record == record);
-        let mut problem = problem(record, &journals, last_property);
+        let history = replay::history(&record, None);
+        let writes = history.writes;
+        let panic = record.panics.first().cloned();
+        let mut problem = problem(record, &journals, history, last_property);
+        if let Some(problem) = &mut problem
+            && let Some(panic) = panic
+            && problem.property == NO_PANIC
+        {
+            // The replay repeats a panic of the core, but does not say where it happened.
+            problem.message = brief(&panic);
+        }
         if problem.is_none() && !is_deterministic {
             problem = Some(violation(
                 "same seed, same run",
@@ -99,6 +119,7 @@ impl Trial {
             problem,
             passed_us,
             operations,
+            writes,
             faults,
             requests,
             procedures,
@@ -107,19 +128,41 @@ impl Trial {
         }
     }
 
-    /// Returns the trial of a seed whose store differs from its model. Its plan is not played.
-    pub fn of_store(mismatch: Mismatch) -> Trial {
-        let problem = Problem {
-            details: Some(mismatch.details),
-            ..violation(store::PROPERTY, mismatch.message)
-        };
-        Trial::failed(problem)
-    }
-
     fn failed(problem: Problem) -> Trial {
         Trial {
             problem: Some(problem),
             ..Trial::default()
+        }
+    }
+}
+
+impl Problem {
+    /// Returns the problem of a store that differs from its model.
+    pub fn of_store(mismatch: Mismatch) -> Problem {
+        Problem {
+            details: Some(mismatch.details),
+            ..violation(store::PROPERTY, mismatch.message)
+        }
+    }
+
+    /// Returns the problem of a walk of one replica. Its details list the last events.
+    pub fn of_walk(walk: FailedWalk) -> Problem {
+        let mut lines = vec!["in a walk of one replica, without a cluster:".to_string()];
+        let hidden = walk.events.len().saturating_sub(SHOWN_EVENTS_MAX);
+        if hidden > 0 {
+            lines.push("  …".into());
+        }
+        for (position, event) in walk.events.iter().enumerate().skip(hidden) {
+            lines.push(format!("{:3} {}", position + 1, brief(&event.to_string())));
+        }
+
+        let property = match walk.check {
+            Check::Panics => NO_PANIC.into(),
+            check => check.to_string(),
+        };
+        Problem {
+            details: Some(lines.join("\n")),
+            ..violation(&property, walk.message)
         }
     }
 }
@@ -147,7 +190,12 @@ fn violation(property: &str, message: impl Into<String>) -> Problem {
 /// `last_property`, the property that the last played step tests.
 ///
 /// A vacuous check is no problem: in a single run, a random fault may come too late to have an effect.
-fn problem(record: Record, journals: &Journals, last_property: &str) -> Option<Problem> {
+fn problem(
+    record: Record,
+    journals: &Journals,
+    history: HistoryReport,
+    last_property: &str,
+) -> Option<Problem> {
     // A planted bug in an operator's procedure counts as found only by its outcome: what clients read, and which
     // servers run. So in that case the journals are not replayed, and the checks of properties are ignored.
     let is_by_outcome = spec::procedure_bug(&record.setup.flags).is_some();
@@ -178,7 +226,6 @@ fn problem(record: Record, journals: &Journals, last_property: &str) -> Option<P
     }
 
     // The replay has found nothing, so go on to the clients' history and the other checks of a report.
-    let history = replay::history(&record, None);
     let contradiction = history
         .evidence
         .as_ref()
@@ -197,7 +244,7 @@ fn problem(record: Record, journals: &Journals, last_property: &str) -> Option<P
 
     Some(match check {
         Check::Scenario => violation(last_property, message),
-        Check::Panics => violation("no panic", message),
+        Check::Panics => violation(NO_PANIC, message),
         Check::Processes => violation("a server fails only because of a fault", message),
         Check::Linearizability => Problem {
             property: check.to_string(),

@@ -107,7 +107,8 @@ impl Default for Store {
 impl Store {
     /// Creates an empty store. All servers of a cluster must start with the same arguments.
     pub fn new(sessions_max: NonZeroUsize, peers: Peers) -> Store {
-        let shards = (0..SHARDS).map(|_| Arc::default()).collect();
+        let empty = Arc::new(Shard::new());
+        let shards = vec![empty; SHARDS];
         let sessions = Arc::new(Sessions::new(sessions_max));
         Store {
             applied: LogId::ZERO,

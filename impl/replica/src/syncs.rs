@@ -63,8 +63,16 @@ impl SyncDurations {
     /// Returns the median and the 99th percentile of recent syncs in microseconds, or 0 before the first one.
     pub fn percentiles(&self) -> (u64, u64) {
         let mut recent = Vec::from(self.recent.lock().clone());
-        recent.sort_unstable();
-        (percentile(&recent, 50), percentile(&recent, 99))
+        if recent.is_empty() {
+            return (0, 0);
+        }
+
+        // Selecting two values is much faster than sorting all, and a simulated run asks for them all the time.
+        let count = recent.len();
+        let (_, &mut median, _) = recent.select_nth_unstable(count / 2);
+        let upper_half = &mut recent[count / 2..];
+        let (_, &mut p99, _) = upper_half.select_nth_unstable(count * 99 / 100 - count / 2);
+        (median, p99)
     }
 }
 

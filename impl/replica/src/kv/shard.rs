@@ -21,10 +21,12 @@ impl Shard {
         Shard::default()
     }
 
+    #[inline]
     pub fn len(&self) -> usize {
         self.pairs.len()
     }
 
+    #[inline]
     pub fn bytes(&self) -> u64 {
         self.bytes
     }

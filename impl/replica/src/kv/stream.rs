@@ -108,7 +108,8 @@ impl Store {
         };
         let first_piece = append_frame(vec![FORMAT], &head);
 
-        let mut pairs = shards.into_iter().flat_map(Arc::unwrap_or_clone);
+        let used = shards.into_iter().filter(|shard| shard.len() > 0);
+        let mut pairs = used.flat_map(Arc::unwrap_or_clone);
         let body = std::iter::from_fn(move || next_piece(&mut pairs));
         with_checksum(once(first_piece).chain(body))
     }

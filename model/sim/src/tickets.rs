@@ -7,7 +7,7 @@
 //! It reads both from the core's log and role, not from the replica's own lists of clients. A reply must agree with these
 //! notes, as the table in [`raftlab_replica::replica`] describes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use raftlab_core::{Change, Index, LogId, Raft, Role, ServerId, Standing, Term, Time};
 use raftlab_replica::kv::{Applied, Command, Operation, Response, Store};
@@ -42,6 +42,8 @@ pub struct Ticket {
     entry: Option<(LogId, Fate)>,
     /// True if the entry may be that of another request, which waited for the same change.
     is_entry_shared: bool,
+    /// Targets of the leadership transfers that were in progress while the request waited for a round.
+    successors: BTreeSet<ServerId>,
 }
 
 /// State of a server just before a request.
@@ -106,6 +108,7 @@ impl Tickets {
                 arrival,
                 entry: None,
                 is_entry_shared: false,
+                successors: BTreeSet::new(),
             },
         );
         id
@@ -155,8 +158,20 @@ impl Tickets {
         }
     }
 
-    /// Updates the fates of the entries. Call it after every step of the core, because a later one may compact the log.
+    /// Updates the fates of the entries, and notes a leadership transfer. Call it after every step of the core, because a
+    /// later one may compact the log, or end the transfer.
     pub fn note_commits(&mut self, raft: &Raft) {
+        if let Role::Leader {
+            transfer: Some(to), ..
+        } = raft.role()
+        {
+            for ticket in self.open.values_mut() {
+                if ticket.awaited_standing().is_some() {
+                    ticket.successors.insert(*to);
+                }
+            }
+        }
+
         if raft.commit() == self.commit {
             return;
         }
@@ -400,11 +415,10 @@ impl Ticket {
                 )
             }
             // The transfer may have begun during the round.
-            (Reply::Transferring(to), _) if has_round && successor.is_none() => {
-                let is_in_progress =
-                    matches!(raft.role(), Role::Leader { transfer, .. } if *transfer == Some(*to));
-                require(is_in_progress, "no such transfer is in progress")
-            }
+            (Reply::Transferring(to), _) if has_round && successor.is_none() => require(
+                self.successors.contains(to),
+                "no such transfer was in progress",
+            ),
             (Reply::Silent(server), Request::Change(Change::Promote(learner))) => {
                 require(server == learner, "the client named another server")
             }

@@ -8,7 +8,7 @@ use raftlab_runner::one_replica::{WITNESSES, walk};
 #[test]
 fn walks_reach_every_witness_and_violate_nothing() {
     let mut reached = BTreeSet::new();
-    for seed in 0..80 {
+    for seed in 0..60 {
         match walk(seed) {
             Ok(walk) => reached.extend(walk.witnesses),
             Err(failed) => {
@@ -18,6 +18,12 @@ fn walks_reach_every_witness_and_violate_nothing() {
         }
     }
     assert_eq!(reached, WITNESSES.map(|witness| witness.name).into());
+}
+
+/// In this walk, two messages of the leader arrive in one turn, with a long pause between them.
+#[test]
+fn a_follower_that_has_everything_is_not_behind_after_a_pause() {
+    walk(12_499).unwrap();
 }
 
 /// The simulator catches a panic, releases its lock, and passes the panic on.

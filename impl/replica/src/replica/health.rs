@@ -120,7 +120,11 @@ impl Replica {
             return;
         }
         match message.body {
-            Body::AppendEntries { commit, .. } => self.lag.hear(commit, now),
+            Body::AppendEntries { commit, .. } => {
+                // An earlier message of this turn may have set a target that is already reached.
+                self.lag.apply(self.store.applied().index);
+                self.lag.hear(commit, now);
+            }
             Body::InstallSnapshot(_)
             | Body::AppendReply { .. }
             | Body::SnapshotReply { .. }

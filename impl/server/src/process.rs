@@ -618,7 +618,7 @@ impl Handle {
     /// # Errors
     ///
     /// Returns an error if fault injection is disabled, the token is wrong, a duration is too long, the peer is
-    /// unknown, or the disk's fault cannot be saved.
+    /// this server, or the disk's fault cannot be saved.
     pub fn inject_fault(
         &self,
         request: &ChaosRequest,
@@ -703,7 +703,8 @@ impl Handle {
         self.inputs.send(input).map_err(|_| ChaosError::Stopped)
     }
 
-    /// Returns the peer with this name, or all peers if there is no name.
+    /// Returns the peer with this name, or all peers if there is no name. The peer need not be known yet, because
+    /// this server may lack the entry that has added it.
     fn select_peers(&self, name: Option<&str>) -> Result<Vec<ServerId>, ChaosError> {
         let known = self.addresses();
         let this_server = self.shared.server;
@@ -715,12 +716,10 @@ impl Handle {
         };
 
         let server = server_name(name)?;
-        let is_peer = server != this_server && known.get(server).is_some();
-        if is_peer {
-            Ok(vec![server])
-        } else {
-            Err(ChaosError::NoPeer(server))
+        if server == this_server {
+            return Err(ChaosError::NoPeer(server));
         }
+        Ok(vec![server])
     }
 
     /// Returns a description of each active link or disk fault.

@@ -514,7 +514,7 @@ fn faults_are_injected_counted_and_healed() {
         .post(
             next,
             "/v1/chaos",
-            r#"{"fault":"link","peer":"n9","cut":true}"#,
+            r#"{"fault":"link","peer":"nine","cut":true}"#,
         )
         .unwrap();
     assert_eq!(refused.status, 400, "{}", refused.body);

@@ -187,6 +187,10 @@ impl Cluster {
     /// Records that a server did not start. The run may continue despite the error, after `try` or when a person
     /// controls it, so the verdict has to find the failure in the record.
     fn add_failed_start(&self, name: ServerId, failure: &Failure) {
+        // The end of the run stops all servers, also one that is still starting.
+        if self.run.is_ending() {
+            return;
+        }
         self.run.add_failure(
             self.run.now(),
             name,

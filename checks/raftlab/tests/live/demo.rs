@@ -54,6 +54,20 @@ fn a_viewer_who_tests_nothing_is_told_so() {
 }
 
 #[test]
+fn a_server_restarts_while_it_is_cut_off_from_a_member_that_it_does_not_know() {
+    let lab = Lab::up("unknown-peer");
+    for line in [
+        "kill n2",
+        "add n4",
+        "partition n2 | n1,n3,n4",
+        "start n2",
+        "down",
+    ] {
+        lab.run_ok(&["do", line]);
+    }
+}
+
+#[test]
 fn writes_are_not_called_safe_after_all_disks_were_wiped() {
     let lab = Lab::up("wiped");
     lab.run_ok(&["put", "x", "1"]);

@@ -37,8 +37,8 @@ use raftlab_scenario::{Injection, Proposal, Scenario};
 /// Delay before reconnecting to a server whose event stream ended or could not be opened.
 const RECONNECT_AFTER: Duration = Duration::from_millis(30);
 
-/// Timeout for a server to learn about a new peer from its log.
-const KNOWS_WITHIN: Duration = Duration::from_secs(2);
+/// Timeout for a server to accept a fault.
+const ACCEPTS_WITHIN: Duration = Duration::from_secs(2);
 
 /// Name of the file with the cluster's key, in the run's directory.
 pub const KEY: &str = "cluster.key";
@@ -409,24 +409,12 @@ async fn set_link(
     let links = &processes.system.links;
     links.lock().set((from, to), fault);
     for server in [from, to] {
-        if processes.is_up(server) && knows_both(processes, server, from, to) {
+        if processes.is_up(server) {
             let requests = links.lock().requests(server, [(from, to)]);
             tell_all(processes, server, &requests).await?;
         }
     }
     Ok(())
-}
-
-/// Returns whether a server can know both ends of a link. A server that was added by editing the initial voters of
-/// others is unknown to those that were not edited, so they have no link to it.
-fn knows_both(processes: &Processes<Udp>, name: ServerId, from: ServerId, to: ServerId) -> bool {
-    let servers = processes.servers();
-    let Some(server) = servers.get(&name) else {
-        return false;
-    };
-    let is_edited = |end: ServerId| servers.get(&end).is_some_and(|end| end.is_edited);
-    let knows = |end: ServerId| end == name || !is_edited(end) || server.knows.contains(&end);
-    knows(from) && knows(to)
 }
 
 async fn heal(processes: &Processes<Udp>) -> Result<(), Failure> {
@@ -461,14 +449,14 @@ async fn tell_all(
     Ok(())
 }
 
-/// Sends a fault to a server, which injects it. Retries if the server has only just been started, or does not
-/// know a peer from its log yet.
+/// Sends a fault to a server, which injects it. Retries if the server has only just been started, or cannot
+/// inject it yet.
 async fn tell(
     processes: &Processes<Udp>,
     server: ServerId,
     request: &ChaosRequest,
 ) -> Result<(), Failure> {
-    let deadline = Instant::now() + KNOWS_WITHIN;
+    let deadline = Instant::now() + ACCEPTS_WITHIN;
     let token = fault_token(processes)?;
     let mut connection = processes.connect(server)?;
 

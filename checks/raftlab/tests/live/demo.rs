@@ -49,7 +49,7 @@ fn a_viewer_who_tests_nothing_is_told_so() {
 
     let end = lab.run_ok(&["down"]);
     assert!(end.contains("lost writes were not tested"), "{end}");
-    assert!(end.contains("never took effect: link n3 n1"), "{end}");
+    assert!(end.contains("1 fault never took effect"), "{end}");
     assert!(!end.contains("linearizable"), "{end}");
 }
 

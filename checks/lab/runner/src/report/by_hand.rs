@@ -118,12 +118,12 @@ impl Report {
         }
         sentences.push(self.about_outages());
 
-        let idle = record.idle_faults();
-        if !idle.is_empty() {
-            sentences.push(format!(
-                "These faults never took effect: {}.",
-                idle.join(", ")
-            ));
+        match record.idle_faults().len() {
+            0 => {}
+            1 => sentences.push("1 fault never took effect, and tested nothing.".into()),
+            count => sentences.push(format!(
+                "{count} faults never took effect, and tested nothing."
+            )),
         }
         sentences
     }

@@ -89,10 +89,10 @@ impl Replica {
                     reached = snapshot.last.index;
                 }
                 Apply::Read(read) => {
-                    within("the readIndex of a queued read", ..=reached, read.index)?
+                    within("the readIndex of a queued read", ..=reached, read.index)?;
                 }
                 Apply::TakeSnapshot(through) => {
-                    equal("the index of a queued snapshot", reached, *through)?
+                    equal("the index of a queued snapshot", reached, *through)?;
                 }
             }
         }

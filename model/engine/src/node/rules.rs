@@ -374,8 +374,8 @@ fn applies_only_committed(step: &Change) -> bool {
     let applied = |state: &RaftState| state.applied.as_ref().map_or(0, |applied| applied.index);
 
     let is_from_log = before.snapshot == after.snapshot && applied(after) > after.snapshot;
-    let applies = is_from_log && applied(after) > applied(before);
-    !applies || applied(after) <= after.commit
+    let has_applied_more = is_from_log && applied(after) > applied(before);
+    !has_applied_more || applied(after) <= after.commit
 }
 
 fn reads_are_listed(step: &Change) -> bool {

@@ -203,7 +203,7 @@ fn check_document(
         .map(|member| (member.server.clone(), member.standing == Standing::Voter));
     equal(
         "the members in /status, and whether they vote",
-        Vec::from_iter(expected),
+        expected.collect::<Vec<_>>(),
         listed.collect(),
     )?;
 

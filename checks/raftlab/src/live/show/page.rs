@@ -71,8 +71,8 @@ pub fn start(show: &Arc<Show>) -> Result<String, Failure> {
         .with_state(Arc::clone(show));
 
     let authorization = middleware::from_fn_with_state(token, authorize);
-    let routes = serve::course().merge(live).route_layer(authorization);
-    let router = serve::guarded(routes, Access::default());
+    let authorized = serve::course().merge(live).route_layer(authorization);
+    let router = serve::guarded(authorized, Access::default());
     std::thread::spawn(|| serve::listen(listener, router));
     Ok(url)
 }

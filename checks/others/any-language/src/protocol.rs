@@ -213,10 +213,10 @@ impl Hash for View {
 
 impl KnownFields {
     fn raft(&self) -> RaftState {
-        let text = |value: &Value| {
-            value
-                .as_str()
-                .map_or_else(|| value.to_string(), str::to_string)
+        // Commands are compared by this text, so a string keeps its quotes if it could be mistaken for another value.
+        let text = |value: &Value| match value.as_str() {
+            Some(text) if serde_json::from_str::<Value>(text).is_err() => text.to_string(),
+            _ => value.to_string(),
         };
         RaftState {
             role: self.role,

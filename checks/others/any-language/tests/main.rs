@@ -591,3 +591,12 @@ fn a_missing_program_is_named() {
     assert_eq!(output.status.code(), Some(65));
     assert!(String::from_utf8_lossy(&output.stderr).contains("`no-such-raft`"));
 }
+
+#[test]
+#[ignore = "needs Python"]
+fn a_number_and_a_string_are_different_commands() {
+    let number = (r#"self.term, "x""#, "self.term, 1");
+    let string = ("= [entry]", "= [[entry[0], str(entry[1])]]");
+    let flags = "--max timeout=1,propose=1,heartbeat=1 --term-order off --keep-going 1ms";
+    assert_result(&[FIX, number, string], flags, 12, &[]);
+}

@@ -190,3 +190,21 @@ fn an_expected_violation_is_never_called_verified() {
         assert_eq!(page.verdict.unwrap().name, Verdict::ViolatedAsExpected);
     }
 }
+
+#[test]
+fn nothing_counts_merely_because_no_counter_has_moved() {
+    for (lines, expected) in [
+        ("isolate n3\nexpect n3 silent for 5s", Verdict::Unexpected),
+        (
+            "expect a request succeeds every 2s for 1s",
+            Verdict::Unexpected,
+        ),
+        ("link n1 n2 mtu 9000\nwait 1s", Verdict::Vacuous),
+    ] {
+        assert_eq!(
+            verdict(&run(&format!("up 3\n{START}{lines}\n"))),
+            expected,
+            "{lines}"
+        );
+    }
+}

@@ -131,7 +131,7 @@ impl Port {
                 Ok(len) => traffic.sent(kind, len),
                 Err(_) => traffic.unsent(),
             },
-            Delivery::Lost => {}
+            Delivery::Lost => traffic.sent(kind, bytes.len()),
             Delivery::Delayed(delays) => {
                 for _ in &delays {
                     traffic.sent(kind, bytes.len());

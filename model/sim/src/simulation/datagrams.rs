@@ -87,7 +87,7 @@ impl Simulation {
 
         // A faulty link may send several copies, each with its own delay.
         let delays = match in_flight.delivery(sender, OUTGOING) {
-            Delivery::Lost => return,
+            Delivery::Lost => return sender.traffic.sent(datagram.kind, length),
             Delivery::Immediate => vec![Duration::ZERO],
             Delivery::Delayed(delays) => delays,
         };

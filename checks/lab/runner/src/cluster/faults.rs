@@ -318,7 +318,7 @@ impl Evidence {
 
     fn of_link(fault: &LinkFault) -> Evidence {
         let mut counters = Vec::new();
-        if fault.drop > 0.0 {
+        if fault.drop > 0.0 || fault.mtu.is_some() {
             counters.push(Counter::LinkDrop);
         }
         if fault.duplicate > 0.0 {

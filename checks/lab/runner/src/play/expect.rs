@@ -188,14 +188,18 @@ pub async fn check(cluster: &Cluster, expect: &Expect) -> Checked {
         let holds = is_true(cluster, &view, &expect.what, &watch).await;
         let waited = run.since(began_us);
         let is_decided = if is_lasting { !holds } else { holds };
-        if is_decided || waited >= expect.within {
+        // If the time is shorter than the pause that is allowed, wait on for the first success.
+        let lacks_success = matches!(expect.what, Expected::RequestsSucceedEvery(_))
+            && watch.done == watch.first_done;
+        if is_decided || (waited >= expect.within && !lacks_success) {
             break (holds, waited);
         }
 
-        let remaining = expect.within.saturating_sub(waited);
-        backend
-            .sleep(poll_interval(&expect.what).min(remaining))
-            .await;
+        let mut interval = poll_interval(&expect.what);
+        if waited < expect.within {
+            interval = interval.min(expect.within.saturating_sub(waited));
+        }
+        backend.sleep(interval).await;
         watch.looked_us = run.now();
 
         // For a lasting condition, let the servers answer even after the deadline. If the poll timed out there, no

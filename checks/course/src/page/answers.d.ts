@@ -138,5 +138,6 @@ export interface News {
   stream: Stream;
   told: number;
   captions: [at: number, text: string][];
+  outage: number | null;
   ended: { verdict: string; message: string; results: string[]; report: string } | null;
 }

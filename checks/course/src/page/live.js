@@ -18,6 +18,8 @@ import { roleName } from "#viewer/words.js";
 
 /** Time between two requests for news, in milliseconds. */
 const POLL_INTERVAL_MS = 250;
+/** Time without an answer after which the page warns of its picture, in milliseconds. */
+const ANSWERS_WITHIN_MS = 3000;
 /** Number of events above which the viewer starts again with the newest ones, to stay fast. */
 const EVENTS_MAX = 6000;
 /** Time that is replayed when the page opens, in microseconds. */
@@ -30,6 +32,7 @@ const ACTIONS = new Introduced({
 
 const TITLE =
   "A live cluster of real processes. Write or break something at any time to take over.";
+const SILENT = "The lab does not answer, so this picture may be out of date.";
 const GONE = "The cluster is gone. Start a new one with `raftlab demo` or `raftlab up`.";
 
 /**
@@ -96,7 +99,9 @@ class LivePage {
   async follow() {
     while (!this.#news.ended) {
       await pause(POLL_INTERVAL_MS);
+      const warning = setTimeout(() => this.#caption.replaceChildren(SILENT), ANSWERS_WITHIN_MS);
       const news = await this.#request(`live/${this.#news.told}`);
+      clearTimeout(warning);
       if (this.#lab.viewer !== this.#viewer) return;
       await this.#add(news);
       this.#drawMoment();
@@ -156,8 +161,11 @@ class LivePage {
 
   #drawMoment() {
     const { time, faults } = this.#viewer;
-    const { captions } = this.#news;
-    const [, caption = ""] = captions.findLast(([at]) => at <= time) ?? captions[0] ?? [];
+    const { captions, outage } = this.#news;
+    const [, story = ""] = captions.findLast(([at]) => at <= time) ?? captions[0] ?? [];
+    const caption = outage
+      ? `Outage: no leader has heard from a majority for ${outage} s, so no write can be confirmed.`
+      : story;
     if (this.#caption.textContent !== caption) this.#caption.textContent = caption;
     this.#healButton.disabled = !canHeal(faults);
   }

@@ -131,6 +131,12 @@ impl Sample {
         self.role == Some(Role::Leader)
     }
 
+    /// Returns when a leader last heard from a majority of its voters, in microseconds on the clock of the sample.
+    pub fn majority_heard_us(&self) -> Option<u64> {
+        let ago_us = self.majority_heard_ms_ago?.saturating_mul(1000);
+        Some(self.at_us.saturating_sub(ago_us))
+    }
+
     /// Returns the state of another server, as far as this one knows.
     pub fn peer(&self, server: &str) -> Option<&PeerSample> {
         self.peers

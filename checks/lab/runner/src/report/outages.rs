@@ -52,10 +52,8 @@ fn without_evidence(record: &Record, observed: Span, resolution_us: u64) -> Vec<
         let before = previous.insert(&sample.server, sample);
         let is_stuck = before
             .is_some_and(|before| sample.commit == before.commit && sample.commit < before.last);
-        if let Some(ms_ago) = sample.majority_heard_ms_ago
-            && !is_stuck
-        {
-            moments.push(sample.at_us.saturating_sub(ms_ago.saturating_mul(1000)));
+        if !is_stuck {
+            moments.extend(sample.majority_heard_us());
         }
     }
 

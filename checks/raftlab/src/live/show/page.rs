@@ -49,6 +49,8 @@ struct News {
     told: usize,
     /// All captions, each with its time.
     captions: Vec<(u64, String)>,
+    /// Length of the present outage in seconds, if it is a long one.
+    outage: Option<u64>,
     /// Result of the run, once it has ended.
     ended: Option<Ended>,
 }
@@ -119,6 +121,7 @@ async fn news(State(show): State<Arc<Show>>, Segment(known): Segment<usize>) -> 
             stream: story.stream(known),
             told: story.told(),
             captions,
+            outage: show.outage_seconds(),
             ended,
         })
     })

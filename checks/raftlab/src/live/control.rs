@@ -75,6 +75,8 @@ pub struct Ended {
     pub message: String,
     /// What the clients have experienced, in a few sentences. Empty unless the run is verified.
     pub results: Vec<String>,
+    /// Sentence about the limit that has ended the run, if one has.
+    pub limit: Option<String>,
     /// Path of the report.
     pub report: PathBuf,
 }
@@ -88,6 +90,7 @@ impl Ended {
                 verdict: report.verdict.verdict,
                 message: report.verdict.summary(),
                 results: report.closing_summary(),
+                limit: report.record.limit.clone(),
                 report: dir.join(PAGE),
             },
             Err(Failure { exit, message }) => Ended {
@@ -95,6 +98,7 @@ impl Ended {
                 verdict: Verdict::Error,
                 message: message.clone(),
                 results: Vec::new(),
+                limit: None,
                 report: dir.into(),
             },
         }

@@ -182,9 +182,9 @@ pub trait Lifecycle {
 /// Way in which a leader stops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StopMode {
-    /// It hands over first, because the other servers go on.
+    /// A leader hands over first, because the other servers go on.
     HandOver,
-    /// It needs no successor, as when all servers stop.
+    /// A leader needs no successor, as when all servers stop.
     AtOnce,
 }
 

@@ -113,7 +113,7 @@ pub enum Fact {
     Checked(Checked),
     /// The current step is done.
     StepDone,
-    /// The story that is told to a viewer has come this far.
+    /// Progress of the demo's story.
     Story(Story),
     /// The scenario or the story could not continue.
     Stopped(Failure),
@@ -170,7 +170,7 @@ pub enum Fact {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Story {
-    /// It has begun.
+    /// The story has begun.
     Begun,
     /// All its lines were carried out, and its expectations were met.
     Told,

@@ -54,7 +54,7 @@ pub enum Problem {
     },
     /// An expectation failed although no fault was left.
     NoProgress(Command),
-    /// The same, and the reason is known: the leader lacks a command that was applied.
+    /// The cluster makes no progress, because the leader lacks a command that was applied.
     LeaderCompleteness {
         leader: Server,
         term: i64,

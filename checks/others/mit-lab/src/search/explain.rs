@@ -33,9 +33,9 @@ const DETAILED_COMMANDS: usize = 100;
 /// The answer to the question whether a failure can happen in the course's tests.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Relevance {
-    /// It has happened with only the course's faults.
+    /// The failure has happened with only the course's faults.
     CostsPoints,
-    /// It has happened with extra faults, and there is no evidence that it needs them.
+    /// The failure has happened with extra faults, and there is no evidence that it needs them.
     Unknown,
     /// Its run needs these extra faults, and so many new runs without any have passed.
     OnlyWith { extras: Vec<Extra>, runs: u64 },

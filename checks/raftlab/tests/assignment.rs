@@ -203,7 +203,8 @@ fn a_hand_in_that_takes_too_much_gets_a_row_with_an_error() {
     .unwrap();
     fs::write(dir.join("honest.html"), honest).unwrap();
 
-    let (_, text) = lab(dir, "grade . --require write");
+    let (exit, text) = lab(dir, "grade . --require write");
+    assert_eq!(exit, Some(65));
     assert!(
         text.contains("greedy.html: its check was stopped, because"),
         "{text}"
@@ -254,8 +255,9 @@ fn each_file_of_a_class_gets_its_own_row() {
     for _ in 0..2 {
         let summary =
             "8 files: 3 complete, 2 with false claims, 3 unreadable. With identical parts: 2.";
-        expect(dir, "grade class --require write,election", 0, summary);
+        expect(dir, "grade class --require write,election", 20, summary);
     }
+    expect(dir, "grade class/grace --require write", 0, "1 complete");
     assert!(class.join("grades.csv").exists());
     let csv = fs::read_to_string(class.join("grades-2.csv")).unwrap();
     let row = |file: &str| {

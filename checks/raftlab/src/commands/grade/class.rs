@@ -64,7 +64,7 @@ struct GradedFile {
     identical: Vec<String>,
 }
 
-/// Checks all hand-ins in `folder`, and returns the exit code. Wrong hand-ins are results, and not errors.
+/// Checks all hand-ins in `folder`, and returns the exit code of the worst one.
 pub fn grade(
     folder: &Path,
     required: &[String],
@@ -121,7 +121,12 @@ pub fn grade(
             csv.display()
         ));
     }
-    Ok(exit::OK)
+
+    let worst = rows.iter().map(GradedFile::verdict).reduce(Verdict::worse);
+    Ok(match worst {
+        None | Some(Verdict::Error) => exit::DATA,
+        Some(verdict) => verdict.exit(),
+    })
 }
 
 /// Returns `grades.csv` in the folder, or else `grades-2.csv` and so on. A teacher may have added marks to an earlier one.

@@ -164,7 +164,7 @@ class LivePage {
     const { captions, outage } = this.#news;
     const [, story = ""] = captions.findLast(([at]) => at <= time) ?? captions[0] ?? [];
     const caption = outage
-      ? `Outage: no leader has heard from a majority for ${outage} s, so no write can be confirmed.`
+      ? `Outage: for ${outage} s, no leader has been able to confirm a write.`
       : story;
     if (this.#caption.textContent !== caption) this.#caption.textContent = caption;
     this.#healButton.disabled = !canHeal(faults);

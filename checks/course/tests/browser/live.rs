@@ -44,7 +44,7 @@ fn the_live_page_crashes_the_real_leader_and_the_logs_agree_again() {
         for server in ["n1", "n2", "n3"] {
             lab.run(&["pause", server, "7s"]);
         }
-        page.see("Outage: no leader has heard from a majority");
+        page.see("no leader has been able to confirm a write");
         page.see("The cluster is yours");
         lab.run(&["expect", "all", "caught", "up", "within", "30s"]);
         lab.run(&["wait", "3s"]);

@@ -26,7 +26,7 @@ pub mod failovers;
 mod followed;
 pub mod live;
 mod observed;
-mod outages;
+pub mod outages;
 pub mod replay;
 mod story;
 pub mod text;

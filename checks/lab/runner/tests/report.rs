@@ -5,6 +5,7 @@ use raftlab_monitoring::{Sample, Span};
 use raftlab_replica::role::{Role, RoleReason};
 use raftlab_runner::record::{Entry, Fact, ServerFailure};
 use raftlab_runner::report::failovers::Failover;
+use raftlab_runner::report::outages::last_worked_us;
 use raftlab_runner::transcript::transcript;
 use raftlab_runner::{Record, Setup, Verdict};
 use raftlab_viewer::stream::{EntryKind, Kind, Mark};
@@ -412,6 +413,18 @@ fn servers_that_something_else_has_frozen_are_an_outage() {
         .samples
         .retain(|sample| !frozen.covers(sample.at_us));
     assert_eq!(report(record).analysis.longest_outage_us(), 3_000_000);
+}
+
+#[test]
+fn a_leader_that_commits_nothing_does_not_count_as_working() {
+    let mut record = Scene::short().ended();
+    for sample in &mut record.monitoring.samples {
+        if sample.at_us > us(4000) {
+            sample.commit = Some(1000);
+            sample.last = Some(1001);
+        }
+    }
+    assert!(last_worked_us(&record).unwrap() < us(5000));
 }
 
 #[test]

@@ -10,11 +10,11 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
 use raftlab_common::{Failure, exit};
-use raftlab_monitoring::Sample;
 use raftlab_runner::cluster::Cluster;
 use raftlab_runner::play::{act, expect};
 use raftlab_runner::record::{Fact, Story};
 use raftlab_runner::report::live::LiveStory;
+use raftlab_runner::report::outages::last_worked_us;
 use raftlab_scenario::Command;
 use raftlab_scenario::lesson::Line;
 
@@ -80,18 +80,13 @@ impl Show {
         self.captions.lock().push((at_us, caption.into()));
     }
 
-    /// Returns the seconds since a leader last heard from a majority, if that is longer ago than an election takes.
+    /// Returns the seconds since a leader last worked, if that is longer ago than an election takes.
     /// Frozen servers take no steps, so the picture alone would look healthy.
     fn outage_seconds(&self) -> Option<u64> {
         let cluster = self.cluster();
         let election_takes = 3 * cluster.election_timeout();
-        let record = cluster.run.record();
-        let newest = record.monitoring.samples.iter().rev();
-        let contacts = newest.filter_map(Sample::majority_heard_us);
-
-        // A deposed leader may have answered after the present one.
-        let contact_us = contacts.take(record.servers.len()).max()?;
-        let silence = cluster.run.since(contact_us);
+        let worked_us = last_worked_us(&cluster.run.record())?;
+        let silence = cluster.run.since(worked_us);
         (silence > election_takes).then_some(silence.as_secs())
     }
 

@@ -4,8 +4,6 @@
 //! leader answers, hears from a majority, and commits what it has appended. Samples give that evidence only now and
 //! then. Elections and injected faults add the outages that are too short for them, or that an idle cluster hides.
 
-use std::collections::BTreeMap;
-
 use raftlab_common::format::float;
 use raftlab_common::micros;
 use raftlab_monitoring::roles::{leader_at, leaderless};
@@ -47,19 +45,30 @@ pub fn resolution_us(analysis: &Analysis) -> u64 {
 /// Returns the periods longer than `resolution_us` in which no sample shows a working leader.
 fn without_evidence(record: &Record, observed: Span, resolution_us: u64) -> Vec<Span> {
     let mut moments = vec![observed.from_us, observed.until_us];
-    let mut previous: BTreeMap<&str, &Sample> = BTreeMap::new();
-    for sample in &record.monitoring.samples {
-        let before = previous.insert(&sample.server, sample);
-        let is_stuck = before
-            .is_some_and(|before| sample.commit == before.commit && sample.commit < before.last);
-        if !is_stuck {
-            moments.extend(sample.majority_heard_us());
-        }
-    }
+    moments.extend(working_moments(&record.monitoring.samples));
 
     moments.sort_unstable();
     let gaps = moments.windows(2).map(|pair| Span::new(pair[0], pair[1]));
     gaps.filter(|gap| gap.us() > resolution_us).collect()
+}
+
+/// Returns the last time at which the samples show a working leader, in microseconds.
+pub fn last_worked_us(record: &Record) -> Option<u64> {
+    // A deposed leader may have answered after the present one.
+    let newest = working_moments(&record.monitoring.samples).rev();
+    newest.take(record.servers.len()).max()
+}
+
+/// Returns the times at which a leader has heard from a majority, and was not stuck with uncommitted entries.
+fn working_moments(samples: &[Sample]) -> impl DoubleEndedIterator<Item = u64> {
+    samples.iter().enumerate().filter_map(|(position, sample)| {
+        let heard_us = sample.majority_heard_us()?;
+        let mut earlier = samples[..position].iter();
+        let before = earlier.rfind(|other| other.server == sample.server);
+        let is_stuck = before
+            .is_some_and(|before| sample.commit == before.commit && sample.commit < before.last);
+        (!is_stuck).then_some(heard_us)
+    })
 }
 
 /// Returns the periods in which injected faults have frozen the leader, or kept a majority from storing an entry.

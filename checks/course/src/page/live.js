@@ -176,8 +176,10 @@ class LivePage {
     this.#viewer.seek(this.#viewer.length);
     for (const tool of this.#tools.children) tool.toggleAttribute("disabled", true);
 
-    find("#lesson").classList.toggle("solved", results.length > 0);
-    this.#caption.textContent = results.join(" ") || `${verdict}: ${message}`;
+    const isVerified = verdict === "VERIFIED";
+    const sentences = isVerified ? results : [...results, `${verdict}: ${message}`];
+    find("#lesson").classList.toggle("solved", isVerified);
+    this.#caption.textContent = sentences.join(" ");
     this.#caption.after(html("p", {}, `The servers have stopped. The report is ${report}`));
   }
 

@@ -314,10 +314,6 @@ pub fn text(reply: &Reply) -> String {
         Reply::Refused { .. } => String::new(),
         Reply::Ended(ended) => {
             let mut lines = ended.results.clone();
-            // The results name the limit, but a run that has failed has none.
-            if lines.is_empty() {
-                lines.extend(ended.limit.clone());
-            }
             lines.push(format!("report  {}", ended.report.display()));
             lines.push(format!("VERDICT {}\n", ended.line()));
             fit(&lines.join("\n"))

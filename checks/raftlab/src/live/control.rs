@@ -73,10 +73,8 @@ pub struct Ended {
     pub verdict: Verdict,
     /// Explanation of the verdict, in one sentence.
     pub message: String,
-    /// What the clients have experienced, in a few sentences. Empty unless the run is verified.
+    /// Sentences of the [closing summary](Report::closing_summary).
     pub results: Vec<String>,
-    /// Sentence about the limit that has ended the run, if one has.
-    pub limit: Option<String>,
     /// Path of the report.
     pub report: PathBuf,
 }
@@ -90,7 +88,6 @@ impl Ended {
                 verdict: report.verdict.verdict,
                 message: report.verdict.summary(),
                 results: report.closing_summary(),
-                limit: report.record.limit.clone(),
                 report: dir.join(PAGE),
             },
             Err(Failure { exit, message }) => Ended {
@@ -98,7 +95,6 @@ impl Ended {
                 verdict: Verdict::Error,
                 message: message.clone(),
                 results: Vec::new(),
-                limit: None,
                 report: dir.into(),
             },
         }

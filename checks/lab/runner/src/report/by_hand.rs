@@ -88,18 +88,17 @@ fn ends_in_outage(record: &Record, analysis: &Analysis) -> bool {
 }
 
 impl Report {
-    /// Returns what was checked, and what the clients have experienced, in a few sentences. There are none unless the
-    /// run is verified and has no scenario.
+    /// Returns what was checked, and what the clients have experienced, in a few sentences. Unless the run is
+    /// verified and has no scenario, they only name the limit that has ended it, if one has.
     pub fn closing_summary(&self) -> Vec<String> {
         let Report {
             record, verdict, ..
         } = self;
-        let mut sentences = Vec::new();
+        let mut sentences = Vec::from_iter(record.limit.clone());
         if verdict.verdict != Verdict::Verified || record.setup.scenario.is_some() {
             return sentences;
         }
 
-        sentences.extend(record.limit.clone());
         if record.story == Some(Story::TakenOver) {
             sentences.push("You took over before the story had ended.".into());
         }

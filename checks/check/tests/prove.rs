@@ -76,6 +76,13 @@ fn a_broken_obligation_is_named() {
     );
 }
 
+#[test]
+#[ignore = "it takes more than a minute"]
+fn a_missing_rule_that_all_cases_of_one_server_miss_is_vacuous() {
+    let (exit, _) = run(&["run", "one-server", "--without", "heartbeats-renew-lease"]);
+    assert_eq!(exit, 15);
+}
+
 /// The tests of `raftlab-proof` show that the search notices each of these guards.
 #[test]
 fn the_obligations_name_each_guard_whose_trace_breaks_safety() {

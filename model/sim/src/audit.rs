@@ -12,6 +12,9 @@
 //! | the last applied entry, outcomes and values in replies, stores in snapshots, waiting clients, counters, dropped messages, health | in each step |
 //! | the whole store with its sessions, the whole log with its size and its file, the queues, the status and its events | in each step that changes the role, the term, the members or the stored snapshot, or truncates the log; otherwise as often as their size allows |
 //!
+//! A copy that has drifted usually stays wrong, so a later comparison still finds it. Comparing everything in each step
+//! made `raftlab random` 1.5 to 1.8 times as slow.
+//!
 //! A [lone replica](crate::lone) is small, so there everything is compared in each step, and the files are read back, too.
 
 mod core_steps;

@@ -76,7 +76,6 @@
 //! - It knows neither strong fairness nor nested temporal formulas.
 //! - It does not resist deliberate hash collisions. Exact mode compares states, but the parts of states are identified
 //!   by 128 bits of `SipHash` with a fixed key.
-//! - It limits the memory of the whole process only on Linux.
 //!   [`Report::peak_bytes`] covers tables, but not what actor states own on the heap, nor
 //!   cached results of properties. Each distinct actor state is stored only once.
 //! - It protects checkpoints against damage and against a [changed model](Exploration::resume), but not against forgery.
@@ -96,7 +95,7 @@
 //! | `api` | what a user declares and configures, and the results |
 //! | `watchdog` | names the model's code that does not return |
 //! | `store` | concurrent data structures |
-//! | `sort`, `panics`, `memory`, `platform` | small helpers |
+//! | `sort`, `panics`, `platform` | small helpers |
 //!
 //! A lower layer reaches a higher one only through a trait: `Explorable` in `api`, `Space` in `search`, and `Walkable`
 //! in `walk`.
@@ -104,7 +103,6 @@
 mod actors;
 mod api;
 mod compile;
-pub mod memory;
 mod node;
 mod panics;
 mod plain;

@@ -48,6 +48,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread::ScopedJoinHandle;
 
 use parking_lot::Mutex;
+use raftlab_common::os::memory;
 
 use self::capacity::min_slots;
 use self::facts::Facts;
@@ -67,7 +68,6 @@ use self::worker::{LevelContext, Worker};
 use crate::api::error::Error;
 use crate::api::report::{Limit, Progress};
 use crate::api::settings::Settings;
-use crate::memory;
 use crate::panics::{Print, catch};
 use crate::platform::{HAS_THREADS, Instant};
 

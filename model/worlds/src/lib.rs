@@ -22,7 +22,6 @@ pub mod explain;
 pub mod explorer;
 pub mod gallery;
 pub mod main_checks;
-pub use raftlab_engine::memory;
 pub mod one_server;
 pub mod recount;
 pub mod search;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use clap::Args;
 use raftlab_common::Failure;
+use raftlab_common::os::memory;
 use raftlab_engine::{Cluster, Mode, Reductions};
-use raftlab_worlds::memory;
 use raftlab_worlds::search::{Engine, Plan};
 
 use super::{Choices, SWITCH, one_of};

@@ -5,13 +5,14 @@ use std::process::{Command, Stdio};
 use std::sync::atomic::Ordering;
 
 use raftlab_common::Failure;
+use raftlab_common::os::{self, memory};
 use raftlab_model::Setup;
 use raftlab_terminal::console::open_for_person;
 use raftlab_worlds::browse::path;
 use raftlab_worlds::explorer::{Explorer, Files, World};
 use raftlab_worlds::search::INTERRUPTED;
 use raftlab_worlds::trace::Trace;
-use raftlab_worlds::{catalogue, gallery, memory};
+use raftlab_worlds::{catalogue, gallery};
 
 use super::{Context, invalid};
 use crate::cli::ExploreArgs;
@@ -60,7 +61,7 @@ pub(super) fn explore(args: &ExploreArgs, context: &Context) -> Result<(), Failu
 /// gone before ours starts.
 fn files_from_child() -> Result<Files, Failure> {
     // If the working directory has a directory `ui`, stateright serves the files in it in place of its own page.
-    let output = Command::new(std::env::current_exe()?)
+    let output = Command::new(os::this_program()?)
         .arg("explore")
         .env(IS_CHILD, "1")
         .current_dir("/")

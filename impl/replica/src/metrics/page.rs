@@ -10,6 +10,7 @@ use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::metrics::{MetricType, TypedMetric};
 use prometheus_client::registry::Registry;
 use raftlab_common::format::float;
+use raftlab_common::os::memory;
 use strum::VariantArray;
 
 use super::Metrics;
@@ -447,46 +448,20 @@ fn process(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
     if metrics.pid.is_none() {
         return Ok(());
     }
-    let Some(usage) = resource_usage() else {
+    let Some(usage) = memory::usage() else {
         return Ok(());
     };
 
     page.add(
         "process_cpu_seconds",
         "CPU time used by this process",
-        ConstGauge::new(usage.cpu_seconds),
+        ConstGauge::new(usage.cpu_time.as_secs_f64()),
     )?;
     page.add(
         "process_resident_memory_bytes",
         "Resident memory of this process",
         gauge(usage.resident_bytes),
     )
-}
-
-/// CPU time and memory that this process uses.
-struct ResourceUsage {
-    cpu_seconds: f64,
-    resident_bytes: u64,
-}
-
-/// Returns what this process uses, or `None` if the system has no Linux-style `/proc`.
-fn resource_usage() -> Option<ResourceUsage> {
-    /// Clock ticks per second and page size that `/proc` uses, on the platforms we support.
-    const TICKS: f64 = 100.0;
-    const PAGE_BYTES: u64 = 4096;
-
-    let stat = std::fs::read_to_string("/proc/self/stat").ok()?;
-    // The program name is in parentheses, and may itself contain spaces and parentheses.
-    let (_, after_name) = stat.rsplit_once(')')?;
-    let fields: Vec<&str> = after_name.split_whitespace().collect();
-
-    let user_ticks: u64 = fields.get(11)?.parse().ok()?;
-    let system_ticks: u64 = fields.get(12)?.parse().ok()?;
-    let resident_pages: u64 = fields.get(21)?.parse().ok()?;
-    Some(ResourceUsage {
-        cpu_seconds: float(user_ticks + system_ticks) / TICKS,
-        resident_bytes: resident_pages * PAGE_BYTES,
-    })
 }
 
 fn seconds(micros: u64) -> f64 {

@@ -7,13 +7,13 @@ use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use raftlab_common::os::memory;
 use raftlab_viewer::stream::Stream;
 
 use crate::api::error::Error;
 use crate::api::fairness::{Classes, Fairness, UNFAIR};
 use crate::api::report::{Claim, Discovery, Progress, Report};
 use crate::api::settings::{Mode, Settings, Spill};
-use crate::memory;
 use crate::panics::catch;
 use crate::store::hash::{Domain, content_hash};
 

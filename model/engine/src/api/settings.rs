@@ -5,6 +5,8 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use raftlab_common::os::memory;
+
 use crate::api::reductions::Reductions;
 use crate::api::report::{Limit, Progress};
 use crate::platform::Instant;
@@ -91,7 +93,7 @@ impl Settings<'_> {
 
         let Progress { states, depth, .. } = progress;
         let rate = progress.rate();
-        let mebibytes = crate::memory::current().max(progress.bytes as u64) >> 20;
+        let mebibytes = memory::current().max(progress.bytes as u64) >> 20;
         let seconds = progress.elapsed.as_secs();
 
         // The line overwrites the previous one, and then erases what is left of it.

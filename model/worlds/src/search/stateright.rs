@@ -9,12 +9,12 @@ use std::time::{Duration, Instant};
 
 use raftlab_common::Failure;
 use raftlab_common::format::float;
+use raftlab_common::os::memory;
 use raftlab_engine::{Coverage, Limit, Progress, Reductions, Report};
 use raftlab_model::{Kind, Property, RaftModel, Setup, panic_message};
 use stateright::{Checker, HasDiscoveries, Model, UniformChooser};
 
 use super::{Engine, INTERRUPTED, Plan, SearchResult, Violation, Watch, engine, failed};
-use crate::memory;
 
 /// Maximum time between two checks of the progress and the limits.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -93,10 +93,12 @@ fn drive(
     let counters = checker.model().counters();
 
     let mut limit = None;
+    let mut peak_bytes = 0;
     while !handles.iter().all(JoinHandle::is_finished) {
         // Poll more often at first, so that a short search does not have to wait.
         std::thread::sleep(POLL_INTERVAL.min(start.elapsed() / 4 + Duration::from_millis(1)));
         let progress = measure_progress(&checker, start, plan.engine);
+        peak_bytes = progress.bytes.max(peak_bytes);
         watch(&progress);
         if !counters.is_stopped() {
             limit = reached(&progress, plan);
@@ -132,7 +134,7 @@ fn drive(
         // each pair collides with a probability of 2^-64.
         missed_states_expected: float(progress.states) * float(progress.states.saturating_sub(1))
             / 2f64.powi(65),
-        peak_bytes: usize::try_from(memory::peak()).unwrap_or(usize::MAX),
+        peak_bytes: progress.bytes.max(peak_bytes),
         progress,
         ..Report::default()
     };

@@ -8,7 +8,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use raftlab_common::Failure;
-use raftlab_worlds::memory;
+use raftlab_common::os::{STACK_BYTES, memory};
 
 /// Memory of the process at which a check is given up, in bytes. We promise at most 512 MiB, and the rest is for what the
 /// check takes until the process has ended.
@@ -19,9 +19,6 @@ const DURATION_MAX: Duration = Duration::from_secs(30);
 
 /// Time between two looks at the memory and the clock.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
-
-/// Size of the check's stack in bytes, as that of a main thread on Linux.
-const STACK_BYTES: usize = 8 << 20;
 
 /// Runs a check on another thread, and returns its result.
 ///

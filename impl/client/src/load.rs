@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use raftlab_common::micros;
-use raftlab_replica::clock::monotonic_micros;
+use raftlab_common::os::monotonic_micros;
 use raftlab_workload::load::{Plan, Report, STOP_TIMEOUT, Worker};
 use raftlab_workload::operation::{Operation, Outcome};
 use tokio::sync::watch;

@@ -262,5 +262,10 @@ fn save(path: &Path, value: &impl Serialize) -> Result<()> {
     file.write_all(&postcard::to_stdvec(value)?)?;
     file.sync_all()?;
     fs::rename(path.with_extension("tmp"), path)?;
-    Ok(File::open(path.with_file_name("."))?.sync_all()?)
+
+    // Unix saves the new name with the directory, and Windows with the file.
+    if cfg!(unix) {
+        file = File::open(path.with_file_name("."))?;
+    }
+    Ok(file.sync_all()?)
 }

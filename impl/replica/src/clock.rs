@@ -100,11 +100,3 @@ impl Clock {
         self.changed_at = real;
     }
 }
-
-/// Returns the time of the machine's monotonic clock, in microseconds. All processes of a machine share it.
-#[cfg(unix)]
-pub fn monotonic_micros() -> u64 {
-    let now = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
-    let micros = i128::from(now.tv_sec) * 1_000_000 + i128::from(now.tv_nsec) / 1000;
-    u64::try_from(micros).unwrap_or(0)
-}

@@ -6,20 +6,20 @@
 //! synced holds either its old or its new bytes. Creating, renaming or removing a file may be undone, until
 //! [`Disk::sync`] has returned.
 
-#[cfg(unix)]
+#[cfg(not(target_family = "wasm"))]
 mod directory;
 mod memory;
-#[cfg(unix)]
+#[cfg(not(target_family = "wasm"))]
 mod profile;
 
 use std::io;
 
-#[cfg(unix)]
+#[cfg(not(target_family = "wasm"))]
 pub use directory::{
     Directory, LOCK, LOST_AND_FOUND, PROFILE, create_durably, replace_file, sync_parent,
 };
 pub use memory::{Fault, MemoryDisk};
-#[cfg(unix)]
+#[cfg(not(target_family = "wasm"))]
 pub use profile::SharedDiskFault;
 
 /// Number of bytes that the disk writes atomically.

@@ -132,6 +132,9 @@ pub fn compress(path: &Path) -> io::Result<()> {
     let mut encoder = GzEncoder::new(File::create(&compressed)?, Compression::fast());
     io::copy(&mut journal, &mut encoder)?;
     encoder.finish()?;
+
+    // Not every system replaces a file that is open.
+    drop(journal);
     fs::rename(compressed, path)
 }
 
@@ -141,9 +144,9 @@ impl Journal {
     /// # Errors
     ///
     /// Returns the operating system's error.
-    #[cfg(unix)]
+    #[cfg(not(target_family = "wasm"))]
     pub fn create(dir: &Path, identity: Identity) -> io::Result<(Journal, Recorder)> {
-        Journal::create_with_clock(dir, identity, crate::clock::monotonic_micros)
+        Journal::create_with_clock(dir, identity, raftlab_common::os::monotonic_micros)
     }
 
     /// Creates a journal with another source of real time, in microseconds. The time must never decrease, and it must

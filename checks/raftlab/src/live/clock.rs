@@ -3,7 +3,7 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use raftlab_common::micros;
-use raftlab_replica::clock::monotonic_micros;
+use raftlab_common::os::monotonic_micros;
 
 /// Maximum time in which both clocks are read, in microseconds.
 const TOGETHER_US: u64 = 20;

@@ -10,14 +10,13 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, BufWriter, Write};
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use fs_err::{self as fs, DirEntry, File};
 use parking_lot::Mutex;
-use raftlab_common::Failure;
 use raftlab_common::untrusted::printable;
+use raftlab_common::{Failure, os};
 use raftlab_judge::journals;
 use raftlab_monitoring::metrics;
 use raftlab_replica::event::Event;
@@ -112,8 +111,7 @@ pub fn entries(dir: &Path) -> impl Iterator<Item = DirEntry> + use<> {
 pub fn size(dir: &Path) -> u64 {
     let sizes = entries(dir).map(|entry| match entry.metadata() {
         Ok(data) if data.is_dir() => size(&entry.path()),
-        // The servers' logs are sparse files: count only the allocated blocks.
-        Ok(data) => data.len().min(data.blocks() * 512),
+        Ok(data) => os::stored_bytes(&data),
         Err(_) => 0,
     });
     sizes.sum()

@@ -1,10 +1,11 @@
 //! A directory of the real file system.
 
 use std::fs::{self, OpenOptions};
-use std::io::{self, ErrorKind};
-use std::os::unix::fs::FileExt;
+use std::io::{self, ErrorKind, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+
+use raftlab_common::os;
 
 use super::profile::ProfiledFile;
 use super::{Disk, SharedDiskFault};
@@ -23,8 +24,6 @@ pub const PROFILE: &str = "disk-profile.json";
 #[derive(Clone, Debug)]
 pub struct Directory {
     path: PathBuf,
-    /// Handle of the directory itself. Syncing it makes file creations, renames and removals durable.
-    handle: Arc<fs::File>,
     /// Lock file; `None` if no server has ever used the directory. The operating system releases the lock when the
     /// process ends, even after a crash.
     _lock: Option<Arc<Lock>>,
@@ -57,14 +56,8 @@ impl Directory {
     /// Returns whether a sync can take time. It cannot if the directory is in memory (`tmpfs` or `ramfs`), and fault
     /// injection is disabled.
     pub fn sync_takes_time(&self) -> bool {
-        /// File system types of `tmpfs` and `ramfs` on Linux (statfs(2)).
-        const MAGICS: [u64; 2] = [0x0102_1994, 0x8584_58f6];
-
-        // The width of this field depends on the operating system.
-        let kind = rustix::fs::fstatfs(&*self.handle).map(|fs| u64::try_from(fs.f_type));
-        let is_in_memory = matches!(kind, Ok(Ok(kind)) if MAGICS.contains(&kind));
         let accepts_faults = self.profile.path.is_some();
-        accepts_faults || !is_in_memory
+        accepts_faults || !os::is_in_memory(&self.path)
     }
 
     /// Locks the directory, and creates it if it does not exist.
@@ -83,11 +76,8 @@ impl Directory {
             .write(true)
             .open(path.join(LOCK))?;
         let lock = Lock::take(lock, &path)?;
-
-        let handle = fs::File::open(&path)?.into();
         Ok(Directory {
             path,
-            handle,
             _lock: Some(lock.into()),
             profile: Arc::default(),
         })
@@ -100,7 +90,7 @@ impl Directory {
     /// Returns the operating system's error; [`ErrorKind::WouldBlock`] if another process uses the directory.
     pub fn open_to_read(path: impl Into<PathBuf>) -> io::Result<Directory> {
         let path = path.into();
-        let handle = fs::File::open(&path)?.into();
+        fs::read_dir(&path)?;
         let lock = match fs::File::open(path.join(LOCK)) {
             Ok(file) => Some(Lock::take(file, &path)?),
             // No server has ever used this directory.
@@ -109,7 +99,6 @@ impl Directory {
         };
         Ok(Directory {
             path,
-            handle,
             _lock: lock.map(Arc::new),
             profile: Arc::default(),
         })
@@ -122,10 +111,9 @@ impl Directory {
     /// Returns the operating system's error.
     pub fn open_unlocked(path: impl Into<PathBuf>) -> io::Result<Directory> {
         let path = path.into();
-        let handle = fs::File::open(&path)?.into();
+        fs::read_dir(&path)?;
         Ok(Directory {
             path,
-            handle,
             _lock: None,
             profile: Arc::default(),
         })
@@ -193,7 +181,7 @@ pub fn replace_file(path: &Path, contents: impl AsRef<[u8]>) -> io::Result<()> {
     let mut temporary = path.as_os_str().to_os_string();
     temporary.push(".tmp");
     fs::write(&temporary, contents)?;
-    fs::File::open(&temporary)?.sync_all()?;
+    os::sync(temporary.as_ref())?;
     fs::rename(&temporary, path)?;
     sync_parent(path)
 }
@@ -207,7 +195,7 @@ pub fn sync_parent(path: &Path) -> io::Result<()> {
     let parent = path
         .parent()
         .filter(|parent| !parent.as_os_str().is_empty());
-    fs::File::open(parent.unwrap_or(Path::new(".")))?.sync_all()
+    os::sync(parent.unwrap_or(Path::new(".")))
 }
 
 impl Disk for Directory {
@@ -226,16 +214,19 @@ impl Disk for Directory {
     }
 
     fn read_at(&self, name: &str, offset: u64, len_max: u64) -> io::Result<Vec<u8>> {
-        let file = fs::File::open(self.path.join(name))?;
-        let len = file.metadata()?.len().saturating_sub(offset).min(len_max);
+        let mut file = fs::File::open(self.path.join(name))?;
+        let end = file.metadata()?.len();
+        let start = offset.min(end);
+        let len = len_max.min(end - start);
+
         let mut bytes = vec![0; usize::try_from(len).map_err(io::Error::other)?];
-        file.read_exact_at(&mut bytes, offset)?;
+        file.seek(SeekFrom::Start(start))?;
+        file.read_exact(&mut bytes)?;
         Ok(bytes)
     }
 
     fn free_bytes(&self) -> io::Result<u64> {
-        let space = rustix::fs::fstatvfs(&*self.handle)?;
-        Ok(space.f_bavail.saturating_mul(space.f_frsize))
+        fs4::available_space(&self.path)
     }
 
     fn create(&self, name: &str) -> io::Result<ProfiledFile> {
@@ -259,7 +250,7 @@ impl Disk for Directory {
         if self.profile.skips_syncs {
             Ok(())
         } else {
-            self.handle.sync_all()
+            os::sync(&self.path)
         }
     }
 }

@@ -5,8 +5,7 @@
 
 use std::fs;
 use std::hash::{BuildHasher, RandomState};
-use std::io::{self, ErrorKind};
-use std::os::unix::fs::FileExt;
+use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -121,7 +120,7 @@ impl SharedDiskFault {
 
         // Newest first, because writes may overlap.
         for old in unsynced.drain(..).rev() {
-            old.file.write_all_at(&old.bytes, old.offset)?;
+            at(&old.file, old.offset)?.write_all(&old.bytes)?;
         }
         Ok(())
     }
@@ -212,7 +211,7 @@ impl File for ProfiledFile {
             // Keep the old bytes, so that a power cut can take this write back.
             if is_slow {
                 let mut old = vec![0; bytes.len()];
-                let len = self.file.read_at(&mut old, offset)?;
+                let len = at(&self.file, offset)?.read(&mut old)?;
                 old.truncate(len);
                 unsynced.push(Overwritten {
                     file: self.file.try_clone()?,
@@ -220,7 +219,7 @@ impl File for ProfiledFile {
                     bytes: old,
                 });
             }
-            self.file.write_all_at(bytes, offset)
+            at(&self.file, offset)?.write_all(bytes)
         })
     }
 
@@ -236,4 +235,10 @@ impl File for ProfiledFile {
             self.file.sync_data()
         }
     }
+}
+
+/// Returns the file, ready to be read or written at `offset`.
+fn at(mut file: &fs::File, offset: u64) -> io::Result<&fs::File> {
+    file.seek(SeekFrom::Start(offset))?;
+    Ok(file)
 }

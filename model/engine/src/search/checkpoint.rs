@@ -6,6 +6,8 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::OnceLock;
 
+use raftlab_common::os;
+
 use super::Search;
 use super::binary::{Reader, Writer};
 use super::tally::Totals;
@@ -48,7 +50,7 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
             let temporary = directory.join("next");
             self.write(Writer::create(&temporary)?, remaining)?;
             fs::rename(&temporary, directory.join(FILE))?;
-            fs::File::open(directory)?.sync_all()
+            os::sync(directory)
         };
         save().map_err(|error| Error::checkpoint(directory, error))?;
 
@@ -168,7 +170,6 @@ fn program_hash() -> io::Result<u128> {
         return Ok(*hash);
     }
 
-    // On Linux, this is the running program even if a new build has replaced its file.
-    let program = fs::read("/proc/self/exe").or_else(|_| fs::read(std::env::current_exe()?))?;
+    let program = os::read_this_program()?;
     Ok(*HASH.get_or_init(|| content_hash(Domain::Program, &program)))
 }

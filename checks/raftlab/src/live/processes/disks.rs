@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use fs_err as fs;
-use raftlab_common::Failure;
+use raftlab_common::{Failure, os};
 use raftlab_replica::disk::{Directory, LOCK, PROFILE};
 use raftlab_replica::wal::Damage;
 
@@ -97,7 +97,8 @@ fn empty(dir: &Path) -> io::Result<()> {
 fn replace_files(from: &Path, to: &Path) -> io::Result<()> {
     let files = fs::read_dir(from)?.collect::<io::Result<Vec<_>>>()?;
     empty(to)?;
-    for file in files {
+    // The lock of a running server may be unreadable.
+    for file in files.iter().filter(|file| file.file_name() != LOCK) {
         fs::copy(file.path(), to.join(file.file_name()))?;
     }
     Ok(())
@@ -172,8 +173,7 @@ fn move_file(from: &Path, to: &Path) -> Result<(), Failure> {
 }
 
 fn sync(path: &Path) -> Result<(), Failure> {
-    let file = fs::File::open(path).map_err(failed_at(path))?;
-    file.sync_all().map_err(failed_at(path))
+    os::sync(path).map_err(failed_at(path))
 }
 
 /// Returns a function that adds a path to an error.

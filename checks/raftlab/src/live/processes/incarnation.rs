@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use raftlab_common::exit;
-use raftlab_replica::clock::monotonic_micros;
+use raftlab_common::os::monotonic_micros;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, ChildStdin, Command};
 use tokio::sync::watch;

@@ -46,7 +46,9 @@ use raftlab_core::{Limits, Message, ServerId, Span};
 use serde::{Deserialize, Serialize};
 
 pub use self::arrivals::{Arrival, Arrivals, WINDOW};
-pub use self::key::{Key, KeyError};
+pub use self::key::Key;
+#[cfg(not(target_family = "wasm"))]
+pub use self::key::file::KeyError;
 pub use self::round_trip::{RoundTrip, Stamps};
 use crate::amnesia::Claims;
 use crate::peers::Address;

@@ -5,6 +5,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use etcetera::BaseStrategy;
 use fs_err as fs;
 use parking_lot::Mutex;
 use raftlab_common::Failure;
@@ -62,15 +63,7 @@ pub fn build() -> Result<PathBuf, Failure> {
 
 /// Returns the user's directory for caches.
 fn cache_dir() -> PathBuf {
-    if let Some(dir) = env::var_os("XDG_CACHE_HOME")
-        && Path::new(&dir).is_absolute()
-    {
-        return dir.into();
-    }
-    match env::home_dir() {
-        Some(home) => home.join(".cache"),
-        None => env::temp_dir(),
-    }
+    etcetera::choose_base_strategy().map_or_else(|_| env::temp_dir(), |dirs| dirs.cache_dir())
 }
 
 /// Returns the version of Debian's package. Empty if it is not installed.

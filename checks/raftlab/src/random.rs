@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use raftlab_common::format::grouped;
+use raftlab_common::os::quoted;
 use raftlab_common::{Failure, Verdict, exit};
 use raftlab_model::{HostBug, Weakening, catch_panic, located_panic_message};
 use raftlab_runner::one_replica::{self, WITNESSES, Walk};
@@ -422,7 +423,8 @@ fn save(
     let file = dir.write(&format!("seed-{}.scenario", plan.seed), &plan.text())?;
 
     print_problem(&problem, console);
-    console.print(&format!("\nrepeat  raftlab run {}\n", file.display()));
+    let file = quoted(&file.to_string_lossy());
+    console.print(&format!("\nrepeat  raftlab run {file}\n"));
     Ok(())
 }
 

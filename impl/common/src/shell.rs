@@ -1,7 +1,9 @@
-//! Commands that a person pastes into a POSIX shell.
+//! Commands that a person pastes into a shell.
 
 use std::fmt::{self, Display};
 use std::path::Path;
+
+use crate::os::{LINE_CONTINUATION, quoted};
 
 /// Width that [`ShellCommand::indented`] keeps to, unless a single flag is longer.
 const COLUMNS: usize = 80;
@@ -57,8 +59,12 @@ impl ShellCommand {
         self.flag(flag, absolute.display())
     }
 
-    /// Returns the command indented by four spaces, with backslashes where it continues on the next line.
+    /// Returns the command indented by four spaces, in several lines if the shell allows that.
     pub fn indented(&self) -> String {
+        let Some(continuation) = LINE_CONTINUATION else {
+            return format!("    {self}");
+        };
+
         let mut lines: Vec<String> = Vec::new();
         for piece in &self.pieces {
             match lines.last_mut() {
@@ -69,23 +75,12 @@ impl ShellCommand {
                 Some(_) => lines.push(format!("        {piece}")),
             }
         }
-        lines.join(" \\\n")
+        lines.join(continuation)
     }
 }
 
 impl Display for ShellCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.pieces.join(" "))
-    }
-}
-
-/// Returns `text` as one word of a shell.
-pub fn quoted(text: &str) -> String {
-    let is_plain =
-        |character: char| character.is_ascii_alphanumeric() || "-_./:,=@".contains(character);
-    if !text.is_empty() && text.chars().all(is_plain) {
-        text.to_string()
-    } else {
-        format!("'{}'", text.replace('\'', r"'\''"))
     }
 }

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::Args;
+use raftlab_common::os::quoted;
 use raftlab_common::{Failure, exit};
 use raftlab_runner::{Setup, Verdict};
 use raftlab_scenario::{Command, Scenario};
@@ -184,7 +185,12 @@ impl Variant {
 
     /// Prepares the run of a built-in scenario, or of a file.
     pub fn named(&self, name: &str, seed: Option<u64>) -> Result<Start, Failure> {
-        let command = format!("raftlab run {name}{}{}", self.on.option(), self.settings);
+        let command = format!(
+            "raftlab run {}{}{}",
+            quoted(name),
+            self.on.option(),
+            self.settings
+        );
         Ok(self.start(library::find(name)?, command, seed))
     }
 

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use raftlab_common::shell::quoted;
+use raftlab_common::os::quoted;
 use raftlab_common::{Failure, duration_or_seconds};
 use raftlab_mit_lab::{Checkout, Finding, Limit, Listener, Options, Results, Solution, report};
 use raftlab_terminal::console::{Console, fit, rerun};

@@ -10,6 +10,7 @@ use std::net::SocketAddr;
 use std::path::{self, Path, PathBuf};
 
 use raftlab_common::Failure;
+use raftlab_common::os::IN_BACKGROUND;
 use raftlab_common::shell::ShellCommand;
 use raftlab_core::ServerId;
 use raftlab_replica::disk::replace_file;
@@ -277,7 +278,7 @@ impl Remedies {
             failure.message,
             "\n\nIf its data is lost and the cluster still runs, replace {old} by a new server:\n{where_to_run}\
              1. Remove it.\n{}\n\
-             2. Start {new}. From now on, this command replaces that of {old}.\n{} &\n\
+             2. Start {new}. From now on, this command replaces that of {old}.\n{}{IN_BACKGROUND}\n\
              3. Add it.\n{}\n\n\
              Step 1 needs a majority. If it fails, go no further: first start the servers\n\
              that are only down. If a majority has lost its data, see\n\

@@ -41,15 +41,3 @@ unsafe impl GlobalAlloc for BySize {
 fn is_small(layout: Layout) -> bool {
     layout.size() <= SMALL_BYTES_MAX
 }
-
-/// Makes all threads share one heap of glibc. Call it before a second thread starts.
-///
-/// One thread allocates the values of a leader, another those of a follower, and a third those of a snapshot. With a heap for
-/// each, a server that changes its role could not reuse the memory of overwritten values.
-pub fn share_heap() {
-    // SAFETY: The call only sets a number, and no other thread allocates yet.
-    #[cfg(all(target_os = "linux", target_env = "gnu"))]
-    unsafe {
-        libc::mallopt(libc::M_ARENA_MAX, 1);
-    }
-}

@@ -468,9 +468,13 @@ fn warn_of_promise(promise: Span, config: &Config) {
 /// Binds the address for other servers.
 fn open_socket(address: SocketAddr) -> io::Result<UdpSocket> {
     let socket = UdpSocket::bind(address)?;
-    // Large buffers absorb bursts of datagrams. The operating system may grant less than 4 MiB.
-    let _ = socket2::SockRef::from(&socket).set_recv_buffer_size(4 << 20);
-    let _ = socket2::SockRef::from(&socket).set_send_buffer_size(4 << 20);
+
+    // Large buffers absorb bursts of datagrams. Some systems refuse a size that is too large, instead of granting less.
+    let options = socket2::SockRef::from(&socket);
+    for bytes in [256 << 10, 1 << 20, 4 << 20] {
+        let _ = options.set_recv_buffer_size(bytes);
+        let _ = options.set_send_buffer_size(bytes);
+    }
     socket.set_read_timeout(Some(STOP_CHECK_INTERVAL))?;
     Ok(socket)
 }

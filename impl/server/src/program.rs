@@ -16,17 +16,16 @@ use std::ffi::OsString;
 use std::io::{self, Write};
 use std::net::TcpListener;
 use std::process::ExitCode;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, mpsc};
 use std::thread;
 use std::time::Duration;
 
 use clap::Parser;
-use raftlab_common::{Failure, exit};
+use raftlab_common::{Failure, exit, os};
 use raftlab_core::{ServerId, Term};
 use raftlab_replica::event::EventKind;
 use raftlab_replica::peers::AddressBook;
 use raftlab_replica::wire::cluster_id;
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 use tracing::info;
 use tracing_appender::non_blocking::{NonBlocking, NonBlockingBuilder};
@@ -182,42 +181,32 @@ fn log_panics(server: ServerId) {
 
 /// Stops the server on SIGTERM and Ctrl-C. With `until_stdin_closes`, also when stdin closes: a supervisor holds the
 /// other end of that pipe, which closes however the supervisor ends. That stops all of its servers, so a leader does not
-/// hand over then.
+/// hand over then. If a supervisor wants that, it writes something before it closes the pipe.
 ///
 /// The caller puts the server into the returned cell as soon as it runs. If the process still runs [`STOP_TIMEOUT`]
 /// after the signal, it exits without waiting any longer: the core may be paused, the disk may stall, or the start
 /// may hang.
 fn stop_when_asked(name: ServerId, until_stdin_closes: bool) -> io::Result<Arc<OnceLock<Handle>>> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
-
-    // From here on, the signals no longer kill the process by themselves.
-    let context = runtime.enter();
-    let mut terminate = signal(SignalKind::terminate())?;
-    let mut interrupt = signal(SignalKind::interrupt())?;
-    drop(context);
-
-    let (stdin_open, stdin_closed) = oneshot::channel::<()>();
+    let (ask, asked) = mpsc::channel::<(&str, Stop)>();
     if until_stdin_closes {
+        let ask = ask.clone();
         thread::spawn(move || {
             // A read error counts as the end of stdin.
-            let _ = io::copy(&mut io::stdin().lock(), &mut io::sink());
-            drop(stdin_open);
+            let stop = match io::copy(&mut io::stdin().lock(), &mut io::sink()) {
+                Ok(1..) => Handle::hand_over_and_stop,
+                _ => Handle::stop,
+            };
+            ask.send(("stdin closed", stop))
         });
     }
+    os::on_interrupt(move |signal| _ = ask.send((signal, Handle::hand_over_and_stop)))?;
 
     let server = Arc::new(OnceLock::<Handle>::new());
     let started = Arc::clone(&server);
     thread::spawn(move || {
-        let (reason, stop) = runtime.block_on(async {
-            tokio::select! {
-                _ = terminate.recv() => ("SIGTERM", Handle::hand_over_and_stop as Stop),
-                _ = interrupt.recv() => ("Ctrl-C", Handle::hand_over_and_stop as Stop),
-                _ = stdin_closed, if until_stdin_closes => ("stdin closed", Handle::stop as Stop),
-            }
-        });
-        stop_or_exit(name, started, reason, stop);
+        if let Ok((reason, stop)) = asked.recv() {
+            stop_or_exit(name, started, reason, stop);
+        }
     });
     Ok(server)
 }

@@ -17,8 +17,9 @@ use hyper::client::conn::http1;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST, HeaderMap, HeaderValue};
 use hyper::{Method, Uri};
 use hyper_util::rt::TokioIo;
+use raftlab_common::os;
 use raftlab_replica::api::ErrorDocument;
-use tokio::net::TcpStream;
+use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::{Instant, timeout_at};
 
 use super::outcome::Reason;
@@ -243,7 +244,15 @@ impl Connection {
             return Ok(open);
         }
 
-        let stream = TcpStream::connect(self.server).await?;
+        let socket = match self.server {
+            SocketAddr::V4(_) => TcpSocket::new_v4()?,
+            SocketAddr::V6(_) => TcpSocket::new_v6()?,
+        };
+        if self.server.ip().is_loopback() {
+            os::give_up_when_refused(&socket);
+        }
+
+        let stream = socket.connect(self.server).await?;
         // Disable Nagle's algorithm: a request is a single write, so there is nothing to wait for.
         stream.set_nodelay(true)?;
         let (sender, connection) = http1::handshake(TokioIo::new(stream))

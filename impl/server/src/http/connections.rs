@@ -30,8 +30,8 @@ use hyper::service::{Service, service_fn};
 use hyper_util::rt::TokioIo;
 use hyper_util::service::TowerToHyperService;
 use parking_lot::{Mutex, MutexGuard};
+use raftlab_common::os;
 use raftlab_replica::api::Code;
-use rustix::process::{Resource, getrlimit};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{AbortHandle, Id, JoinError, JoinSet};
 
@@ -172,7 +172,7 @@ pub fn end_at(
 
 /// Returns `connections_max`, or less if the limit on open files is too low for it.
 fn within_descriptors(connections_max: usize) -> usize {
-    let limit = getrlimit(Resource::Nofile).current;
+    let limit = os::open_files_max();
     let Some(limit) = limit.and_then(|limit| usize::try_from(limit).ok()) else {
         return connections_max;
     };

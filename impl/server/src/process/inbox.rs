@@ -8,14 +8,13 @@
 //! Raft, these are lost messages, as on any network.
 
 use std::io::ErrorKind;
-use std::os::fd::AsRawFd;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering, fence};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::thread;
 use std::time::Duration;
 
-use mio::unix::SourceFd;
+use mio::net::UdpSocket;
 use mio::{Events, Interest, Poll, Token, Waker};
 
 use super::Input;
@@ -48,6 +47,8 @@ pub struct Inbox {
 #[derive(Debug)]
 struct PolledSocket {
     listener: Listener,
+    /// A second handle of the listener's socket, which `poll` watches.
+    _registered: UdpSocket,
     poll: Poll,
     events: Events,
     socket_waker: Arc<SocketWaker>,
@@ -81,11 +82,9 @@ impl Inbox {
     pub fn listen(self, inputs: Inputs, listener: Listener) -> std::io::Result<(Inputs, Inbox)> {
         let poll = Poll::new()?;
         listener.port.socket.set_nonblocking(true)?;
-        poll.registry().register(
-            &mut SourceFd(&listener.port.socket.as_raw_fd()),
-            SOCKET,
-            Interest::READABLE,
-        )?;
+        let mut registered = UdpSocket::from_std(listener.port.socket.try_clone()?);
+        poll.registry()
+            .register(&mut registered, SOCKET, Interest::READABLE)?;
 
         let waker = Waker::new(poll.registry(), QUEUE)?;
         let socket_waker = Arc::new(SocketWaker {
@@ -94,6 +93,7 @@ impl Inbox {
         });
         let polled = PolledSocket {
             listener,
+            _registered: registered,
             poll,
             events: Events::with_capacity(2),
             socket_waker: Arc::clone(&socket_waker),

@@ -134,7 +134,7 @@ pub struct Flags {
     /// Allow faults to be injected into the links, the disk and the clock. The server must listen on loopback addresses
     #[arg(long, hide_short_help = true)]
     pub chaos: bool,
-    /// Stop when stdin closes: for a supervisor that holds the other end of the pipe
+    /// Stop when stdin closes: for a supervisor that holds the other end of the pipe. After any input, a leader hands over first
     #[arg(long, hide = true)]
     pub until_stdin_closes: bool,
     /// Start even if --initial-cluster differs from the first start. Unsafe: two leaders may be elected in one term

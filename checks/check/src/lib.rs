@@ -12,7 +12,7 @@ use std::process::ExitCode;
 use std::sync::atomic::Ordering;
 
 use clap::{CommandFactory, FromArgMatches};
-use raftlab_common::exit;
+use raftlab_common::{exit, os};
 use raftlab_terminal::{console, help};
 use raftlab_worlds::search::INTERRUPTED;
 
@@ -25,7 +25,7 @@ pub fn main(arguments: Vec<OsString>) -> ExitCode {
     console::log_to_stderr(&cli.common);
 
     // The first Ctrl-C stops the search and prints the results so far. The second one ends the program.
-    let _ = ctrlc::set_handler(|| {
+    let _ = os::on_interrupt(|_| {
         if INTERRUPTED.swap(true, Ordering::Relaxed) {
             std::process::exit(130);
         }

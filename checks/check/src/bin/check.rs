@@ -6,5 +6,5 @@ use std::process::ExitCode;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    raftlab_check::main(std::env::args_os().collect())
+    raftlab_common::os::run_main(|| raftlab_check::main(std::env::args_os().collect()))
 }

@@ -99,7 +99,7 @@ pub enum Request {
 #[derive(Clone, Debug, Default)]
 pub struct Process {
     /// Process id. `None` if the server is not running, or is simulated.
-    pub pid: Option<i32>,
+    pub pid: Option<u32>,
     /// Descriptions of the faults in force at this server.
     pub faults: Vec<String>,
 }

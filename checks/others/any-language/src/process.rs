@@ -12,6 +12,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use raftlab_common::os::{self, ProcessGroup};
 
 /// Number of lines of debug output that an error shows.
 const PRINTED_LINES_MAX: usize = 20;
@@ -38,6 +39,8 @@ pub struct Process {
 /// The parts of a [`Process`] that its watchdog and the reader of its stderr use, too.
 struct Shared {
     child: Mutex<Child>,
+    /// The code may run in a child of the program, as with `go run`.
+    group: Mutex<Option<ProcessGroup>>,
     /// The last lines of debug output since the last requests were sent.
     printed: Mutex<VecDeque<String>>,
     /// Time at which the awaited answer is overdue.
@@ -55,14 +58,13 @@ impl Process {
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
         // Give the program a process group of its own. Otherwise Ctrl-C would reach it, and look like a crash.
-        #[cfg(unix)]
-        std::os::unix::process::CommandExt::process_group(&mut command, 0);
-        let mut child = command.spawn()?;
+        let mut child = os::in_own_group(&mut command).spawn()?;
 
         let stdin = child.stdin.take().expect("a pipe");
         let stdout = BufReader::new(child.stdout.take().expect("a pipe"));
         let stderr = BufReader::new(child.stderr.take().expect("a pipe"));
         let shared = Arc::new(Shared {
+            group: Mutex::new(ProcessGroup::of(&child)),
             child: Mutex::new(child),
             printed: Mutex::default(),
             deadline: Mutex::default(),
@@ -140,17 +142,22 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        let mut child = self.shared.child.lock();
-        let _ = child.kill();
-        let _ = child.wait();
+        self.shared.kill();
     }
 }
 
 impl Shared {
+    fn kill(&self) {
+        *self.group.lock() = None;
+        let mut child = self.child.lock();
+        let _ = child.kill();
+        let _ = child.wait();
+    }
+
     /// Keeps a line of debug output, in case an error follows.
     fn keep(&self, line: &str) {
         let mut printed = self.printed.lock();
-        printed.push_back(format!("\n  | {line}"));
+        printed.push_back(format!("\n  | {}", line.trim_end()));
         if printed.len() > PRINTED_LINES_MAX {
             printed.pop_front();
         }
@@ -169,13 +176,7 @@ fn watch(process: &Weak<Shared>) {
         let deadline = *shared.deadline.lock();
         if deadline.is_some_and(|deadline| deadline < Instant::now()) {
             shared.has_hung.store(true, SeqCst);
-
-            // Kill the whole process group, because the code that hangs may run in a child of the program, as with
-            // `go run`.
-            let mut child = shared.child.lock();
-            let group = format!("-{}", child.id());
-            let _ = Command::new("kill").args(["-KILL", "--", &group]).output();
-            let _ = child.kill();
+            shared.kill();
             return;
         }
         thread::sleep(WATCH_INTERVAL);

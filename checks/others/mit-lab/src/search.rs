@@ -3,8 +3,8 @@
 mod explain;
 
 use std::path::Path;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use fs_err as fs;
@@ -53,7 +53,7 @@ pub struct Options {
     /// True to leave out the faults that the course's tester never injects.
     pub has_only_course_faults: bool,
     /// Once this is set, the search ends, and nothing more is shrunk.
-    pub interrupted: Arc<AtomicBool>,
+    pub interrupted: &'static AtomicBool,
 }
 
 /// Receives the progress of a search.
@@ -144,7 +144,7 @@ struct Search<'a> {
     rows: Mutex<Vec<TestResults>>,
     polling: Mutex<Option<Vec<Place>>>,
     only_run: Mutex<Option<Record>>,
-    interrupted: &'a Arc<AtomicBool>,
+    interrupted: &'static AtomicBool,
     listener: &'a dyn Listener,
 }
 
@@ -158,7 +158,7 @@ pub fn search(
     options: &Options,
     listener: &dyn Listener,
 ) -> Result<Results, Failure> {
-    let interrupted = Arc::clone(&options.interrupted);
+    let interrupted = options.interrupted;
     solution.stop_while(move || interrupted.load(Ordering::Relaxed));
     let start = Instant::now();
 
@@ -180,7 +180,7 @@ pub fn search(
         rows: Mutex::new(rows),
         polling: Mutex::new(None),
         only_run: Mutex::new(None),
-        interrupted: &options.interrupted,
+        interrupted: options.interrupted,
         listener,
     };
 
@@ -204,7 +204,7 @@ pub fn search(
     listener.ended(&results);
     search.recheck(&mut results.rows)?;
 
-    let interrupted = Arc::clone(&options.interrupted);
+    let interrupted = options.interrupted;
     let noticed = OnceLock::new();
     solution.stop_while(move || {
         interrupted.load(Ordering::Relaxed) && noticed.get_or_init(Instant::now).elapsed() > GRACE
@@ -295,7 +295,7 @@ type IsEnough<'a> = &'a (dyn Fn(&[TestResults]) -> bool + Sync);
 impl Search<'_> {
     /// Runs the rows on all cores, until at most `time` after the start, and returns their results.
     fn run(&self, time: Duration, is_enough: IsEnough) -> Result<Vec<TestResults>, Failure> {
-        let interrupted = Arc::clone(self.interrupted);
+        let interrupted = self.interrupted;
         let start = self.start;
         self.solution
             .stop_while(move || start.elapsed() >= time || interrupted.load(Ordering::Relaxed));

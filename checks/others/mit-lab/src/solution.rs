@@ -1,14 +1,13 @@
 //! A solution that is built for virtual time. Each run is a process of its own.
 
 use std::fs::File;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus};
 use std::time::Duration;
 
 use fs_err as fs;
 use parking_lot::RwLock;
-use raftlab_common::Failure;
+use raftlab_common::{Failure, os};
 use raftlab_scenario::Scenario;
 use tempfile::TempDir;
 
@@ -212,7 +211,7 @@ impl Solution {
         command.env("VIS_ENABLE", "never");
 
         // Ctrl-C must not reach a run, because it would look like a failure.
-        command.process_group(0);
+        os::in_own_group(&mut command);
         command
     }
 
@@ -276,7 +275,7 @@ fn refuse_missing_file(record: &Record) -> Result<(), Failure> {
 /// Returns a command for Go that the user's settings do not change.
 fn go_command(program: &Path) -> Command {
     let mut go = Command::new(program);
-    go.process_group(0).env_remove("GOROOT");
+    os::in_own_group(&mut go).env_remove("GOROOT");
     go.envs([
         ("GOTOOLCHAIN", "local"),
         ("GOWORK", "off"),

@@ -5,23 +5,28 @@ use std::process::ExitCode;
 
 use raftlab::commands;
 use raftlab::live::processes::parent_death;
-use raftlab_common::exit;
+use raftlab_common::{exit, os};
 use raftlab_terminal::console;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    let mut arguments: Vec<OsString> = std::env::args_os().skip(1).collect();
+    let arguments: Vec<OsString> = std::env::args_os().skip(1).collect();
+    if arguments.starts_with(&[parent_death::VERB.into()]) {
+        return parent_death::exec(&arguments);
+    }
+    os::run_main(|| run(arguments))
+}
+
+fn run(mut arguments: Vec<OsString>) -> ExitCode {
     // Only `client` itself knows its commands.
     if arguments.starts_with(&["help".into(), "client".into()]) {
         arguments.swap(0, 1);
     }
 
     match arguments.first().and_then(|command| command.to_str()) {
-        // To start a server or another child process, `raftlab` runs itself with `die-with` or `server`. That way it
-        // needs no second binary.
-        Some(parent_death::VERB) => parent_death::exec(&arguments),
+        // To start a server, `raftlab` runs itself. That way it needs no second binary.
         Some("server") => raftlab_server::program::main(renamed(arguments)),
         // `client` parses its own command line.
         Some("client") => {

@@ -4,10 +4,9 @@ use std::path::Path;
 
 use clap::Args;
 use fs_err as fs;
-use raftlab_common::{Failure, exit, format};
+use raftlab_common::{Failure, exit, format, os};
 use raftlab_terminal::console::Console;
 use raftlab_terminal::rundir::MARK;
-use rustix::process::{Pid, test_kill_process};
 
 use crate::live::directory::{REPORT, entries, size};
 
@@ -60,15 +59,15 @@ pub fn clean(args: &CleanArgs, console: &Console) -> Result<u8, Failure> {
 
 /// Returns whether a run has written its report, or its process is gone.
 fn has_ended(run: &Path) -> bool {
-    run.join(REPORT).exists() || process(run).is_none_or(|pid| test_kill_process(pid).is_err())
+    run.join(REPORT).exists() || !process(run).is_some_and(os::is_running)
 }
 
 /// Returns the process that created a run, from the name of its directory, such as `20261231T235959Z-election-4711`.
 /// Returns `None` unless raftlab has created the directory under this very name.
-fn process(run: &Path) -> Option<Pid> {
+fn process(run: &Path) -> Option<u32> {
     let name = fs::read_to_string(run.join(MARK)).ok()?;
     if run.file_name()? != name.as_str() {
         return None;
     }
-    Pid::from_raw(name.rsplit('-').next()?.parse().ok()?)
+    name.rsplit('-').next()?.parse().ok()
 }

@@ -68,7 +68,7 @@ pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result
     let second_run = second_variant.named(second, Some(seed))?;
     let dir = start::directory(common, "compare")?;
 
-    let interrupted = supervise::interrupted()?;
+    let interrupted = supervise::interrupted();
     let run = |start: Start, settings: &Settings, name: &str| {
         let report = start.run_in(&dir.join(name))?;
         if interrupted.load(Ordering::Relaxed) {

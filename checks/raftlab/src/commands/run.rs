@@ -83,7 +83,7 @@ fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure
         }
     }
     let parent = start::directory(common, "run-all")?;
-    let interrupted = supervise::interrupted()?;
+    let interrupted = supervise::interrupted();
 
     let default_jobs = args.variant.on.launcher().map(Launcher::jobs);
     let jobs = args.jobs.map(usize::from).or(default_jobs);
@@ -94,7 +94,7 @@ fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure
         .map_err(|error| Failure::io(error.to_string()))?;
 
     let run =
-        |(name, start): &(&str, Start)| run_one_of_all(name, start, &parent, &interrupted, console);
+        |(name, start): &(&str, Start)| run_one_of_all(name, start, &parent, interrupted, console);
     // `with_max_len(1)` makes each scenario a job of its own, which any idle thread can take.
     let mut parts: Vec<_> = pool.install(|| {
         together

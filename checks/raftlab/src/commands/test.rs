@@ -46,7 +46,7 @@ pub struct TestArgs {
 /// Builds a solution of the lab, runs it, and prints the report. Returns the exit code of the verdict.
 pub fn test(args: &TestArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
     let checkout = Checkout::find(&args.checkout)?;
-    let interrupted = supervise::interrupted()?;
+    let interrupted = supervise::interrupted();
     console.note("building your solution; the first time, this takes half a minute");
     let solution = Solution::build(checkout, args.go.as_deref())?;
 

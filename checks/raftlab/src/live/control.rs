@@ -127,7 +127,7 @@ pub struct ServerStatus {
     /// Address for clients.
     pub http: SocketAddr,
     /// Process id, if the server is running.
-    pub pid: Option<i32>,
+    pub pid: Option<u32>,
     /// Role and term, or why they are unknown.
     pub role: String,
     /// commitIndex of the server. `None` if it does not answer.

@@ -32,7 +32,7 @@ use std::time::{Duration, Instant};
 use fs_err as fs;
 use parking_lot::{Mutex, MutexGuard};
 use raftlab_client::client::ServerHandle;
-use raftlab_common::os::monotonic_micros;
+use raftlab_common::os::{monotonic_micros, this_program};
 use raftlab_common::{Failure, exit};
 use raftlab_core::{ServerId, Voters};
 use raftlab_replica::api::StatusDocument;
@@ -322,7 +322,7 @@ impl<S: System> Launcher for Live<S> {
         };
         let run = Arc::new(Recording::new(setup, Box::new(monotonic_micros), listener));
 
-        let program = std::env::current_exe()
+        let program = this_program()
             .map_err(|error| Failure::io(format!("cannot locate this program: {error}")))?;
         let processes = Processes(Arc::new(Shared {
             run: Arc::clone(&run),
@@ -496,8 +496,8 @@ impl<S: System> Lifecycle for Processes<S> {
         Box::pin(async move {
             S::release(self, server).await;
             match self.process_of(server) {
-                Some(process) if mode == StopMode::AtOnce && S::STOPS_WITH_STDIN => {
-                    process.stop_by_stdin(S::is_orderly).await
+                Some(process) if S::STOPS_WITH_STDIN => {
+                    process.stop_by_stdin(mode, S::is_orderly).await
                 }
                 Some(process) => process.stop(S::is_orderly).await,
                 None => true,

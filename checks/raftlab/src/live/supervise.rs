@@ -5,19 +5,18 @@
 //! the program is killed, its servers see their stdin close, and end.
 
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
-use raftlab_common::{Failure, exit};
+use raftlab_common::{Failure, exit, os};
 use raftlab_runner::play::play;
 use raftlab_runner::record::{Entry, Fact, Story};
 use raftlab_runner::recording::Listener;
 use raftlab_runner::simulated::simulate_with;
 use raftlab_runner::{Report, Run, Setup};
 use tokio::runtime::Builder;
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{mpsc, watch};
 
 use crate::live::control::{self, ControlContext, Ended, SOCKET};
@@ -30,6 +29,19 @@ const READS_WITHIN: Duration = Duration::from_secs(1);
 
 /// Exit code of a program that Ctrl-C ended.
 const INTERRUPTED: i32 = 130;
+
+/// True after the first Ctrl-C or SIGTERM.
+static WAS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
+
+/// Announces each Ctrl-C and SIGTERM. From its first use on, they no longer end the program.
+static INTERRUPTS: LazyLock<watch::Sender<()>> = LazyLock::new(|| {
+    // Without a handler, they kill this program. Its servers exit when their stdin closes.
+    let _ = os::on_interrupt(|_| {
+        WAS_INTERRUPTED.store(true, Ordering::Relaxed);
+        INTERRUPTS.send_replace(());
+    });
+    watch::Sender::new(())
+});
 
 /// A function that does something with a cluster that has just started.
 pub type Drive<'a> = Box<dyn FnOnce(ControlContext) -> LocalBoxFuture<'a, ()> + 'a>;
@@ -166,30 +178,12 @@ fn conclude(dir: &Path, file: &RecordFile, run: Run) -> Result<Report, Failure> 
 }
 
 /// Returns a flag that becomes true on Ctrl-C or SIGTERM, for commands that run several clusters.
-///
-/// # Errors
-///
-/// If the program cannot wait for signals.
-pub fn interrupted() -> Result<Arc<AtomicBool>, Failure> {
-    let runtime = Builder::new_current_thread().enable_io().build()?;
-    let flag = Arc::new(AtomicBool::new(false));
-    let is_interrupted = Arc::clone(&flag);
-    // The thread ends with the program.
-    std::thread::spawn(move || {
-        runtime.block_on(interrupt());
-        is_interrupted.store(true, Ordering::Relaxed);
-    });
-    Ok(flag)
+pub fn interrupted() -> &'static AtomicBool {
+    LazyLock::force(&INTERRUPTS);
+    &WAS_INTERRUPTED
 }
 
-/// Waits for Ctrl-C or SIGTERM.
+/// Waits for the next Ctrl-C or SIGTERM.
 async fn interrupt() {
-    let Ok(mut terminate) = signal(SignalKind::terminate()) else {
-        // Without a handler, the signal kills this program. Its servers exit when their stdin closes.
-        return std::future::pending().await;
-    };
-    tokio::select! {
-        _ = tokio::signal::ctrl_c() => {}
-        _ = terminate.recv() => {}
-    }
+    let _ = INTERRUPTS.subscribe().changed().await;
 }

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use fs_err as fs;
 use raftlab_common::untrusted::printable;
-use raftlab_common::{Failure, Verdict, exit};
+use raftlab_common::{Failure, Verdict, exit, os};
 use raftlab_course::hand_in::checklist::{Gap, TaskItem};
 use raftlab_course::hand_in::grade::{self, Fingerprint, Grade, Part};
 use raftlab_course::hand_in::review::Status;
@@ -184,7 +184,7 @@ fn check_in_process(file: &Path, required: &[String]) -> Result<Outcome, Failure
         return Err(Failure::data("this is not a regular file"));
     }
 
-    let output = Command::new(std::env::current_exe()?)
+    let output = Command::new(os::this_program()?)
         .args(["grade", "--write-out", "json", "--require"])
         .arg(required.join(","))
         .arg("--")

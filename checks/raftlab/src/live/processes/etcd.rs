@@ -7,7 +7,6 @@ mod wal;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
 use std::process::{Command, ExitStatus};
 use std::sync::OnceLock;
@@ -16,8 +15,8 @@ use std::time::Duration;
 use fs_err as fs;
 use parking_lot::Mutex;
 use raftlab_client::client::{HttpRequest, Options, RequestError, ServerHandle};
-use raftlab_common::Failure;
 use raftlab_common::micros;
+use raftlab_common::{Failure, os};
 use raftlab_core::{Membership, ServerId, Voters};
 use raftlab_judge::history::Outcome;
 use raftlab_monitoring::metrics::{self, Labels};
@@ -25,7 +24,6 @@ use raftlab_replica::api::{Member, Members, PeerStatus, Standing, StatusDocument
 use raftlab_replica::event::{Event, EventKind};
 use raftlab_replica::peers::server_name;
 use raftlab_replica::role::Role;
-use rustix::process::Signal;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -266,7 +264,8 @@ impl System for Etcd {
 
     fn is_orderly(status: ExitStatus) -> bool {
         // After a clean shutdown, etcd sends SIGTERM to itself again, so that exit status is orderly too.
-        status.success() || status.signal() == Some(Signal::TERM.as_raw())
+        let sigterm = 15;
+        status.success() || os::fatal_signal(status) == Some(sigterm)
     }
 
     async fn status(

@@ -6,7 +6,6 @@
 
 use std::fs::OpenOptions;
 use std::io;
-use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::{ExitStatus, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,8 +13,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use raftlab_common::exit;
-use raftlab_common::os::monotonic_micros;
-use rustix::process::{Pid, Signal, kill_process};
+use raftlab_common::os::{self, Signal, monotonic_micros};
+use raftlab_runner::backend::StopMode;
+use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, ChildStdin, Command};
 use tokio::sync::watch;
 
@@ -25,7 +25,7 @@ const STOPS_WITHIN: Duration = Duration::from_secs(5);
 /// A process that is running or has ended.
 #[derive(Debug)]
 pub struct Incarnation {
-    pid: Pid,
+    pid: u32,
     /// Number of the incarnation, from 1.
     number: u64,
     /// Time of the start on the monotonic clock, in microseconds.
@@ -50,22 +50,19 @@ impl Incarnation {
         number: u64,
     ) -> io::Result<Incarnation> {
         let log = OpenOptions::new().create(true).append(true).open(log)?;
-        let mut child = Command::new(program)
+        let mut command = Command::new(program);
+        os::in_own_group(command.as_std_mut());
+        let mut child = command
             .args(arguments)
             .stdin(Stdio::piped())
             .stdout(log.try_clone()?)
             .stderr(log)
-            .process_group(0)
             .kill_on_drop(true)
             .spawn()?;
 
         let gone = || io::Error::other("the process ended at once");
         let stdin = child.stdin.take().ok_or_else(gone)?;
-        let pid = child
-            .id()
-            .and_then(|pid| i32::try_from(pid).ok())
-            .and_then(Pid::from_raw)
-            .ok_or_else(gone)?;
+        let pid = child.id().ok_or_else(gone)?;
 
         let (ends, ended) = watch::channel(None);
         tokio::spawn(await_end(child, ends));
@@ -80,8 +77,8 @@ impl Incarnation {
     }
 
     /// Returns the process id.
-    pub fn pid(&self) -> i32 {
-        self.pid.as_raw_nonzero().get()
+    pub fn pid(&self) -> u32 {
+        self.pid
     }
 
     /// Returns the number of the incarnation, from 1.
@@ -109,32 +106,40 @@ impl Incarnation {
     /// Kills the process, without waiting for its end. Returns false if it had ended before.
     pub fn kill(&self) -> bool {
         self.is_asked_to_end.store(true, Ordering::Relaxed);
-        self.signal(Signal::KILL)
+        self.signal(Signal::Kill)
     }
 
     /// Sends SIGTERM, and waits until the process ends. Returns false if it had to be killed, or if `is_orderly`
     /// rejects its exit status: then its journal is incomplete.
     pub async fn stop(&self, is_orderly: fn(ExitStatus) -> bool) -> bool {
         self.is_asked_to_end.store(true, Ordering::Relaxed);
-        if !self.signal(Signal::TERM) {
+        if !self.signal(Signal::Terminate) {
             return true;
         }
         self.await_stop(is_orderly).await
     }
 
     /// Does the same as [`stop`](Incarnation::stop), but closes the stdin of the process instead of sending a signal.
-    pub async fn stop_by_stdin(&self, is_orderly: fn(ExitStatus) -> bool) -> bool {
+    pub async fn stop_by_stdin(&self, mode: StopMode, is_orderly: fn(ExitStatus) -> bool) -> bool {
         self.is_asked_to_end.store(true, Ordering::Relaxed);
         if self.exit_status().is_some() {
             return true;
         }
-        *self.stdin.lock() = None;
+
+        let stdin = self.stdin.lock().take();
+        if let Some(mut stdin) = stdin
+            && mode == StopMode::HandOver
+        {
+            // This fails only if the process has just ended.
+            let _ = stdin.write_all(b"hand over\n").await;
+            let _ = stdin.flush().await;
+        }
         self.await_stop(is_orderly).await
     }
 
     async fn await_stop(&self, is_orderly: fn(ExitStatus) -> bool) -> bool {
         // A paused process can stop only after SIGCONT.
-        self.signal(Signal::CONT);
+        self.signal(Signal::Continue);
         if let Ok(end) = tokio::time::timeout(STOPS_WITHIN, self.ended()).await {
             return end.is_none_or(is_orderly);
         }
@@ -146,13 +151,13 @@ impl Incarnation {
     /// Sends a signal. Returns false if the process has ended.
     pub fn signal(&self, signal: Signal) -> bool {
         // The process id stays reserved until `exit_status` is known, so the signal cannot reach another process.
-        self.exit_status().is_none() && kill_process(self.pid, signal).is_ok()
+        self.exit_status().is_none() && os::send(signal, self.pid)
     }
 }
 
 /// Describes an exit status for people.
 pub fn describe(status: ExitStatus) -> String {
-    match (status.code(), status.signal()) {
+    match (status.code(), os::fatal_signal(status)) {
         (Some(code), _) => format!("exit {code}"),
         (None, Some(signal)) => format!("killed by signal {signal}"),
         (None, None) => "for an unknown reason".into(),

@@ -10,13 +10,13 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use raftlab_common::Failure;
 use raftlab_common::micros;
+use raftlab_common::os::Signal;
 use raftlab_core::ServerId;
 use raftlab_replica::api::Consistency;
 use raftlab_replica::chaos::{
     Delivery, Direction, DiskFault, Fault as Counter, FaultCounters, Links,
 };
 use raftlab_replica::wal::Damage;
-use rustix::process::Signal;
 
 use self::disk::Tracer;
 pub use self::proxy::{listen, source};
@@ -215,13 +215,13 @@ pub async fn inject<S: System>(
     match injection {
         Injection::Pause(server, duration) => {
             let process = processes.process_of(server);
-            let Some(process) = process.filter(|process| process.signal(Signal::STOP)) else {
+            let Some(process) = process.filter(|process| process.signal(Signal::Stop)) else {
                 return Err(Failure::data(format!("{server} is not running")));
             };
             nemesis.of(server).fired.increment(Counter::Pause);
             tokio::spawn(async move {
                 tokio::time::sleep(duration).await;
-                process.signal(Signal::CONT);
+                process.signal(Signal::Continue);
             });
         }
         Injection::Link(from, to, fault) => nemesis.of(from).links.set(to, Direction::Out, fault),

@@ -38,7 +38,7 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
     /// True if a server must be a member of the cluster before its first start.
     const ADDS_BEFORE_START: bool = false;
 
-    /// True if a server stops in an orderly way, but without a hand-over, when its stdin closes.
+    /// True if a server stops in an orderly way when its stdin closes.
     const STOPS_WITH_STDIN: bool = false;
 
     /// Number of clusters that can run on one machine at the same time.

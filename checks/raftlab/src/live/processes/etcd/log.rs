@@ -180,7 +180,7 @@ fn refused(message: &str, processes: &Processes<Etcd>) -> Option<ServerId> {
     // The description of the new member is printed as a list of bytes.
     let bytes: Vec<u8> = change
         .split(['[', ']', ' '])
-        .filter_map(|word| word.parse().ok())
+        .filter_map(|word| word.parse::<u8>().ok())
         .collect();
     let member = String::from_utf8_lossy(&bytes);
     processes.find_by_peer(|peer| member.contains(&url(peer)))

@@ -6,13 +6,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use fs_err as fs;
-use raftlab_common::Failure;
 use raftlab_common::micros;
+use raftlab_common::{Failure, os};
 use raftlab_core::ServerId;
 use raftlab_replica::chaos::{DiskFault, Fault as Counter};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
-use rustix::process::geteuid;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
@@ -41,7 +40,7 @@ pub struct Tracer {
 #[derive(Clone, Debug)]
 struct Traced {
     program: PathBuf,
-    pid: i32,
+    pid: u32,
     files: Vec<PathBuf>,
     /// File with the output of `strace`, which proves that the fault took effect.
     output: PathBuf,
@@ -69,7 +68,7 @@ pub fn check() -> Result<(), String> {
     }
 
     let scope = fs::read_to_string("/proc/sys/kernel/yama/ptrace_scope").unwrap_or_default();
-    if geteuid().is_root() || ["", "0"].contains(&scope.trim()) {
+    if os::is_root() || ["", "0"].contains(&scope.trim()) {
         return Ok(());
     }
     Err(

@@ -249,7 +249,7 @@ fn inode(socket: SocketAddr, peer: SocketAddr) -> Option<u64> {
 }
 
 /// Returns whether a process has this socket open.
-fn owns(pid: i32, inode: u64) -> bool {
+fn owns(pid: u32, inode: u64) -> bool {
     let socket = format!("socket:[{inode}]");
     let descriptors = format!("/proc/{pid}/fd");
     entries(Path::new(&descriptors)).any(|file| {

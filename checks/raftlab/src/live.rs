@@ -15,5 +15,6 @@ pub mod control;
 pub mod directory;
 pub mod limits;
 pub mod processes;
+mod secret;
 pub mod show;
 pub mod supervise;

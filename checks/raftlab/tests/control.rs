@@ -1,41 +1,29 @@
-//! The control socket of a run, and what the terminal shows of its servers.
+//! The control port of a run, and what the terminal shows of its servers.
 
-use std::fs;
 use std::ops::RangeInclusive;
 
 use raftlab::commands::live;
-use raftlab::live::control::{Connection, Reply, RunStatus, ServerStatus, listen};
+use raftlab::live::control::{Connection, FILE, Reply, RunStatus, ServerStatus, listen};
 use raftlab::live::show::screen;
 use raftlab_viewer::stream::{EntryKind, LogEntry, ServerState};
 
-#[test]
-fn a_socket_works_in_a_directory_with_a_very_long_name() {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
+#[tokio::test]
+async fn the_port_of_a_killed_run_is_not_trusted() {
+    let dir = tempfile::Builder::new()
+        .prefix(&"long ".repeat(30))
+        .tempdir()
         .unwrap();
-    let dir = std::env::temp_dir().join(format!(
-        "raftlab-{}-{}",
-        "long".repeat(40),
-        std::process::id()
-    ));
-    fs::create_dir_all(&dir).unwrap();
+    let dir = dir.path();
+    let port = listen(dir).await.unwrap();
+    Connection::open(Some(dir)).unwrap();
+    assert!(listen(dir).await.is_err());
 
-    runtime.block_on(async {
-        assert!(Connection::open(Some(&dir)).is_err());
-        let listener = listen(&dir).unwrap();
-        Connection::open(Some(&dir)).unwrap();
-        assert!(
-            listen(&dir)
-                .unwrap_err()
-                .message
-                .contains("already running here")
-        );
-        drop(listener);
-        // A run that was killed leaves its socket behind.
-        listen(&dir).unwrap();
-    });
-    fs::remove_dir_all(&dir).unwrap();
+    // A copy names a port that is open, but no run has locked it.
+    let killed = tempfile::tempdir().unwrap();
+    std::fs::copy(dir.join(FILE), killed.path().join(FILE)).unwrap();
+    let refusal = Connection::open(Some(killed.path())).unwrap_err();
+    assert!(refusal.message.ends_with("its run has ended"), "{refusal}");
+    drop(port);
 }
 
 #[test]

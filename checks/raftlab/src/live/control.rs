@@ -1,38 +1,51 @@
-//! The control socket, through which other commands reach a running cluster: a Unix socket in the run's directory.
+//! The control port, through which other commands reach a running cluster.
 //!
-//! A client sends one line of a [scenario](raftlab_scenario), or [`STATUS`], and reads [`Reply`]s as lines of JSON. A load
-//! has a reply for each second; the last reply ends the conversation.
+//! Its address and its secret are in a private file of the run's directory, which the run keeps locked. The live page never
+//! gets that secret.
+//!
+//! A client sends the secret in one line, and then one line of a [scenario](raftlab_scenario), or [`STATUS`]. It reads
+//! [`Reply`]s as lines of JSON. A load has a reply for each second; the last reply ends the conversation.
 
 mod server;
 
-use std::fs::{File, Permissions};
+use std::fs::File;
 use std::io::{self, BufRead, BufReader, ErrorKind, Write};
-use std::net::SocketAddr;
-use std::os::fd::AsRawFd;
-use std::os::unix::fs::PermissionsExt;
-use std::os::unix::net::UnixStream;
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 
-use raftlab_common::{Failure, exit};
+use raftlab_common::{Failure, exit, os};
 use raftlab_core::ServerId;
 use raftlab_monitoring::Second;
 use raftlab_replica::chaos::FaultCount;
 use serde::{Deserialize, Serialize};
-use tokio::net::UnixListener;
+use tokio::net::TcpListener;
 
 pub use self::server::{ControlContext, serve};
 use crate::live::directory::{PAGE, entries};
+use crate::live::secret;
 use raftlab_runner::{Report, Verdict};
 use raftlab_scenario::Command;
 
-/// Name of the socket in the run's directory.
-pub const SOCKET: &str = "control.sock";
+/// Name of the file with the address and the secret, in the run's directory.
+pub const FILE: &str = "control.json";
 
 /// The request for the status: the only one that is not a line of a scenario.
 pub const STATUS: &str = "status";
 
-/// Maximum length of a socket's path in bytes.
-const PATH_BYTES_MAX: usize = 107;
+/// Contents of the [`FILE`].
+#[derive(Debug, Serialize, Deserialize)]
+struct Access {
+    address: SocketAddr,
+    secret: String,
+}
+
+/// The control port of a run.
+#[derive(Debug)]
+pub struct Port {
+    listener: TcpListener,
+    secret: String,
+    _locked_file: File,
+}
 
 /// A reply of the run to a request.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -141,7 +154,7 @@ pub struct ServerStatus {
 pub struct Connection {
     /// Directory of the run.
     pub dir: PathBuf,
-    socket: BufReader<UnixStream>,
+    socket: BufReader<TcpStream>,
 }
 
 impl Connection {
@@ -165,7 +178,16 @@ impl Connection {
     }
 
     fn to_run(dir: &Path) -> io::Result<Connection> {
-        let socket = at_socket(dir, UnixStream::connect)?;
+        // A run that was killed leaves its file behind, and another program may have its port by now.
+        let file = File::open(dir.join(FILE))?;
+        if file.try_lock().is_ok() {
+            return Err(ErrorKind::ConnectionRefused.into());
+        }
+
+        let Access { address, secret } = serde_json::from_reader(BufReader::new(file))?;
+        let mut socket = TcpStream::connect(address)?;
+        socket.set_nodelay(true)?;
+        writeln!(socket, "{secret}")?;
         Ok(Connection {
             dir: dir.into(),
             socket: BufReader::new(socket),
@@ -217,38 +239,26 @@ impl Connection {
     }
 }
 
-/// Creates the socket of a run. A socket without a listener is replaced.
+/// Opens the control port of the run in `dir`.
 ///
 /// # Errors
 ///
-/// If another run listens there, or the socket cannot be created.
-pub fn listen(dir: &Path) -> Result<UnixListener, Failure> {
-    if Connection::open(Some(dir)).is_ok() {
-        return Err(Failure::data(format!(
-            "{}: a cluster is already running here",
-            dir.display()
-        )));
-    }
+/// If the directory belongs to another run, or the port or its file cannot be created.
+pub async fn listen(dir: &Path) -> io::Result<Port> {
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
+    let access = Access {
+        address: listener.local_addr()?,
+        secret: secret::create()?,
+    };
 
-    // Remove the socket of an earlier run. If that fails, `bind` reports the error.
-    let _ = fs_err::remove_file(dir.join(SOCKET));
-    let listener = at_socket(dir, UnixListener::bind)
-        .map_err(|error| Failure::at(&dir.join(SOCKET), &error))?;
-
-    // Whatever the umask, other users of this machine must not control the cluster.
-    fs_err::set_permissions(dir.join(SOCKET), Permissions::from_mode(0o600))?;
-    Ok(listener)
-}
-
-/// Calls `open` with a path to the socket in `dir`. If the direct path is too long for a socket, `open` gets a short
-/// path through `/proc/self/fd` instead, which works on Linux.
-fn at_socket<T>(dir: &Path, open: impl FnOnce(PathBuf) -> io::Result<T>) -> io::Result<T> {
-    let path = dir.join(SOCKET);
-    if path.as_os_str().len() <= PATH_BYTES_MAX {
-        return open(path);
-    }
-    let dir = File::open(dir)?;
-    open(format!("/proc/self/fd/{}/{SOCKET}", dir.as_raw_fd()).into())
+    let mut file = os::create_private(&dir.join(FILE))?;
+    file.write_all(&serde_json::to_vec(&access)?)?;
+    file.lock_shared()?;
+    Ok(Port {
+        listener,
+        secret: access.secret,
+        _locked_file: file,
+    })
 }
 
 fn unreachable(message: impl Into<String>) -> Failure {

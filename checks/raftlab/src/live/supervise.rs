@@ -19,7 +19,7 @@ use raftlab_runner::{Report, Run, Setup};
 use tokio::runtime::Builder;
 use tokio::sync::{mpsc, watch};
 
-use crate::live::control::{self, ControlContext, Ended, SOCKET};
+use crate::live::control::{self, ControlContext, Ended};
 use crate::live::directory::{self, RecordFile};
 use crate::live::limits;
 use crate::live::processes::Launcher;
@@ -79,7 +79,10 @@ pub fn run(
         .enable_all()
         .build()?;
     runtime.block_on(async {
-        let socket = control::listen(dir)?;
+        let control_file = dir.join(control::FILE);
+        let port = control::listen(dir)
+            .await
+            .map_err(|error| Failure::at(&control_file, &error))?;
         let file = RecordFile::create(dir)?;
         let cluster = Arc::new(launcher.launch(dir, setup, saving(&file, listener))?);
 
@@ -94,7 +97,7 @@ pub fn run(
             is_taken_over: watch::Sender::new(false),
             request_turns: Arc::default(),
         };
-        let serving = tokio::spawn(control::serve(socket, context.clone()));
+        let serving = tokio::spawn(control::serve(port, context.clone()));
 
         let operated = operate(context, drive, &mut down_requests).await;
         let run = cluster.shut_down().await;
@@ -109,7 +112,7 @@ pub fn run(
         // Give waiting commands, such as `raftlab down`, time to read the result before exiting.
         publish_end.send_replace(Some(Ended::new(result.as_ref(), dir)));
         let _ = tokio::time::timeout(READS_WITHIN, serving).await;
-        let _ = fs_err::remove_file(dir.join(SOCKET));
+        let _ = fs_err::remove_file(control_file);
         result
     })
 }

@@ -113,7 +113,7 @@ fn only_the_page_with_the_token_can_take_over_and_ctrl_c_leaves_no_process() {
         let response = post(address, "/api/live", &own, line);
         assert!(response.contains("no button"), "{line}: {response}");
     }
-    for file in ["live.html", "control.sock"] {
+    for file in ["live.html", "control.json"] {
         let metadata = demo.dir.join(file).metadata().expect(file);
         assert_eq!(metadata.permissions().mode() & 0o077, 0, "{file}");
     }

@@ -87,7 +87,7 @@ fn a_cluster_recovers_from_faults_and_leaves_a_complete_run() {
         [before, pids].concat().iter().all(|pid| !is_running(*pid)),
         "a server is still running after `raftlab down`"
     );
-    assert!(!cluster.dir.join("control.sock").exists());
+    assert!(!cluster.dir.join("control.json").exists());
 
     for name in ["metrics.prom", "index.html", "report.json"] {
         assert!(

@@ -1,8 +1,9 @@
-//! Server side of the control socket: carries out lines of scenarios, with one task for each connection.
+//! Server side of the control port: carries out lines of scenarios, with one task for each connection.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use raftlab_common::{Failure, exit};
@@ -10,12 +11,12 @@ use raftlab_core::ServerId;
 use raftlab_monitoring::Second;
 use raftlab_workload::operation::Outcome;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::net::{UnixListener, UnixStream};
+use tokio::net::TcpStream;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
-use super::{Ended, unreachable};
-use super::{Reply, RunStatus, STATUS, ServerStatus};
+use super::{Ended, Port, Reply, RunStatus, STATUS, ServerStatus, unreachable};
+use crate::live::secret;
 use raftlab_runner::backend::{Answer, Process};
 use raftlab_runner::cluster::Cluster;
 use raftlab_runner::cluster::faults::{LEADS_WITHIN, resolve};
@@ -24,6 +25,9 @@ use raftlab_scenario::{Command, Fault, Load, Member, Target};
 
 /// Maximum length of a request in bytes.
 const REQUEST_BYTES_MAX: u64 = 1 << 20;
+
+/// Time after which a connection that has not sent its request is closed.
+const REQUESTS_WITHIN: Duration = Duration::from_secs(10);
 
 /// Everything that the tasks for the connections share.
 #[derive(Clone, Debug)]
@@ -43,16 +47,17 @@ pub struct ControlContext {
 }
 
 /// Answers requests until the run has ended and every request has a reply.
-pub async fn serve(listener: UnixListener, context: ControlContext) {
+pub async fn serve(port: Port, context: ControlContext) {
     let mut answers = JoinSet::new();
     let mut ended = context.ended.clone();
     loop {
         tokio::select! {
-            accepted = listener.accept() => match accepted {
-                Ok((socket, _)) => _ = answers.spawn(answer(socket, context.clone())),
+            accepted = port.listener.accept() => match accepted {
+                Ok((socket, _)) => _ = answers.spawn(answer(socket, port.secret.clone(), context.clone())),
                 // A temporary problem, such as too many open files.
-                Err(_) => tokio::time::sleep(std::time::Duration::from_millis(50)).await,
+                Err(_) => tokio::time::sleep(Duration::from_millis(50)).await,
             },
+            Some(_) = answers.join_next() => {}
             // The value of `ended` changes only once, when the run ends.
             _ = ended.changed() => break,
         }
@@ -60,12 +65,21 @@ pub async fn serve(listener: UnixListener, context: ControlContext) {
     answers.join_all().await;
 }
 
-async fn answer(mut socket: UnixStream, context: ControlContext) {
-    let mut line = String::new();
-    let mut request = BufReader::new(&mut socket).take(REQUEST_BYTES_MAX);
-    if request.read_line(&mut line).await.is_err() {
-        return;
+/// Returns the line of a request, if the secret comes before it.
+async fn read_request(socket: &mut TcpStream, secret: &str) -> Option<String> {
+    let mut lines = BufReader::new(socket).take(REQUEST_BYTES_MAX).lines();
+    let given = lines.next_line().await.ok()??;
+    if !secret::matches(given.as_bytes(), secret) {
+        return None;
     }
+    lines.next_line().await.ok()?
+}
+
+async fn answer(mut socket: TcpStream, secret: String, context: ControlContext) {
+    let request = read_request(&mut socket, &secret);
+    let Ok(Some(line)) = tokio::time::timeout(REQUESTS_WITHIN, request).await else {
+        return;
+    };
 
     let reply = match reply_to(line.trim(), context, &mut socket).await {
         Ok(reply) => reply,
@@ -78,7 +92,7 @@ async fn answer(mut socket: UnixStream, context: ControlContext) {
 async fn reply_to(
     line: &str,
     context: ControlContext,
-    socket: &mut UnixStream,
+    socket: &mut TcpStream,
 ) -> Result<Reply, Failure> {
     let cluster = &context.cluster;
     if line == STATUS {
@@ -213,7 +227,7 @@ fn targets(command: &mut Command) -> Vec<&mut Target> {
 async fn report_load(
     cluster: &Arc<Cluster>,
     load: &Load,
-    socket: &mut UnixStream,
+    socket: &mut TcpStream,
 ) -> Result<Reply, Failure> {
     let (listener, mut seconds) = mpsc::unbounded_channel::<Second>();
     act::start_load(
@@ -281,7 +295,7 @@ async fn status(cluster: &Cluster, dir: PathBuf) -> RunStatus {
     }
 }
 
-async fn send(socket: &mut UnixStream, reply: &Reply) {
+async fn send(socket: &mut TcpStream, reply: &Reply) {
     let line = serde_json::to_string(reply).unwrap_or_default() + "\n";
     // The client may have gone away.
     let _ = socket.write_all(line.as_bytes()).await;

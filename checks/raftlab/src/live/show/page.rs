@@ -20,8 +20,7 @@ use axum::http::header::AUTHORIZATION;
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
-use fs_err::os::unix::fs::OpenOptionsExt;
-use raftlab_common::Failure;
+use raftlab_common::{Failure, os};
 use raftlab_course::Refused;
 use raftlab_scenario::{Command, Fault, Member, Operate, SERVERS_MAX};
 use raftlab_server::http::guard::Access;
@@ -32,6 +31,7 @@ use serde::Serialize;
 
 use super::Show;
 use crate::live::control::{Connection, Ended, Reply};
+use crate::live::secret;
 use crate::serve;
 
 /// File in the run's directory that leads a browser to the page.
@@ -61,10 +61,7 @@ struct News {
 ///
 /// If there is no free port, or no source of random numbers.
 pub fn start(show: &Arc<Show>) -> Result<String, Failure> {
-    let mut secret = [0; 16];
-    getrandom::fill(&mut secret).map_err(|error| Failure::io(error.to_string()))?;
-    let token = format!("{:032x}", u128::from_le_bytes(secret));
-
+    let token = secret::create()?;
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
     let url = format!("http://{}/#live={token}", listener.local_addr()?);
     let live = axum::Router::new()
@@ -84,8 +81,7 @@ pub fn start(show: &Arc<Show>) -> Result<String, Failure> {
 /// The arguments of a process are public, so the browser gets a file that only this user can read, and not the address.
 pub fn open(url: &str, dir: &Path) -> bool {
     let path = dir.join(SHORTCUT);
-    let mut options = fs_err::OpenOptions::new();
-    let file = options.write(true).create_new(true).mode(0o600).open(&path);
+    let file = os::create_private(&path);
     let redirection = format!("<meta http-equiv=\"refresh\" content=\"0; url={url}\">\n");
     let written = file.and_then(|mut file| file.write_all(redirection.as_bytes()));
     written.is_ok() && open_for_person(path)
@@ -99,11 +95,7 @@ async fn authorize(State(token): State<String>, request: Request, next: Next) ->
     let expected = format!("Bearer {token}");
     let header = request.headers().get(AUTHORIZATION);
     let given = header.map_or(&[][..], |value| value.as_bytes());
-
-    // Compare all bytes, so that the time of a refusal does not tell how many were right.
-    let pairs = given.iter().zip(expected.as_bytes());
-    let difference = pairs.fold(0, |difference, (a, b)| difference | (a ^ b));
-    if given.len() != expected.len() || difference != 0 {
+    if !secret::matches(given, &expected) {
         let message = "Only the address that raftlab has printed may control this cluster.";
         return (StatusCode::FORBIDDEN, message).into_response();
     }

@@ -1,8 +1,6 @@
 //! Free ports, which stay reserved while a server is down.
 
-use std::collections::BTreeSet;
 use std::hash::{BuildHasher, Hasher, RandomState};
-use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::ops::Range;
 
@@ -15,13 +13,10 @@ const RANGE: Range<u16> = 10_000..32_000;
 /// Maximum number of random ports that are tried for one address.
 const TRIES: usize = 1000;
 
-/// A loopback address that no server uses. A run reserves a port by binding the same port at this address.
-const RESERVATIONS: Ipv4Addr = Ipv4Addr::new(127, 255, 255, 254);
-
-/// Assigns ports on loopback, each only once. On Linux, other runs avoid these ports until this value is dropped.
+/// Assigns even ports on loopback. It reserves each by binding the odd one after it, so that no run takes it again until
+/// this value is dropped.
 #[derive(Debug, Default)]
 pub struct Ports {
-    assigned: BTreeSet<u16>,
     reservations: Vec<UdpSocket>,
 }
 
@@ -35,18 +30,13 @@ impl Ports {
         for _ in 0..TRIES {
             let drawn =
                 RandomState::new().build_hasher().finish() % u64::from(RANGE.end - RANGE.start);
-            let port = RANGE.start + u16::try_from(drawn).unwrap_or(0);
+            let port = RANGE.start + u16::try_from(drawn).unwrap_or(0) / 2 * 2;
             let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
 
-            let reservation = match UdpSocket::bind((RESERVATIONS, port)) {
-                Ok(socket) => Some(socket),
-                Err(error) if error.kind() == ErrorKind::AddrInUse => continue,
-                // Some systems, such as macOS, have no other loopback address than 127.0.0.1.
-                Err(_) => None,
-            };
-            if !self.assigned.contains(&port) && is_free(address) {
-                self.assigned.insert(port);
-                self.reservations.extend(reservation);
+            if let Ok(reservation) = UdpSocket::bind((Ipv4Addr::LOCALHOST, port + 1))
+                && is_free(address)
+            {
+                self.reservations.push(reservation);
                 return Ok(address);
             }
         }

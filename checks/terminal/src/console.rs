@@ -5,12 +5,12 @@
 
 use std::hash::{BuildHasher, RandomState};
 use std::io::{IsTerminal, Write};
-use std::process::{Command, Stdio};
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use comfy_table::{ContentArrangement, Table, presets};
 use parking_lot::Mutex;
+use raftlab_common::os;
 use raftlab_common::untrusted::printable;
 use textwrap::core::display_width;
 use tracing_subscriber::Layer;
@@ -190,20 +190,7 @@ pub fn fit(text: &str) -> String {
 
 /// Opens a file or a URL in the browser. Returns false if this machine seems to have none.
 pub fn open_in_browser(target: impl AsRef<std::ffi::OsStr>) -> bool {
-    let is_mac = cfg!(target_os = "macos");
-    let mut command = Command::new(if is_mac { "open" } else { "xdg-open" });
-    command
-        .arg(target)
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null());
-    // Ctrl-C must end this program, and not the browser.
-    #[cfg(unix)]
-    std::os::unix::process::CommandExt::process_group(&mut command, 0);
-
-    let is_set = |name| std::env::var_os(name).is_some_and(|value| !value.is_empty());
-    let has_desktop = is_mac || is_set("DISPLAY") || is_set("WAYLAND_DISPLAY");
-    command.spawn().is_ok() && has_desktop
+    os::has_desktop() && open::that_detached(target).is_ok()
 }
 
 /// Does the same as [`open_in_browser`], unless a program reads the output instead of a person.

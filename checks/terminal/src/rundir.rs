@@ -73,8 +73,7 @@ fn fresh(command: &str) -> PathBuf {
     Path::new("runs").join(format!("{now}-{command}-{}", std::process::id()))
 }
 
-/// Formats seconds since 1970 as `20261226T074109Z`. A library for dates would add two packages to the build of `check`,
-/// which has a limit of 100.
+/// Formats seconds since 1970 as `20261226T074109Z`. A library for dates would add two packages to the build of `check`.
 pub fn timestamp(seconds: u64) -> String {
     // Count off whole months, until the remaining days are within one.
     let mut year = 1970;

@@ -13,14 +13,15 @@ use std::sync::atomic::Ordering;
 
 use clap::{CommandFactory, FromArgMatches};
 use raftlab_common::{exit, os};
-use raftlab_terminal::{console, help};
+use raftlab_terminal::{console, help, rundir};
 use raftlab_worlds::search::INTERRUPTED;
 
 use crate::cli::Cli;
 
 /// Runs the program, and returns its exit code. The first argument is the program's name.
 pub fn main(arguments: Vec<OsString>) -> ExitCode {
-    let matches = help::brief(Cli::command()).get_matches_from(arguments);
+    let program = rundir::following_latest(Cli::command());
+    let matches = help::brief(program).get_matches_from(arguments);
     let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     console::log_to_stderr(&cli.common);
 

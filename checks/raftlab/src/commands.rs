@@ -27,6 +27,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use raftlab_common::{Failure, exit};
 use raftlab_terminal::Common;
 use raftlab_terminal::console::{self, Console};
+use raftlab_terminal::rundir::following_latest;
 
 use self::start::BackendKind;
 use crate::random::{self, RandomArgs};
@@ -113,7 +114,8 @@ enum Command {
 ///
 /// If the command fails before its verdict.
 pub fn main() -> Result<u8, Failure> {
-    let matches = help::grouped(Cli::command()).get_matches();
+    let program = following_latest(Cli::command());
+    let matches = help::grouped(program).get_matches();
     let Cli { command, common } =
         Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     console::log_to_stderr(&common);

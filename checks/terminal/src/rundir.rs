@@ -1,14 +1,24 @@
 //! The directory for a run's report. It is created before the search starts, so that a path that cannot be written is
 //! reported at once.
 
+use std::any::TypeId;
 use std::fs;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
-use raftlab_common::Failure;
+use clap::Command;
+use clap::builder::{PathBufValueParser, TypedValueParser};
+use raftlab_common::{Failure, os};
 
 /// File that marks a directory as created and named by raftlab. It contains that name.
 pub const MARK: &str = ".raftlab";
+
+/// Link to the newest run. Where links cannot be made, it is a file that contains their target.
+const LATEST: &str = "runs/latest";
+
+/// Text before the target in such a file.
+const LINK_PREFIX: &str = "The latest run is ";
 
 /// The directory of one run.
 #[derive(Debug)]
@@ -60,12 +70,44 @@ impl RunDir {
 /// because the link is only a convenience.
 pub fn link_latest(to: &Path) {
     let _ = fs::create_dir_all("runs");
-    let link = Path::new("runs/latest");
-    if link.is_symlink() {
+    let link = Path::new(LATEST);
+    if link.is_symlink() || target_in_file(link).is_some() {
         let _ = fs::remove_file(link);
     }
-    #[cfg(unix)]
-    let _ = std::os::unix::fs::symlink(to, link);
+    if os::link_dir(to, link).is_err()
+        && let Ok(mut file) = fs::File::create_new(link)
+    {
+        let _ = writeln!(file, "{LINK_PREFIX}{}", to.display());
+    }
+}
+
+/// Lets every path on the command line of a program lead through `runs/latest`, also where that is a file.
+pub fn following_latest(program: Command) -> Command {
+    let program = program.mut_args(|argument| {
+        if argument.get_value_parser().type_id() == TypeId::of::<PathBuf>() {
+            argument.value_parser(PathBufValueParser::new().map(follow_latest))
+        } else {
+            argument
+        }
+    });
+    program.mut_subcommands(following_latest)
+}
+
+/// Replaces `runs/latest` in a path by its target, if it is a file instead of a link.
+pub fn follow_latest(path: PathBuf) -> PathBuf {
+    let link = path.ancestors().find(|part| part.ends_with(LATEST));
+    let followed = link.and_then(|link| {
+        let mut target = target_in_file(link)?;
+        target.extend(path.strip_prefix(link).ok()?);
+        Some(target)
+    });
+    followed.unwrap_or(path)
+}
+
+fn target_in_file(link: &Path) -> Option<PathBuf> {
+    let text = fs::read_to_string(link.components().as_path()).ok()?;
+    let target = text.lines().next()?.strip_prefix(LINK_PREFIX)?;
+    Some(link.parent()?.join(target))
 }
 
 fn fresh(command: &str) -> PathBuf {

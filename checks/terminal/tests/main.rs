@@ -1,7 +1,9 @@
 //! Output for people.
 
+use std::path::Path;
+
 use raftlab_terminal::console::{fit, text_width, wrap_list};
-use raftlab_terminal::rundir::timestamp;
+use raftlab_terminal::rundir::{follow_latest, timestamp};
 
 #[test]
 fn columns_of_long_lines_are_wrapped() {
@@ -46,4 +48,15 @@ fn timestamps_know_leap_years() {
     assert_eq!(timestamp(951_868_799), "20000229T235959Z");
     assert_eq!(timestamp(1_798_761_599), "20261231T235959Z");
     assert_eq!(timestamp(4_107_542_400), "21000301T000000Z");
+}
+
+#[test]
+fn a_path_leads_through_a_file_that_names_the_latest_run() {
+    let runs = Path::new(env!("CARGO_TARGET_TMPDIR")).join("without links/runs");
+    std::fs::create_dir_all(&runs).unwrap();
+    std::fs::write(runs.join("latest"), "The latest run is second\n").unwrap();
+
+    assert_eq!(follow_latest(runs.join("latest/")), runs.join("second"));
+    assert_eq!(follow_latest(runs.join("latest/a")), runs.join("second/a"));
+    assert_eq!(follow_latest(runs.join("first")), runs.join("first"));
 }

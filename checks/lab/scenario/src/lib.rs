@@ -121,7 +121,7 @@ impl Scenario {
             });
         }
 
-        let file_name = file.rsplit('/').next().unwrap_or(file);
+        let file_name = file.rsplit(std::path::is_separator).next().unwrap_or(file);
         let comment = text.lines().map_while(|line| line.strip_prefix('#'));
         let about: Vec<_> = comment.map(str::trim).collect();
         Ok(Scenario {

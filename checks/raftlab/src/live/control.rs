@@ -17,6 +17,7 @@ use raftlab_common::{Failure, exit, os};
 use raftlab_core::ServerId;
 use raftlab_monitoring::Second;
 use raftlab_replica::chaos::FaultCount;
+use raftlab_terminal::rundir::follow_latest;
 use serde::{Deserialize, Serialize};
 use tokio::net::TcpListener;
 
@@ -179,7 +180,7 @@ impl Connection {
 
     fn to_run(dir: &Path) -> io::Result<Connection> {
         // A run that was killed leaves its file behind, and another program may have its port by now.
-        let file = File::open(dir.join(FILE))?;
+        let file = File::open(follow_latest(dir.join(FILE)))?;
         if file.try_lock().is_ok() {
             return Err(ErrorKind::ConnectionRefused.into());
         }

@@ -132,7 +132,7 @@ pub fn flip_bit(path: &Path) -> Result<Option<String>, Failure> {
 /// directory that exists.
 fn create_log_dir(parent: &Path) -> io::Result<PathBuf> {
     fs::create_dir_all(parent)?;
-    let parent = fs::canonicalize(parent)?;
+    let parent = dunce::canonicalize(parent)?;
     let mut number = 2;
     loop {
         let dir = parent.join(format!("log-{number}"));

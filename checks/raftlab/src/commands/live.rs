@@ -247,7 +247,7 @@ pub(super) fn soak(args: &RandomArgs, common: &Common, console: &Console) -> Res
         on: *on,
         settings: settings.clone(),
     };
-    let start = variant.start(scenario, command, Some(seed));
+    let start = variant.start(scenario, command, Some(seed))?;
     start.with(run).run(common, console)
 }
 

@@ -191,11 +191,17 @@ impl Variant {
             self.on.option(),
             self.settings
         );
-        Ok(self.start(library::find(name)?, command, seed))
+        self.start(library::find(name)?, command, seed)
     }
 
     /// Prepares the run of a scenario with this variant's settings. `command` is the command line that repeats the run.
-    pub fn start(&self, mut scenario: Scenario, command: String, seed: Option<u64>) -> Start {
+    pub fn start(
+        &self,
+        mut scenario: Scenario,
+        command: String,
+        seed: Option<u64>,
+    ) -> Result<Start, Failure> {
+        self.on.check_system()?;
         if let Some(first) = scenario.statements.first_mut()
             && let Command::Up { servers, flags } = &mut first.command
         {
@@ -207,6 +213,6 @@ impl Variant {
             command,
             ..Setup::new(scenario)
         };
-        Start::new(self.on, setup, seed)
+        Ok(Start::new(self.on, setup, seed))
     }
 }

@@ -5,7 +5,7 @@ use std::marker::PhantomData;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use raftlab_common::Failure;
+use raftlab_common::{Failure, os};
 use raftlab_runner::record::Entry;
 use raftlab_runner::recording::Listener;
 use raftlab_runner::simulated::spec;
@@ -72,6 +72,17 @@ impl BackendKind {
             BackendKind::Udp => Some(&Live::<Udp>(PhantomData)),
             BackendKind::Etcd => Some(&Live::<Etcd>(PhantomData)),
             BackendKind::Hashicorp => Some(&Live::<Hashicorp>(PhantomData)),
+        }
+    }
+
+    /// Checks that these servers can be run on this operating system.
+    pub(super) fn check_system(self) -> Result<(), Failure> {
+        match self {
+            BackendKind::Sim | BackendKind::Udp => Ok(()),
+            // Their faults need `strace` and the proc file system.
+            BackendKind::Etcd | BackendKind::Hashicorp => {
+                os::require(&["Linux"], &format!("--on {self}"))
+            }
         }
     }
 

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use raftlab_common::os::quoted;
+use raftlab_common::os::{self, quoted};
 use raftlab_common::{Failure, duration_or_seconds};
 use raftlab_mit_lab::{Checkout, Finding, Limit, Listener, Options, Results, Solution, report};
 use raftlab_terminal::console::{Console, fit, rerun};
@@ -45,6 +45,7 @@ pub struct TestArgs {
 
 /// Builds a solution of the lab, runs it, and prints the report. Returns the exit code of the verdict.
 pub fn test(args: &TestArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
+    os::require(&["Linux", "macOS"], "raftlab test")?;
     let checkout = Checkout::find(&args.checkout)?;
     let interrupted = supervise::interrupted();
     console.note("building your solution; the first time, this takes half a minute");

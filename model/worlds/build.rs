@@ -12,7 +12,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     for entry in fs::read_dir(GALLERY)? {
         let entry = entry?;
         if let Some(name) = entry.file_name().to_string_lossy().strip_suffix(".trace") {
-            traces.push((name.to_string(), fs::read_to_string(entry.path())?));
+            let text = fs::read_to_string(entry.path())?;
+            traces.push((name.to_string(), text.replace('\r', "")));
         }
     }
     traces.sort();

@@ -861,7 +861,7 @@ fn counterexamples_of_random_walks_can_be_replayed() {
 #[test]
 fn an_invalid_trace_is_rejected_with_a_line_number() {
     let dir = scratch("spoiled");
-    let good = include_str!("../../../counterexamples/persist-vote.trace");
+    let good = include_str!("../../../counterexamples/persist-vote.trace").replace('\r', "");
     let damaged = [
         (
             "cut",

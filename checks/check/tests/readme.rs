@@ -29,7 +29,9 @@ const DOCUMENTS: [&str; 19] = [
 ];
 
 fn read(document: &str) -> String {
-    fs::read_to_string(repository().join(document)).expect("the document can be read")
+    fs::read_to_string(repository().join(document))
+        .expect("the document can be read")
+        .replace('\r', "")
 }
 
 /// Returns the console blocks: a command, and its output.
@@ -108,10 +110,9 @@ fn the_picture_matches_its_trace() {
         .args(["replay", "counterexamples/commit-own-term.trace", "--svg"])
         .output();
     let drawn = output.expect("check runs").stdout;
-    let shown = fs::read(repository().join("counterexamples/commit-own-term.svg"))
-        .expect("the picture can be read");
+    let shown = read("counterexamples/commit-own-term.svg");
     assert!(
-        drawn == shown,
+        drawn == shown.as_bytes(),
         "check replay counterexamples/commit-own-term.trace --svg > …/commit-own-term.svg"
     );
 }

@@ -35,18 +35,19 @@ pub struct Example {
     /// The learner's explanation.
     pub words: String,
     /// The lines for each goal, with placeholders for servers.
-    pub steps: Vec<&'static str>,
+    pub steps: Vec<String>,
 }
 
 /// Returns all examples, in the order of the course.
 pub fn all() -> impl Iterator<Item = Example> {
     EXAMPLES.iter().map(|(lesson, text)| {
+        let text = text.replace('\r', "");
         let mut paragraphs = text.trim().split("\n\n");
         let comment = paragraphs.next().unwrap_or_default();
         Example {
             lesson,
             words: comment.trim_start_matches("# ").replace("\n# ", " "),
-            steps: paragraphs.collect(),
+            steps: paragraphs.map(String::from).collect(),
         }
     })
 }

@@ -131,7 +131,8 @@ pub fn incident(seed: u32, cancel: &Cancel) -> Result<Incident, Refused> {
     let choice = crate::hand_in::seed(&seed.to_string());
     let choice = usize::try_from(choice).map_err(Refused::bug)?;
     let cause = choice % CAUSES.len();
-    let templates: Vec<_> = TEMPLATES[cause].trim().split("\n\n").collect();
+    let templates = TEMPLATES[cause].replace('\r', "");
+    let templates: Vec<_> = templates.trim().split("\n\n").collect();
     let template = templates[choice / CAUSES.len() % templates.len()];
 
     let text = format!("{}\nseed {seed}\n", fill(template, seed.into()));

@@ -107,8 +107,8 @@ fn solutions() -> impl Iterator<Item = Example> {
         lesson: "why",
         words: String::new(),
         steps: vec![
-            "kill n1\nput x 1 to leader\nwait 1s",
-            "kill n2\nput x 2\nwait 4s",
+            "kill n1\nput x 1 to leader\nwait 1s".into(),
+            "kill n2\nput x 2\nwait 4s".into(),
         ],
     };
     example::all().chain([opening])

@@ -395,7 +395,7 @@ fn missing_and_unexpected_violations_fail_a_run() {
     for (undeclared, exit) in [("violates safety", 12), ("violates linearizability", 12)] {
         let file =
             std::env::temp_dir().join(format!("unsaid-{exit}-{}.scenario", std::process::id()));
-        std::fs::write(&file, bypassed.replace(&format!("{undeclared}\n"), "")).unwrap();
+        std::fs::write(&file, bypassed.replace(undeclared, "")).unwrap();
         let dir = dir(&format!("unsaid-{exit}"));
         let output = lab(&[
             "run",

@@ -179,7 +179,7 @@ fn a_regression_test_needs_only_the_code_under_test() {
     let should_panic = "#[test]\n#[should_panic(expected = \"n1 gets no message\")]\n";
     assert_eq!(
         test.replace("#[test]\n", should_panic),
-        include_str!("regression/saved.rs")
+        include_str!("regression/saved.rs").replace('\r', "")
     );
 }
 
@@ -381,7 +381,7 @@ fn a_panic_of_the_view_is_a_violation() {
 
 #[test]
 fn the_tutorial_shows_the_code_and_the_result_of_the_example() {
-    let tutorial = include_str!("../TUTORIAL.md");
+    let tutorial = include_str!("../TUTORIAL.md").replace('\r', "");
     let example = concat!(
         include_str!("../examples/lock.rs"),
         include_str!("../../../checks/others/noraft/src/main.rs")

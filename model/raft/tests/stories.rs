@@ -756,6 +756,15 @@ fn name(path: &Path) -> String {
         .into_owned()
 }
 
+/// Runs a story, whatever its line endings. If its output has changed, the library shows how, or writes it again.
+fn run_story(path: &std::path::Path) -> std::io::Result<()> {
+    let story = std::fs::read_to_string(path)?.replace('\r', "");
+    if goldenscript::generate(&mut Cluster::default(), &story)? == story {
+        return Ok(());
+    }
+    goldenscript::run(&mut Cluster::default(), path)
+}
+
 /// Runs all stories of one figure. Fails with the names of those whose output has changed.
 fn run_stories(figure: &str, expected: usize) {
     let stories: Vec<_> = scripts()
@@ -765,7 +774,7 @@ fn run_stories(figure: &str, expected: usize) {
 
     let mut changed = Vec::new();
     for path in &stories {
-        let outcome = catch_unwind(|| goldenscript::run(&mut Cluster::default(), path));
+        let outcome = catch_unwind(|| run_story(path));
         if !matches!(outcome, Ok(Ok(()))) {
             eprintln!("{outcome:?}");
             changed.push(name(path));

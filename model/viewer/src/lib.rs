@@ -133,6 +133,7 @@ fn skip_events(stream: &mut Stream, count: usize) {
 pub fn import_map(others: &[Module]) -> String {
     let mut imports = serde_json::Map::new();
     for (name, text) in MODULES.iter().chain(others) {
+        let text = text.replace('\r', "");
         // Without this comment, stack traces and the debugger would name a module by its whole URL.
         let source = format!("{text}//# sourceURL={}", name.trim_start_matches('#'));
         imports.insert((*name).to_string(), data_url(&source).into());
@@ -176,7 +177,9 @@ pub fn fill(template: &str, parts: &[(&str, String)]) -> String {
         rest = &rest[placeholder.len()..];
     }
     page.push_str(rest);
-    page
+
+    // A page must not depend on the line endings of the files from which it is made.
+    page.replace("\r\n", "\n")
 }
 
 /// Escapes text for markup and attributes. Characters that are invalid in XML become replacement characters.

@@ -38,7 +38,7 @@ fn a_parsed_trace_is_printed_unchanged() {
     for (name, trace) in traces() {
         let text = fs::read_to_string(directory().join(format!("{name}.trace")))
             .expect("a trace can be read");
-        assert_eq!(trace.to_string(), text, "{name}");
+        assert_eq!(trace.to_string(), text.replace('\r', ""), "{name}");
     }
 }
 
@@ -170,7 +170,11 @@ fn every_trace_names_the_first_violation() {
 #[test]
 fn the_index_matches_the_traces() {
     let written = fs::read_to_string(directory().join("README.md")).expect("the index can be read");
-    assert_eq!(written, gallery::index(&[]), "check weaken RULE --write");
+    assert_eq!(
+        written.replace('\r', ""),
+        gallery::index(&[]),
+        "check weaken RULE --write"
+    );
 }
 
 #[test]

@@ -141,7 +141,7 @@ fn assert_saved(name: &str, text: &str) {
     let mut line_pairs = saved.lines().zip(text.lines());
     let difference = line_pairs.find(|(saved, now)| saved != now);
     assert!(
-        saved == text,
+        saved.lines().eq(text.lines()),
         "{name} differs; UPDATE_GOLDENFILES=1 writes it again: {difference:#?}"
     );
 }

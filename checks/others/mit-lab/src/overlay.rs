@@ -174,7 +174,8 @@ impl Edit {
 fn adapt(text: &str, checkout: &Checkout) -> String {
     let imports = format!("\"{}", checkout.import_prefix);
     let clause = format!("\npackage {}\n", checkout.package_name);
-    text.replace("\"lab/", &imports)
+    text.replace('\r', "")
+        .replace("\"lab/", &imports)
         .replace("\npackage raft\n", &clause)
 }
 

@@ -157,7 +157,7 @@ impl Solver {
             // The write fails if the solver ends early. That error is ignored, because the solver's output says why it
             // has ended.
             scope.spawn(|| stdin.map(|mut stdin| stdin.write_all(input.as_bytes())));
-            Ok(String::from_utf8_lossy(&child.wait_with_output()?.stdout).into())
+            Ok(String::from_utf8_lossy(&child.wait_with_output()?.stdout).replace('\r', ""))
         })
     }
 }

@@ -18,24 +18,17 @@ use std::process::{Command, ExitCode};
 /// Cargo tells tests where to find the programs of their own package only. So this test program is started again, and
 /// runs only [`server_runs`].
 fn server_program() -> Command {
-    let mut command = Command::new("sh");
-    command.args([
-        "-c",
-        r#"SERVER_FLAGS="$*" exec "$0" --exact server_runs --ignored --nocapture"#,
-    ]);
-    command.arg(env::current_exe().unwrap());
+    let mut command = Command::new(raftlab_common::os::this_program().unwrap());
+    command.args(["--exact", "server_runs", "--ignored", "--nocapture", "--"]);
     command
 }
 
 #[test]
 #[ignore = "this is the server program for other tests"]
 fn server_runs() {
-    let Ok(flags) = env::var("SERVER_FLAGS") else {
-        return;
-    };
-    let arguments = ["raftlab-server"]
-        .into_iter()
-        .chain(flags.split(' '))
-        .map(Into::into);
-    assert_eq!(raftlab_server::program::main(arguments), ExitCode::SUCCESS);
+    // The test harness takes the flags for names of tests, and the server takes `--` for its own name.
+    let arguments: Vec<_> = env::args_os().skip_while(|word| word != "--").collect();
+    if !arguments.is_empty() {
+        assert_eq!(raftlab_server::program::main(arguments), ExitCode::SUCCESS);
+    }
 }

@@ -105,6 +105,7 @@ fn every_record_is_shown_with_its_position_and_nothing_changes() {
             .windows(2)
             .all(|two| (&two[0].0, two[0].1) < (&two[1].0, two[1].1))
     );
+    drop(disk);
     fs::remove_dir_all(dir).unwrap();
 }
 

@@ -1,7 +1,6 @@
 //! Encoding and decoding of datagrams, and the reasons for dropping them.
 
 use std::collections::BTreeSet;
-use std::os::unix::fs::PermissionsExt;
 use std::sync::Arc;
 
 use proptest::collection::vec;
@@ -13,8 +12,9 @@ use raftlab_core::{
 use raftlab_replica::amnesia::{Claims, WriteId};
 use raftlab_replica::kv::FoundingId;
 use raftlab_replica::wire::{
-    Arrival, Arrivals, Codec, Content, DATAGRAM_BYTES_MAX, Dropped, Header, Key, PACKET_BYTES,
-    PACKET_HEADER_BYTES, PART_BYTES_MAX, PIECE_BYTES, Part, Received, RoundTrip, Stamps, WINDOW,
+    Arrival, Arrivals, Codec, Content, DATAGRAM_BYTES_MAX, Dropped, Header, Key, KeyError,
+    PACKET_BYTES, PACKET_HEADER_BYTES, PART_BYTES_MAX, PIECE_BYTES, Part, Received, RoundTrip,
+    Stamps, WINDOW,
 };
 use raftlab_testing::wording;
 use strum::VariantArray;
@@ -349,21 +349,25 @@ fn a_piece_fits_into_the_smallest_packet_and_a_whole_part_into_a_datagram() {
 
 #[test]
 fn a_key_file_must_be_private() {
-    let path = std::env::temp_dir().join(format!("raftlab-key-{}", std::process::id()));
-    let write = |text: &str, mode| {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("key");
+    assert!(matches!(Key::read(&path), Err(KeyError::Missing(_))));
+    Key::read_or_create(&path).unwrap();
+
+    let write = |text: &str| {
         std::fs::write(&path, text).unwrap();
-        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(mode)).unwrap();
         Key::read(&path)
     };
     let digits = "0f".repeat(32);
-    assert_eq!(format!("{:?}", write(&digits, 0o600).unwrap()), "Key(..)");
-    assert!(write(&format!("{digits}\n"), 0o400).is_ok());
-    let exposed = write(&digits, 0o640).unwrap_err().to_string();
-    wording(&exposed);
-    wording(write(&digits[1..], 0o600).unwrap_err());
-    std::fs::remove_file(&path).unwrap();
-    let missing = Key::read(&path).unwrap_err().to_string();
-    wording(&missing);
+    assert_eq!(format!("{:?}", write(&digits).unwrap()), "Key(..)");
+    assert!(write(&format!("{digits}\r\n")).is_ok());
+    wording(write(&digits[1..]).unwrap_err());
+
+    let public = std::env::var_os("ComSpec").unwrap_or("/bin/sh".into());
+    assert!(matches!(
+        Key::read(public.as_ref()),
+        Err(KeyError::Exposed(_))
+    ));
 }
 
 #[test]

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::{SocketAddr, TcpStream, UdpSocket};
-use std::os::unix::fs::PermissionsExt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
@@ -13,7 +12,7 @@ use raftlab_replica::wire::{
     Codec, Content, Header, Key, PACKET_BYTES, PACKET_HEADER_BYTES, cluster_id,
 };
 
-use crate::support::{Cluster, exchange, fresh_dir, program, wait_for};
+use crate::support::{Cluster, STATE_DIRS, exchange, fresh_dir, program, wait_for};
 
 const PUT: &str = r#"{"op":"put","key":"k","value":"v"}"#;
 
@@ -300,21 +299,15 @@ fn fault_injection_requires_the_token_of_the_cluster() {
 
 #[test]
 fn a_server_behind_a_reverse_proxy_accepts_no_other_clients() {
-    let cluster = Cluster::start("proxy", &["--reverse-proxy", "127.0.0.2"]);
-    let request = |from: &str| {
-        let socket =
-            socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::STREAM, None).unwrap();
-        socket
-            .bind(&SocketAddr::new(from.parse().unwrap(), 0).into())
-            .unwrap();
-        socket.connect(&cluster.http[0].into()).ok()?;
-        exchange(TcpStream::from(socket), "GET /livez HTTP/1.0\r\n\r\n")
-    };
-    assert_eq!(wait_for("an answer", || request("127.0.0.2")).body, "ok\n");
-    assert!(
-        request("127.0.0.1").is_none(),
-        "other clients get no response"
-    );
+    for (proxy, is_answered) in [("127.0.0.1", true), ("192.0.2.1", false)] {
+        let mut cluster = Cluster::stopped("proxy", &["--reverse-proxy", proxy]);
+        cluster.start_one(0);
+        cluster.wait_for_log(0, "listens for servers");
+
+        let stream = TcpStream::connect(cluster.http[0]).unwrap();
+        let answer = exchange(stream, "GET /livez HTTP/1.0\r\n\r\n");
+        assert_eq!(answer.is_some(), is_answered, "{proxy}");
+    }
 }
 
 #[test]
@@ -332,7 +325,7 @@ fn servers_that_start_together_without_a_key_file_agree_on_a_key() {
         command
             .args(&arguments[..flag])
             .args(&arguments[flag + 2..])
-            .env("XDG_STATE_HOME", &state);
+            .envs(STATE_DIRS.map(|name| (name, &state)));
         cluster.start_with(at, &mut command);
     }
 
@@ -342,9 +335,6 @@ fn servers_that_start_together_without_a_key_file_agree_on_a_key() {
         .map(Result::unwrap)
         .collect();
     assert_eq!(files.len(), 1, "{files:?}");
-    assert_eq!(
-        files[0].metadata().unwrap().permissions().mode() & 0o777,
-        0o600
-    );
+    assert!(raftlab_common::os::is_private(&files[0].path()).unwrap());
     std::fs::remove_dir_all(state).unwrap();
 }

@@ -1,9 +1,6 @@
 //! Servers that are behind the others, or no longer among them.
 
-use std::io::Write;
-use std::os::fd::OwnedFd;
-use std::os::unix::fs::FileExt;
-use std::os::unix::net::UnixStream;
+use std::io::{Seek, SeekFrom, Write};
 
 use raftlab_replica::chaos::{ChaosRequest, DiskFault};
 use raftlab_testing::wording;
@@ -157,7 +154,9 @@ fn servers_write_their_damaged_snapshots_again() {
             files.find(|file| is_last && file.file_name().to_string_lossy().starts_with(&prefix))
         });
         let file = std::fs::File::options().write(true).open(snapshot.path());
-        file.unwrap().write_all_at(b"rot", 1000).unwrap();
+        let mut file = file.unwrap();
+        file.seek(SeekFrom::Start(1000)).unwrap();
+        file.write_all(b"rot").unwrap();
         damaged.push(snapshot.path());
     }
 
@@ -188,14 +187,12 @@ fn servers_write_their_damaged_snapshots_again() {
 #[test]
 fn a_full_pipe_on_stderr_stops_no_server() {
     let mut cluster = Cluster::stopped("pipe", &["--log-level", "trace"]);
-    let (_unread, pipe) = UnixStream::pair().unwrap();
-    pipe.set_nonblocking(true).unwrap();
-    while (&pipe).write(&[0; 4096]).is_ok() {}
-    pipe.set_nonblocking(false).unwrap();
+    let (_unread, pipe) = std::io::pipe().unwrap();
+    let mut filler = pipe.try_clone().unwrap();
+    std::thread::spawn(move || while filler.write_all(&[0; 4096]).is_ok() {});
 
     cluster.start_one(0);
-    let child = cluster.command(1).stderr(OwnedFd::from(pipe)).spawn();
-    cluster.children[1] = Some(child.unwrap());
+    cluster.spawn(1, cluster.command(1).stderr(pipe));
     put(&cluster, 0);
     assert_eq!(cluster.terminate(1), Some(0));
 }

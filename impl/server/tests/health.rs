@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
+use raftlab_common::os::{self, Signal};
 use raftlab_replica::chaos::{ChaosRequest, Direction, LinkFault};
 use raftlab_replica::wal::segment_number;
 use serde_json::json;
@@ -99,9 +100,13 @@ fn a_learner_that_was_removed_while_it_was_down_is_told() {
 
 /// In redpanda#321, servers went on confirming writes into deleted files.
 #[test]
+#[cfg_attr(
+    windows,
+    ignore = "needs a system that moves and replaces files in use"
+)]
 fn a_server_stops_when_its_files_are_gone_or_replaced() {
     for disk_io in ["parallel", "inline"] {
-        let mut cluster = Cluster::start("gone", &["--disk-io", disk_io]);
+        let mut cluster = Cluster::start("replaced", &["--disk-io", disk_io]);
         put(&cluster, 0);
         (0..3).for_each(|server| wait_for_readyz(&cluster, server, 200, "ok"));
 
@@ -119,6 +124,14 @@ fn a_server_stops_when_its_files_are_gone_or_replaced() {
     }
 }
 
+#[test]
+fn a_server_stops_when_its_log_is_moved_away() {
+    let mut cluster = Cluster::start("moved-log", &[]);
+    wait_for_readyz(&cluster, 0, 200, "ok");
+    fs::rename(segment(&cluster, 0), cluster.dir.join("moved")).unwrap();
+    assert_eq!(cluster.wait_for_end(0), Some(65));
+}
+
 /// Returns the only segment of a server's log.
 fn segment(cluster: &Cluster, server: usize) -> PathBuf {
     let mut files = fs::read_dir(cluster.data_dir(server).join("log"))
@@ -130,6 +143,20 @@ fn segment(cluster: &Cluster, server: usize) -> PathBuf {
 
 #[test]
 fn a_leader_hands_over_after_sigterm() {
+    check_hand_over("sigterm", |cluster| {
+        let pid = cluster.children[0].as_ref().unwrap().id();
+        assert!(os::send(Signal::Terminate, pid));
+        cluster.wait_for_end(0)
+    });
+}
+
+#[test]
+fn a_leader_hands_over_when_its_supervisor_asks() {
+    check_hand_over("supervisor", |cluster| cluster.terminate(0));
+}
+
+/// Checks that n1 has a successor after `stop`, which returns its exit code.
+fn check_hand_over(name: &str, stop: fn(&mut Cluster) -> Option<i32>) {
     // No election timer fires during this test, so only a hand-over can make a second leader.
     let flags = [
         "--chaos",
@@ -138,7 +165,7 @@ fn a_leader_hands_over_after_sigterm() {
         "--heartbeat-interval",
         "500ms",
     ];
-    let mut cluster = Cluster::start("hand-over", &flags);
+    let mut cluster = Cluster::start(name, &flags);
     (0..3).for_each(|server| cluster.wait_for_start(server));
     wait_for("the first leader", || {
         if cluster.status(0)?["term"] == 0 {
@@ -148,7 +175,7 @@ fn a_leader_hands_over_after_sigterm() {
     });
     (0..3).for_each(|server| wait_for_readyz(&cluster, server, 200, "ok"));
 
-    assert_eq!(cluster.terminate(0), Some(0));
+    assert_eq!(stop(&mut cluster), Some(0));
     put(&cluster, 0);
 }
 

@@ -4,21 +4,28 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::process::{Child, Command};
 
+use parking_lot::{Mutex, MutexGuard};
+use raftlab_common::os::memory;
 use raftlab_replica::kv::Store;
 use serde_json::json;
 
-use crate::support::{TIMEOUT, free_tcp, free_udp, fresh_dir, program, wait_for};
+use crate::support::{TIMEOUT, exchange, free_tcp, free_udp, fresh_dir, program, wait_for};
+
+/// These tests take turns, because together they would need more than the 256 files that macOS allows.
+static TURN: Mutex<()> = Mutex::new(());
 
 /// Cluster of one server.
 struct LimitedServer {
     child: Child,
     dir: std::path::PathBuf,
     http: SocketAddr,
+    _turn: MutexGuard<'static, ()>,
 }
 
 impl LimitedServer {
-    /// Starts a server with this limit on open files.
-    fn start(name: &str, descriptors: u32) -> LimitedServer {
+    /// Starts a server that has room for this number of connections.
+    fn start(name: &str, connections: u32) -> LimitedServer {
+        let turn = TURN.lock();
         let dir = fresh_dir(name);
         let peer = free_udp();
         let http = free_tcp();
@@ -51,18 +58,28 @@ impl LimitedServer {
             .arg("--data-dir")
             .arg(&dir);
 
-        let mut limited = Command::new("sh");
-        limited.args([
-            "-c",
-            &format!("ulimit -n {descriptors}; exec \"$0\" \"$@\""),
-        ]);
-        let child = limited
-            .arg(flags.get_program())
-            .args(flags.get_args())
-            .spawn()
-            .unwrap();
+        let started = if cfg!(unix) {
+            // The server keeps 64 files for itself.
+            let script = format!("ulimit -n {}; exec \"$0\" \"$@\"", connections + 64);
+            let mut limited = Command::new("sh");
+            limited
+                .args(["-c", &script])
+                .arg(flags.get_program())
+                .args(flags.get_args())
+                .spawn()
+        } else {
+            flags
+                .arg(format!("--max-connections={connections}"))
+                .spawn()
+        };
+        let child = started.unwrap();
 
-        let server = LimitedServer { child, dir, http };
+        let server = LimitedServer {
+            child,
+            dir,
+            http,
+            _turn: turn,
+        };
         wait_for("a server", || TcpStream::connect(server.http).ok());
         wait_for("a leader", || server.put("first", "v").then_some(()));
         server
@@ -79,14 +96,14 @@ impl LimitedServer {
         put(&mut self.connect(), key, value)
     }
 
-    /// Returns the memory usage of the server, in MiB.
+    /// Returns the memory usage of the server, in MiB. It is 0 if the system does not tell.
     fn resident_mib(&self) -> u64 {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.child.id())).unwrap();
-        let line = status
-            .lines()
-            .find_map(|line| line.strip_prefix("VmRSS:"))
-            .unwrap();
-        line.trim().trim_end_matches(" kB").parse::<u64>().unwrap() >> 10
+        let metrics = exchange(self.connect(), "GET /metrics HTTP/1.0\r\n\r\n").unwrap();
+        let mut lines = metrics.body.lines();
+        let bytes =
+            lines.find_map(|line| line.strip_prefix("raftlab_process_resident_memory_bytes "));
+        assert_eq!(bytes.is_some(), memory::usage().is_some());
+        bytes.map_or(0, |bytes| bytes.parse::<u64>().unwrap() >> 20)
     }
 }
 
@@ -125,21 +142,22 @@ fn status(stream: &mut TcpStream) -> Option<u16> {
         .ok()
 }
 
-fn is_closed(stream: &mut TcpStream) -> bool {
+fn is_open(stream: &mut TcpStream) -> bool {
     stream.set_nonblocking(true).unwrap();
     match stream.read(&mut [0; 64]) {
-        Ok(len) => len == 0,
-        Err(error) => error.kind() != ErrorKind::WouldBlock,
+        Ok(len) => len > 0,
+        Err(error) => error.kind() == ErrorKind::WouldBlock,
     }
 }
 
 #[test]
 fn idle_connections_are_closed_to_serve_active_clients() {
-    let server = LimitedServer::start("idle", 128);
+    let server = LimitedServer::start("idle", 64);
     let mut active = server.connect();
     let mut idle = Vec::new();
     for count in 0..300 {
         idle.push(server.connect());
+        idle.retain_mut(is_open);
         if count % 10 == 0 {
             assert!(
                 put(&mut active, "k", &count.to_string()),
@@ -154,39 +172,33 @@ fn idle_connections_are_closed_to_serve_active_clients() {
     }
     assert!(put(&mut active, "k", "last"));
 
-    // 64 of 128 file descriptors are for connections.
-    let closed = idle
-        .iter_mut()
-        .filter_map(|stream| is_closed(stream).then_some(()))
-        .count();
-    assert!(closed >= 300 - 64, "{closed}");
+    idle.retain_mut(is_open);
+    assert!(idle.len() <= 64, "{}", idle.len());
 }
 
 #[test]
 fn unfinished_request_bodies_share_32_mib() {
     const LONGEST: usize = 512 << 10;
-    let server = LimitedServer::start("bodies", 1024);
+    let server = LimitedServer::start("bodies", 192);
     let before = server.resident_mib();
     let mut active = server.connect();
     let head =
         format!("POST /v1/kv HTTP/1.1\r\nHost: localhost\r\nContent-Length: {LONGEST}\r\n\r\n");
-    let mut bodies: Vec<_> = (0..250)
-        .map(|_| {
-            let mut stream = server.connect();
-            // The server may close the connection before the request is complete.
-            let _ = stream
-                .write_all(head.as_bytes())
-                .and_then(|()| stream.write_all(&vec![b' '; LONGEST - 1]));
-            assert!(put(&mut active, "k", "v"));
-            stream
-        })
-        .collect();
+    let mut bodies = Vec::new();
+    for _ in 0..250 {
+        let mut stream = server.connect();
+        // The server may close the connection before the request is complete.
+        let _ = stream
+            .write_all(head.as_bytes())
+            .and_then(|()| stream.write_all(&vec![b' '; LONGEST - 1]));
+        assert!(put(&mut active, "k", "v"));
+        bodies.push(stream);
+        bodies.retain_mut(is_open);
+    }
     let more = server.resident_mib().saturating_sub(before);
     assert!(more < 100, "{more} MiB more");
-    let open = bodies
-        .iter_mut()
-        .filter_map(|stream| (!is_closed(stream)).then_some(()))
-        .count();
+    bodies.retain_mut(is_open);
+    let open = bodies.len();
     assert!((1..=65).contains(&open), "{open}");
 
     let mut long = server.connect();
@@ -200,7 +212,7 @@ fn unfinished_request_bodies_share_32_mib() {
 
 #[test]
 fn concurrent_snapshot_downloads_and_event_streams_are_limited() {
-    let server = LimitedServer::start("readers", 1024);
+    let server = LimitedServer::start("readers", 192);
     // Larger than the buffers of the system for one connection.
     let value = "v".repeat(60_000);
     let mut active = server.connect();

@@ -15,14 +15,14 @@ use crate::support::{Cluster, free_tcp, free_udp, wait_for};
 const LOST_DATA: Option<i32> = Some(65);
 
 fn copy(from: &Path, to: &Path) {
-    assert!(
-        std::process::Command::new("cp")
-            .arg("-r")
-            .args([from, to])
-            .status()
-            .unwrap()
-            .success()
-    );
+    if from.is_file() {
+        fs::copy(from, to).unwrap();
+        return;
+    }
+    fs::create_dir(to).unwrap();
+    for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
+        copy(&entry.path(), &to.join(entry.file_name()));
+    }
 }
 
 fn put(cluster: &Cluster, value: &str) {

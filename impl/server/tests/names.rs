@@ -7,7 +7,7 @@ const PUT: &str = r#"{"op":"put","key":"k","value":"v"}"#;
 /// Starts three servers that listen on 0.0.0.0, and know each other by these hosts.
 fn start(name: &str, hosts: [&str; 3]) -> Cluster {
     let mut cluster = Cluster::stopped(name, &[]);
-    write_secret(&cluster.key_file(), &"5e".repeat(32), 0o600);
+    write_secret(&cluster.key_file(), &"5e".repeat(32));
     let members =
         [0, 1, 2].map(|at| format!("n{}={}:{}", at + 1, hosts[at], cluster.peers[at].port()));
     cluster.flags = vec![

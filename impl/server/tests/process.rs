@@ -234,7 +234,7 @@ fn a_counter_survives_restarts_with_inline_disk_io() {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs a directory in memory")]
 fn a_counter_survives_restarts_with_a_log_in_memory() {
     count_through_restarts(Path::new("/dev/shm"), DiskIo::Parallel, "memory");
 }
@@ -325,7 +325,7 @@ fn incarnations_grow_even_if_the_clock_goes_back() {
 /// With a log in memory, the core thread sleeps on its socket, and each request must wake it up. Otherwise the reply
 /// takes as long as this thread sleeps: 50 ms.
 #[test]
-#[cfg(target_os = "linux")]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs a directory in memory")]
 fn no_wake_up_is_lost() {
     const REQUESTS: u32 = 10_000;
     let dir = Path::new("/dev/shm").join(format!("raftlab-process-wakes-{}", std::process::id()));

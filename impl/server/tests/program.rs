@@ -28,11 +28,14 @@ fn single_server(dir: &std::path::Path) -> Command {
     command
 }
 
-/// Returns the error with which the output of a server ends.
+/// Returns the error with which the output of a server ends, up to the first command for the user's shell. These differ
+/// between systems, and the tests of `raftlab` run them.
 fn error(output: &str) -> &str {
-    output
+    let error = output
         .rsplit_once("error: ")
-        .map_or(output, |(_, error)| error)
+        .map_or(output, |(_, error)| error);
+    let command = error.find("create one with").or(error.find("1. Remove it"));
+    &error[..command.unwrap_or(error.len())]
 }
 
 #[test]
@@ -48,9 +51,7 @@ fn invalid_flags_and_files_are_reported_with_an_exit_code() {
     check_refused(&["--electoin-timeout", "1s"], 2);
     let key = dir.join("key");
     let key_flag = ["--cluster-key-file", key.to_str().unwrap()];
-    write_secret(&key, &"5e".repeat(32), 0o644);
-    check_refused(&key_flag, 65);
-    write_secret(&key, "short", 0o600);
+    write_secret(&key, "short");
     check_refused(&key_flag, 65);
 
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();

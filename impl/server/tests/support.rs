@@ -7,11 +7,15 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
+use raftlab_common::os;
 use raftlab_replica::wire::Key;
 use serde_json::Value;
 
 /// Timeout of each wait.
 pub const TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Variables that name the directory of the default key files, on each system.
+pub const STATE_DIRS: [&str; 2] = ["XDG_STATE_HOME", "LOCALAPPDATA"];
 
 /// Cluster of three servers, with their flags and addresses.
 pub struct Cluster {
@@ -74,12 +78,12 @@ pub fn fresh_dir(name: &str) -> PathBuf {
 
 pub fn program() -> Command {
     let mut command = crate::server_program();
-    command
+    os::in_own_group(&mut command)
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(Stdio::piped());
     // The key files of clusters without --cluster-key-file would otherwise be created in the home directory.
-    command.env("XDG_STATE_HOME", env!("CARGO_TARGET_TMPDIR"));
+    command.envs(STATE_DIRS.map(|name| (name, env!("CARGO_TARGET_TMPDIR"))));
     command
 }
 
@@ -176,10 +180,19 @@ impl Cluster {
             .append(true)
             .open(path)
             .unwrap();
+        self.spawn(at, command.stderr(log));
+    }
+
+    /// Starts a server that ends with this process.
+    pub fn spawn(&mut self, at: usize, command: &mut Command) {
         if self.children.len() <= at {
             self.children.resize_with(at + 1, || None);
         }
-        self.children[at] = Some(command.stderr(log).spawn().unwrap());
+        let flag = "--until-stdin-closes";
+        if !command.get_args().any(|word| word == flag) {
+            command.arg(flag);
+        }
+        self.children[at] = Some(command.stdin(Stdio::piped()).spawn().unwrap());
     }
 
     /// Kills a server like `kill -9`.
@@ -194,20 +207,16 @@ impl Cluster {
         wait_for("the start of a server", || self.status(at));
     }
 
-    /// Sends SIGTERM to a server as soon as it has started, and returns its exit code.
+    /// Stops a server in an orderly way as soon as it has started, and returns its exit code.
     pub fn terminate(&mut self, at: usize) -> Option<i32> {
         self.wait_for_start(at);
         self.terminate_at_once(at)
     }
 
-    /// Sends SIGTERM to a server that may still be starting, and returns its exit code.
+    /// Stops a server that may still be starting, and returns its exit code.
     pub fn terminate_at_once(&mut self, at: usize) -> Option<i32> {
-        let child = self.children[at].as_ref().unwrap().id();
-        let killed = Command::new("kill")
-            .arg(child.to_string())
-            .status()
-            .unwrap();
-        assert!(killed.success());
+        let stdin = self.children[at].as_mut().unwrap().stdin.take();
+        writeln!(stdin.unwrap(), "hand over").unwrap();
         self.wait_for_end(at)
     }
 
@@ -341,9 +350,10 @@ pub fn exchange(mut stream: TcpStream, text: &str) -> Option<Answer> {
     })
 }
 
-/// Writes a file with these permissions.
-pub fn write_secret(path: &Path, text: &str, mode: u32) {
-    use std::os::unix::fs::PermissionsExt;
-    std::fs::write(path, text).unwrap();
-    std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode)).unwrap();
+/// Creates a private file.
+pub fn write_secret(path: &Path, text: &str) {
+    os::create_private(path)
+        .unwrap()
+        .write_all(text.as_bytes())
+        .unwrap();
 }

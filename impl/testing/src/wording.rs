@@ -5,8 +5,8 @@
 
 use std::cell::RefCell;
 use std::fmt::Display;
-use std::fs;
-use std::path::PathBuf;
+use std::path::{MAIN_SEPARATOR, Path, PathBuf};
+use std::{fs, io};
 
 thread_local! {
     /// Messages of the test in this thread so far, one per line.
@@ -14,7 +14,7 @@ thread_local! {
 }
 
 /// Compares a message with the next line of `tests/wording/TEST.txt`. Line breaks do not count, nor does what differs
-/// between runs: directories, and ports that the system chose.
+/// between runs and systems: directories, and ports that the system chose.
 ///
 /// # Panics
 ///
@@ -28,14 +28,9 @@ pub fn wording(message: impl Display) {
     // Cargo runs a test in the directory of its package.
     let path = PathBuf::from(format!("tests/wording/{test}.txt"));
 
-    let message = message
-        .to_string()
-        .split_whitespace()
-        .map(masked)
-        .collect::<Vec<_>>()
-        .join(" ");
-    // macOS has another number for an address that is in use.
-    let message = message.replace("(os error 48)", "(os error 98)");
+    let message = portable(message.to_string());
+    let words: Vec<_> = message.split_whitespace().map(masked).collect();
+    let message = words.join(" ");
 
     // Add the message to those that this test has checked so far. Their number says which line to compare it with.
     let messages = MESSAGES.with_borrow_mut(|messages| {
@@ -50,12 +45,32 @@ pub fn wording(message: impl Display) {
 
     let saved = fs::read_to_string(&path).unwrap_or_default();
     let expected = saved.lines().nth(messages.lines().count() - 1);
+    let with_slashes = |text: &str| text.replace(MAIN_SEPARATOR, "/");
     assert_eq!(
-        Some(&*message),
-        expected,
+        Some(with_slashes(&message)),
+        expected.map(with_slashes),
         "UPDATE_GOLDENFILES=1 writes {} again",
         path.display()
     );
+}
+
+/// Returns the message as it would be on Linux, in directories without spaces.
+fn portable(mut message: String) -> String {
+    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2);
+    let temporary = std::env::temp_dir();
+    for dir in [
+        repository.expect("the repository"),
+        temporary.components().as_path(),
+    ] {
+        message = message.replace(&*dir.to_string_lossy(), "/dir");
+    }
+
+    // These are the numbers of macOS and Windows for an address that is in use.
+    for number in [48, 10_048] {
+        let error = io::Error::from_raw_os_error(number).to_string();
+        message = message.replace(&error, "Address already in use (os error 98)");
+    }
+    message.replace(".exe", "")
 }
 
 /// Replaces an absolute path in a word by `PATH`, and a port of five digits by `PORT`.

@@ -3,8 +3,9 @@
 use std::fs;
 use std::net::TcpListener;
 use std::path::PathBuf;
-use std::process::{Command, Output, Stdio};
+use std::process::{Output, Stdio};
 
+use raftlab_common::os::{self, Signal};
 use raftlab_testing::wording;
 use raftlab_worlds::catalogue::CHECKS;
 use raftlab_worlds::gallery;
@@ -944,10 +945,11 @@ fn an_invalid_trace_is_rejected_with_a_line_number() {
 
 #[test]
 fn unusable_paths_are_reported_at_once() {
-    let output = check("paths", &["run", "all", "--dir", "/proc/nowhere"]);
+    let below_a_file = concat!(env!("CARGO_MANIFEST_PATH"), "/nowhere");
+    let output = check("paths", &["run", "all", "--dir", below_a_file]);
     assert_eq!(exit(&output), 74);
     assert!(
-        stderr(&output).contains("/proc/nowhere"),
+        stderr(&output).contains(below_a_file),
         "{}",
         stderr(&output)
     );
@@ -964,11 +966,10 @@ fn a_port_in_use_is_reported() {
     assert!(stderr(&output).contains(&address), "{}", stderr(&output));
 }
 
-#[cfg(unix)]
 #[test]
 #[ignore = "slow"]
 fn ctrl_c_stops_a_search_and_prints_its_results() {
-    let child = crate::check()
+    let child = os::in_own_group(&mut crate::check())
         .args(["run", "crash", "--tier", "deep", "-w", "json"])
         .current_dir(scratch("interrupt"))
         .stdout(Stdio::piped())
@@ -976,10 +977,7 @@ fn ctrl_c_stops_a_search_and_prints_its_results() {
         .spawn()
         .expect("check runs");
     std::thread::sleep(std::time::Duration::from_secs(2));
-    let interrupt = Command::new("kill")
-        .args(["-INT", &child.id().to_string()])
-        .status();
-    assert!(interrupt.expect("kill runs").success());
+    assert!(os::send(Signal::Interrupt, child.id()));
     let output = child.wait_with_output().expect("check ends");
     let report = json(&output);
     assert_eq!(

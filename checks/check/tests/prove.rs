@@ -1,9 +1,8 @@
 //! `check prove` and `check run one-server`. The tests that need a solver are ignored by default.
 
-use std::os::unix::fs::PermissionsExt;
-
 use raftlab_model::Weakening;
 use raftlab_proof::OBLIGATIONS;
+use raftlab_testing::write_script;
 use serde_json::Value;
 
 /// Returns the exit code and the report.
@@ -23,13 +22,15 @@ fn run(arguments: &[&str]) -> (i32, Value) {
 /// Writes a script that passes for z3 and answers with the shell command `answer`. Returns its path.
 fn fake_solver(name: &str, answer: &str) -> String {
     let solver = format!("{}/solver-{name}", env!("CARGO_TARGET_TMPDIR"));
-    let script = format!("#!/bin/sh\n[ $1 = --version ] && echo Z3\n{answer}\n");
-    std::fs::write(&solver, script).unwrap();
-    std::fs::set_permissions(&solver, PermissionsExt::from_mode(0o755)).unwrap();
+    write_script(
+        solver.as_ref(),
+        &format!("[ $1 = --version ] && echo Z3\n{answer}"),
+    );
     solver
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs a Unix shell")]
 fn an_interrupted_proof_does_not_blame_the_solver() {
     // The signal is sent only once, when `check` asks for the version. A second one would end it without a verdict.
     let solver = fake_solver(

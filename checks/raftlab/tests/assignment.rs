@@ -1,7 +1,6 @@
 //! `raftlab assignment` and `raftlab grade`. The tests of `raftlab-course` try more forgeries, and a browser test does the whole assignment.
 
 use std::fs;
-use std::os::unix::fs::symlink;
 use std::path::Path;
 
 use raftlab_course::hand_in::review::Review;
@@ -186,7 +185,6 @@ fn hide_match_indexes(recording: &mut Recording) {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
 #[ignore = "slow"]
 fn a_hand_in_that_takes_too_much_gets_a_row_with_an_error() {
     let dir = TempDir::new().unwrap();
@@ -249,7 +247,10 @@ fn each_file_of_a_class_gets_its_own_row() {
     ] {
         fs::write(class.join(name), text).unwrap();
     }
-    symlink("/dev/zero", class.join("zero.html")).unwrap();
+    #[cfg(unix)]
+    std::os::unix::fs::symlink("/dev/zero", class.join("zero.html")).unwrap();
+    #[cfg(windows)]
+    fs::write(class.join("zero.html"), [0]).unwrap();
 
     // The second check must neither overwrite the first one's result, nor take it for a hand-in.
     for _ in 0..2 {

@@ -1,7 +1,6 @@
 //! `raftlab clean`.
 
 use std::fs;
-use std::os::unix::fs::symlink;
 use std::path::Path;
 
 use raftlab_terminal::rundir::MARK;
@@ -42,8 +41,13 @@ fn only_old_runs_are_deleted() {
     let renamed = runs.join("20260103T000000Z-renamed-999999999");
     fs::create_dir(&renamed).unwrap();
     fs::write(renamed.join(MARK), "20260103T000000Z-up-999999999").unwrap();
-    symlink("../elsewhere", runs.join("20260101T000000Z-link-1")).unwrap();
-    symlink("20260104T000000Z-newest-1", runs.join("latest")).unwrap();
+    #[cfg(unix)]
+    for (target, link) in [
+        ("../elsewhere", "20260101T000000Z-link-1"),
+        ("20260104T000000Z-newest-1", "latest"),
+    ] {
+        std::os::unix::fs::symlink(target, runs.join(link)).unwrap();
+    }
 
     let clean = |arguments: &[&str]| {
         let output = crate::lab()

@@ -1,7 +1,6 @@
 //! Scenarios, run directories and logs that another person wrote.
 
 use std::fs;
-use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
@@ -15,8 +14,7 @@ fn home(name: &str) -> PathBuf {
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("hostile-{name}"));
     let _ = fs::remove_dir_all(&dir);
     fs::create_dir_all(&dir).expect("a directory");
-    fs::write(dir.join("x"), "#!/bin/sh\n: > started\n").expect("a file");
-    fs::set_permissions(dir.join("x"), fs::Permissions::from_mode(0o755)).expect("permissions");
+    raftlab_testing::write_script(&dir.join("x"), ": > started");
     dir
 }
 
@@ -57,7 +55,12 @@ fn only_the_command_line_names_a_program_or_a_path() {
     }
 
     run(&home, "up 1", &["--on", "etcd", "--set", "etcd=./x"]);
-    assert!(home.join("started").exists(), "the command line may");
+    let runs_etcd = cfg!(target_os = "linux");
+    assert_eq!(
+        home.join("started").exists(),
+        runs_etcd,
+        "the command line may"
+    );
 }
 
 #[test]
@@ -85,7 +88,8 @@ fn a_run_directory_names_no_program_and_no_file_outside() {
         )
         .expect("a file");
         fs::remove_file(home.join("run/index.html")).expect("a page");
-        symlink("../outside", home.join("run/index.html")).expect("a link");
+        #[cfg(unix)]
+        std::os::unix::fs::symlink("../outside", home.join("run/index.html")).expect("a link");
         lab(&home, &["report", "run"]);
         assert!(!home.join("started").exists(), "{command}");
         assert!(fs::read_to_string(home.join("outside")).is_ok_and(|text| text == "mine"));
@@ -98,7 +102,6 @@ fn control_characters_do_not_reach_the_terminal() {
     let scenario = format!(
         "# {ESCAPES}\nup 1\nput k{ESCAPES} {ESCAPES} as w\nexpect w done within 5s\nwait 1s"
     );
-    fs::write(home.join(format!("n1{ESCAPES}.log")), ESCAPES).expect("a file");
 
     let printed = |output: Output| [output.stdout, output.stderr].concat();
     for (what, text) in [

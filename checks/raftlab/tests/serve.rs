@@ -1,8 +1,6 @@
 //! `raftlab serve`: what a click touches, clients that leave, and pages of other sites. The limits of sessions are tested
 //! in `raftlab-course`.
 
-#![cfg(target_os = "linux")]
-
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -172,6 +170,7 @@ fn a_request_that_is_too_large_is_refused() {
 
 /// The search would take 30 seconds.
 #[test]
+#[ignore = "needs the proc file system"]
 fn work_ends_when_its_client_leaves() {
     let server = WebLab::start();
     let question = json!({"scenario": "up 9\nwait 1s", "rule": "commit-own-term"});

@@ -280,7 +280,10 @@ fn output_fits_80_columns() {
                 .output()
                 .unwrap(),
         );
-        for line in text.lines().filter(|line| !line.contains(" /")) {
+        for line in text
+            .lines()
+            .filter(|line| !line.contains("raftlab-simulated-"))
+        {
             assert!(line.chars().count() <= 80, "{arguments:?}: {line}");
         }
     }

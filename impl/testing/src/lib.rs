@@ -14,6 +14,20 @@ pub use crate::help::assert_brief_help;
 pub use crate::share::Share;
 pub use crate::wording::wording;
 
+/// Writes a shell script that can be run as a program, on the systems that have such a shell.
+///
+/// # Panics
+///
+/// If the file cannot be written.
+pub fn write_script(path: &std::path::Path, commands: &str) {
+    std::fs::write(path, format!("#!/bin/sh\n{commands}\n")).expect("a script");
+    #[cfg(unix)]
+    {
+        let executable = std::os::unix::fs::PermissionsExt::from_mode(0o755);
+        std::fs::set_permissions(path, executable).expect("a program");
+    }
+}
+
 /// Every test program that uses this crate gets the allocator of the programs. The system's took a fifth of their time.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

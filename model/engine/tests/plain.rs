@@ -312,7 +312,7 @@ fn a_property_that_never_returns_is_named() {
         return;
     }
 
-    let mut itself = std::process::Command::new(std::env::current_exe().unwrap());
+    let mut itself = std::process::Command::new(std::env::args_os().next().unwrap());
     let output = itself
         .env("HANG", "1")
         .arg("a_property_that_never_returns_is_named")

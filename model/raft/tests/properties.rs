@@ -645,7 +645,7 @@ fn the_core_panics_with_and_without_the_model() {
 
 #[test]
 fn only_a_panic_that_is_reported_otherwise_is_not_printed() {
-    let mut test = std::process::Command::new(std::env::current_exe().expect("this program"));
+    let mut test = std::process::Command::new(std::env::args_os().next().expect("this program"));
     let output = test
         .args(["--ignored", "--nocapture", "with_and_without_the_model"])
         .output()

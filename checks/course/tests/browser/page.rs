@@ -3,7 +3,6 @@
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
-use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::thread;
@@ -186,7 +185,7 @@ impl Page {
         let mut flags = FLAGS.map(String::from).to_vec();
         flags.push(format!("--user-data-dir={}", profile.path().display()));
         // Chromium has no sandbox for root.
-        if profile.path().metadata().is_ok_and(|dir| dir.uid() == 0) {
+        if raftlab_common::os::is_root() {
             flags.push("--no-sandbox".into());
         }
 

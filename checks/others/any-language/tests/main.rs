@@ -23,7 +23,8 @@ const SLOW: (&str, &str) = (
 /// that only looks for it. For the same reason, they leave out Python's site packages with `-S`.
 static PYTHON: LazyLock<String> = LazyLock::new(|| {
     let script = "import sys; print(sys.executable, end='')";
-    let output = Command::new("python3").args(["-c", script]).output();
+    let name = if cfg!(windows) { "python" } else { "python3" };
+    let output = Command::new(name).args(["-c", script]).output();
     String::from_utf8(output.expect("python3 is installed").stdout).expect("a path")
 });
 

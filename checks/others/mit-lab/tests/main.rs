@@ -555,6 +555,11 @@ fn a_folder_without_a_lab_is_refused() {
     let output = raftlab.arg("test").arg(empty.path()).output().unwrap();
 
     let message = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(65), "{message}");
-    assert!(message.contains("contains no Raft lab"), "{message}");
+    let (exit, reason) = if cfg!(windows) {
+        (69, "works only on Linux and macOS")
+    } else {
+        (65, "contains no Raft lab")
+    };
+    assert_eq!(output.status.code(), Some(exit), "{message}");
+    assert!(message.contains(reason), "{message}");
 }

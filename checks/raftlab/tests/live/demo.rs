@@ -2,35 +2,46 @@
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::os::unix::fs::PermissionsExt;
-use std::process::Command;
 
-use crate::support::{Lab, is_running};
+use raftlab_common::os::{self, Signal};
+
+use crate::EXIT_TIMEOUT;
+use crate::support::{Lab, is_running, wait_until};
 
 /// Sends a line to the server of the live page, with further headers. Returns the whole response.
 fn post(address: &str, path: &str, headers: &str, line: &str) -> String {
     let mut server = TcpStream::connect(address).expect("the page's server");
     let length = line.len();
     let head = format!("POST {path} HTTP/1.0\r\nHost: {address}\r\nContent-Length: {length}");
-    write!(server, "{head}\r\n{headers}\r\n{line}").expect("a request");
+
+    // In one piece: a server that refuses a request before its body arrives would reset the connection.
+    let request = format!("{head}\r\n{headers}\r\n{line}");
+    server.write_all(request.as_bytes()).expect("a request");
 
     let mut response = String::new();
     server.read_to_string(&mut response).expect("a response");
     response
 }
 
-fn signal(name: &str, pid: u64) {
-    let sent = Command::new("kill").args([name, &pid.to_string()]).status();
-    assert!(sent.expect("kill runs").success());
+/// Sends a line to the control port, after this secret. Returns the replies.
+fn control(lab: &Lab, secret: &str, line: &str) -> String {
+    let file = std::fs::read(lab.dir.join("control.json")).expect("a running cluster");
+    let access: serde_json::Value = serde_json::from_slice(&file).expect("JSON");
+    let mut port =
+        TcpStream::connect(access["address"].as_str().expect("an address")).expect("a port");
+    port.write_all(format!("{secret}\n{line}\n").as_bytes())
+        .expect("a request");
+    std::io::read_to_string(port).unwrap_or_default()
 }
 
+#[cfg(unix)]
 #[test]
 #[ignore = "slow"]
 fn a_story_that_stops_says_where_and_fails() {
     let mut demo = Lab::start("demo-frozen", &["demo"]);
     demo.read_until("write x = 1: confirmed");
     for server in demo.pids() {
-        signal("-STOP", server);
+        assert!(os::send(Signal::Stop, server));
     }
 
     let end = demo.read_until("VERDICT");
@@ -84,7 +95,7 @@ fn writes_are_not_called_safe_after_all_disks_were_wiped() {
 }
 
 #[test]
-fn only_the_page_with_the_token_can_take_over_and_ctrl_c_leaves_no_process() {
+fn only_the_page_with_the_token_can_take_over() {
     let mut demo = Lab::start("demo-token", &["demo"]);
     let heading = demo.read_until("#live=");
     let (_, url) = heading.trim().rsplit_once("http://").expect("an address");
@@ -114,20 +125,29 @@ fn only_the_page_with_the_token_can_take_over_and_ctrl_c_leaves_no_process() {
         assert!(response.contains("no button"), "{line}: {response}");
     }
     for file in ["live.html", "control.json"] {
-        let metadata = demo.dir.join(file).metadata().expect(file);
-        assert_eq!(metadata.permissions().mode() & 0o077, 0, "{file}");
+        assert!(os::is_private(&demo.dir.join(file)).expect(file), "{file}");
     }
-    let servers = demo.pids();
-    assert_eq!(servers.len(), 3);
+    assert_eq!(control(&demo, token, "kill n1"), "");
+    assert_eq!(demo.pids().len(), 3);
 
     assert!(post(address, "/api/live", &own, "put x 1").contains("OK\"}"));
     demo.read_until("The cluster is yours");
+}
 
-    signal("-INT", demo.child.id().into());
+#[test]
+fn ctrl_c_gives_a_verdict_and_leaves_no_process() {
+    let mut demo = Lab::start("demo-interrupted", &["demo"]);
+    demo.read_until("#live=");
+    demo.run_ok(&["put", "x", "1"]);
+    let servers = demo.pids();
+
+    assert!(os::send(Signal::Interrupt, demo.child.id()));
+    let have_ended = || !servers.iter().copied().any(is_running);
+    assert!(wait_until(EXIT_TIMEOUT, have_ended));
+
     let end = demo.read_until("VERDICT");
     assert!(end.contains("confirmed, and none was lost."), "{end}");
     assert!(demo.child.wait().expect("the demo ends").success(), "{end}");
-    assert!(!servers.into_iter().any(is_running));
 }
 
 #[test]

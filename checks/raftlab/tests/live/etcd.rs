@@ -99,7 +99,7 @@ fn etcd_ends_when_its_supervisor_is_killed() {
         let is_paused = changes(&home.join("run")) == 2;
         let pids: Vec<_> = servers
             .iter()
-            .filter_map(|server| server["pid"].as_u64())
+            .filter_map(|server| server["pid"].as_u64()?.try_into().ok())
             .collect();
         (is_paused && pids.len() == 3).then_some(pids)
     };

@@ -132,6 +132,7 @@ fn the_live_commands_of_the_readme_can_be_pasted_at_once() {
 }
 
 #[test]
+#[cfg_attr(windows, ignore = "needs a Unix shell")]
 fn the_curl_command_of_the_readme_works_at_every_server() {
     if Process::new("curl").arg("--version").output().is_err() {
         return eprintln!("curl is not installed: nothing was tested");
@@ -140,7 +141,8 @@ fn the_curl_command_of_the_readme_works_at_every_server() {
     // After a write, the followers have heard from the leader.
 
     cluster.run_ok(&["put", "greeting", "first"]);
-    let put = guide_block("/v1/kv").lines().next().expect("a command");
+    let block = guide_block("/v1/kv");
+    let put = block.lines().next().expect("a command");
     for server in cluster.status()["servers"].as_array().expect("servers") {
         let response = paste(
             &cluster,

@@ -4,8 +4,11 @@ mod demo;
 mod etcd;
 mod hashicorp;
 mod language;
+#[cfg(unix)]
 mod operator;
 mod other_clients;
+// Its operator pastes commands into a Unix shell.
+#[cfg(unix)]
 mod recovery;
 mod support;
 mod verdicts;
@@ -186,7 +189,7 @@ fn servers_join_and_leave_a_running_cluster() {
     cluster.run_ok(&["load", "2", "clients", "for", "500ms"]);
     let second = all_output(&cluster.run(&["up"]));
     assert!(
-        second.contains("already running in runs/latest: stop it with `raftlab down`"),
+        second.contains("latest: stop it with `raftlab down`"),
         "{second}"
     );
 
@@ -281,7 +284,7 @@ fn errors_name_the_mistake_and_suggest_a_correction() {
     check(
         &["serve", "--no-open", "--addr", &address],
         74,
-        "Address already in use (os error 98); try another port: --addr",
+        "; try another port: --addr",
     );
 
     // Wrong arguments, scenarios and flags.

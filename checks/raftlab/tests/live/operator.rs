@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream, UdpSocket};
-use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
@@ -158,8 +157,7 @@ impl Shell {
 
         // Cargo builds only this package's programs for its tests. `raftlab server` is the same code.
         let server = programs.join("raftlab-server");
-        fs::write(&server, "#!/bin/sh\nexec raftlab server \"$@\"\n").unwrap();
-        fs::set_permissions(&server, fs::Permissions::from_mode(0o755)).unwrap();
+        raftlab_testing::write_script(&server, "exec raftlab server \"$@\"");
         Shell {
             dir,
             jobs: BTreeMap::new(),

@@ -122,9 +122,9 @@ fn wait_for_ten_election_timeouts(machine: Machine) {
 /// Follows the guide's steps for a lost majority, of which n3 is the survivor. Only the ports differ from the guide's.
 fn recover_as_the_guide_says(shell: &mut Shell, cluster: &Cluster) {
     shell.kill_all();
-    shell.run(guide_block("snapshot save backup --data-dir"));
+    shell.run(&guide_block("snapshot save backup --data-dir"));
 
-    let mut restore = guide_block("snapshot restore backup --name $name").to_string();
+    let mut restore = guide_block("snapshot restore backup --name $name");
     for (number, Machine { peer, http }) in (1..).zip(&cluster.machines) {
         let in_guide = format!("127.0.0.1:700{number}@127.0.0.1:900{number}");
         restore = restore.replace(&in_guide, &format!("127.0.0.1:{peer}@127.0.0.1:{http}"));

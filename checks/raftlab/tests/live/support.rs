@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use raftlab::live::directory;
 use raftlab::scenario::library;
+use raftlab_common::os;
 use raftlab_runner::report::Check;
 use raftlab_runner::{Report, Verdict};
 use raftlab_viewer::stream::Kind;
@@ -160,7 +161,7 @@ impl Lab {
         let dir = home.join("run");
         let path = dir.to_str().expect("a path in UTF-8");
         let args = [command, &["--seed", "7", "--dir", path]].concat();
-        let mut child = lab(&home, &args)
+        let mut child = os::in_own_group(&mut lab(&home, &args))
             .stdout(Stdio::piped())
             .spawn()
             .expect("raftlab starts");
@@ -200,14 +201,14 @@ impl Lab {
     }
 
     /// Returns the process IDs of all running servers.
-    pub fn pids(&self) -> Vec<u64> {
+    pub fn pids(&self) -> Vec<u32> {
         let servers = self.status()["servers"]
             .as_array()
             .expect("servers")
             .clone();
         servers
             .iter()
-            .filter_map(|server| server["pid"].as_u64())
+            .filter_map(|server| server["pid"].as_u64()?.try_into().ok())
             .collect()
     }
 }
@@ -234,11 +235,10 @@ pub fn changes(run: &Path) -> usize {
     directory::load(run).map_or(0, |record| record.changes.len())
 }
 
-/// Returns whether a process is running. A zombie is not.
-pub fn is_running(pid: u64) -> bool {
+/// Returns whether a process is running. A zombie is not: in a container, nothing may collect it.
+pub fn is_running(pid: u32) -> bool {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-    stat.rsplit_once(") ")
-        .is_some_and(|(_, state)| !state.starts_with('Z'))
+    os::is_running(pid) && !stat.contains(") Z")
 }
 
 /// Waits until `condition` is true. Returns false after a timeout.
@@ -259,14 +259,16 @@ pub fn all_output(output: &Output) -> String {
 }
 
 /// Returns the block of shell commands in the guides that contains `text`.
-pub fn guide_block(text: &str) -> &'static str {
+pub fn guide_block(text: &str) -> String {
     let guides = concat!(
         include_str!("../../../lab/README.md"),
         include_str!("../../../../impl/README.md")
     );
+    let guides = guides.replace('\r', "");
     let blocks = guides.split("```sh\n").skip(1);
     let mut blocks = blocks.filter_map(|rest| rest.split("```").next());
     blocks
         .find(|block| block.contains(text))
         .expect("a guide has the block")
+        .into()
 }

@@ -1,7 +1,6 @@
 //! Expectations that are nearly true, and excuses, where real processes differ from simulated ones.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
 
 use raftlab::live::directory;
 use raftlab_runner::Verdict;
@@ -63,11 +62,10 @@ fn processes_of_wrapped_etcd(name: &str, then: &str) -> Verdict {
     fs::create_dir_all(&home).expect("a directory");
     let program = home.join("etcd");
     let script = format!(
-        "#!/bin/sh\n[ \"$1\" = --config-file ] || exec etcd \"$@\"\netcd \"$@\" &\n\
+        "[ \"$1\" = --config-file ] || exec etcd \"$@\"\netcd \"$@\" &\n\
          trap 'kill $!; wait; exit 1' TERM\n{then}\n"
     );
-    fs::write(&program, script).expect("a file");
-    fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).expect("a program");
+    raftlab_testing::write_script(&program, &script);
 
     let lines = "up 1\nput x 1 as one\nexpect one done within 30s\npause n1 1ms\nwait 3s\n";
     fs::write(home.join("own.scenario"), lines).expect("a file");

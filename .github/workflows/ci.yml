@@ -38,3 +38,36 @@ jobs:
       - run: apt-get update && apt-get install -y chromium chromium-driver z3
       - run: cargo install --locked cargo-deny
       - run: .ci/more
+  # What a learner does, on a machine that has only Rust.
+  laptop:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-latest, macos-latest, windows-latest]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 60
+    defaults:
+      run:
+        working-directory: a path with spaces
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          path: a path with spaces
+      - run: cargo run --bin check
+      - run: cargo run --bin raftlab -- demo
+      - run: cargo run --bin raftlab -- run all
+      - run: cargo run --bin raftlab -- assignment "${{ runner.temp }}/${{ matrix.os }}.html"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.os }}
+          path: ${{ runner.temp }}/${{ matrix.os }}.html
+      - run: cargo test --workspace --no-fail-fast
+  # The example hand-in has a simulated run for each task, and these must not depend on the system.
+  same-runs:
+    needs: laptop
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          merge-multiple: true
+      - run: cmp ubuntu-latest.html macos-latest.html && cmp ubuntu-latest.html windows-latest.html

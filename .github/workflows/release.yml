@@ -1,4 +1,4 @@
-# Builds the three programs for Linux and macOS, and attaches the archives to a draft release of the tag.
+# Builds the three programs for Linux, macOS and Windows, and attaches the archives to a draft release of the tag.
 name: Release
 on:
   push:
@@ -6,6 +6,9 @@ on:
   workflow_dispatch:
 permissions:
   contents: read
+defaults:
+  run:
+    shell: bash
 jobs:
   build:
     strategy:
@@ -14,6 +17,7 @@ jobs:
           - { os: ubuntu-22.04, target: x86_64-unknown-linux-gnu }
           - { os: ubuntu-22.04-arm, target: aarch64-unknown-linux-gnu }
           - { os: macos-latest, target: aarch64-apple-darwin }
+          - { os: windows-latest, target: x86_64-pc-windows-msvc }
     runs-on: ${{ matrix.os }}
     timeout-minutes: 60
     steps:
@@ -35,12 +39,13 @@ jobs:
         run: |
           name="raftlab-${GITHUB_REF_NAME//\//-}-$TARGET"
           mkdir "$name" && cp dist/bin/* checks/course/raftlab.html README.md CHANGELOG.md LICENSE "$name"
-          tar czf "$name.tar.gz" "$name"
-          shasum -a 256 "$name.tar.gz" >"$name.tar.gz.sha256"
+          if [ "$RUNNER_OS" = Windows ]; then 7z a "$name.zip" "$name"; else tar czf "$name.tar.gz" "$name"; fi
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.target }}
-          path: raftlab-*.tar.gz*
+          path: |
+            raftlab-*.tar.gz
+            raftlab-*.zip
   publish:
     if: github.ref_type == 'tag'
     needs: build
@@ -51,6 +56,7 @@ jobs:
       - uses: actions/download-artifact@v4
         with:
           merge-multiple: true
+      - run: for archive in raftlab-*; do sha256sum "$archive" | tee "$archive.sha256"; done
       - run: gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --draft --generate-notes raftlab-*
         env:
           GH_TOKEN: ${{ github.token }}

@@ -5,6 +5,7 @@
 
 use std::hash::{BuildHasher, RandomState};
 use std::io::{IsTerminal, Write};
+use std::path::Path;
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
@@ -239,6 +240,11 @@ fn fit_line(line: &str) -> String {
         .find(|start| display_width(&line[..*start]) <= width * 2 / 3)
         .unwrap_or(0);
     let (head, rest) = line.split_at(start);
+
+    // A path must stay in one piece, so that it can be copied.
+    if Path::new(rest).is_absolute() {
+        return line.to_string();
+    }
 
     // The remaining columns are wrapped, and go one below the other.
     let indent = display_width(head);

@@ -60,3 +60,10 @@ fn a_path_leads_through_a_file_that_names_the_latest_run() {
     assert_eq!(follow_latest(runs.join("latest/a")), runs.join("second/a"));
     assert_eq!(follow_latest(runs.join("first")), runs.join("first"));
 }
+
+#[test]
+fn a_path_with_spaces_stays_in_one_piece() {
+    let path = std::env::temp_dir().join(["long name"; 30].join(" "));
+    let line = format!("report  {}", path.display());
+    assert_eq!(fit(&line), line);
+}

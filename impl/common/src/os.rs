@@ -12,6 +12,7 @@ use std::ffi::OsString;
 use std::fs::OpenOptions;
 use std::path::{Component, Path, PathBuf, Prefix};
 use std::process::ExitCode;
+use std::time::Duration;
 use std::{env, io, thread};
 
 #[cfg(any(unix, windows))]
@@ -91,6 +92,28 @@ pub fn sync(path: &Path) -> io::Result<()> {
     #[cfg(windows)]
     system::allow_sync(&mut options);
     options.read(true).open(path)?.sync_all()
+}
+
+/// Renames a file, and replaces the file that has the new name.
+///
+/// Windows can refuse that while another program reads either file, as a virus scanner does. Then this tries for a second.
+///
+/// # Errors
+///
+/// Returns the operating system's error.
+pub fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<()> {
+    /// `ERROR_ACCESS_DENIED` and `ERROR_SHARING_VIOLATION`.
+    const IN_USE: [Option<i32>; 2] = [Some(5), Some(32)];
+
+    for _ in 0..100 {
+        match std::fs::rename(&from, &to) {
+            Err(error) if cfg!(windows) && IN_USE.contains(&error.raw_os_error()) => {
+                thread::sleep(Duration::from_millis(10));
+            }
+            renamed => return renamed,
+        }
+    }
+    std::fs::rename(from, to)
 }
 
 /// Returns the absolute path in a form that may be longer than 260 characters. The standard library does not need it.

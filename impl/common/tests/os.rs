@@ -69,6 +69,22 @@ fn a_private_file_is_new_and_can_be_made_durable() {
 }
 
 #[test]
+fn a_file_is_replaced_although_something_reads_it_for_a_moment() {
+    let dir = long_dir("rename");
+    for name in ["old", "new"] {
+        fs::write(dir.join(name), name).unwrap();
+    }
+
+    let reader = fs::File::open(dir.join("old")).unwrap();
+    thread::spawn(move || {
+        thread::sleep(Duration::from_millis(50));
+        drop(reader);
+    });
+    os::rename(dir.join("new"), dir.join("old")).unwrap();
+    assert_eq!(fs::read(dir.join("old")).unwrap(), b"new");
+}
+
+#[test]
 fn a_directory_of_the_system_is_not_private() {
     let shared = env::var_os("SystemRoot").unwrap_or("/usr".into());
     assert!(!os::is_private(shared.as_ref()).unwrap());

@@ -56,6 +56,7 @@ use std::sync::Arc;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use parking_lot::Mutex;
+use raftlab_common::os;
 use raftlab_core::{Config, DiskIo, Durable, Effects, Input, Raft, ServerId, Time};
 
 pub use self::read::{ReadError, Reader};
@@ -135,7 +136,7 @@ pub fn compress(path: &Path) -> io::Result<()> {
 
     // Not every system replaces a file that is open.
     drop(journal);
-    fs::rename(compressed, path)
+    os::rename(compressed, path)
 }
 
 impl Journal {
@@ -146,7 +147,7 @@ impl Journal {
     /// Returns the operating system's error.
     #[cfg(not(target_family = "wasm"))]
     pub fn create(dir: &Path, identity: Identity) -> io::Result<(Journal, Recorder)> {
-        Journal::create_with_clock(dir, identity, raftlab_common::os::monotonic_micros)
+        Journal::create_with_clock(dir, identity, os::monotonic_micros)
     }
 
     /// Creates a journal with another source of real time, in microseconds. The time must never decrease, and it must

@@ -5,8 +5,8 @@ use std::io::{self, BufReader, ErrorKind, Write};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{self, Path, PathBuf};
 
-use raftlab_common::Failure;
 use raftlab_common::shell::ShellCommand;
+use raftlab_common::{Failure, os};
 use raftlab_core::LogId;
 use raftlab_replica::backup::{self, Salvaged};
 use raftlab_replica::disk::{
@@ -59,7 +59,7 @@ impl Context<'_> {
         let (store, _) = read(temporary, consequence)?;
 
         let failed = |error| Failure::at(file, &error);
-        fs::rename(temporary, file).map_err(failed)?;
+        os::rename(temporary, file).map_err(failed)?;
         sync_parent(file).map_err(failed)?;
         Ok(Saved {
             keys: store.len(),
@@ -202,7 +202,7 @@ fn write(path: &Path, store: Store) -> io::Result<usize> {
     }
 
     file.sync_all()?;
-    fs::rename(&temporary, path)?;
+    os::rename(&temporary, path)?;
     sync_parent(path)?;
     Ok(bytes)
 }

@@ -182,7 +182,7 @@ pub fn replace_file(path: &Path, contents: impl AsRef<[u8]>) -> io::Result<()> {
     temporary.push(".tmp");
     fs::write(&temporary, contents)?;
     os::sync(temporary.as_ref())?;
-    fs::rename(&temporary, path)?;
+    os::rename(&temporary, path)?;
     sync_parent(path)
 }
 
@@ -238,7 +238,7 @@ impl Disk for Directory {
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        fs::rename(self.path.join(from), self.path.join(to))
+        os::rename(self.path.join(from), self.path.join(to))
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {

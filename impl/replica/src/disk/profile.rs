@@ -13,6 +13,7 @@ use std::thread;
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
+use raftlab_common::os;
 
 use super::File;
 use super::directory::PROFILE;
@@ -192,7 +193,7 @@ fn store(path: &Path, fault: DiskFault) -> io::Result<()> {
     let temporary = path.with_extension("tmp");
     let json = serde_json::to_vec(&fault).map_err(io::Error::other)?;
     fs::write(&temporary, json)?;
-    fs::rename(&temporary, path)
+    os::rename(&temporary, path)
 }
 
 /// Loads the stored fault. Returns the default, no fault, if there is no file.

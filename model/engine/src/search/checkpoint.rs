@@ -49,7 +49,7 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
             fs::create_dir_all(directory)?;
             let temporary = directory.join("next");
             self.write(Writer::create(&temporary)?, remaining)?;
-            fs::rename(&temporary, directory.join(FILE))?;
+            os::rename(&temporary, directory.join(FILE))?;
             os::sync(directory)
         };
         save().map_err(|error| Error::checkpoint(directory, error))?;

@@ -162,7 +162,7 @@ fn move_files(from: &Path, to: &Path) -> Result<(), Failure> {
 
 /// Moves a file, also to another file system.
 fn move_file(from: &Path, to: &Path) -> Result<(), Failure> {
-    match fs::rename(from, to) {
+    match os::rename(from, to) {
         Err(error) if error.kind() == ErrorKind::CrossesDevices => {
             fs::copy(from, to).map_err(failed_at(to))?;
             sync(to)?;

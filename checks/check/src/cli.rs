@@ -10,6 +10,7 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, CommandFactory, Parser, Subcommand, ValueEnum};
 use raftlab_common::Failure;
+use raftlab_common::os::quoted;
 use raftlab_core::Body;
 use raftlab_terminal::{Common, Shard};
 use raftlab_worlds::catalogue::Tier;
@@ -343,7 +344,10 @@ fn as_typed(flag: &Arg, matches: &ArgMatches) -> Option<String> {
             } else {
                 " "
             };
-            Some(format!(" --{name}{gap}{}", value.display()))
+            Some(format!(
+                " --{name}{gap}{}",
+                quoted(&value.to_string_lossy())
+            ))
         }
         _ => Some(format!(" --{name}")),
     }

@@ -280,10 +280,11 @@ fn output_fits_80_columns() {
                 .output()
                 .unwrap(),
         );
-        for line in text
-            .lines()
-            .filter(|line| !line.contains("raftlab-simulated-"))
-        {
+        // A path cannot be wrapped, and not every shell lets a command go on in the next line.
+        let may_be_long = |line: &str| {
+            line.contains("raftlab-simulated-") || (cfg!(windows) && line.starts_with("rerun"))
+        };
+        for line in text.lines().filter(|line| !may_be_long(line)) {
             assert!(line.chars().count() <= 80, "{arguments:?}: {line}");
         }
     }

@@ -207,11 +207,12 @@ pub fn print_error(message: &str) {
 
 /// Returns the line with the command that repeats a run. It must not go through [`fit`].
 pub fn rerun(command: &str) -> String {
-    // With a backslash at the end of each line, the wrapped command can be copied and run. A program that reads it from
-    // a pipe expects it on one line.
-    let command = match known_width() {
-        Some(_) => wrap(command, " \\", 8),
-        None => command.to_string(),
+    // The command must still work when it is copied, so quotes are not broken. A program that reads it from a pipe
+    // expects it on one line.
+    let may_wrap = known_width().is_some() && !command.contains('\'');
+    let command = match os::LINE_CONTINUATION {
+        Some(continuation) if may_wrap => wrap(command, continuation.trim_end(), 8),
+        _ => command.to_string(),
     };
     format!("rerun   {command}\n")
 }

@@ -56,6 +56,11 @@ pub fn run_main(main: impl FnOnce() -> ExitCode + Send + 'static) -> ExitCode {
     #[cfg(any(unix, windows))]
     system::prepare_process();
 
+    // The main thread of other systems has such a stack, and another thread would cost milliseconds.
+    if !cfg!(windows) {
+        return main();
+    }
+
     let builder = thread::Builder::new().name("main".into());
     let thread = builder.stack_size(STACK_BYTES).spawn(main);
     let ended = thread.expect("a thread for the program").join();

@@ -12,21 +12,20 @@ use raftlab_terminal::console;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    let arguments: Vec<OsString> = std::env::args_os().skip(1).collect();
-    if arguments.starts_with(&[parent_death::VERB.into()]) {
-        return parent_death::exec(&arguments);
-    }
-    os::run_main(|| run(arguments))
+    os::run_main(run)
 }
 
-fn run(mut arguments: Vec<OsString>) -> ExitCode {
+fn run() -> ExitCode {
+    let mut arguments: Vec<OsString> = std::env::args_os().skip(1).collect();
     // Only `client` itself knows its commands.
     if arguments.starts_with(&["help".into(), "client".into()]) {
         arguments.swap(0, 1);
     }
 
     match arguments.first().and_then(|command| command.to_str()) {
-        // To start a server, `raftlab` runs itself. That way it needs no second binary.
+        // To start a server or another child process, `raftlab` runs itself with `die-with` or `server`. That way it
+        // needs no second binary.
+        Some(parent_death::VERB) => parent_death::exec(&arguments),
         Some("server") => raftlab_server::program::main(renamed(arguments)),
         // `client` parses its own command line.
         Some("client") => {

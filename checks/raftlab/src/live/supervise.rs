@@ -13,7 +13,8 @@ use futures_util::future::LocalBoxFuture;
 use raftlab_common::{Failure, exit, os};
 use raftlab_runner::play::play;
 use raftlab_runner::record::{Entry, Fact, Story};
-use raftlab_runner::recording::Listener;
+use raftlab_runner::recording::{Listener, Recording, SAMPLES_EVERY_US};
+use raftlab_runner::report::outages::last_worked_us;
 use raftlab_runner::simulated::simulate_with;
 use raftlab_runner::{Report, Run, Setup};
 use tokio::runtime::Builder;
@@ -159,7 +160,19 @@ async fn operate(
             message,
         }));
     }
+    if !has_scenario {
+        await_recent_evidence(&cluster.run).await;
+    }
     finished.unwrap_or(Ok(()))
+}
+
+/// Gives the samples time to show a leader that has only just begun to work. Otherwise the run would seem to end in an outage.
+async fn await_recent_evidence(run: &Recording) {
+    let two_samples = Duration::from_micros(2 * SAMPLES_EVERY_US);
+    let worked_us = last_worked_us(&run.record());
+    if worked_us.is_none_or(|at_us| run.since(at_us) > two_samples) {
+        tokio::time::sleep(two_samples).await;
+    }
 }
 
 /// Returns a listener that also appends each entry to the file.

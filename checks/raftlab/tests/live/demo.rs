@@ -79,6 +79,16 @@ fn a_server_restarts_while_it_is_cut_off_from_a_member_that_it_does_not_know() {
 }
 
 #[test]
+fn a_run_that_ends_right_after_an_election_does_not_end_in_an_outage() {
+    let lab = Lab::up_with("just-elected", &[]);
+    lab.run_ok(&["kill", "leader"]);
+    lab.run_ok(&["do", "expect leader within 30s"]);
+
+    let end = lab.run_ok(&["down"]);
+    assert!(!end.contains("ended in an outage"), "{end}");
+}
+
+#[test]
 fn writes_are_not_called_safe_after_all_disks_were_wiped() {
     let lab = Lab::up("wiped");
     lab.run_ok(&["put", "x", "1"]);

@@ -75,7 +75,7 @@ pub fn headline(record: &Record, analysis: &Analysis, checks: &[CheckResult]) ->
     let limit = if ends_in_outage(record, analysis) {
         ", but it ended in an outage"
     } else if !has_writes {
-        ", but it confirmed no write"
+        ", but no write was checked"
     } else {
         ""
     };

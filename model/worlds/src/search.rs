@@ -98,7 +98,9 @@ impl Plan {
         &'a self,
         exploration: Exploration<'a, S>,
     ) -> Exploration<'a, S> {
+        // The engine's own status line would get in the way of the program's.
         let mut exploration = exploration
+            .on_progress(|_| {})
             .threads(self.threads.max(1))
             .interrupt(self.interrupt_flag());
 

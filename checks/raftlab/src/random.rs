@@ -9,7 +9,7 @@ pub mod store;
 pub mod trial;
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use clap::Args;
@@ -51,7 +51,7 @@ const WALKS: u64 = 2;
 /// chance alone misses one in fewer than one of a million such samples.
 const WITNESSED_FROM: u64 = 100;
 
-/// Number of seeds between two progress reports.
+/// Number of seeds whose results are in memory at once.
 const CHUNK: usize = 64;
 
 /// Arguments of `raftlab random`.
@@ -156,12 +156,13 @@ pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u
     let first_seed = common.seed.unwrap_or_else(random_seed);
     let began = Instant::now();
     console.print(&format!("seed    {first_seed}\n"));
-    let total = args.offsets().count() as u64;
+    let total = grouped(args.offsets().count() as u64);
+    let seeds_done = AtomicU64::new(0);
     let without = None;
-    let (tally, failed) = search(args, first_seed, without, |tally| {
-        if !common.quiet {
-            console.note(&tally.progress(total, began));
-        }
+    let (tally, failed) = search(args, first_seed, without, || {
+        let done = grouped(seeds_done.fetch_add(1, Ordering::Relaxed) + 1);
+        let seconds = began.elapsed().as_secs();
+        console.progress(|| format!("{done} of {total} seeds in {seconds} s"));
     });
     let totals = tally.line(began);
 
@@ -260,12 +261,12 @@ impl RandomArgs {
 
 /// Plays the seeds from `first` on, until one fails. Returns the totals so far, and the failure if there was one.
 ///
-/// `without` is a defect to plant in every run. `progress` is called between chunks of seeds.
+/// `without` is a defect to plant in every run. `progress` is called after each seed.
 fn search(
     args: &RandomArgs,
     first: u64,
     without: Option<Planted>,
-    progress: impl Fn(&Tally),
+    progress: impl Fn() + Sync,
 ) -> (Tally, Option<Failed>) {
     let seeds: Vec<u64> = args
         .offsets()
@@ -274,10 +275,7 @@ fn search(
 
     let mut tally = Tally::default();
     for chunk in seeds.chunks(CHUNK) {
-        if tally.runs > 0 {
-            progress(&tally);
-        }
-        for played in play_until_failure(args, chunk, without) {
+        for played in play_until_failure(args, chunk, without, &progress) {
             if let Some(failed) = tally.add(played) {
                 return (tally, Some(failed));
             }
@@ -288,7 +286,12 @@ fn search(
 
 /// Plays seeds in parallel, and begins no further one after a failure. The results are in order, and complete up to the
 /// first seed that fails, so they do not depend on timing.
-fn play_until_failure(args: &RandomArgs, seeds: &[u64], without: Option<Planted>) -> Vec<Played> {
+fn play_until_failure(
+    args: &RandomArgs,
+    seeds: &[u64],
+    without: Option<Planted>,
+    progress: impl Fn() + Sync,
+) -> Vec<Played> {
     let has_failed = AtomicBool::new(false);
     let wanted = seeds
         .iter()
@@ -306,6 +309,7 @@ fn play_until_failure(args: &RandomArgs, seeds: &[u64], without: Option<Planted>
             Played::failed(*seed, problem)
         });
         has_failed.fetch_or(played.failed.is_some(), Ordering::Relaxed);
+        progress();
         (position, played)
     });
     played.collect::<BTreeMap<_, _>>().into_values().collect()
@@ -463,7 +467,7 @@ fn table(
         }
 
         tried += 1;
-        let (tally, failed) = search(args, first_seed, Some(*planted), |_| {});
+        let (tally, failed) = search(args, first_seed, Some(*planted), || {});
         let Some(failed) = failed else {
             print(name, &format!(">{}", args.seeds), "not found");
             continue;
@@ -604,14 +608,6 @@ impl Tally {
             console.print(&format!("        {}\n", counts(&self.witnesses)));
         }
         console.print(&format!("checked {}\n", counts(&self.properties)));
-    }
-
-    /// Returns a line that says how many of `total` seeds are done.
-    fn progress(&self, total: u64, began: Instant) -> String {
-        let done = grouped(self.seeds);
-        let total = grouped(total);
-        let took = began.elapsed().as_secs_f64();
-        format!("{done} of {total} seeds in {took:.0} s")
     }
 
     /// Returns the totals in one line.

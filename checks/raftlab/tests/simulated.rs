@@ -150,7 +150,7 @@ fn count(line: &str, word: &str) -> u64 {
 #[ignore = "slow"]
 fn random_runs_violate_nothing() {
     let output = lab(&["random", "--seeds", "64", "--seed", "0", "--for", "5s"]);
-    let text = all_output(&output);
+    let text = String::from_utf8_lossy(&output.stdout);
     assert_eq!(output.status.code(), Some(0), "{text}");
     assert!(
         text.starts_with("seed    0\n") && text.contains("80 runs, 8 of them twice"),

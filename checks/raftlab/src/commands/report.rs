@@ -23,7 +23,15 @@ pub struct ReportArgs {
 }
 
 /// Checks a run, or the journals of servers that were started by hand.
-pub fn report(ReportArgs { dir, killed }: ReportArgs, console: &Console) -> Result<u8, Failure> {
+pub fn report(
+    ReportArgs { mut dir, killed }: ReportArgs,
+    console: &Console,
+) -> Result<u8, Failure> {
+    // A run prints the path of its page, so that is what people paste.
+    if dir.ends_with(directory::PAGE) {
+        dir.set_file_name(".");
+    }
+
     let is_journal = |name: &str| journal::named(name).is_some();
     if directory::entries(&dir).any(|file| file.file_name().to_str().is_some_and(is_journal)) {
         return Ok(check_journals(dir, killed, console));

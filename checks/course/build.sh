@@ -32,6 +32,6 @@ RUSTC=$compiler CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f' && echo "${flags[*]}") \
     printf '</script>\n'
 } >"$target/raftlab.partial"
 bytes=$(wc -c <"$target/raftlab.partial")
-((bytes <= 4000000)) || { echo "error: the page has $bytes bytes, more than 4 MB" >&2; exit 1; }
+((bytes <= 5000000)) || { echo "error: the page has $bytes bytes, more than 5 MB" >&2; exit 1; }
 mv "$target/raftlab.partial" "$page"
 echo "page    $page ($((bytes / 1000)) KB)"

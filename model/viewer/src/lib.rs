@@ -34,7 +34,12 @@ const MODULES: &[Module] = &[
     ("#viewer/changes.js", include_str!("viewer/changes.js")),
     ("#viewer/chart.js", include_str!("viewer/chart.js")),
     ("#viewer/client.js", include_str!("viewer/client.js")),
+    (
+        "#viewer/comparison.js",
+        include_str!("viewer/comparison.js"),
+    ),
     ("#viewer/curves.js", include_str!("viewer/curves.js")),
+    ("#viewer/decisions.js", include_str!("viewer/decisions.js")),
     ("#viewer/dom.js", include_str!("viewer/dom.js")),
     ("#viewer/events.js", include_str!("viewer/events.js")),
     ("#viewer/fields.js", include_str!("viewer/fields.js")),

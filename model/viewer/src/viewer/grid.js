@@ -1,6 +1,7 @@
 // All logs in one grid, as in Figures 6 to 8 of the paper: a row for each server, and a column for
 // each index.
 
+/** @import { Cell, Decision } from "#viewer/decisions.js" */
 /** @import { Introduced } from "#viewer/introduced.js" */
 /** @import { ServerState } from "#viewer/stream.js" */
 /** @import { Timeline } from "#viewer/timeline.js" */
@@ -12,6 +13,7 @@ import {
   snapshotBox,
   termClass,
 } from "#viewer/cells.js";
+import { comparedCells, comparisonCard, isUnderstood } from "#viewer/comparison.js";
 import { classes, html } from "#viewer/dom.js";
 import { legend } from "#viewer/legend.js";
 import { contains, entryAt, isRetired, lastIndex, quorum } from "#viewer/raft.js";
@@ -43,6 +45,10 @@ export class Grid {
   #timeline;
   #introduced;
   #table = html("div", { class: "rv-table", role: "table", "aria-label": "Logs", tabindex: 0 });
+  /** The place of a decision's card. It keeps its height, so that the logs stand still. */
+  #decision = html("div", { class: "rv-decision" });
+  /** @type {Cell[]} */
+  #compared = [];
   #moment = 0;
   /** Everything that the table was last drawn from, as JSON. */
   #drawnFrom = "";
@@ -69,11 +75,13 @@ export class Grid {
       "div",
       { class: "rv-logs" },
       this.#table,
+      this.isRaft && introduced.has("commit") && this.#decision,
       this.isRaft && legend(introduced),
     );
   }
 
-  draw(moment) {
+  /** @param {Decision | null} decision */
+  draw(moment, decision) {
     this.#moment = moment;
     const servers = this.#timeline.serversAt(moment);
     if (!this.isRaft) {
@@ -81,13 +89,17 @@ export class Grid {
       return;
     }
 
+    const isShown = decision && isUnderstood(decision, this.#introduced);
+    this.#decision.replaceChildren(isShown ? comparisonCard(decision, this.#introduced) : "");
+    this.#compared = isShown ? comparedCells(decision) : [];
+
     // Draw the table again only if its content changes. Otherwise each heartbeat would take away an
     // open tooltip and the scroll position.
     const inputs = servers.map(({ name, state }) => {
       const deletion = this.#timeline.deletionAt(name, moment);
       return { state, deleted: deletion?.entries, isPending: deletion?.done > moment };
     });
-    const json = JSON.stringify(inputs);
+    const json = JSON.stringify([inputs, this.#compared]);
     if (json === this.#drawnFrom) return;
     this.#drawnFrom = json;
     this.#drawLogs(servers);
@@ -219,7 +231,13 @@ export class Grid {
       const { index, holders, isLit } = this.#columns[column];
       // The column of a gap has no index of its own, so it shows the last index that it hides.
       const content = this.#cellContent(name, state, index ?? this.#columns[column + 1].index - 1);
-      const look = isLit && holders.includes(name) && "rv-lit";
+      const isCompared = this.#compared.some(
+        (cell) => cell.server === name && cell.index === index,
+      );
+      const look = classes(
+        isLit && holders.includes(name) && "rv-lit",
+        isCompared && "rv-compared",
+      );
       const markers = progressMarkers(leader, name, index);
       cells.push(html("div", { role: "cell", class: look }, content, markers));
     }

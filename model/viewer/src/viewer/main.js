@@ -364,24 +364,31 @@ export class Viewer {
   }
 
   #draw(moment) {
+    const important = this.#lastImportant(moment);
     this.#stage.draw(moment, this.isPlaying);
-    this.#grid.draw(moment);
+    this.#grid.draw(moment, this.#timeline.decision(important));
     if (this.#listsWidth) this.#drawLists(moment);
     this.#inspector.draw(moment);
-    this.#drawCaption(moment);
+    this.#drawCaption(important);
     this.#updateAddressSoon(moment);
     this.#options.onSeek?.(moment, this.#timeline.event(moment));
   }
 
-  #drawCaption(now) {
-    // Heartbeats do not replace the description of the last important event. During playback,
-    // writes under load do not replace it either.
+  /**
+   * Returns the moment of the event to explain. Heartbeats do not replace the last important one.
+   * During playback, writes under load do not replace it either.
+   */
+  #lastImportant(now) {
     const timeline = this.#timeline;
     const isSkipped = (moment) =>
       this.isPlaying ? timeline.isMinor(moment) : timeline.isQuiet(moment);
     let moment = now;
     while (moment > 0 && isSkipped(moment)) moment--;
+    return moment;
+  }
 
+  #drawCaption(moment) {
+    const timeline = this.#timeline;
     const event = timeline.event(moment);
     if (event && event === this.#captioned) return;
     this.#captioned = event;

@@ -6,8 +6,10 @@
 // - A place is a position on the slider and in the lanes. Steps are evenly spaced, while a run is
 //   stretched as it is in playback.
 
+/** @import { Decision } from "#viewer/decisions.js" */
 /** @import { States, Stream, StreamEvent } from "#viewer/stream.js" */
 import { changeText, changedWrite } from "#viewer/changes.js";
+import { compareEnds, decisionOf, isRefusal } from "#viewer/decisions.js";
 import { Film } from "#viewer/film.js";
 import { MemberChanges } from "#viewer/members.js";
 import { Network } from "#viewer/network.js";
@@ -338,6 +340,43 @@ export class Timeline {
     return { before: this.states[moment - 1][server], after: this.states[moment][server] };
   }
 
+  /**
+   * Returns what the event's server has decided. For a write's outcome, that is its last count.
+   * @returns {Decision | null}
+   */
+  decision(moment) {
+    const event = this.event(moment);
+    if (!event) return null;
+    if (event.request?.is_write && event.request.answer) return this.#lastCount(event.request);
+
+    const decision = decisionOf({ event, message: this.delivered(moment), ...this.change(moment) });
+    if (decision?.subject !== "win") return decision;
+    return { ...decision, cells: this.#comparedByVoter(this.delivered(moment)) };
+  }
+
+  /** Returns the last entries that the sender of a vote has compared, if they differ. */
+  #comparedByVoter({ from, to, term, sent }) {
+    for (let moment = sent; moment > 0; moment--) {
+      const request = this.delivered(moment);
+      if (request?.kind !== "RequestVote" || request.term !== term) continue;
+      if (request.from !== to || request.to !== from) continue;
+      const cells = this.decision(moment)?.cells;
+      return cells && compareEnds(...cells) !== 0 ? cells : undefined;
+    }
+    return undefined;
+  }
+
+  /** Returns the last decision whether to commit a client's write, before it got its answer. */
+  #lastCount({ client, text, is_done: isDone }) {
+    const { from, to } = this.requests.get(client);
+    const value = text.replace("write ", "").replace(" = ", "=");
+    for (let moment = to; moment > from; moment--) {
+      const decision = this.event(moment).request ? null : this.decision(moment);
+      if (decision?.entry?.value === value) return decision.isYes === isDone ? decision : null;
+    }
+    return null;
+  }
+
   /** Returns a sentence for each server that the event changed. */
   effects(moment) {
     const event = this.event(moment);
@@ -389,9 +428,13 @@ export class Timeline {
     if (!this.hasClock || event.mark || event.violation || comesFromOutside(event)) return false;
 
     if (event.isQuiet === undefined) {
-      // The answer to a vote request is worth a look, even if nothing changes.
-      const asksForVote = ["PreVote", "RequestVote"].includes(this.delivered(moment)?.kind);
-      event.isQuiet = !asksForVote && this.effects(moment).length === 0;
+      // The answer to a vote request is worth a look, even if nothing changes. So is a failed
+      // consistency check, and what the leader does about it.
+      const message = this.delivered(moment);
+      const asksForVote = ["PreVote", "RequestVote"].includes(message?.kind);
+      const repairsLog = message?.kind === "AppendReply" && isRefusal(message);
+      const isNews = asksForVote || repairsLog || this.decision(moment)?.isYes === false;
+      event.isQuiet = !isNews && this.effects(moment).length === 0;
     }
     return event.isQuiet;
   }

@@ -2,6 +2,7 @@
 
 /** @import { Introduced } from "#viewer/introduced.js" */
 /** @import { Timeline } from "#viewer/timeline.js" */
+import { isRefusal } from "#viewer/decisions.js";
 import { buttonRole, classes, svg, textWidth } from "#viewer/dom.js";
 import { Path } from "#viewer/geometry.js";
 import { arrow, messageClass, tooltip } from "#viewer/shapes.js";
@@ -101,11 +102,15 @@ export class Traffic {
     const { positions } = this.#scene;
     if (!positions.has(message.from) || !positions.has(message.to)) return false;
     if (message.kind.includes("Vote")) return this.#introduced.has("vote");
+    if (isRefusal(message)) return this.#introduced.has("progress");
     return this.#introduced.has("heartbeat") || !this.#timeline.network.isRoutine(message);
   }
 
   /** Returns the label of a message. An index gets a "#", or is left out while the logs show none. */
-  #label({ label }) {
+  #label(message) {
+    const { label } = message;
+    if (isRefusal(message)) return `✗ ${label}`;
+
     const showsIndex = this.#introduced.has("no-op");
     return label
       .replace(/^append (.*)/, showsIndex ? "copy #$1" : "copy")
@@ -148,7 +153,12 @@ export class Traffic {
 
   #pill(message, fate, { spot, size, hasLabel }) {
     const attributes = {
-      class: classes("rv-pill", `rv-${fate}`, messageClass(message.kind)),
+      class: classes(
+        "rv-pill",
+        `rv-${fate}`,
+        messageClass(message.kind),
+        isRefusal(message) && "rv-refusal",
+      ),
       "data-message": message.id,
       transform: `translate(${spot.x} ${spot.y})`,
       ...buttonRole((event) => this.#onClick(message, event)),
@@ -160,7 +170,8 @@ export class Traffic {
     const title = messageText(message) + (fate === "lost" ? " (never arrives)" : "");
     const body = svg("rect", { x: -width / 2, y: -height / 2, width, height, rx: height / 2 });
     const font = { "font-size": FONT_SIZE, "text-anchor": "middle" };
-    const label = hasLabel && svg("text", { y: FONT_SIZE * 0.35, ...font }, this.#label(message));
+    const text = hasLabel ? this.#label(message) : isRefusal(message) && "✗";
+    const label = text && svg("text", { y: FONT_SIZE * 0.35, ...font }, text);
     return svg("g", attributes, tooltip(title), body, label);
   }
 }

@@ -1,0 +1,123 @@
+// The card below the logs that shows a decision: what was compared, and the answer.
+
+/** @import { Cell, Decision } from "#viewer/decisions.js" */
+/** @import { Introduced } from "#viewer/introduced.js" */
+import { termClass } from "#viewer/cells.js";
+import { compareEnds, isMajority } from "#viewer/decisions.js";
+import { classes, html } from "#viewer/dom.js";
+import { quorum } from "#viewer/raft.js";
+
+/** For each subject, the words for yes and for no. */
+const ANSWERS = {
+  append: ["accepts", "rejects"],
+  replace: ["replaces it"],
+  vote: ["grants its vote", "refuses its vote"],
+  "pre-vote": ["would vote", "would not vote"],
+  win: ["wins", "has not won"],
+  commit: ["commits", "does not commit"],
+  follow: ["adopts the newer term"],
+};
+
+/**
+ * Returns whether the learner has met everything that the card of a decision shows.
+ * @param {Decision} decision
+ * @param {Introduced} introduced
+ */
+export function isUnderstood({ subject }, introduced) {
+  if (subject === "commit") return introduced.has("commit");
+  return introduced.has(subject === "append" ? "progress" : "vote");
+}
+
+/**
+ * Returns the cells of the logs that a decision has compared or counted.
+ * @param {Decision} decision
+ * @returns {Cell[]}
+ */
+export function comparedCells({ cells, entry, tally }) {
+  return entry ? tally.counted.map((server) => ({ server, index: entry.index })) : (cells ?? []);
+}
+
+/**
+ * @param {Decision} decision
+ * @param {Introduced} introduced
+ */
+export function comparisonCard(decision, introduced) {
+  const { server, subject, isYes } = decision;
+  const [yes, no] = ANSWERS[subject];
+  const answer = html("b", {}, isYes ? `✓ ${server} ${yes}` : `✗ ${server} ${no}`);
+  const look = classes("rv-comparison", !isYes && "rv-no");
+  return html("div", { class: look }, comparisons(decision, introduced), answer);
+}
+
+/** @param {Decision} decision */
+function comparisons(decision, introduced) {
+  const { server, sender, terms, earlierVote, leader, tally, entry, term } = decision;
+  if (terms) return termsCompared([`message of ${sender}`, `${server} was in`], terms);
+  if (earlierVote) {
+    const asking = operand("asks for the vote", serverChip(sender));
+    return compared(asking, "≠", operand("already has it", serverChip(earlierVote)));
+  }
+  if (leader) {
+    const asking = operand("wants to lead", serverChip(sender));
+    return compared(asking, "but", operand("still leads", serverChip(leader)));
+  }
+  if (entry) {
+    const labels = [`entry ${entry.index}`, "leader"];
+    return [
+      tallyCompared(`known to have entry ${entry.index}`, tally),
+      introduced.has("term") && isMajority(tally) && termsCompared(labels, [entry.term, term]),
+    ];
+  }
+  return [decision.cells && cellsCompared(decision), tally && tallyCompared("votes", tally)];
+}
+
+/** @param {Decision} decision */
+function cellsCompared({ subject, cells: [theirs, own] }) {
+  if (["vote", "pre-vote", "win"].includes(subject)) {
+    const end = (cell) => operand(`last entry of ${cell.server}`, cellChip(cell));
+    return compared(end(theirs), relation(compareEnds(theirs, own)), end(own));
+  }
+
+  const role = subject === "append" ? "previous entry of" : "new entry of";
+  const left = operand(`${role} ${theirs.server}`, cellChip(theirs));
+  const right = operand(`in the log of ${own.server}`, cellChip(own));
+  return compared(left, theirs.term === own.term ? "=" : "≠", right);
+}
+
+function termsCompared(labels, [left, right]) {
+  const [leftLabel, rightLabel] = labels;
+  const sign = relation(left - right);
+  return compared(operand(leftLabel, termChip(left)), sign, operand(rightLabel, termChip(right)));
+}
+
+function tallyCompared(label, tally) {
+  const needed = `${quorum(tally.voters)} of ${tally.voters.length}`;
+  const counted = operand(label, tally.counted.length ? tally.counted.map(serverChip) : "none");
+  return compared(counted, isMajority(tally) ? "≥" : "<", operand("majority", needed));
+}
+
+function relation(difference) {
+  return ["<", "=", ">"][Math.sign(difference) + 1];
+}
+
+function compared(left, sign, right) {
+  return html("p", {}, left, html("strong", {}, sign), right);
+}
+
+function operand(label, value) {
+  return html("span", {}, html("small", {}, label), value);
+}
+
+/** @param {Cell} cell */
+function cellChip({ index, term }) {
+  if (index === 0) return "none";
+  return [`index ${index} `, term === undefined ? "is empty" : termChip(term)];
+}
+
+function termChip(term) {
+  return html("i", { class: `rv-chip rv-term-chip ${termClass(term)}` }, `term ${term}`);
+}
+
+function serverChip(name) {
+  return html("i", { class: "rv-chip rv-server-chip" }, name);
+}

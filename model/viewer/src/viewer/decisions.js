@@ -1,0 +1,191 @@
+// The decisions of servers, each with the values that Raft's rules compare for it.
+//
+// An answer is read from what the server did, wherever that shows. So with a rule disabled, a
+// comparison can fail while the answer is yes.
+
+/** @import { LogEntry, Message, ServerState, StreamEvent } from "#viewer/stream.js" */
+import { deletedEntries, entryAt, lastIndex, quorum } from "#viewer/raft.js";
+
+/**
+ * A position in a server's log. It has no `term` if the log has no entry there.
+ * @typedef {{ server: string, index: number, term?: number }} Cell
+ */
+
+/**
+ * @typedef {object} Decision
+ * @property {string} server The server that decides.
+ * @property {"append" | "replace" | "vote" | "pre-vote" | "win" | "commit" | "follow"} subject
+ * @property {boolean} isYes
+ * @property {string} [sender] The server that has asked.
+ * @property {[number, number]} [terms] The sender's term and the server's own, if they decide.
+ * @property {[Cell, Cell]} [cells] The sender's entry and the server's own.
+ * @property {string} [earlierVote] Another server that has got the vote of this term.
+ * @property {string} [leader] The leader that the server does not want to replace.
+ * @property {{ voters: string[], counted: string[] }} [tally] The votes, or the known copies.
+ * @property {LogEntry} [entry] The entry whose copies are counted.
+ * @property {number} [term] The term of the leader that counts them.
+ */
+
+/**
+ * @typedef {object} Step
+ * @property {StreamEvent} event
+ * @property {Message} message The message that the event delivers, if any.
+ * @property {ServerState} before The state of the event's server, if it has one.
+ * @property {ServerState} after
+ */
+
+/**
+ * Returns the decision of a step, or `null` if it has none, or the stream does not tell enough.
+ * @param {Step} step
+ * @returns {Decision | null}
+ */
+export function decisionOf(step) {
+  const { event, message, before, after } = step;
+  if (!before || after.fields || before.status === "down") return null;
+
+  const decision = ofTerm(step) ?? ofVote(step) ?? ofAppend(step) ?? ofWin(step) ?? ofCommit(step);
+  return decision && { server: event.server, sender: message?.from, ...decision };
+}
+
+/** Returns whether a message answers a request with no. */
+export function isRefusal(message) {
+  return answerOf(message) === "false";
+}
+
+/** Returns whether a tally is a majority. */
+export function isMajority({ voters, counted }) {
+  return counted.length >= quorum(voters);
+}
+
+/** Compares the last entries of two logs (§5.4.1). The result is positive if the first is newer. */
+export function compareEnds(first, second) {
+  return (first.term ?? 0) - (second.term ?? 0) || first.index - second.index;
+}
+
+function ofVote(step) {
+  const { event, message, after } = step;
+  const theirs = namedCell(message, "lastLog");
+  if (!theirs) return null;
+
+  const isPreVote = message.kind === "PreVote";
+  const reply = replyIn(event, message);
+  if (isPreVote && !reply) return null;
+  const hasVoted = after.vote === message.from && after.term === message.term;
+  const isYes = isPreVote ? !isRefusal(reply) : hasVoted;
+  const grounds = groundsOfVote(step, { theirs, isPreVote, isYes });
+  return grounds && { subject: isPreVote ? "pre-vote" : "vote", isYes, ...grounds };
+}
+
+/** Returns the first objection to a candidate, or else the two last entries. */
+function groundsOfVote({ event, message, before, after }, { theirs, isPreVote, isYes }) {
+  if (message.term < before.term) return { terms: [message.term, before.term] };
+
+  const isTaken = before.term === message.term && before.vote && before.vote !== message.from;
+  if (!isPreVote && isTaken) return { earlierVote: before.vote };
+
+  const own = cellOf(event.server, before, lastIndex(before));
+  if (!own) return null;
+  const isDisregarded = isPreVote ? before.role === "leader" : after.term < message.term;
+  const isBehind = compareEnds(theirs, own) < 0;
+  if (isYes || (isBehind && !isDisregarded)) return { cells: [theirs, own] };
+
+  const leader = before.role === "leader" ? event.server : before.leader;
+  return leader ? { leader } : null;
+}
+
+/**
+ * A newer term is the news if a leader steps down, or if the step has no vote and no conflict.
+ * @returns {any}
+ */
+function ofTerm(step) {
+  const { message, before, after } = step;
+  const adoptsTerm = message?.term === after.term && after.term > before.term;
+  if (!adoptsTerm || after.role !== "follower") return null;
+
+  const [theirs, own] = ofAppend(step)?.cells ?? [];
+  const hasOtherNews = ofVote(step) || theirs?.term !== own?.term;
+  if (before.role !== "leader" && hasOtherNews) return null;
+  return { subject: "follow", isYes: true, terms: [message.term, before.term] };
+}
+
+function ofAppend({ event, message, before, after }) {
+  const previous = namedCell(message, "prevLog");
+  if (!previous || after.role === "leader") return null;
+
+  const [deleted] = deletedEntries(before, after);
+  const hasChangedLog = Boolean(deleted) || lastIndex(after) !== lastIndex(before);
+  const reply = replyIn(event, message);
+  const hasAccepted = hasChangedLog || after.commit > before.commit || answerOf(reply) === "true";
+  if (message.term < before.term) {
+    return { subject: "append", isYes: hasAccepted, terms: [message.term, before.term] };
+  }
+
+  const own = cellOf(event.server, before, previous.index);
+  if (own && own.term !== previous.term) {
+    return { subject: "append", isYes: hasAccepted, cells: [previous, own] };
+  }
+  if (deleted) {
+    const successor = cellOf(message.from, after, deleted.index);
+    const cells = [successor, cellOf(event.server, before, deleted.index)];
+    return successor?.term ? { subject: "replace", isYes: true, cells } : null;
+  }
+
+  // A heartbeat that passes the check is routine, and the first entry has none before it.
+  const isWorthShowing = hasChangedLog && own && previous.index > 0;
+  return isWorthShowing ? { subject: "append", isYes: true, cells: [previous, own] } : null;
+}
+
+function ofWin({ message, before, after }) {
+  const isVote = message?.kind === "VoteReply" && answerOf(message) === "true";
+  if (!isVote || before.role !== "candidate" || !before.votes || !before.voters) return null;
+
+  const isYes = after.role === "leader";
+  const votes = isYes ? [...before.votes, message.from] : (after.votes ?? []);
+  const counted = before.voters.filter((voter) => votes.includes(voter));
+  const tally = { voters: before.voters, counted };
+
+  // A candidate with a majority may still have to wait for its own disk.
+  return isYes || !isMajority(tally) ? { subject: "win", isYes, tally } : null;
+}
+
+function ofCommit({ event, message, before, after }) {
+  if (before.role !== "leader" || !after.progress || !after.voters) return null;
+
+  const matched = (state, name) => state.progress?.[name]?.matched ?? 0;
+  const isYes = after.commit > before.commit;
+  const index = isYes ? after.commit : matched(after, message?.from);
+  const isNewCopy = index > matched(before, message?.from) && index > after.commit;
+  const entry = entryAt(after.log, index);
+  if (!entry || !(isYes || isNewCopy)) return null;
+
+  const hasCopy = (name) => (name === event.server ? entry.durable : matched(after, name) >= index);
+  const tally = { voters: after.voters, counted: after.voters.filter(hasCopy) };
+  return { subject: "commit", isYes, tally, entry, term: after.term };
+}
+
+/** Returns a cell of a log, or `null` if its entry is in a snapshot or left out of the stream. */
+function cellOf(server, state, index) {
+  if (index === 0) return { server, index, term: 0 };
+  const entry = entryAt(state.log, index);
+  return entry || index > lastIndex(state) ? { server, index, term: entry?.term } : null;
+}
+
+/** Returns the sender's cell that two fields name, such as `prevLogIndex` and `prevLogTerm`. */
+function namedCell(message, prefix) {
+  const index = field(message, `${prefix}Index`);
+  const term = field(message, `${prefix}Term`);
+  return index && term ? { server: message.from, index: Number(index), term: Number(term) } : null;
+}
+
+/** Returns the reply to a request, unless it still waits for the disk. */
+function replyIn(event, request) {
+  return event.sent?.find((sent) => sent.to === request.from && answerOf(sent));
+}
+
+function answerOf(reply) {
+  return field(reply, "success") ?? field(reply, "voteGranted");
+}
+
+function field(message, wanted) {
+  return message?.fields?.find(([name]) => name === wanted)?.[1];
+}

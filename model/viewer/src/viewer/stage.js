@@ -195,10 +195,12 @@ export class Stage {
     const voters = this.#timeline.votersAt(this.moment);
     const strengths = groups.map((group) => this.#timeline.strengthAt(this.moment, group));
     const isSplitBrain = strengths.filter(({ hasQuorum }) => hasQuorum).length > 1;
-    this.#voterCount.classList.toggle("rv-split-brain", isSplitBrain);
+    const majority = strengths.find(({ hasQuorum }) => hasQuorum)?.running;
+    const whole = this.#timeline.strengthAt(this.moment, this.#timeline.servers);
+    this.#voterCount.classList.toggle("rv-alarm", isSplitBrain || !majority);
     this.#voterCount.textContent = isSplitBrain
       ? "The groups disagree about the voters"
-      : quorumText(voters);
+      : quorumText(voters, { running: whole.running, majority });
     if (this.#preview) this.#voterCount.textContent = "Preview: this partition is not made yet";
 
     for (const label of this.#quorumLine.querySelectorAll("span")) label.remove();
@@ -398,10 +400,17 @@ function linkFault(from, to, faults, cutLinks) {
   return newest ? { look: "rv-faulty", text: newest.tag } : null;
 }
 
-function quorumText(voters) {
+/** `majority` has the running voters of the group with a quorum, if there is such a group. */
+function quorumText(voters, { running, majority }) {
   if (voters.length === 0) return "";
-  const tolerated = counted(voters.length - quorum(voters), "failure");
-  return `${counted(voters.length, "voter")} · quorum ${quorum(voters)} · tolerates ${tolerated}`;
+  const down = voters.length - running.length;
+  const size = `${counted(voters.length, "voter")}${down > 0 ? `, ${down} down` : ""}`;
+  if (!majority) return `${size} · no majority, so new writes must wait`;
+
+  const spare = majority.length - quorum(voters);
+  const failure = majority.length < voters.length ? "further failure" : "failure";
+  const tolerated = spare > 0 ? counted(spare, failure) : `no ${failure}`;
+  return `${size} · quorum ${quorum(voters)} · tolerates ${tolerated}`;
 }
 
 /** Splits the servers into groups between which no message passes, in either direction. */

@@ -4,55 +4,82 @@
 import { html } from "#viewer/dom.js";
 
 /**
- * The samples, each with its CSS classes and its text. A symbol of the stage is explained only
- * while it is new, so that the legend stays short.
- * @type {{ symbol: SymbolName, look: string, text?: string, meaning: string, isOnStage?: true }[]}
+ * The samples, each with its CSS classes and its text. `of` selects what it explains: a sample is
+ * shown only while the picture has that. One without `of` is shown only while its symbol is new.
+ * @type {{ symbol: SymbolName, look: string, text?: string, meaning: string, of?: string }[]}
  */
 const SAMPLES = [
-  { symbol: "role", look: "rv-key-leader", meaning: "leader", isOnStage: true },
-  { symbol: "timer", look: "rv-key-timer", meaning: "time until an election", isOnStage: true },
-  { symbol: "heartbeat", look: "rv-key-heartbeat", meaning: "heartbeat", isOnStage: true },
-  { symbol: "term", look: "rv-key-term", text: "1", meaning: "term of the entry" },
-  { symbol: "commit", look: "rv-entry rv-uncommitted", meaning: "uncommitted" },
-  { symbol: "commit", look: "rv-entry rv-committed", meaning: "committed" },
+  { symbol: "role", look: "rv-key-leader", meaning: "leader" },
+  { symbol: "timer", look: "rv-key-timer", meaning: "time until an election" },
+  { symbol: "heartbeat", look: "rv-key-heartbeat", meaning: "heartbeat" },
+  { symbol: "term", look: "rv-key-term", text: "1", meaning: "term of the entry", of: ".rv-entry" },
+  {
+    symbol: "commit",
+    look: "rv-entry rv-uncommitted",
+    meaning: "uncommitted",
+    of: ".rv-uncommitted",
+  },
+  { symbol: "commit", look: "rv-entry rv-committed", meaning: "committed", of: ".rv-elsewhere" },
   {
     symbol: "commit",
     look: "rv-entry rv-committed",
     text: "✓",
-    meaning: "and the server knows it",
+    meaning: "committed, and the server knows it",
+    of: ".rv-committed",
   },
-  { symbol: "commit", look: "rv-lit", text: "2/3", meaning: "on a majority" },
-  { symbol: "disk", look: "rv-entry rv-unsynced", meaning: "not on disk" },
-  { symbol: "no-op", look: "rv-entry rv-committed rv-key-bookkeeping", meaning: "bookkeeping" },
-  { symbol: "progress", look: "rv-match", meaning: "matchIndex" },
-  { symbol: "progress", look: "rv-next-index", meaning: "nextIndex" },
-  { symbol: "no-op", look: "rv-key-message rv-append", text: "copy", meaning: "AppendEntries" },
-  { symbol: "vote", look: "rv-key-message rv-vote", text: "vote?", meaning: "RequestVote" },
+  { symbol: "commit", look: "rv-lit", text: "2/3", meaning: "on a majority", of: ".rv-lit" },
+  { symbol: "disk", look: "rv-entry rv-unsynced", meaning: "not on disk", of: ".rv-unsynced" },
+  {
+    symbol: "no-op",
+    look: "rv-entry rv-committed rv-key-bookkeeping",
+    meaning: "bookkeeping",
+    of: ".rv-bookkeeping",
+  },
+  { symbol: "progress", look: "rv-match", meaning: "matchIndex", of: ".rv-match" },
+  { symbol: "progress", look: "rv-next-index", meaning: "nextIndex", of: ".rv-next-index" },
+  {
+    symbol: "no-op",
+    look: "rv-key-message rv-append",
+    text: "copy",
+    meaning: "AppendEntries",
+    of: ".rv-append:not(.rv-reply) text",
+  },
+  {
+    symbol: "vote",
+    look: "rv-key-message rv-vote",
+    text: "vote?",
+    meaning: "RequestVote",
+    of: ".rv-vote:not(.rv-reply) text",
+  },
 ];
 
 /** What the look of an entry means to a learner who knows nothing of Raft yet. */
 const FIRST_SAMPLES = [
-  { look: "rv-entry rv-committed", meaning: "confirmed" },
-  { look: "rv-entry rv-uncommitted", meaning: "not confirmed" },
+  { look: "rv-entry rv-committed", meaning: "confirmed", of: ".rv-elsewhere" },
+  { look: "rv-entry rv-uncommitted", meaning: "not confirmed", of: ".rv-uncommitted" },
 ];
 
 /** @param {Introduced} introduced */
 export function legend(introduced) {
-  const shown = SAMPLES.filter(({ symbol, isOnStage }) =>
-    isOnStage ? introduced.isNew(symbol) : introduced.has(symbol),
-  );
-  const items = shown.map(({ symbol, look, text, meaning }) => {
+  const item = ({ symbol = null, look, text = null, meaning, of = null }) => {
     const sample = html("i", { class: `${look} rv-term-0` }, text);
-    return html("span", { class: introduced.look(symbol) }, sample, meaning);
-  });
-  if (!introduced.has("no-op")) {
-    for (const { look, meaning } of FIRST_SAMPLES) {
-      items.push(html("span", {}, html("i", { class: `${look} rv-term-0` }), meaning));
-    }
-  }
+    return html("span", { class: introduced.look(symbol), "data-of": of }, sample, meaning);
+  };
+  const known = SAMPLES.filter(({ symbol, of }) =>
+    of ? introduced.has(symbol) : introduced.isNew(symbol),
+  );
+  const items = known.map(item);
+  if (!introduced.has("no-op")) items.push(...FIRST_SAMPLES.map(item));
   if (introduced.isNew("no-op")) {
     const meaning = " the empty entry with which a leader starts";
     items.push(html("span", { class: "rv-new" }, html("b", {}, "no-op:"), meaning));
   }
   return html("p", { class: "rv-legend" }, items);
+}
+
+/** Hides each sample of a screen's legend that neither its stage nor its logs have. */
+export function trimLegend(screen) {
+  for (const item of screen.querySelectorAll(".rv-legend [data-of]")) {
+    item.hidden = !screen.querySelector(`:is(.rv-stage, .rv-table) ${item.dataset.of}`);
+  }
 }

@@ -9,6 +9,7 @@ import { Grid } from "#viewer/grid.js";
 import { Inspector } from "#viewer/inspector.js";
 import { Introduced } from "#viewer/introduced.js";
 import { Lanes } from "#viewer/lanes.js";
+import { trimLegend } from "#viewer/legend.js";
 import { Player } from "#viewer/player.js";
 import { details, fullOutput, headline } from "#viewer/sections.js";
 import { Stage } from "#viewer/stage.js";
@@ -367,6 +368,7 @@ export class Viewer {
     const important = this.#lastImportant(moment);
     this.#stage.draw(moment, this.isPlaying);
     this.#grid.draw(moment, this.#timeline.decision(important));
+    trimLegend(this.#screen);
     if (this.#listsWidth) this.#drawLists(moment);
     this.#inspector.draw(moment);
     this.#drawCaption(important);

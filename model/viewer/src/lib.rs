@@ -62,6 +62,7 @@ const MODULES: &[Module] = &[
     ("#viewer/network.js", include_str!("viewer/network.js")),
     ("#viewer/numbers.js", include_str!("viewer/numbers.js")),
     ("#viewer/player.js", include_str!("viewer/player.js")),
+    ("#viewer/pointing.js", include_str!("viewer/pointing.js")),
     ("#viewer/raft.js", include_str!("viewer/raft.js")),
     ("#viewer/sections.js", include_str!("viewer/sections.js")),
     ("#viewer/server.js", include_str!("viewer/server.js")),

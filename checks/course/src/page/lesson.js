@@ -8,6 +8,7 @@ import { readingTime } from "#page/reading.js";
 import { TaskView, nameForm } from "#page/task.js";
 import { button, find } from "#page/widgets.js";
 import { html, withCode } from "#viewer/dom.js";
+import { withNames } from "#viewer/pointing.js";
 
 const NAME_QUESTION = "Before your first task: what is your name?";
 const NAME_REASON = "It goes on the file that you hand in, and is not sent anywhere.";
@@ -102,6 +103,7 @@ export class SlideView {
   drawMoment(viewer) {
     // A learner who steps or plays by hand has stopped reading.
     if (viewer.moment !== this.#reading?.moment) this.endReading();
+    viewer.pointFrom(this.#section);
     if (!this.#task) return;
 
     const wasSolved = this.#task.isSolved;
@@ -124,7 +126,7 @@ export class SlideView {
     const answers = slide.answers.map((answer) => this.#answerButton(answer));
     const question = answers.length > 0 && html("p", { class: "tools" }, answers);
     const counter = html("span", {}, `${number} of ${slides.length}`);
-    this.#draw(withCode(slide.text), [question, this.#response], [counter]);
+    this.#draw(withNames(slide.text), [question, this.#response], [counter]);
 
     // "Next" stands out only if the slide asks nothing of the learner.
     if (!question) this.#emphasizeNext();

@@ -11,6 +11,7 @@ import { Introduced } from "#viewer/introduced.js";
 import { Lanes } from "#viewer/lanes.js";
 import { trimLegend } from "#viewer/legend.js";
 import { Player } from "#viewer/player.js";
+import { point } from "#viewer/pointing.js";
 import { details, fullOutput, headline } from "#viewer/sections.js";
 import { Stage } from "#viewer/stage.js";
 import { Timeline } from "#viewer/timeline.js";
@@ -246,6 +247,17 @@ export class Viewer {
    */
   previewPartition(preview) {
     this.#stage.previewPartition(preview);
+  }
+
+  /** Lets a caption that was made `withNames` point at the picture of the present moment. */
+  pointFrom(caption) {
+    const introduced = this.#options.introduced ?? new Introduced();
+    point(caption, {
+      screen: this.#screen,
+      timeline: this.#timeline,
+      moment: this.moment,
+      introduced,
+    });
   }
 
   /** Counts the running voters in a group of servers, and says whether they are a quorum. */

@@ -122,7 +122,7 @@ fn every_slide_rests_on_the_event_that_its_caption_names() {
 /// Returns whether the line below the stage describes an event.
 fn is_described(event: &Event) -> bool {
     let is_from_outside = event.request.is_some() || event.kind == Kind::Fault;
-    is_from_outside || !event.after.is_empty() || event.label.contains("RequestVote")
+    is_from_outside || !event.after.is_empty() || event.label.contains("Vote")
 }
 
 fn has_met(slide: &Slide, name: &str) -> bool {

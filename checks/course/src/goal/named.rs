@@ -118,10 +118,13 @@ impl Subject<'_> {
     }
 
     fn refuses_vote(&self, candidate: &String) -> bool {
-        let is_asked = self
-            .received()
-            .is_some_and(|message| message.kind == "RequestVote" && message.from == *candidate);
-        is_asked && self.state.vote.as_ref() != Some(candidate)
+        let request = self.received().filter(|message| message.from == *candidate);
+        match request.map(|message| message.kind.as_str()) {
+            Some("RequestVote") => self.state.vote.as_ref() != Some(candidate),
+            // A pre-vote leaves no trace in the state.
+            Some("PreVote") => self.now.event.sent.iter().any(|reply| reply.label == "no"),
+            _ => false,
+        }
     }
 
     /// Returns the message that the server receives in this event.

@@ -39,6 +39,16 @@ fn error(output: &str) -> &str {
 }
 
 #[test]
+fn a_key_file_that_others_can_read_is_refused() {
+    let dir = fresh_dir("public-key");
+    let public = std::env::var("ComSpec").unwrap_or("/bin/sh".into());
+    let (code, stderr) = run_to_end(single_server(&dir).args(["--cluster-key-file", &public]));
+    assert_eq!(code, Some(65), "{stderr}");
+    assert!(stderr.contains("other users can access"), "{stderr}");
+    std::fs::remove_dir_all(dir).unwrap();
+}
+
+#[test]
 fn invalid_flags_and_files_are_reported_with_an_exit_code() {
     let dir = fresh_dir("refused");
     let check_refused = |more: &[&str], exit: i32| {

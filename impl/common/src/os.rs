@@ -43,7 +43,7 @@ pub enum Signal {
     Kill,
     /// Take no more steps until [`Signal::Continue`].
     Stop,
-    /// Go on after [`Signal::Stop`].
+    /// Resume after [`Signal::Stop`].
     Continue,
 }
 

@@ -1,4 +1,4 @@
-//! What must be the same on every operating system.
+//! Behaviour that must be the same on every operating system.
 
 use std::io::{self, BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};

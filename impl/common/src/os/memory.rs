@@ -1,4 +1,4 @@
-//! What this process uses, and how much memory it may take.
+//! Memory and CPU usage of this process, and the default memory limit of a search.
 
 use std::time::Duration;
 

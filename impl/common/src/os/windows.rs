@@ -24,7 +24,7 @@ use windows_sys::Win32::{Foundation, Media, Networking::WinSock, Security};
 
 use super::{Signal, long_form, quoted};
 
-/// Who may access a private file besides its user, in SDDL: the system, administrators, and the file's owner.
+/// Accounts that may access any private file, in SDDL: the system, administrators, and the owner.
 const TRUSTED: [&str; 4] = ["SY", "BA", "LA", "OW"];
 
 /// Maximum size of a security descriptor, in words of four bytes.
@@ -210,7 +210,7 @@ pub fn command_to_create_secret(path: &Path) -> String {
     )
 }
 
-/// A symbolic link needs a privilege that most users lack, so nobody gets one.
+/// Always fails, because a symbolic link needs a privilege that most users lack.
 pub fn link_dir(_target: &Path, _link: &Path) -> io::Result<()> {
     Err(io::ErrorKind::Unsupported.into())
 }

@@ -120,6 +120,9 @@ pub struct Event {
     /// Time for which the election timer ran, if it fires in this event. In [`Stream::unit`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout: Option<u64>,
+    /// Periods at any server that have ended or have been renewed since the event before.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub periods: Vec<Period>,
     /// Request that a client sends in this event, or that ends in it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<Request>,
@@ -138,6 +141,33 @@ pub struct Event {
     /// The most important reasons, for pictures with little room.
     #[serde(skip)]
     pub decisions: Vec<String>,
+}
+
+/// Something that takes time at a server. Durations are in microseconds.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Period {
+    /// Name of the server.
+    pub server: String,
+    /// What takes time.
+    pub kind: PeriodKind,
+    /// Time from its end, or its last renewal, to the event that reports it.
+    pub ago: u64,
+    /// Time that it had lasted by then.
+    pub lasted: u64,
+    /// Time that was left of it then, by the server's own clock.
+    pub left: u64,
+}
+
+/// Kind of a [`Period`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum PeriodKind {
+    /// A slow write to the disk.
+    Fsync,
+    /// A leader may answer reads by itself.
+    Lease,
+    /// A follower elects no other leader.
+    Promise,
 }
 
 /// Kind of an [`Event`].
@@ -449,7 +479,7 @@ pub struct Disk {
 }
 
 /// A fault that lasts for some time.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Fault {
     /// Kind: `down`, `pause`, `link`, `disk` or `clock`.
     pub kind: String,
@@ -467,6 +497,9 @@ pub struct Fault {
     /// Names of the affected servers.
     #[serde(default)]
     pub servers: Vec<String>,
+    /// Speed of a faulty clock, in percent of the correct one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub percent: Option<f64>,
     /// Links that carry no messages: sender and receiver.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cut: Vec<(String, String)>,

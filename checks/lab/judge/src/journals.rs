@@ -37,6 +37,7 @@ mod cluster_checks;
 mod events;
 mod figures;
 mod follow;
+mod periods;
 pub mod properties;
 mod read;
 mod recorder;

@@ -18,6 +18,7 @@ import { classes, html } from "#viewer/dom.js";
 import { legend } from "#viewer/legend.js";
 import { contains, entryAt, isRetired, lastIndex, quorum } from "#viewer/raft.js";
 import { serverLook } from "#viewer/server.js";
+import { Strip } from "#viewer/strip.js";
 import { contentText, counted, membersText, roleName, voteText, writeText } from "#viewer/words.js";
 
 /** Minimum number of columns, so that the cells do not change their width with each new entry. */
@@ -47,6 +48,7 @@ export class Grid {
   #table = html("div", { class: "rv-table", role: "table", "aria-label": "Logs", tabindex: 0 });
   /** The place of a decision's card. It keeps its height, so that the logs stand still. */
   #decision = html("div", { class: "rv-decision" });
+  #strip;
   /** @type {Cell[]} */
   #compared = [];
   #moment = 0;
@@ -70,12 +72,14 @@ export class Grid {
   constructor(timeline, introduced) {
     this.#timeline = timeline;
     this.#introduced = introduced;
+    this.#strip = new Strip(timeline);
     this.isRaft = !Object.values(timeline.states[0]).some((state) => state.fields);
     this.element = html(
       "div",
       { class: "rv-logs" },
       this.#table,
       this.isRaft && introduced.has("commit") && this.#decision,
+      this.isRaft && this.#strip.element,
       this.isRaft && legend(introduced),
     );
   }
@@ -89,6 +93,7 @@ export class Grid {
       return;
     }
 
+    this.#strip.draw(moment);
     const isShown = decision && isUnderstood(decision, this.#introduced);
     this.#decision.replaceChildren(isShown ? comparisonCard(decision, this.#introduced) : "");
     this.#compared = isShown ? comparedCells(decision) : [];

@@ -12,6 +12,13 @@ const SAMPLES = [
   { symbol: "role", look: "rv-key-leader", meaning: "leader" },
   { symbol: "timer", look: "rv-key-timer", meaning: "time until an election" },
   { symbol: "heartbeat", look: "rv-key-heartbeat", meaning: "heartbeat" },
+  { symbol: "timer", look: "rv-key-heartbeat", meaning: "heartbeat arrives", of: ".rv-beat" },
+  {
+    symbol: "timer",
+    look: "rv-entry rv-key-overlap",
+    meaning: "a new leader, while the old lease lasts",
+    of: ".rv-overlap",
+  },
   { symbol: "term", look: "rv-key-term", text: "1", meaning: "term of the entry", of: ".rv-entry" },
   {
     symbol: "commit",
@@ -77,9 +84,11 @@ export function legend(introduced) {
   return html("p", { class: "rv-legend" }, items);
 }
 
-/** Hides each sample of a screen's legend that neither its stage nor its logs have. */
+/** Hides each sample of a screen's legend that its picture lacks. The strip of time comes first. */
 export function trimLegend(screen) {
+  const hasStrip = screen.querySelector(".rv-strip:not([hidden])");
+  const picture = hasStrip ? ".rv-strip" : ":is(.rv-stage, .rv-table)";
   for (const item of screen.querySelectorAll(".rv-legend [data-of]")) {
-    item.hidden = !screen.querySelector(`:is(.rv-stage, .rv-table) ${item.dataset.of}`);
+    item.hidden = !screen.querySelector(`${picture} ${item.dataset.of}`);
   }
 }

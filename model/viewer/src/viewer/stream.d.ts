@@ -47,6 +47,7 @@ export interface StreamEvent {
   delivered?: number;
   dropped?: number;
   timeout?: number;
+  periods?: Period[];
   request?: ClientRequest;
   after?: States;
   /** The timeline adds the mark `deletion`. */
@@ -54,6 +55,14 @@ export interface StreamEvent {
   violation?: { property: string; text: string; servers?: string[] };
   /** The result of `Timeline.isQuiet`, once it is known. */
   isQuiet?: boolean;
+}
+
+export interface Period {
+  server: string;
+  kind: "fsync" | "lease" | "promise";
+  ago: number;
+  lasted: number;
+  left: number;
 }
 
 export interface ClientRequest {
@@ -135,6 +144,7 @@ export interface Fault {
   tag: string | null;
   repair: string | null;
   servers: string[];
+  percent?: number;
   cut?: [string, string][];
 }
 

@@ -55,6 +55,8 @@ export class Timeline {
     this.unit = stream.unit ?? "step";
     /** True for a run, whose times are microseconds, and false for the steps of a model. */
     this.hasClock = this.unit === "us";
+    /** A long run leaves out heartbeats, and has a note that says so. */
+    this.hasHeartbeats = this.hasClock && !stream.notes?.length;
     this.latency = typicalLatency(stream.events);
 
     const firstAction = stream.events.findIndex((event) => event.mark === "fault" || event.request);

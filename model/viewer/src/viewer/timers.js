@@ -56,10 +56,8 @@ export class ElectionTimers {
     const next = restarts.find((restart) => restart.at > now);
     if (next?.fired) return next.fired;
 
-    // A long run leaves out heartbeats, and has a note that says so. Without the heartbeats, it is
-    // unknown when the timer last restarted.
-    const hasHeartbeats = timeline.hasClock && !timeline.stream.notes?.length;
-    if (!hasHeartbeats) return null;
+    // Without the heartbeats, it is unknown when the timer last restarted.
+    if (!timeline.hasHeartbeats) return null;
 
     // This timer does not fire, so its end is an estimate, which must lie after the next restart.
     const from = restarts.findLast((restart) => restart.at <= now).at;

@@ -56,6 +56,11 @@ export function timeText(time, unit) {
   return `${(time / 1e6).toFixed(decimals)} s`;
 }
 
+/** Returns a number of microseconds as "40 ms" or "1.3 s". */
+export function durationText(duration) {
+  return duration < 1e6 ? `${Math.round(duration / 1e3)} ms` : `${(duration / 1e6).toFixed(1)} s`;
+}
+
 /** @param {Message} message */
 export function messageText({ kind, from, to, term, text }) {
   return `${kind} from ${from} to ${to}, term ${term}: ${text}`;

@@ -20,6 +20,7 @@ use raftlab_viewer::stream::{
 use raftlab_worlds::explain::{self, Reason};
 use raftlab_worlds::stream;
 
+use super::periods::Periods;
 use super::properties::Violated;
 use super::sent_messages::fingerprint_of;
 use super::server::{ReplayedServer, StepResult};
@@ -99,6 +100,7 @@ pub struct Events {
     changed: BTreeSet<ServerId>,
     /// Time at which each server last started its election timer.
     timers: BTreeMap<ServerId, u64>,
+    periods: Periods,
     /// Time of the last step that was left out of `list`.
     left_out_at: u64,
     /// Number of steps kept so far to show named writes: those not from a load generator.
@@ -188,6 +190,7 @@ impl Events {
             _ => None,
         };
         self.changed.insert(id);
+        self.periods.note(at, cause, server, done);
 
         // A key step is always kept. In the brief period, the only other steps that are kept are the first commits
         // after a key step or a fault. A commit that is left out is remembered, so that `catch_up` can show it.
@@ -223,6 +226,7 @@ impl Events {
             sent,
             delivered,
             timeout,
+            periods: self.periods.take(at),
             after,
             mark,
             ..event
@@ -335,7 +339,12 @@ impl Events {
                 event(self.left_out_at, id, Kind::Other, label, &[])
             }
         };
-        self.list.push(Event { after, ..event });
+        let periods = self.periods.take(event.at);
+        self.list.push(Event {
+            periods,
+            after,
+            ..event
+        });
     }
 
     /// Adds the messages in `done` to the last event. Server `id` sent them in an output that did not directly follow a

@@ -83,6 +83,10 @@ pub struct StepResult {
     pub answer: Option<Answer>,
     /// True if the election timer starts again.
     pub restarts_timer: bool,
+    /// True if the time since the last contact with a leader starts again.
+    pub hears_leader: bool,
+    /// Time of the step, by the server's own clock.
+    pub now: Time,
 }
 
 impl<S: Into<String>> From<S> for Divergence {
@@ -259,7 +263,10 @@ impl ReplayedServer {
         scratch: &mut Vec<u8>,
         checks: Option<&mut PropertyChecks>,
     ) -> Result<StepResult, Divergence> {
-        let mut result = StepResult::default();
+        let mut result = StepResult {
+            now: step.now,
+            ..StepResult::default()
+        };
         if let Input::Persisted(_) = step.input {
             self.finish_write(&step.input, &mut result)?;
         }
@@ -360,6 +367,7 @@ impl StepResult {
     fn record(&mut self, effects: &Effects) {
         self.answer = effects.answer;
         self.restarts_timer = effects.restart.contains(&Timer::Election);
+        self.hears_leader = effects.restart.contains(&Timer::LeaderContact);
         for write in effects.writes() {
             match write {
                 Write::Log { after, .. } => lower_to(&mut self.unchanged_to, *after),

@@ -266,9 +266,15 @@ fn shorten(events: &mut Vec<Event>) {
     kept_positions.extend(events.len().checked_sub(1));
 
     let mut changed_states = BTreeMap::new();
+    let mut periods = Vec::new();
     for (position, mut event) in std::mem::take(events).into_iter().enumerate() {
         changed_states.append(&mut event.after);
+        periods.extend(event.periods.drain(..).map(|period| (event.at, period)));
         if kept_positions.contains(&position) || is_important(&event) {
+            for (reported_at, mut period) in periods.drain(..) {
+                period.ago += event.at.saturating_sub(reported_at);
+                event.periods.push(period);
+            }
             event.after = std::mem::take(&mut changed_states);
             event.sent.clear();
             events.push(event);
@@ -596,6 +602,10 @@ pub(super) fn fault(record: &Record, window: &FaultWindow) -> stream::Fault {
         text: change.to_string(),
         tag: change.fault().and_then(tag),
         repair: repair.map(|repair| repair.to_string()),
+        percent: match change.fault() {
+            Some(Fault::Skew { percent, .. }) => Some(*percent),
+            _ => None,
+        },
         cut: window.cut_links(record),
         servers: servers.iter().map(ToString::to_string).collect(),
     }

@@ -181,6 +181,7 @@ fn cuts(trace: &Trace) -> Vec<Fault> {
                 text: "links are cut".to_string(),
                 tag: None,
                 repair: None,
+                percent: None,
                 servers: Vec::new(),
                 cut: cut
                     .iter()

@@ -1,0 +1,177 @@
+// The strip below the logs that draws the last seconds to scale, whenever time is the subject.
+
+/** @import { Span } from "#viewer/periods.js" */
+/** @import { Timeline } from "#viewer/timeline.js" */
+import { evenTimes, ticks, timeAxis } from "#viewer/axis.js";
+import { termClass } from "#viewer/cells.js";
+import { classes, html, svg, textWidth } from "#viewer/dom.js";
+import { clamp } from "#viewer/numbers.js";
+import { overlaps, recentPast } from "#viewer/periods.js";
+import { tooltip } from "#viewer/shapes.js";
+import { durationText } from "#viewer/words.js";
+
+// Sizes in pixels. A lane has two tracks: the server's role, and below it what it waits for.
+const AXIS_HEIGHT = 18;
+const TRACK_HEIGHT = 16;
+const LANE_HEIGHT = 2 * TRACK_HEIGHT + 5;
+const FONT_SIZE = 12;
+/** Width beyond which the strip is magnified, as on a projector. */
+const WIDTH_MAX = 760;
+
+const LANES_MAX = 3;
+/** The axis grows in steps of this many microseconds, so that it mostly stands still. */
+const STEP_US = 1e6;
+
+export class Strip {
+  element = html("div", { class: "rv-strip" });
+  #timeline;
+  #axis;
+  #now = 0;
+  /** The servers that have a lane. */
+  #servers = [];
+
+  /** @param {Timeline} timeline */
+  constructor(timeline) {
+    this.#timeline = timeline;
+  }
+
+  draw(moment) {
+    const past = recentPast(this.#timeline, moment);
+    this.element.hidden = !past;
+    if (!past) return;
+
+    const { from, spans } = past;
+    const width = Math.min(this.element.clientWidth, WIDTH_MAX) || WIDTH_MAX;
+    this.#now = this.#timeline.time(moment);
+    const duration = Math.ceil((this.#now - from) / STEP_US + 0.6) * STEP_US;
+    this.#axis = timeAxis(from, from + duration, width, "us");
+    this.#servers = mainServers(this.#timeline, moment, past);
+
+    const bottom = AXIS_HEIGHT + this.#servers.length * LANE_HEIGHT;
+    const shown = spans.filter(({ server }) => this.#servers.includes(server));
+    const x = this.#x(this.#now);
+    const parts = [
+      ticks(evenTimes(this.#axis), this.#axis, AXIS_HEIGHT, bottom),
+      this.#servers.map((name) => this.#lane(name, moment)),
+      svg("line", { class: "rv-now", x1: x, x2: x, y1: AXIS_HEIGHT, y2: bottom }),
+      shown.map((span) => this.#bar(span, moment)),
+      overlaps(spans).map((overlap) => this.#overlap(overlap, bottom)),
+      this.#answers(moment, bottom + TRACK_HEIGHT - 3),
+    ];
+
+    const viewBox = `0 0 ${width} ${bottom + TRACK_HEIGHT + 2}`;
+    const summary = shown.slice(-12).map((span) => `${span.server}: ${labelsOf(span)[0]}`);
+    const label = `The last seconds. ${summary.join("; ")}`;
+    this.element.replaceChildren(svg("svg", { viewBox, role: "img", "aria-label": label }, parts));
+  }
+
+  #x(time) {
+    return clamp(this.#axis.x(time), this.#axis.left, this.#axis.right);
+  }
+
+  #top(server) {
+    return AXIS_HEIGHT + this.#servers.indexOf(server) * LANE_HEIGHT + 2;
+  }
+
+  /** Draws the name of a server, and a dot for each time that it has heard from a leader. */
+  #lane(name, last) {
+    const timeline = this.#timeline;
+    const top = this.#top(name);
+    const size = { width: this.#axis.right, height: 2 * TRACK_HEIGHT };
+    const parts = [
+      svg("rect", { class: "rv-strip-lane", y: top, rx: 4, ...size }),
+      svg("text", { class: "rv-lane-name", x: 6, y: top + TRACK_HEIGHT + 5 }, name),
+    ];
+    if (!timeline.hasHeartbeats) return parts;
+
+    const places = new Set();
+    for (let moment = timeline.momentAtTime(this.#axis.from) + 1; moment <= last; moment++) {
+      const message = timeline.delivered(moment);
+      const isHeard = message?.kind === "AppendEntries" && message.to === name;
+      if (isHeard) places.add(Math.round(this.#x(timeline.time(moment))));
+    }
+    const dot = (cx) => svg("circle", { class: "rv-beat", cx, cy: top + TRACK_HEIGHT / 2, r: 3.5 });
+    return [parts, [...places].map(dot)];
+  }
+
+  /** @param {Span} span */
+  #bar(span, moment) {
+    const { server, kind, from, to, term } = span;
+    const isOffice = kind === "office";
+    const x = this.#x(from);
+    const width = Math.max(2, this.#x(isOffice ? Math.min(to, this.#now) : to) - x);
+    const y = this.#top(server) + (isOffice || kind === "timeout" ? 0 : TRACK_HEIGHT + 1);
+
+    const isOfClock = (fault) => fault.kind === "clock" && fault.servers.includes(server);
+    const labels = labelsOf(span, this.#timeline.faultsAt(moment).findLast(isOfClock));
+    // The newest bar of a track has room to its right.
+    const within = (room) => labels.find((text) => textWidth(text, FONT_SIZE) + 6 < room);
+    const inside = within(width);
+    const isGrowing = span.isOpen || (isOffice && to > this.#now);
+    const beside = isGrowing && width < 70 && within(this.#axis.width - x - width);
+    const text = beside
+      ? svg("text", { x: x + width + 4, y: y + FONT_SIZE }, beside)
+      : svg("text", { class: "rv-inside", x: x + 3, y: y + FONT_SIZE }, inside);
+
+    const box = svg("rect", { x, y, width, height: TRACK_HEIGHT - 1, rx: 3 });
+    const look = classes(`rv-span rv-span-${kind}`, isOffice && termClass(term));
+    return svg("g", { class: look }, tooltip(labels[0]), box, text);
+  }
+
+  #overlap({ from, to }, bottom) {
+    const x = this.#x(from);
+    const size = { width: this.#x(to) - x, height: bottom - AXIS_HEIGHT };
+    return svg("rect", { class: "rv-overlap", x, y: AXIS_HEIGHT, ...size });
+  }
+
+  /** Marks the client's answers. The newest ones get words, as far as there is room. */
+  #answers(moment, y) {
+    const timeline = this.#timeline;
+    const requests = [...timeline.requests.values()]
+      .filter(({ to }) => to <= moment && timeline.time(to) >= this.#axis.from)
+      .sort((a, b) => b.to - a.to);
+
+    const marks = [svg("text", { class: "rv-tick", x: 4, y }, "client")];
+    let freeUntil = this.#axis.width;
+    for (const { to, text, isDone, violation } of requests) {
+      const x = this.#x(timeline.time(to));
+      const sign = isDone && !violation ? "✓" : "✗";
+      const words = violation ? "stale read" : text;
+      const width = textWidth(words, FONT_SIZE, 700) + 16;
+      if (x > freeUntil) continue;
+
+      const isToRight = x + width < freeUntil;
+      const place = isToRight ? { x: x - 5 } : { x: x + 5, "text-anchor": "end" };
+      const look = violation ? "rv-stale" : isDone ? "rv-done" : "rv-unconfirmed";
+      const mark = isToRight ? `${sign} ${words}` : `${words} ${sign}`;
+      if (isToRight || x - width > this.#axis.left) {
+        marks.push(svg("text", { class: `rv-answer ${look}`, y, ...place }, mark));
+      }
+      freeUntil = isToRight ? x - 10 : x - width;
+    }
+    return marks;
+  }
+}
+
+/** Returns the servers that matter most: a faulty one, the latest leaders, and who timed out. */
+function mainServers(timeline, moment, { faults, spans }) {
+  const having = (wanted) => spans.filter(({ kind }) => kind === wanted).map((span) => span.server);
+  const all = timeline.serversAt(moment).map(({ name }) => name);
+  const faulty = faults.at(-1)?.servers ?? [];
+  const ranked = new Set([...faulty, ...having("office").reverse(), ...having("timeout"), ...all]);
+  return all.filter((name) => [...ranked].indexOf(name) < LANES_MAX);
+}
+
+/** Returns the labels of a span, the longest first. `skew` is the fault of its server's clock. */
+function labelsOf({ kind, from, to, term = 0, isOpen = false }, skew = null) {
+  const time = durationText(to - from);
+  const clock = skew ? `by its own clock, which runs at ${skew.percent} %` : "by its own clock";
+  return {
+    office: [`leads term ${term}`, `term ${term}`, String(term)],
+    timeout: [`no heartbeat for ${time}: timeout`, `timeout ${time}`, "timeout"],
+    fsync: [`fsync ${time}${isOpen ? " so far" : ""}`, `fsync ${time}`, "fsync"],
+    repair: ["the disk is fast again", "fast disk"],
+    lease: [`lease, ${clock}`, "lease"],
+    promise: [`promise not to vote, ${clock}`, "promise not to vote", "promise"],
+  }[kind];
+}

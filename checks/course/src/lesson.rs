@@ -17,7 +17,7 @@ use crate::goal::{self, Advice, Advised, Conditions, Goal, Reached};
 use crate::guarantee::Guarantee;
 use crate::observed::Observed;
 use crate::session::{self, Session};
-use crate::{Refused, TEXT_BYTES_MAX};
+use crate::{Cancel, Refused, TEXT_BYTES_MAX};
 
 macro_rules! course {
     ($($name:literal),*) => { &[$(($name, include_str!(concat!("../lessons/", $name, ".scenario")))),*] };
@@ -327,15 +327,31 @@ impl Lesson {
         Ok(())
     }
 
-    /// Gives the cluster of the task the seed of a learner, so that its elections and delays are theirs alone.
+    /// Gives the cluster of the task the seed of a learner, so that its elections and delays are
+    /// theirs alone.
+    ///
+    /// A task that begins with `move-leader` gets the next seed with which that server leads anyway. A second election would
+    /// shift the terms and indexes, which should be those of the slides.
     #[must_use]
     pub fn seeded(mut self, seed: u64) -> Lesson {
-        if let Some(task) = self.slides.last_mut()
-            && task.kind == SlideKind::Task
-        {
-            let (up, rest) = task.scenario.split_once('\n').unwrap_or_default();
-            task.scenario = format!("{up}\nseed {seed}\n{rest}");
-        }
+        let Some(task) = self
+            .slides
+            .last_mut()
+            .filter(|slide| slide.kind == SlideKind::Task)
+        else {
+            return self;
+        };
+        let (up, rest) = task.scenario.split_once('\n').unwrap_or_default();
+        let transfer = rest
+            .lines()
+            .nth(1)
+            .filter(|line| line.starts_with("move-leader"));
+        let fits = |seed: &u64| {
+            transfer.is_none_or(|line| stays_in_first_term(&format!("{up}\nseed {seed}\n{line}")))
+        };
+
+        let seed = seeds_from(seed).find(fits).unwrap_or(seed);
+        task.scenario = format!("{up}\nseed {seed}\n{rest}");
         self
     }
 
@@ -387,6 +403,20 @@ impl Lesson {
             .find(|line| scripted.next() != Some(&line.statement.command))?;
         Some(first_by_learner.span.from_us)
     }
+}
+
+/// Returns the seeds that the tasks of a learner with this seed can have.
+pub(crate) fn seeds_from(seed: u64) -> Range<u64> {
+    seed..seed + 64
+}
+
+fn stays_in_first_term(scenario: &str) -> bool {
+    session::play(scenario, &Cancel::default()).is_ok_and(|session| {
+        let events = session.observed.stream.events.iter();
+        events
+            .flat_map(|event| event.after.values())
+            .all(|state| state.term <= 1)
+    })
 }
 
 /// Returns the commands that start a cluster like the one of `commands`, and let it settle.

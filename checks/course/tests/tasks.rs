@@ -398,3 +398,16 @@ fn waiting_reaches_no_goal_and_neither_does_a_cluster_with_other_rules() {
         );
     }
 }
+
+#[test]
+fn the_task_of_figure_8_starts_with_the_terms_and_indexes_of_its_slides() {
+    for learner in 0..5 {
+        let observed = play(&Task::new("figure-8", learner).start).observed;
+        let states = observed.states_after(observed.stream.events.len());
+        let logs = states
+            .values()
+            .map(|state| state.log.iter().map(|entry| entry.term).collect());
+        let logs: Vec<Vec<_>> = logs.collect();
+        assert_eq!(logs, [&[1, 1, 3][..], &[1, 1, 3], &[1, 1], &[1], &[1, 2]]);
+    }
+}

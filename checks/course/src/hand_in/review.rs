@@ -163,7 +163,8 @@ impl<'a> Evidence<'a> {
             |refused: Refused| format!("the session cannot be played: {}", refused.error);
         let (observed, reached) = match run {
             Source::Session(text) => {
-                if session::parse(text).map_err(unplayable)?.seed() != Some(seed) {
+                let used = session::parse(text).map_err(unplayable)?.seed();
+                if !used.is_some_and(|used| crate::lesson::seeds_from(seed).contains(&used)) {
                     return Err("the session was made under another name".into());
                 }
                 let session = session::play(text, cancel).map_err(unplayable)?;

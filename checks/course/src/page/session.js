@@ -20,6 +20,7 @@ import {
   upTo,
   withoutWaiting,
 } from "#page/scenario.js";
+import { quorum } from "#viewer/raft.js";
 
 /** Simulated time that playback adds to the scenario at once, in microseconds. */
 export const EXTENSION_US = 4e6;
@@ -447,12 +448,15 @@ function untilRest(run, lesson) {
 }
 
 /**
- * Returns whether a run ends without a leader, or while a server wants to become one.
+ * Returns whether a run ends without a leader, or while a server wants to become one. Elections
+ * that too few servers are running for do not count: they would only drive up the term.
  * @param {Run} run
  */
 function isElecting({ stream }) {
   const states = Object.assign({}, stream.initial, ...stream.events.map((event) => event.after));
   const running = Object.values(states).filter(({ status }) => status !== "down");
+  if (running.length < quorum(running[0]?.voters ?? [])) return false;
+
   const roles = running.map(({ role }) => role);
   return roles.includes("candidate") || !roles.includes("leader");
 }

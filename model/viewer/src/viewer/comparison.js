@@ -15,7 +15,15 @@ const ANSWERS = {
   "pre-vote": ["would vote", "would not vote"],
   win: ["wins", "has not won"],
   commit: ["commits", "does not commit"],
-  follow: ["adopts the newer term"],
+  follow: ["follows in the newer term"],
+  resign: ["steps down"],
+  campaign: ["starts an election"],
+  ask: ["only asks for pre-votes"],
+  "back-up": ["backs up"],
+  compact: ["drops those entries"],
+  install: ["installs the snapshot"],
+  read: ["answers the read"],
+  configure: ["", "bypasses the log"],
 };
 
 /**
@@ -25,7 +33,8 @@ const ANSWERS = {
  */
 export function isUnderstood({ subject }, introduced) {
   if (subject === "commit") return introduced.has("commit");
-  return introduced.has(subject === "append" ? "progress" : "vote");
+  if (subject === "campaign") return introduced.has("timer");
+  return introduced.has(["append", "back-up"].includes(subject) ? "progress" : "vote");
 }
 
 /**
@@ -46,12 +55,14 @@ export function comparisonCard(decision, introduced) {
   const [yes, no] = ANSWERS[subject];
   const answer = html("b", {}, isYes ? `✓ ${server} ${yes}` : `✗ ${server} ${no}`);
   const look = classes("rv-comparison", !isYes && "rv-no");
-  return html("div", { class: look }, comparisons(decision, introduced), answer);
+  return html("div", { class: look, "data-subject": subject }, comparisons(decision, introduced), answer);
 }
 
 /** @param {Decision} decision */
 function comparisons(decision, introduced) {
   const { server, sender, terms, earlierVote, leader, tally, entry, term } = decision;
+  if (decision.change) return changeShown(decision);
+  if (decision.subject === "read") return proofOfRead(decision);
   if (terms) return termsCompared([`message of ${sender}`, `${server} was in`], terms);
   if (earlierVote) {
     const asking = operand("asks for the vote", serverChip(sender));
@@ -72,7 +83,36 @@ function comparisons(decision, introduced) {
 }
 
 /** @param {Decision} decision */
-function cellsCompared({ subject, cells: [theirs, own] }) {
+function changeShown({ server, subject, change: [before, after] }) {
+  if (subject === "compact") {
+    const applied = operand("committed and applied", `entries 1–${after}`);
+    return compared(applied, "→", operand("saved as", "a snapshot"));
+  }
+  if (subject === "install") {
+    const dropped = operand("the leader has dropped", `entries 1–${after}`);
+    return compared(operand(`the log of ${server} ended at`, `index ${before}`), "but", dropped);
+  }
+  if (subject === "configure") {
+    const own = operand(`start settings of ${server}`, after.map(serverChip));
+    return compared(own, "≠", operand("by the leader's log", before.map(serverChip)));
+  }
+  const terms = operand("its term", [termChip(before), after > before ? [" → ", termChip(after)] : " stays"]);
+  return compared(operand("election timer", "has run out"), "", terms);
+}
+
+/** @param {Decision} decision */
+function proofOfRead({ entry, tally }) {
+  if (entry) return tallyCompared(`have the no-op for this read, entry ${entry.index}`, tally);
+  if (tally) return tallyCompared("confirm by heartbeat that it still leads", tally);
+  return compared(operand("asks nobody, because", "its own clock"), "<", operand("end of", "its lease"));
+}
+
+/** @param {Decision} decision */
+function cellsCompared({ subject, sender, cells: [theirs, own] }) {
+  if (subject === "back-up") {
+    const retry = operand("sends again what follows", cellChip(theirs));
+    return compared(operand("has rejected entries", serverChip(sender)), "→", retry);
+  }
   if (["vote", "pre-vote", "win"].includes(subject)) {
     const end = (cell) => operand(`last entry of ${cell.server}`, cellChip(cell));
     return compared(end(theirs), relation(compareEnds(theirs, own)), end(own));

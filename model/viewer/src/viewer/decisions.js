@@ -14,7 +14,7 @@ import { deletedEntries, entryAt, lastIndex, quorum } from "#viewer/raft.js";
 /**
  * @typedef {object} Decision
  * @property {string} server The server that decides.
- * @property {"append" | "replace" | "vote" | "pre-vote" | "win" | "commit" | "follow"} subject
+ * @property {string} subject One of those for which `comparison.js` has an answer.
  * @property {boolean} isYes
  * @property {string} [sender] The server that has asked.
  * @property {[number, number]} [terms] The sender's term and the server's own, if they decide.
@@ -24,6 +24,7 @@ import { deletedEntries, entryAt, lastIndex, quorum } from "#viewer/raft.js";
  * @property {{ voters: string[], counted: string[] }} [tally] The votes, or the known copies.
  * @property {LogEntry} [entry] The entry whose copies are counted.
  * @property {number} [term] The term of the leader that counts them.
+ * @property {[any, any]} [change] A value of the server before and after, if that is the decision.
  */
 
 /**
@@ -43,7 +44,8 @@ export function decisionOf(step) {
   const { event, message, before, after } = step;
   if (!before || after.fields || before.status === "down") return null;
 
-  const decision = ofTerm(step) ?? ofVote(step) ?? ofAppend(step) ?? ofWin(step) ?? ofCommit(step);
+  const kinds = [ofTerm, ofVote, ofAppend, ofWin, ofCommit, ofTimeout, ofRejection, ofSnapshot];
+  const decision = kinds.map((of) => of(step)).find(Boolean) ?? null;
   return decision && { server: event.server, sender: message?.from, ...decision };
 }
 
@@ -105,7 +107,7 @@ function ofTerm(step) {
   const [theirs, own] = ofAppend(step)?.cells ?? [];
   const hasOtherNews = ofVote(step) || theirs?.term !== own?.term;
   if (before.role !== "leader" && hasOtherNews) return null;
-  return { subject: "follow", isYes: true, terms: [message.term, before.term] };
+  return { subject: before.role === "leader" ? "resign" : "follow", isYes: true, terms: [message.term, before.term] };
 }
 
 function ofAppend({ event, message, before, after }) {
@@ -161,6 +163,31 @@ function ofCommit({ event, message, before, after }) {
   const hasCopy = (name) => (name === event.server ? entry.durable : matched(after, name) >= index);
   const tally = { voters: after.voters, counted: after.voters.filter(hasCopy) };
   return { subject: "commit", isYes, tally, entry, term: after.term };
+}
+
+function ofTimeout({ event, before, after }) {
+  const hasFired = event.timeout !== undefined || event.kind === "timeout";
+  const change = [before.term, after.term];
+  if (hasFired && after.role === "candidate" && after.term > before.term) {
+    return { subject: "campaign", isYes: true, change };
+  }
+  const asks = hasFired && event.sent?.some(({ kind }) => kind === "PreVote");
+  return asks ? { subject: "ask", isYes: true, change } : null;
+}
+
+function ofRejection({ event, message, after }) {
+  if (!isRefusal(message) || after.role !== "leader") return null;
+
+  const retry = namedCell(event.sent?.find(({ to }) => to === message.from), "prevLog");
+  return retry && { subject: "back-up", isYes: true, cells: [retry] };
+}
+
+function ofSnapshot({ event, before, after }) {
+  const index = after.snapshot ?? 0;
+  if (index <= (before.snapshot ?? 0) || event.kind === "crash") return null;
+
+  const subject = before.commit < index ? "install" : "compact";
+  return { subject, isYes: true, change: [lastIndex(before), index] };
 }
 
 /** Returns a cell of a log, or `null` if its entry is in a snapshot or left out of the stream. */

@@ -80,8 +80,7 @@ function termPlate(term) {
  * @param {ServerState} state
  */
 export function serverWarning(name, state, event, faults) {
-  // In a model, a server crashes and restarts in the same step.
-  if (event?.server === name && event.kind === "crash" && state.status !== "down") return "crashed";
+  if (event?.server === name && event.kind === "crash") return "crashes";
   if (state.isRemoved) return isRetired(state) ? null : "removed";
   return state.disk_stalled ? "disk stalled" : faultsText(name, faults);
 }

@@ -14,6 +14,7 @@ import { Film } from "#viewer/film.js";
 import { MemberChanges } from "#viewer/members.js";
 import { Network } from "#viewer/network.js";
 import { lastWhere } from "#viewer/numbers.js";
+import { recentPast } from "#viewer/periods.js";
 import { deletedEntries, lastIndex, quorum } from "#viewer/raft.js";
 import { ElectionTimers } from "#viewer/timers.js";
 import { writeText } from "#viewer/words.js";
@@ -350,6 +351,8 @@ export class Timeline {
     const event = this.event(moment);
     if (!event) return null;
     if (event.request?.is_write && event.request.answer) return this.#lastCount(event.request);
+    if (event.request?.is_done) return this.#proofOfRead(event.request);
+    if (event.kind === "restart") return this.#otherVoters(moment);
 
     const decision = decisionOf({ event, message: this.delivered(moment), ...this.change(moment) });
     if (decision?.subject !== "win") return decision;
@@ -377,6 +380,51 @@ export class Timeline {
       if (decision?.entry?.value === value) return decision.isYes === isDone ? decision : null;
     }
     return null;
+  }
+
+  /** Returns how a leader has made sure that it may answer a read, if the events tell. */
+  #proofOfRead({ client }) {
+    const { from, to } = this.requests.get(client);
+    const moments = Array.from({ length: to - from - 1 }, (_, offset) => from + 1 + offset);
+    const arrivals = moments.filter((moment) => this.event(moment).kind === "client");
+    if (arrivals.length !== 1 || !this.hasHeartbeats) return null;
+
+    const [arrival] = arrivals;
+    const { server, sent } = this.event(arrival);
+    const { before, after } = this.change(arrival);
+    if (after?.role !== "leader") return null;
+
+    const read = { server, subject: "read", isYes: true };
+    const later = moments.filter((moment) => moment > arrival && this.event(moment).server === server);
+    if (lastIndex(after) > lastIndex(before)) {
+      const commit = later.map((moment) => this.decision(moment)).find((made) => made?.isYes && made.entry?.index === lastIndex(after));
+      return commit ? { ...commit, ...read } : null;
+    }
+    if (!sent) {
+      const isLease = (span) => span.kind === "lease" && span.server === server && span.to > this.time(arrival);
+      return recentPast(this, arrival)?.spans.some(isLease) ? read : null;
+    }
+
+    const replies = later.map((moment) => this.delivered(moment)).filter((reply) => reply?.sent > arrival);
+    const confirms = (voter) => voter === server || replies.some((reply) => reply.from === voter);
+    return { ...read, tally: { voters: after.voters, counted: after.voters.filter(confirms) } };
+  }
+
+  /**
+   * Returns the voters with which a server starts, if they differ from the leader's although no
+   * log has ever changed them.
+   * @returns {Decision | null}
+   */
+  #otherVoters(moment) {
+    const { server } = this.event(moment);
+    const states = [this.leadersAt(moment)[0]?.state, this.states[moment][server]];
+    const isInitial = (state) =>
+      state?.voters && state.log.length === lastIndex(state) && !state.log.some((entry) => entry.change);
+    if (!states.every(isInitial)) return null;
+
+    const [agreed, own] = states.map((state) => state.voters);
+    if (String(agreed) === String(own)) return null;
+    return { server, subject: "configure", isYes: false, change: [agreed, own] };
   }
 
   /** Returns a sentence for each server that the event changed. */

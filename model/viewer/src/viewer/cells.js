@@ -8,6 +8,9 @@ import { membersText } from "#viewer/words.js";
 /** Maximum number of characters of a command that is shown on one line, in a large font. */
 const SHORT_COMMAND = 6;
 
+/** Maximum number of writes that a snapshot lists. */
+const SNAPSHOT_WRITES_MAX = 3;
+
 /** Font sizes of a label at which it must still fit into its cell. */
 const FONT_SIZES = { command: 1, change: 0.9, other: 0.8 };
 /** Maximum width of a label. A longer one is cut off. */
@@ -80,10 +83,18 @@ function emWidth(text, size, weight) {
   return (size * textWidth(text, 100, weight)) / 100;
 }
 
-/** @param {ServerState} state */
-export function snapshotBox({ snapshot, snapshot_members: members }) {
-  const label = html("b", {}, `snapshot 1–${snapshot}`);
-  return html("div", { class: "rv-snapshot" }, label, members && membersText(members));
+/**
+ * @param {ServerState} state
+ * @param {string[] | null} data The writes that make up the snapshot's data, if they are known.
+ */
+export function snapshotBox({ snapshot, snapshot_members: members }, data) {
+  const writes = data?.length > SNAPSHOT_WRITES_MAX ? `${data.length} keys` : data?.join(" ");
+  const parts = [
+    html("span", {}, `snapshot 1–${snapshot}`),
+    writes ? html("b", {}, `data: ${writes}`) : null,
+    members && html("span", {}, membersText(members)),
+  ];
+  return html("div", { class: "rv-snapshot" }, parts);
 }
 
 /** Returns the CSS class with the color of a term. There are eight, and term 1 has the first. */

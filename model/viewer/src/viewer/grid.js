@@ -30,7 +30,7 @@ const HIGH_ROWS_MAX = 5;
 /** Minimum width of a column while only commands are shown, in em. */
 const COMMAND_WIDTH = 4.6;
 /** Minimum width of the last column of a snapshot, in em. */
-const SNAPSHOT_WIDTH = 7.5;
+const SNAPSHOT_WIDTH = 11.5;
 /** Width of a column that has only bookkeeping, in em. */
 const BOOKKEEPING_WIDTH = 0.8;
 
@@ -229,7 +229,8 @@ export class Grid {
     if (snapshotColumns > 0) {
       const style = `grid-column: span ${snapshotColumns}`;
       const markers = progressMarkers(leader, name, state.snapshot);
-      cells.push(html("div", { role: "cell", style }, snapshotBox(state), markers));
+      const box = snapshotBox(state, this.#timeline.dataUpTo(state.snapshot));
+      cells.push(html("div", { role: "cell", style }, box, markers));
     }
 
     for (let column = snapshotColumns; column < this.#columns.length; column++) {

@@ -42,6 +42,8 @@ export class Timeline {
   /** For each moment and term, the highest index that any server has known to be committed. */
   #committed = [];
   #memberChanges = new MemberChanges();
+  /** The first entry that was seen committed at each index. */
+  #history = new Map();
   /** The times of all commits, cached for a number of events. */
   #commits = { eventCount: -1, times: [] };
 
@@ -94,6 +96,7 @@ export class Timeline {
     this.states = [this.stream.initial];
     this.requests = new Map();
     this.deletions = [];
+    this.#history = new Map();
     this.network = new Network(this);
     this.timers = new ElectionTimers(this);
     this.#committed = [withCommits({}, this.stream.initial)];
@@ -108,6 +111,10 @@ export class Timeline {
     for (const [name, state] of Object.entries(event.after ?? {})) {
       this.#memberChanges.annotate(state, states[name]);
       states[name] = this.#withLastWrite(name, state);
+      for (const entry of state.log) {
+        const isNew = entry.index <= state.commit && !this.#history.has(entry.index);
+        if (isNew) this.#history.set(entry.index, entry);
+      }
     }
     this.states.push(states);
     this.#committed.push(withCommits(this.#committed[this.last], event.after));
@@ -310,6 +317,22 @@ export class Timeline {
   /** Returns whether any server has known by this moment that a log entry is committed. */
   isCommitted({ index, term }, moment) {
     return index <= (this.#committed[moment][term] ?? 0);
+  }
+
+  /**
+   * Returns the last write to each key up to an index, which is the data of a snapshot. Returns
+   * `null` if the stream leaves out any of those entries.
+   */
+  dataUpTo(last) {
+    const writes = new Map();
+    for (let index = 1; index <= last; index++) {
+      const entry = this.#history.get(index);
+      if (!entry) return null;
+
+      const [key] = entry.value.replace("delete ", "").split("=");
+      if (writeText(entry)) writes.set(key, writeText(entry));
+    }
+    return [...writes.values()].filter((write) => !write.startsWith("delete "));
   }
 
   /** Returns the deletion that a server is about to make, or has made since the last request. */

@@ -11,7 +11,7 @@ const WINDOW_US_MAX = 90e6;
 /** Time within which changes are drawn as one, in microseconds. */
 const RESOLUTION_US = 100_000;
 /** Height of a chart, in pixels. */
-const HEIGHT = 96;
+const HEIGHT = 130;
 
 /** For each chart, the value of a running server. `leader` is the newest leader, if there is one. */
 const CHARTS = {

@@ -11,8 +11,8 @@ const MARGIN_BOTTOM = 8;
 
 /** Number of colors that `viewer.css` has for curves. */
 const COLORS = 7;
-/** Distance between two lines that have the same value, in pixels, so that both can be seen. */
-const LINE_DISTANCE = 2;
+/** Each line is thinner than the one below it by this many pixels, so that equal values all show. */
+const WIDTH_STEP = 1.3;
 
 /**
  * Returns the curves of each chart, by its title.
@@ -47,7 +47,7 @@ export function chart(curves, { axis, height, hasLanes = false, scaleMin = 0 }) 
   // The curves go into a nested SVG element, which cuts them off at the ends of the axis.
   const paths = curves.map((curve, index) => {
     const d = stepPath(curve.points, axis, (value) => yOf(value, index));
-    return svg("path", { class: curveClass(index), d });
+    return svg("path", { ...lineLook(index, curves), d });
   });
   const width = axis.right - axis.left;
   const viewBox = `${axis.left} 0 ${width} ${height}`;
@@ -70,15 +70,14 @@ export function chart(curves, { axis, height, hasLanes = false, scaleMin = 0 }) 
 function valueScale(curves, bottom, scaleMin) {
   // Even factors leave a round label for the middle.
   const highest = roundUp(Math.max(highestValue(curves), scaleMin) || 1, [1, 2, 4, 6, 10]);
-  const top = MARGIN_TOP + 2 * LINE_DISTANCE;
+  const top = MARGIN_TOP + 4;
   const heightOf = (value) => bottom - (value / highest) * (bottom - top);
 
   // A count has no halves.
   const values = [0, highest / 2, highest].filter((value) => curves[0].unit || value % 1 === 0);
-  const middle = (curves.length - 1) / 2;
   return {
     labels: values.map((value) => ({ text: shortNumber(value), y: heightOf(value) })),
-    yOf: (value, index) => heightOf(value) + (index - middle) * LINE_DISTANCE,
+    yOf: heightOf,
   };
 }
 
@@ -94,7 +93,7 @@ function laneScale(curves, bottom) {
 /** Returns the title of a chart with its unit, and the legend. */
 function caption(title, curves) {
   const legend = curves.map((curve, index) => {
-    const line = svg("path", { class: curveClass(index), d: "M0 5h22" });
+    const line = svg("path", { ...lineLook(index, curves), d: "M0 5h22" });
     const sample = svg("svg", { width: 22, height: 10, "aria-hidden": "true" }, line);
     return html("span", {}, sample, curve.name);
   });
@@ -102,8 +101,9 @@ function caption(title, curves) {
   return html("figcaption", {}, html("b", {}, heading), legend);
 }
 
-function curveClass(index) {
-  return `rv-curve rv-curve-${index % COLORS}`;
+function lineLook(index, curves) {
+  const width = 1.8 + (curves.length - 1 - index) * WIDTH_STEP;
+  return { class: `rv-curve rv-curve-${index % COLORS}`, style: `--width: ${width}` };
 }
 
 /** @param {Curve[]} curves */

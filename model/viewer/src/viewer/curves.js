@@ -5,7 +5,7 @@ import { MARGIN_TOP, byChart, chart } from "#viewer/chart.js";
 import { html, svg } from "#viewer/dom.js";
 
 /** Height of a chart, in pixels. */
-const HEIGHT = 130;
+const HEIGHT = 180;
 
 export class Curves {
   element = html("section", { class: "rv-section rv-curves" });

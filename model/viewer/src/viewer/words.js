@@ -122,7 +122,7 @@ export function withPlainMembers(text) {
  */
 export function mainReason(reasons) {
   const causal = reasons.filter((reason) => reason.includes(", because "));
-  const isDecisive = (reason) => /deletes|steps down|wins|vote/.test(reason.split(", because ")[0]);
+  const isDecisive = (reason) => /deletes|rejects|steps down|wins|vote/.test(reason.split(", because ")[0]);
   const reason = causal.find(isDecisive) ?? causal[0];
   if (!reason) return "";
 

@@ -305,7 +305,7 @@ fn figure_8_has_the_logs_of_the_paper() {
         ("(a)", "11 11 1 1 1"),
         ("(b)", "11 11 1 1 12"),
         ("(c)", "113 113 11 1 12"),
-        ("n5 overwrites", "124 124 124 124 124"),
+        ("n5 overwrites", "12 124 124 124 124"),
         ("(e)", "113 113 113 1 12"),
     ] {
         let index = lesson
@@ -414,4 +414,17 @@ fn goals_have_an_order_unless_the_lesson_says_also() {
     assert!(!is_solved("goal", ""));
     assert!(is_solved("also", ""));
     assert!(!is_solved("also", "--without persist-vote"));
+}
+
+#[test]
+fn only_the_writes_of_slow_disks_are_drawn_and_each_as_long_as_it_took() {
+    let slides = Lesson::open("slow-disk").expect("a lesson").slides;
+    let periods = events(&slides[5].scenario)
+        .into_iter()
+        .flat_map(|event| event.periods);
+    let mut writes: Vec<_> = periods
+        .map(|period| format!("{}: {} ms", period.server, period.lasted / 1000))
+        .collect();
+    writes.dedup();
+    assert_eq!(writes, ["n3: 505 ms", "n1: 2505 ms"]);
 }

@@ -16,6 +16,7 @@ const ANSWERS = {
   win: ["wins", "has not won"],
   commit: ["commits", "does not commit"],
   follow: ["follows in the newer term"],
+  learn: ["commits and applies"],
   resign: ["steps down"],
   campaign: ["starts an election"],
   ask: ["only asks for pre-votes"],
@@ -33,6 +34,7 @@ const ANSWERS = {
  */
 export function isUnderstood({ subject }, introduced) {
   if (subject === "commit") return introduced.has("commit");
+  if (subject === "learn") return introduced.has("apply");
   if (subject === "campaign") return introduced.has("timer");
   return introduced.has(["append", "back-up"].includes(subject) ? "progress" : "vote");
 }
@@ -55,7 +57,12 @@ export function comparisonCard(decision, introduced) {
   const [yes, no] = ANSWERS[subject];
   const answer = html("b", {}, isYes ? `✓ ${server} ${yes}` : `✗ ${server} ${no}`);
   const look = classes("rv-comparison", !isYes && "rv-no");
-  return html("div", { class: look, "data-subject": subject }, comparisons(decision, introduced), answer);
+  return html(
+    "div",
+    { class: look, "data-subject": subject },
+    comparisons(decision, introduced),
+    answer,
+  );
 }
 
 /** @param {Decision} decision */
@@ -84,6 +91,10 @@ function comparisons(decision, introduced) {
 
 /** @param {Decision} decision */
 function changeShown({ server, subject, change: [before, after] }) {
+  if (subject === "learn") {
+    const told = operand("the leader says: committed up to", `index ${after}`);
+    return compared(told, ">", operand(`${server} knew of`, `index ${before}`));
+  }
   if (subject === "compact") {
     const applied = operand("committed and applied", `entries 1–${after}`);
     return compared(applied, "→", operand("saved as", "a snapshot"));
@@ -96,7 +107,10 @@ function changeShown({ server, subject, change: [before, after] }) {
     const own = operand(`start settings of ${server}`, after.map(serverChip));
     return compared(own, "≠", operand("by the leader's log", before.map(serverChip)));
   }
-  const terms = operand("its term", [termChip(before), after > before ? [" → ", termChip(after)] : " stays"]);
+  const terms = operand("its term", [
+    termChip(before),
+    after > before ? [" → ", termChip(after)] : " stays",
+  ]);
   return compared(operand("election timer", "has run out"), "", terms);
 }
 
@@ -104,7 +118,11 @@ function changeShown({ server, subject, change: [before, after] }) {
 function proofOfRead({ entry, tally }) {
   if (entry) return tallyCompared(`have the no-op for this read, entry ${entry.index}`, tally);
   if (tally) return tallyCompared("confirm by heartbeat that it still leads", tally);
-  return compared(operand("asks nobody, because", "its own clock"), "<", operand("end of", "its lease"));
+  return compared(
+    operand("asks nobody, because", "its own clock"),
+    "<",
+    operand("end of", "its lease"),
+  );
 }
 
 /** @param {Decision} decision */

@@ -44,7 +44,18 @@ export function decisionOf(step) {
   const { event, message, before, after } = step;
   if (!before || after.fields || before.status === "down") return null;
 
-  const kinds = [ofTerm, ofVote, ofAppend, ofWin, ofCommit, ofTimeout, ofRejection, ofSnapshot];
+  const kinds = [
+    ofTerm,
+    ofVote,
+    ofAppend,
+    ofConflict,
+    ofWin,
+    ofCommit,
+    ofTimeout,
+    ofRejection,
+    ofSnapshot,
+    ofLeaderCommit,
+  ];
   const decision = kinds.map((of) => of(step)).find(Boolean) ?? null;
   return decision && { server: event.server, sender: message?.from, ...decision };
 }
@@ -104,10 +115,14 @@ function ofTerm(step) {
   const adoptsTerm = message?.term === after.term && after.term > before.term;
   if (!adoptsTerm || after.role !== "follower") return null;
 
-  const [theirs, own] = ofAppend(step)?.cells ?? [];
+  const [theirs, own] = (ofAppend(step) ?? ofConflict(step))?.cells ?? [];
   const hasOtherNews = ofVote(step) || theirs?.term !== own?.term;
   if (before.role !== "leader" && hasOtherNews) return null;
-  return { subject: before.role === "leader" ? "resign" : "follow", isYes: true, terms: [message.term, before.term] };
+  return {
+    subject: before.role === "leader" ? "resign" : "follow",
+    isYes: true,
+    terms: [message.term, before.term],
+  };
 }
 
 function ofAppend({ event, message, before, after }) {
@@ -126,15 +141,21 @@ function ofAppend({ event, message, before, after }) {
   if (own && own.term !== previous.term) {
     return { subject: "append", isYes: hasAccepted, cells: [previous, own] };
   }
-  if (deleted) {
-    const successor = cellOf(message.from, after, deleted.index);
-    const cells = [successor, cellOf(event.server, before, deleted.index)];
-    return successor?.term ? { subject: "replace", isYes: true, cells } : null;
-  }
+  if (deleted) return null;
 
   // A heartbeat that passes the check is routine, and the first entry has none before it.
   const isWorthShowing = hasChangedLog && own && previous.index > 0;
   return isWorthShowing ? { subject: "append", isYes: true, cells: [previous, own] } : null;
+}
+
+/** This needs no message, so that a long run shows it, too. */
+function ofConflict({ event, message, before, after }) {
+  const [deleted] = deletedEntries(before, after);
+  const leader = message?.from ?? after.leader;
+  if (!deleted || !leader) return null;
+
+  const cells = [cellOf(leader, after, deleted.index), cellOf(event.server, before, deleted.index)];
+  return cells[0]?.term ? { subject: "replace", isYes: true, cells } : null;
 }
 
 function ofWin({ message, before, after }) {
@@ -178,7 +199,10 @@ function ofTimeout({ event, before, after }) {
 function ofRejection({ event, message, after }) {
   if (!isRefusal(message) || after.role !== "leader") return null;
 
-  const retry = namedCell(event.sent?.find(({ to }) => to === message.from), "prevLog");
+  const retry = namedCell(
+    event.sent?.find(({ to }) => to === message.from),
+    "prevLog",
+  );
   return retry && { subject: "back-up", isYes: true, cells: [retry] };
 }
 
@@ -188,6 +212,12 @@ function ofSnapshot({ event, before, after }) {
 
   const subject = before.commit < index ? "install" : "compact";
   return { subject, isYes: true, change: [lastIndex(before), index] };
+}
+
+function ofLeaderCommit({ message, before, after }) {
+  const leaderCommit = field(message, "leaderCommit");
+  if (!leaderCommit || !message.is_heartbeat || after.commit <= before.commit) return null;
+  return { subject: "learn", isYes: true, change: [before.commit, Number(leaderCommit)] };
 }
 
 /** Returns a cell of a log, or `null` if its entry is in a snapshot or left out of the stream. */

@@ -49,14 +49,14 @@ const SAMPLES = [
     look: "rv-key-message rv-append",
     text: "copy",
     meaning: "AppendEntries",
-    of: ".rv-append:not(.rv-reply) text",
+    of: "[data-kind=AppendEntries] text",
   },
   {
     symbol: "vote",
     look: "rv-key-message rv-vote",
     text: "vote?",
     meaning: "RequestVote",
-    of: ".rv-vote:not(.rv-reply) text",
+    of: "[data-kind=RequestVote] text",
   },
 ];
 

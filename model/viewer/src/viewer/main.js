@@ -379,7 +379,7 @@ export class Viewer {
   #draw(moment) {
     const important = this.#lastImportant(moment);
     this.#stage.draw(moment, this.isPlaying);
-    this.#grid.draw(moment, this.#timeline.decision(important));
+    this.#grid.draw(moment, this.#decisionToShow(important));
     trimLegend(this.#screen);
     if (this.#listsWidth) this.#drawLists(moment);
     this.#inspector.draw(moment);
@@ -399,6 +399,23 @@ export class Viewer {
     let moment = now;
     while (moment > 0 && isSkipped(moment)) moment--;
     return moment;
+  }
+
+  /**
+   * Real servers are too fast for the eye. So while they play, the last vote, commit or conflict
+   * stays until the next one, or until a fault or a request.
+   */
+  #decisionToShow(now) {
+    const timeline = this.#timeline;
+    if (!this.#options.keepsUp || !this.isPlaying) return timeline.decision(now);
+
+    for (let moment = now; moment > 0; moment--) {
+      const decision = timeline.decision(moment);
+      const isRoutine = decision?.isYes && ["append", "learn"].includes(decision.subject);
+      if (decision && !isRoutine) return decision;
+      if (timeline.isMajor(moment)) break;
+    }
+    return null;
   }
 
   #drawCaption(moment) {

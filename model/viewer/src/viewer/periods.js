@@ -113,7 +113,13 @@ function repairs(faults, now) {
   const disks = faults.filter(({ kind }) => kind === "disk");
   const lastFaults = new Map(disks.map((fault) => [fault.servers[0], fault]));
   if ([...lastFaults.values()].some(({ to = Infinity }) => to > now)) return [];
-  return [...lastFaults].map(([server, { to }]) => ({ server, kind: "repair", from: to, to: now, isOpen: true }));
+  return [...lastFaults].map(([server, { to }]) => ({
+    server,
+    kind: "repair",
+    from: to,
+    to: now,
+    isOpen: true,
+  }));
 }
 
 /** Returns the periods that events report, as far as they are known by now. Renewals are joined. */

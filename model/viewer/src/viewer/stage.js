@@ -330,15 +330,25 @@ export class Stage {
 
       // A fault may be the cause of the violation, so its name comes first.
       const warning = serverWarning(name, state, event, faults) ?? (isInViolation && "violation");
-      const showsVotes = state.votes && state.status !== "down" && this.#introduced.has("vote");
+      const votes = this.#votesText(state, event);
       const parts = [
         this.#timerRing(name, state),
         ...serverDisc(name, state, this.#introduced),
-        showsVotes && this.#tagAt(name, voteText(state), VOTES_POSITION, "rv-tag rv-votes"),
+        votes && this.#tagAt(name, votes, VOTES_POSITION, "rv-tag rv-votes"),
         warning && this.#tagAt(name, warning, WARNING_POSITION),
       ];
       element.replaceChildren(...parts.filter(Boolean));
     }
+  }
+
+  /** Returns a candidate's votes. A learner who knows no votes yet sees only their result. */
+  #votesText(state, event) {
+    if (this.#introduced.isNew("role")) {
+      return event?.mark === "election" && state.role === "leader" && "elected";
+    }
+    return (
+      state.votes && state.status !== "down" && this.#introduced.has("vote") && voteText(state)
+    );
   }
 
   /** Draws a few words at an offset from the middle of a server, and keeps labels away from them. */

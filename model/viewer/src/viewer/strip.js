@@ -142,7 +142,7 @@ export class Strip {
 
       const isToRight = x + width < freeUntil;
       const place = isToRight ? { x: x - 5 } : { x: x + 5, "text-anchor": "end" };
-      const look = violation ? "rv-stale" : isDone ? "rv-done" : "rv-unconfirmed";
+      const look = classes(isDone ? "rv-done" : "rv-unconfirmed", violation && "rv-stale");
       const mark = isToRight ? `${sign} ${words}` : `${words} ${sign}`;
       if (isToRight || x - width > this.#axis.left) {
         marks.push(svg("text", { class: `rv-answer ${look}`, y, ...place }, mark));

@@ -418,17 +418,24 @@ export class Timeline {
     if (after?.role !== "leader") return null;
 
     const read = { server, subject: "read", isYes: true };
-    const later = moments.filter((moment) => moment > arrival && this.event(moment).server === server);
+    const later = moments.filter(
+      (moment) => moment > arrival && this.event(moment).server === server,
+    );
     if (lastIndex(after) > lastIndex(before)) {
-      const commit = later.map((moment) => this.decision(moment)).find((made) => made?.isYes && made.entry?.index === lastIndex(after));
+      const commit = later
+        .map((moment) => this.decision(moment))
+        .find((made) => made?.isYes && made.entry?.index === lastIndex(after));
       return commit ? { ...commit, ...read } : null;
     }
     if (!sent) {
-      const isLease = (span) => span.kind === "lease" && span.server === server && span.to > this.time(arrival);
+      const isLease = (span) =>
+        span.kind === "lease" && span.server === server && span.to > this.time(arrival);
       return recentPast(this, arrival)?.spans.some(isLease) ? read : null;
     }
 
-    const replies = later.map((moment) => this.delivered(moment)).filter((reply) => reply?.sent > arrival);
+    const replies = later
+      .map((moment) => this.delivered(moment))
+      .filter((reply) => reply?.sent > arrival);
     const confirms = (voter) => voter === server || replies.some((reply) => reply.from === voter);
     return { ...read, tally: { voters: after.voters, counted: after.voters.filter(confirms) } };
   }
@@ -442,7 +449,9 @@ export class Timeline {
     const { server } = this.event(moment);
     const states = [this.leadersAt(moment)[0]?.state, this.states[moment][server]];
     const isInitial = (state) =>
-      state?.voters && state.log.length === lastIndex(state) && !state.log.some((entry) => entry.change);
+      state?.voters &&
+      state.log.length === lastIndex(state) &&
+      !state.log.some((entry) => entry.change);
     if (!states.every(isInitial)) return null;
 
     const [agreed, own] = states.map((state) => state.voters);

@@ -93,8 +93,8 @@ export class Traffic {
     if (!message || !this.#isOnStage(message)) return null;
 
     const isTooFast = this.#scene.isPlaying && this.#timeline.hasClock;
-    const isDull =
-      this.#timeline.network.isRoutine(message) && !this.#introduced.isNew("heartbeat");
+    const isRoutine = this.#timeline.network.isRoutine(message) && this.#timeline.isMinor(moment);
+    const isDull = isRoutine && !this.#introduced.isNew("heartbeat");
     return isTooFast || isDull ? null : message;
   }
 
@@ -103,6 +103,9 @@ export class Traffic {
     if (!positions.has(message.from) || !positions.has(message.to)) return false;
     if (message.kind.includes("Vote")) return this.#introduced.has("vote");
     if (isRefusal(message)) return this.#introduced.has("progress");
+    // A new leader's first messages carry only its no-op.
+    const isFirst = this.#timeline.event(message.sent)?.mark === "election";
+    if (isFirst) return this.#introduced.has("no-op");
     return this.#introduced.has("heartbeat") || !this.#timeline.network.isRoutine(message);
   }
 
@@ -160,6 +163,7 @@ export class Traffic {
         isRefusal(message) && "rv-refusal",
       ),
       "data-message": message.id,
+      "data-kind": message.kind,
       transform: `translate(${spot.x} ${spot.y})`,
       ...buttonRole((event) => this.#onClick(message, event)),
     };

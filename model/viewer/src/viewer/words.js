@@ -121,8 +121,11 @@ export function withPlainMembers(text) {
  * @param {string[]} reasons
  */
 export function mainReason(reasons) {
-  const causal = reasons.filter((reason) => reason.includes(", because "));
-  const isDecisive = (reason) => /deletes|rejects|steps down|wins|vote/.test(reason.split(", because ")[0]);
+  const causal = reasons.filter(
+    (reason) => reason.includes(", because ") && !reason.includes("nothing new"),
+  );
+  const isDecisive = (reason) =>
+    /deletes|rejects|steps down|wins|vote/.test(reason.split(", because ")[0]);
   const reason = causal.find(isDecisive) ?? causal[0];
   if (!reason) return "";
 

@@ -62,7 +62,9 @@ impl Explorer {
 
         let (before, _) = path.rsplit_once('/').expect("a step");
         let last_steps = self.get(&format!("/{world}/.states{before}"));
-        (page, last_steps.contains(r#"class=\"violation\""#))
+        let is_violated = last_steps.contains(r#"class=\"violation\""#);
+        assert_eq!(last_steps.contains("missing rule"), is_violated, "{world}");
+        (page, is_violated)
     }
 }
 

@@ -43,6 +43,8 @@ pub struct Reason {
     pub section: Option<&'static str>,
     /// True if the server had a choice, such as whether to grant a vote. Traces and pictures show only these reasons.
     pub is_decision: bool,
+    /// True if the server has acted against that section, because a rule is disabled.
+    pub is_against: bool,
 }
 
 /// Returns the reasons for what a server did in one step, in the order in which it did these things. There is at least
@@ -166,6 +168,7 @@ impl Reason {
     fn against(section: &'static str, effect: impl Display, cause: impl Display) -> Reason {
         Reason {
             section: Some(section),
+            is_against: true,
             ..Reason::remark(format!("{effect}, because {cause}, against {section}"))
         }
     }
@@ -176,6 +179,7 @@ impl Reason {
             text: text.into(),
             section: None,
             is_decision: false,
+            is_against: false,
         }
     }
 
@@ -204,7 +208,7 @@ impl Reason {
         )
     }
 
-    fn decided(self) -> Reason {
+    pub(crate) fn decided(self) -> Reason {
         Reason {
             is_decision: true,
             ..self

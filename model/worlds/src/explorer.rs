@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 use raftlab_common::Failure;
 use raftlab_common::untrusted::foreign;
 use raftlab_engine::{Discovery, Limit, Progress, explore};
-use raftlab_model::{Property, RaftModel, label};
+use raftlab_model::{Property, RaftModel, Setup, label};
 use raftlab_viewer::draw;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -255,15 +255,20 @@ fn steps(model: &RaftModel, path: &str, properties: &Value) -> Option<Value> {
         return None;
     }
     let execution = browse::follow(model, path)?;
+    let intact = RaftModel::new(Setup {
+        weakening: None,
+        ..model.setup().clone()
+    });
 
     // Describes the last state of an execution, as the page expects it.
-    let describe = |index: usize, execution: &Execution| {
+    let describe = |index: usize, mut execution: Execution| {
+        words::comment_on_missing_rule(&mut execution, &intact);
         let mut safety = Property::all().filter(|property| !property.is_liveness());
         let violated = safety.find(|property| execution.violation(property).is_some());
         let stream = execution.stream("", violated);
         json!({
             "actionIndex": index,
-            "outcome": words::outcome(execution),
+            "outcome": words::outcome(&execution),
             "state": format!("{:#?}", execution.last()),
             "svg": draw::svg(&stream),
             "properties": properties,
@@ -272,14 +277,14 @@ fn steps(model: &RaftModel, path: &str, properties: &Value) -> Option<Value> {
 
     // An empty path asks for the initial states.
     if path.split('/').all(str::is_empty) {
-        return Some(json!([describe(0, &execution)]));
+        return Some(json!([describe(0, execution)]));
     }
 
     let mut steps = Vec::new();
     for (index, (action, _)) in model.next_steps(execution.last()).into_iter().enumerate() {
         let mut next = execution.clone();
         let label = next.push(model, action)?.label.clone();
-        let mut step = describe(index, &next);
+        let mut step = describe(index, next);
         step["action"] = label.into();
         steps.push(step);
     }

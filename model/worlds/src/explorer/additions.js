@@ -11,6 +11,11 @@ document.addEventListener("DOMContentLoaded", () => {
   document.querySelector(".main-flex-right").append(document.querySelector(".legend"));
   document.documentElement.lang = "en";
 
+  // The diagram and the next steps get places of their own in the grid.
+  const nextSteps = document.createElement("section");
+  nextSteps.append(...document.querySelectorAll(".path-list ~ *"));
+  document.querySelector("main").prepend(document.querySelector(".hscroll"), nextSteps);
+
   // Let keys scroll the diagram, and give the path the same numbers as the diagram.
   document.querySelector(".hscroll").tabIndex = 0;
   document.querySelector(".path-list").start = -1;

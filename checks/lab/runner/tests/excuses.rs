@@ -183,6 +183,12 @@ fn the_keys_of_a_measurement_can_be_read() {
 }
 
 #[test]
+fn a_verified_report_does_not_open_with_a_failure() {
+    let page = judge(&run(built_in("election"))).stream();
+    assert!(page.verdict.unwrap().text.starts_with("Every check passed"));
+}
+
+#[test]
 fn an_expected_violation_is_never_called_verified() {
     for name in ["lease", "bypassed"] {
         let page = judge(&run(built_in(name))).stream();

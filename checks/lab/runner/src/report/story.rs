@@ -131,10 +131,11 @@ impl Heading {
         // Add the results only if the run is not verified, because the badge of a verified run names them already.
         let mut summary = vec![headline];
         summary.extend(report.closing_summary());
+        let results = results(record, analysis, replay.as_ref());
         if verdict.verdict != Verdict::Verified {
-            for result in results(record, analysis, replay.as_ref()) {
-                summary.push(result + ".");
-            }
+            summary.extend(results.into_iter().map(|result| result + "."));
+        } else if record.setup.scenario.is_some() && !results.is_empty() {
+            badge = format!("Every check passed. {badge}");
         }
 
         Heading {

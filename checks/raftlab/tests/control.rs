@@ -63,9 +63,10 @@ fn the_screen_of_the_demo_marks_the_entries_that_it_leaves_out() {
             log: indexes.map(write).collect(),
             ..ServerState::default()
         };
-        screen::row("n1", &state, 56)
+        screen::row("n1", &state, 1, 56)
     };
     assert!(row(1..=2).ends_with("2  x=1 x=2"));
+    assert!(row(2..=3).ends_with("3  x=2 x=3"));
     assert!(row(3..=4).ends_with("(older entries) x=3 x=4"));
     assert!(row(1..=9).ends_with("(older entries) x=7 x=8 x=9"));
 }

@@ -25,12 +25,17 @@ const STATE_WIDTH: usize = 28;
 /// Mark for the entries that a row leaves out.
 const OLDER_ENTRIES: &str = "(older entries) ";
 
+/// Section of the dissertation by which a leader without a majority steps down.
+const CHECK_QUORUM: &str = "D 6.2";
+
 /// What the terminal has shown so far.
 #[derive(Debug, Default)]
 struct Screen {
     events_read: usize,
     captions_read: usize,
     caption: String,
+    /// Number of entries at the start of the log that are known to be no writes.
+    before_writes: u64,
     /// The events that are worth a line, oldest first.
     news: Vec<String>,
 }
@@ -86,6 +91,9 @@ impl Screen {
                 self.caption = wrap_words(caption, 0);
                 lines.push(format!("\n{}", self.caption));
             }
+            for state in event.after.values() {
+                self.before_writes = entries_before_writes(state).max(self.before_writes);
+            }
             if let Some(text) = describe(event) {
                 let line = format!("{:5.1} s  {text}", seconds(event.at));
                 self.news.push(line.clone());
@@ -113,7 +121,7 @@ impl Screen {
             story
                 .states()
                 .iter()
-                .map(|(name, state)| row(name, state, text_width())),
+                .map(|(name, state)| row(name, state, self.before_writes, text_width())),
         );
         lines.push(String::new());
 
@@ -144,6 +152,13 @@ fn describe(event: &Event) -> Option<String> {
         return Some(format!("{leader} is elected leader of term {term}"));
     }
 
+    if event.kind == Kind::Role && event.sections.contains(CHECK_QUORUM) {
+        let leader = event.server.as_ref()?;
+        return Some(format!(
+            "{leader} steps down: it hears from no majority (check-quorum)"
+        ));
+    }
+
     let is_news = matches!(
         event.kind,
         Kind::Crash | Kind::Restart | Kind::Fault | Kind::Truncate
@@ -151,9 +166,17 @@ fn describe(event: &Event) -> Option<String> {
     is_news.then(|| event.label.clone())
 }
 
+/// Counts the committed entries before the first write. Returns 0 if the state lacks the start of the log.
+fn entries_before_writes(state: &ServerState) -> u64 {
+    let from_start = (1..=state.commit).zip(&state.log);
+    let others = from_start
+        .take_while(|(index, entry)| entry.index == *index && entry.kind != EntryKind::Command);
+    others.count() as u64
+}
+
 /// Returns the line of a server, with as many of its newest writes as fit into `width` columns. A mark stands for the
-/// older entries.
-pub fn row(name: &str, state: &ServerState, width: usize) -> String {
+/// older entries, unless they are among the first `before_writes`.
+pub fn row(name: &str, state: &ServerState, before_writes: u64, width: usize) -> String {
     let role = match (state.status, state.role) {
         (Status::Down, _) => "down",
         _ if state.learners.iter().any(|learner| learner == name) => "learner",
@@ -174,7 +197,11 @@ pub fn row(name: &str, state: &ServerState, width: usize) -> String {
         .log
         .first()
         .map_or(state.commit + 1, |entry| entry.index);
-    let mut older = if first_index > 1 { OLDER_ENTRIES } else { "" };
+    let mut older = if first_index > before_writes + 1 {
+        OLDER_ENTRIES
+    } else {
+        ""
+    };
     let room = width.saturating_sub(STATE_WIDTH);
     while !writes.is_empty() && older.len() + writes.join(" ").len() > room {
         writes.remove(0);

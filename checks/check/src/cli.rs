@@ -46,7 +46,9 @@ Examples:
   check run election           Run one check
   check weaken persist-vote    Disable a rule of Raft and see what breaks
   check replay counterexamples/commit-own-term.trace
-  check node -- python3 checks/others/any-language/raft.py";
+  check node -- python3 checks/others/any-language/raft.py
+
+New to Raft? `raftlab serve` opens a course, and `raftlab demo` real servers.";
 
 const EXIT_CODES: &str = "\
 Exit codes:

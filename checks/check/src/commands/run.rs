@@ -558,6 +558,7 @@ impl Run<'_> {
             if self.tier == Tier::Quick {
                 console.note("        check run all --tier deep        search larger worlds");
             }
+            console.note("        raftlab serve                    take the course on Raft");
         }
         Ok(())
     }

@@ -178,6 +178,7 @@ export class Lab {
     this.reset("home");
     closePanel();
     document.title = "raftlab";
+    find("#to-live").hidden = !this.addressBar.takeToken();
     drawHome(this.catalogue, this.learner, runs);
     this.screen.showDemo(demo.stream, (at) => this.addressBar.visit({ scenario: DEMO, at }));
   }

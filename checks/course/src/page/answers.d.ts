@@ -138,6 +138,8 @@ export interface News {
   stream: Stream;
   told: number;
   captions: [at: number, text: string][];
+  processes: Record<string, { pid: number | null; port: number; directory: string }>;
+  last_value: number;
   outage: number | null;
   ended: { verdict: string; message: string; results: string[]; report: string } | null;
 }

@@ -11,9 +11,10 @@ import { partitionForm } from "#page/forms.js";
 import { LiveCharts } from "#page/live-charts.js";
 import { closeMenu, openMenu } from "#page/menus.js";
 import { blurAfterMouseClick, button, find, notify, showError } from "#page/widgets.js";
-import { html } from "#viewer/dom.js";
+import { html, withCode } from "#viewer/dom.js";
 import { messageFields, messageTitle, serverFields } from "#viewer/fields.js";
 import { Introduced } from "#viewer/introduced.js";
+import { withNames } from "#viewer/pointing.js";
 import { roleName } from "#viewer/words.js";
 
 /** Time between two requests for news, in milliseconds. */
@@ -24,6 +25,8 @@ const ANSWERS_WITHIN_MS = 3000;
 const EVENTS_MAX = 6000;
 /** Time that is replayed when the page opens, in microseconds. */
 const RECAP_US = 3e6;
+/** Section of the dissertation by which a leader without a majority steps down. */
+const QUORUM_RULE = "D 6.2";
 
 /** What a person can do to a real server. */
 const ACTIONS = new Introduced({
@@ -33,6 +36,9 @@ const ACTIONS = new Introduced({
 const TITLE =
   "A live cluster of real processes. Write or break something at any time to take over.";
 const SILENT = "The lab does not answer, so this picture may be out of date.";
+const PAUSED = "The picture and its story are paused. The servers keep running.";
+const CHECK_QUORUM =
+  "has stepped down, because it hears from no majority. The lessons leave this “check-quorum” off.";
 const GONE = "The cluster is gone. Start a new one with `raftlab demo` or `raftlab up`.";
 
 /**
@@ -53,6 +59,10 @@ class LivePage {
   #viewer;
   #charts = new LiveCharts(find("#live-charts"));
   #caption = html("p", { class: "caption" });
+  #remark = html("p");
+  #processes = html("div", { id: "processes" });
+  /** The line that the cluster is carrying out, if any. */
+  #pending = "";
   /** The highest number that has been written to x. */
   #lastValue = 0;
 
@@ -60,11 +70,12 @@ class LivePage {
   #tools = html(
     "div",
     { class: "tools", id: "live-tools" },
-    this.#tool("Write", () => this.#do(this.#writeLine("leader"))),
+    this.#tool("Write", () => this.#write()),
     this.#tool("Partition", () => this.#offerPartition()),
     this.#healButton,
     this.#tool("Add a server", () => this.#do(`add n${this.#news.stream.servers.length + 1}`)),
     this.#tool("Finish", () => this.#do("down")),
+    this.#processes,
   );
 
   /** @param {Lab} lab */
@@ -75,10 +86,10 @@ class LivePage {
 
   async open() {
     // The first events come a moment after the first leader.
-    let news = await this.#request("live/0");
+    let news = await this.#fetchNews(0);
     while (news.told === 0 && !news.ended) {
       await pause(POLL_INTERVAL_MS);
-      news = await this.#request("live/0");
+      news = await this.#fetchNews(0);
     }
 
     this.#lab.session.close();
@@ -87,11 +98,11 @@ class LivePage {
     this.#lab.screen.showIntroduced(new Introduced({ introduced: [] }));
     find("#lab").classList.add("live");
     find("#lesson").className = "";
-    find("#lesson").replaceChildren(html("div", {}, this.#caption));
+    find("#lesson").replaceChildren(html("div", {}, this.#caption, this.#remark));
 
     const { initial, events } = news.stream;
     this.#charts.add(events[0]?.at ?? 0, initial);
-    this.#note(events);
+    this.#note(news);
     this.#mount(news, (events.at(-1)?.at ?? 0) - RECAP_US);
   }
 
@@ -100,7 +111,7 @@ class LivePage {
     while (!this.#news.ended) {
       await pause(POLL_INTERVAL_MS);
       const warning = setTimeout(() => this.#caption.replaceChildren(SILENT), ANSWERS_WITHIN_MS);
-      const news = await this.#request(`live/${this.#news.told}`);
+      const news = await this.#fetchNews(this.#news.told);
       clearTimeout(warning);
       if (this.#lab.viewer !== this.#viewer) return;
       await this.#add(news);
@@ -110,6 +121,14 @@ class LivePage {
     this.#showResult();
   }
 
+  #fetchNews(known) {
+    return this.#request(`live/${known}${this.#isPaused ? "?paused" : ""}`);
+  }
+
+  get #isPaused() {
+    return this.#viewer?.isPlaying === false;
+  }
+
   /** @param {News} news */
   async #add(news) {
     const shown = this.#news.stream;
@@ -117,29 +136,32 @@ class LivePage {
     const hasGap = news.told - events.length !== this.#news.told;
     const isFull = shown.events.length > EVENTS_MAX && !find(".menu");
     if (hasGap || isFull || servers.length !== shown.servers.length) {
-      const whole = await this.#request("live/0");
-      this.#note(whole.stream.events);
+      const whole = await this.#fetchNews(0);
+      this.#note(whole);
       this.#mount(whole, this.#viewer.time);
       return;
     }
 
-    this.#note(events);
+    this.#note(news);
     this.#news = { ...news, stream: { ...news.stream, events: [...shown.events, ...events] } };
     this.#viewer.update(this.#news.stream, this.#viewer.length);
   }
 
-  /** Adds events to the charts, and notes the values that they write. */
-  #note(events) {
-    for (const { at, after, request } of events) {
+  /**
+   * Updates the charts, the list of processes, and the value to write next.
+   * @param {News} news
+   */
+  #note({ stream, processes, last_value: lastValue }) {
+    for (const { at, after } of stream.events) {
       if (after) this.#charts.add(at, after);
-      const [, value = 0] = /^write x = (\d{1,6})$/.exec(request?.text ?? "") ?? [];
-      this.#lastValue = Math.max(this.#lastValue, Number(value));
     }
+    this.#processes.replaceChildren(...Object.entries(processes).map(processLabel));
+    this.#lastValue = Math.max(this.#lastValue, lastValue);
   }
 
   /** Shows the stream of some news in a new viewer, from a time on. */
   #mount(news, time) {
-    const wasPaused = this.#viewer?.isPlaying === false;
+    const wasPaused = this.#isPaused;
     this.#news = news;
     this.#lab.screen.showStream(news.stream, {
       live: true,
@@ -147,6 +169,7 @@ class LivePage {
       isBrief: true,
       tools: this.#tools,
       onMore: () => {},
+      onSeek: () => this.#viewer?.pointFrom(this.#caption),
       onResume: () => this.#viewer.moment,
       onServerClick: (name, event) => this.#offerServer(name, event),
       onMessageClick: (message) => {
@@ -166,8 +189,26 @@ class LivePage {
     const caption = outage
       ? `Outage: for ${outage} s, no leader has been able to confirm a write.`
       : story;
-    if (this.#caption.textContent !== caption) this.#caption.textContent = caption;
+    showText(this.#caption, caption);
+    showText(this.#remark, this.#remarkAt(time));
+    this.#viewer.pointFrom(this.#caption);
     this.#healButton.disabled = !canHeal(faults);
+  }
+
+  /** Returns a sentence about what the picture does not explain, or "". */
+  #remarkAt(time) {
+    if (this.#isPaused) return PAUSED;
+    if (this.#pending) return `Waiting for the cluster to carry out “${this.#pending}” …`;
+
+    const stepDown = this.#news.stream.events.findLast(
+      ({ at, kind, sections }) => at <= time && kind === "role" && sections?.includes(QUORUM_RULE),
+    );
+    if (!stepDown) return "";
+
+    const { server, after } = stepDown;
+    const { status, term } = this.#viewer.state[server];
+    const isStillAlone = status !== "down" && term === after[server].term;
+    return isStillAlone ? `${server} ${CHECK_QUORUM}` : "";
   }
 
   #showResult() {
@@ -180,7 +221,11 @@ class LivePage {
     const sentences = isVerified ? results : [...results, `${verdict}: ${message}`];
     find("#lesson").classList.toggle("solved", isVerified);
     this.#caption.textContent = sentences.join(" ");
-    this.#caption.after(html("p", {}, `The servers have stopped. The report is ${report}`));
+    const next = "Next, take the course with `raftlab serve`, or run the model checker, `check`.";
+    this.#remark.replaceChildren(
+      ...withCode(`The servers have stopped. ${next} The report is `),
+      report,
+    );
   }
 
   // Actions of the user
@@ -192,8 +237,15 @@ class LivePage {
     });
   }
 
+  /** Without a leader, the client tries all servers, and is seen to wait. */
+  #write() {
+    this.#do(this.#writeLine(this.#viewer.leaders.length > 0 ? "leader" : null));
+  }
+
   #writeLine(server) {
-    return `put x ${this.#lastValue + 1} to ${server} as write-${this.#lastValue + 1}`;
+    const value = this.#lastValue + 1;
+    const recipient = server ? ` to ${server}` : "";
+    return `put x ${value}${recipient} as write-${value}`;
   }
 
   #offerServer(name, event) {
@@ -201,10 +253,20 @@ class LivePage {
     const state = this.#viewer.state[name];
     const requests = { write: this.#writeLine(name), read: `get x to ${name}` };
     const cluster = { state, requests, faults: this.#viewer.faults };
+    const choices = serverChoices(name, cluster, ACTIONS);
+    const fields = serverFields(state);
+
+    // A removed server has no process.
+    const process = this.#news.processes[name];
+    if (process) {
+      const about = "It leaves the cluster, and its process ends.";
+      choices.push({ label: "Remove", about, line: () => `remove ${name}` });
+      fields.push(["directory", process.directory]);
+    }
     const menu = {
       title: `${name} · ${roleName(state, name)}`,
-      fields: serverFields(state),
-      choices: this.#news.ended ? [] : serverChoices(name, cluster, ACTIONS),
+      fields,
+      choices: this.#news.ended ? [] : choices,
     };
     this.#offer(menu, { server: name });
   }
@@ -237,12 +299,14 @@ class LivePage {
     notify(null);
     this.#viewer.play();
     if (lines.startsWith("put")) this.#lastValue++;
+    this.#pending = lines;
     try {
       for (const body of lines.split("\n")) await this.#request("live", { method: "POST", body });
     } catch (error) {
       // After "Finish", the process may end before it has replied.
       if (lines !== "down") showError(error);
     }
+    if (this.#pending === lines) this.#pending = "";
   }
 
   /** @returns {Promise<News>} */
@@ -257,6 +321,18 @@ class LivePage {
     if (answer.error) throw new Error(answer.error.replace(/^./, (first) => first.toUpperCase()));
     return answer;
   }
+}
+
+function processLabel([name, { pid, port, directory }]) {
+  const process = pid ? `process ${pid}` : "no process";
+  const folder = directory.split(/[\\/]/).at(-1);
+  const text = ` ${process}\nport ${port} · …/${folder}/`;
+  return html("span", {}, html("b", {}, name), text);
+}
+
+/** Leaves an unchanged text alone, so that a screen reader does not repeat it. */
+function showText(element, text) {
+  if (element.textContent !== text) element.replaceChildren(...withNames(text));
 }
 
 function pause(milliseconds) {

@@ -23,7 +23,9 @@ fn the_live_page_crashes_the_real_leader_and_the_logs_agree_again() {
         let leader = page.leader(&[]);
         page.click(&leader);
         page.see("matchIndex[]");
+        page.see("directory");
         page.click("Crash");
+        page.see(&format!("{leader} no process"));
         page.leader(&[&leader]);
 
         let (_, status) = lab.run(&["status"]);
@@ -51,5 +53,28 @@ fn the_live_page_crashes_the_real_leader_and_the_logs_agree_again() {
 
         page.click("Finish");
         page.see("1 write was confirmed, and none was lost. The history is linearizable");
+    });
+}
+
+#[test]
+fn a_real_leader_steps_down_and_is_removed_and_writes_count_on() {
+    in_window(PROJECTOR, &Lab::up(), |lab, page| {
+        lab.run(&["put", "x", "1"]);
+        page.click("← Course");
+        page.click("← Back to your real servers.");
+        page.see("The cluster is yours");
+
+        let cut_off = page.leader(&[]);
+        lab.run(&["isolate", &cut_off]);
+        page.see(&format!("{cut_off} has stepped down"));
+        page.leader(&[&cut_off]);
+        page.click(&cut_off);
+        page.click("Remove");
+        page.see("2 voters · quorum 2");
+
+        lab.run(&["kill", "leader"]);
+        page.see("no majority, so new writes must wait");
+        page.click("Write");
+        page.see("write x = 2");
     });
 }

@@ -95,13 +95,15 @@ pub enum Request {
     Change(Proposal),
 }
 
-/// Details of a server's process, for `raftlab status`.
-#[derive(Clone, Debug, Default)]
+/// The place of a real server on its machine.
+#[derive(Clone, Debug, serde::Serialize)]
 pub struct Process {
-    /// Process id. `None` if the server is not running, or is simulated.
+    /// Process id. `None` if the server is not running.
     pub pid: Option<u32>,
-    /// Descriptions of the faults in force at this server.
-    pub faults: Vec<String>,
+    /// Port for clients.
+    pub port: u16,
+    /// Data directory, as text.
+    pub directory: String,
 }
 
 /// The work of an operator on disks and flags.
@@ -233,9 +235,14 @@ pub trait Monitor {
     /// Records the current metrics of a server, if it answers.
     fn read_metrics(&self, server: ServerId) -> Pending<'_, ()>;
 
-    /// Returns details of a server's process.
-    fn process(&self, _: ServerId) -> Pending<'_, Process> {
-        ready(Process::default())
+    /// Returns details of a server's process, unless it is simulated.
+    fn process(&self, _: ServerId) -> Option<Process> {
+        None
+    }
+
+    /// Asks a real server which faults are in force at it.
+    fn active_faults(&self, _: ServerId) -> Pending<'_, Vec<String>> {
+        ready(Vec::new())
     }
 
     /// Returns the value of a key in one server's state machine. The outer `None` means that the server does not

@@ -45,8 +45,8 @@ const DEMO: &str = "demo";
 const BROWSER_STARTS_WITHIN: Duration = Duration::from_secs(10);
 
 /// Caption of a cluster that a person controls.
-const YOUR_TURN: &str = "The cluster is yours. On the page, click a server to crash it or to slow its \
-                         disk. “Finish” or Ctrl-C stops the servers, and checks what they did.";
+const YOUR_TURN: &str = "The cluster is yours: click a server on the page to break it. \
+                         “Finish” or Ctrl-C ends the run, and checks it.";
 
 /// Arguments of `raftlab demo`.
 #[derive(Clone, Debug, Args)]
@@ -99,7 +99,7 @@ pub(super) fn demo(args: &DemoArgs, common: &Common, console: &Console) -> Resul
         show.play(story).await?;
 
         // Without a page, nobody is there to go on.
-        if show.is_watched() || show.is_taken_over() {
+        if show.was_watched() || show.is_taken_over() {
             show.say(YOUR_TURN);
             pending::<()>().await;
         }
@@ -111,7 +111,10 @@ pub(super) fn demo(args: &DemoArgs, common: &Common, console: &Console) -> Resul
     if let Some(thread) = drawing.into_inner() {
         let _ = thread.join();
     }
-    Ok(print_result(&report?, &dir, common, console))
+    let exit = print_result(&report?, &dir, common, console);
+    console.note("next    raftlab serve   take the course, which explains each step");
+    console.note("        check           search every state of a small cluster for bugs");
+    Ok(exit)
 }
 
 /// `raftlab up`: starts a cluster that runs until `raftlab down`.

@@ -571,14 +571,20 @@ impl<S: System> Monitor for Processes<S> {
         })
     }
 
-    fn process(&self, server: ServerId) -> Pending<'_, Process> {
+    fn process(&self, server: ServerId) -> Option<Process> {
+        let managed = self.server(server).ok()?;
+        Some(Process {
+            pid: self.running_process_of(server).map(|process| process.pid()),
+            port: managed.http.port(),
+            directory: managed.data_dir.display().to_string(),
+        })
+    }
+
+    fn active_faults(&self, server: ServerId) -> Pending<'_, Vec<String>> {
         Box::pin(async move {
-            let Some(process) = self.running_process_of(server) else {
-                return Process::default();
-            };
-            Process {
-                pid: Some(process.pid()),
-                faults: S::faults(self, server).await,
+            match self.running_process_of(server) {
+                Some(_) => S::faults(self, server).await,
+                None => Vec::new(),
             }
         })
     }

@@ -6,6 +6,7 @@ pub mod page;
 pub mod screen;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
@@ -36,6 +37,8 @@ pub struct Show {
     captions: Mutex<Vec<(u64, String)>>,
     /// Time at which a page last asked for news. `None` if none has, or if it knows that the run has ended.
     watched_at: Mutex<Option<Instant>>,
+    /// True if that page was paused.
+    is_paused: AtomicBool,
 }
 
 impl Show {
@@ -46,6 +49,7 @@ impl Show {
             context,
             captions: Mutex::default(),
             watched_at: Mutex::default(),
+            is_paused: AtomicBool::new(false),
         })
     }
 
@@ -90,8 +94,13 @@ impl Show {
         (silence > election_takes).then_some(silence.as_secs())
     }
 
+    /// Returns whether a page has shown the cluster. It may have gone on to the course, which this process serves.
+    pub fn was_watched(&self) -> bool {
+        self.watched_at.lock().is_some()
+    }
+
     /// Returns whether a page shows the cluster.
-    pub fn is_watched(&self) -> bool {
+    fn is_watched(&self) -> bool {
         let watched_at = *self.watched_at.lock();
         watched_at.is_some_and(|at| at.elapsed() < PAGE_OPEN_FOR)
     }
@@ -167,6 +176,14 @@ impl Show {
                     exit: exit::UNEXPECTED,
                     message: "that did not happen".into(),
                 }),
+                // The story pauses only where it waits anyway. Other lines may have to follow each other at once.
+                Command::Wait(time) => {
+                    tokio::time::sleep(*time).await;
+                    while self.is_watched() && self.is_paused.load(Ordering::Relaxed) {
+                        tokio::time::sleep(POLL).await;
+                    }
+                    Ok(())
+                }
                 command => act::carry_out(cluster, command).await,
             }
         };

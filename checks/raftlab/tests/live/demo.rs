@@ -2,6 +2,7 @@
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::time::Duration;
 
 use raftlab_common::os::{self, Signal};
 
@@ -9,10 +10,10 @@ use crate::EXIT_TIMEOUT;
 use crate::support::{Lab, is_running, wait_until};
 
 /// Sends a line to the server of the live page, with further headers. Returns the whole response.
-fn post(address: &str, path: &str, headers: &str, line: &str) -> String {
+fn ask(address: &str, request: &str, headers: &str, line: &str) -> String {
     let mut server = TcpStream::connect(address).expect("the page's server");
     let length = line.len();
-    let head = format!("POST {path} HTTP/1.0\r\nHost: {address}\r\nContent-Length: {length}");
+    let head = format!("{request} HTTP/1.0\r\nHost: {address}\r\nContent-Length: {length}");
 
     // In one piece: a server that refuses a request before its body arrives would reset the connection.
     let request = format!("{head}\r\n{headers}\r\n{line}");
@@ -21,6 +22,14 @@ fn post(address: &str, path: &str, headers: &str, line: &str) -> String {
     let mut response = String::new();
     server.read_to_string(&mut response).expect("a response");
     response
+}
+
+/// Returns the address of the live page, and its token.
+fn page_of(demo: &mut Lab) -> (String, String) {
+    let heading = demo.read_until("#live=");
+    let (_, url) = heading.trim().rsplit_once("http://").expect("an address");
+    let (address, token) = url.split_once("/#live=").expect("a token");
+    (address.into(), token.into())
 }
 
 /// Sends a line to the control port, after this secret. Returns the replies.
@@ -107,9 +116,7 @@ fn writes_are_not_called_safe_after_all_disks_were_wiped() {
 #[test]
 fn only_the_page_with_the_token_can_take_over() {
     let mut demo = Lab::start("demo-token", &["demo"]);
-    let heading = demo.read_until("#live=");
-    let (_, url) = heading.trim().rsplit_once("http://").expect("an address");
-    let (address, token) = url.split_once("/#live=").expect("a token");
+    let (address, token) = &page_of(&mut demo);
 
     let own = format!("Authorization: Bearer {token}\r\n");
     for headers in [
@@ -118,8 +125,8 @@ fn only_the_page_with_the_token_can_take_over() {
         format!("Authorization: Bearer {}\r\n", &token[..8]),
         format!("{own}Origin: http://other.example\r\n"),
     ] {
-        for path in ["/api/live", "/api/break"] {
-            let response = post(address, path, &headers, "kill n1");
+        for request in ["POST /api/live", "POST /api/break"] {
+            let response = ask(address, request, &headers, "kill n1");
             assert!(response.contains(" 403 "), "{headers}: {response}");
         }
     }
@@ -131,7 +138,7 @@ fn only_the_page_with_the_token_can_take_over() {
         "load 1000 clients",
         "put y 1",
     ] {
-        let response = post(address, "/api/live", &own, line);
+        let response = ask(address, "POST /api/live", &own, line);
         assert!(response.contains("no button"), "{line}: {response}");
     }
     for file in ["live.html", "control.json"] {
@@ -140,8 +147,22 @@ fn only_the_page_with_the_token_can_take_over() {
     assert_eq!(control(&demo, token, "kill n1"), "");
     assert_eq!(demo.pids().len(), 3);
 
-    assert!(post(address, "/api/live", &own, "put x 1").contains("OK\"}"));
+    assert!(ask(address, "POST /api/live", &own, "put x 1").contains("OK\"}"));
     demo.read_until("The cluster is yours");
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_story_waits_until_a_paused_page_is_closed() {
+    let mut demo = Lab::start("demo-paused", &["demo"]);
+    let (address, token) = page_of(&mut demo);
+    let own = format!("Authorization: Bearer {token}\r\n");
+    let news = || ask(&address, "GET /api/live/99999?paused", &own, "");
+
+    assert!(!wait_until(Duration::from_secs(7), || news().contains("Act 1")));
+    assert!(news().contains(&format!("\"pid\":{}", demo.pids()[0])));
+    demo.read_until("write x = 1: confirmed");
+    assert!(!news().contains("\"last_value\":0"));
 }
 
 #[test]
@@ -167,6 +188,7 @@ fn without_a_terminal_the_story_is_told_in_a_few_plain_lines() {
     let text = demo.read_until("VERDICT");
     for expected in [
         "write x = 4: not confirmed",
+        "steps down: it hears from no majority",
         "deletes an uncommitted entry: x=4",
         "5 writes were confirmed, and none was lost.",
         "The history is linearizable",

@@ -17,7 +17,7 @@ use tokio::task::JoinSet;
 
 use super::{Ended, Port, Reply, RunStatus, STATUS, ServerStatus, unreachable};
 use crate::live::secret;
-use raftlab_runner::backend::{Answer, Process};
+use raftlab_runner::backend::Answer;
 use raftlab_runner::cluster::Cluster;
 use raftlab_runner::cluster::faults::{LEADS_WITHIN, resolve};
 use raftlab_runner::play::{act, expect};
@@ -275,14 +275,14 @@ async fn status(cluster: &Cluster, dir: PathBuf) -> RunStatus {
                 Some(status.commit),
             ),
         };
-        let Process { pid, faults } = cluster.backend.process(name).await;
+        let process = cluster.backend.process(name);
         servers.push(ServerStatus {
             server: name.to_string(),
             http,
-            pid,
+            pid: process.and_then(|process| process.pid),
             role,
             commit,
-            faults,
+            faults: cluster.backend.active_faults(name).await,
         });
     }
 

@@ -2,26 +2,30 @@
 //!
 //! | request | response |
 //! |---|---|
-//! | `GET /api/live/KNOWN` | the news after the first `KNOWN` events |
+//! | `GET /api/live/KNOWN` | the news after the first `KNOWN` events; with `?paused`, the story waits |
 //! | `POST /api/live` | the reply to a button, whose line of the scenario language is the body |
 //!
 //! Every user of this machine can reach the port, so everything but the page itself needs a secret token. The page
 //! takes it out of the address with which it is opened.
 
+use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use axum::extract::{Json, Path as Segment, Request, State};
-use axum::http::StatusCode;
 use axum::http::header::AUTHORIZATION;
+use axum::http::{StatusCode, Uri};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use raftlab_common::{Failure, os};
 use raftlab_course::Refused;
+use raftlab_runner::backend::Process;
+use raftlab_runner::cluster::Cluster;
 use raftlab_scenario::{Command, Fault, Member, Operate, SERVERS_MAX};
 use raftlab_server::http::guard::Access;
 use raftlab_terminal::console::open_for_person;
@@ -49,6 +53,10 @@ struct News {
     told: usize,
     /// All captions, each with its time.
     captions: Vec<(u64, String)>,
+    /// The process of each server, by its name.
+    processes: BTreeMap<String, Process>,
+    /// Highest number that a client has tried to write, or 0.
+    last_value: u32,
     /// Length of the present outage in seconds, if it is a long one.
     outage: Option<u64>,
     /// Result of the run, once it has ended.
@@ -102,7 +110,10 @@ async fn authorize(State(token): State<String>, request: Request, next: Next) ->
     next.run(request).await
 }
 
-async fn news(State(show): State<Arc<Show>>, Segment(known): Segment<usize>) -> Response {
+async fn news(State(show): State<Arc<Show>>, Segment(known): Segment<usize>, uri: Uri) -> Response {
+    let is_paused = uri.query() == Some("paused");
+    show.is_paused.store(is_paused, Ordering::Relaxed);
+
     blocking(move || {
         let ended = show.context.ended.borrow().clone();
         *show.watched_at.lock() = ended.is_none().then(Instant::now);
@@ -113,11 +124,29 @@ async fn news(State(show): State<Arc<Show>>, Segment(known): Segment<usize>) -> 
             stream: story.stream(known),
             told: story.told(),
             captions,
+            processes: processes(show.cluster()),
+            last_value: last_value(show.cluster()),
             outage: show.outage_seconds(),
             ended,
         })
     })
     .await
+}
+
+fn processes(cluster: &Cluster) -> BTreeMap<String, Process> {
+    let servers = cluster.run.servers().into_iter();
+    servers
+        .filter_map(|server| Some((server.to_string(), cluster.backend.process(server)?)))
+        .collect()
+}
+
+fn last_value(cluster: &Cluster) -> u32 {
+    let requests = cluster.run.invocations(0).into_iter();
+    let values = requests.filter_map(|request| match request.action {
+        Action::Put(value) if request.key == KEY => value.parse().ok(),
+        _ => None,
+    });
+    values.max().unwrap_or(0)
 }
 
 /// Carries out the line of a button, exactly as `raftlab do` would.
@@ -162,9 +191,9 @@ fn button_command(line: &str) -> Result<Command, Refused> {
                 "The page starts at most {SERVERS_MAX} servers."
             )));
         }
-        Command::Member(member) => matches!(member, Member::Add(_)),
+        Command::Member(member) => matches!(member, Member::Add(_) | Member::Remove(_)),
         Command::Operate(Operate { key, action, .. }) if key == KEY => match action {
-            Action::Put(value) => value.parse::<u32>().is_ok(),
+            Action::Put(value) => value.parse::<u64>().is_ok(),
             other => *other == Action::Get,
         },
         _ => false,

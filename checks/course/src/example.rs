@@ -1,7 +1,8 @@
 //! A model solution of each task that belongs in a hand-in.
 //!
 //! A file in `example/` begins with a comment, which is a learner's explanation. Then it has one paragraph for each goal:
-//! the lines that a learner adds by following that goal's hint. A last goal that needs no lines has none.
+//! the lines that a learner adds by following that goal's hint. A last goal that needs no lines has none. The hand-in has all
+//! settings of an experiment in place of these lines.
 //!
 //! The seed decides which server leads. So the lines say `{first-leader}` for the server that leads when the task
 //! begins, and `{follower-1}`, `{follower-2}` and so on for the others. As in any scenario, `leader` is the server that
@@ -60,10 +61,17 @@ pub fn all() -> impl Iterator<Item = Example> {
 pub fn hand_in(name: &str) -> Result<HandIn, Refused> {
     let mut solutions = Vec::new();
     for example in all() {
+        let lesson = Lesson::open(example.lesson)?;
+        let run = match lesson.experiment {
+            Some(experiment) => {
+                Source::Experiment(hand_in::seed(name), experiment.settings().collect())
+            }
+            None => Source::Session(example.scenario(hand_in::seed(name))?),
+        };
         solutions.push(Solution {
             lesson: example.lesson.into(),
-            run: Source::Session(example.scenario(hand_in::seed(name))?),
-            guarantee: Lesson::open(example.lesson)?.guarantees.first().copied(),
+            run,
+            guarantee: lesson.guarantees.first().copied(),
             explanation: example.words,
         });
     }

@@ -33,6 +33,7 @@ use siphasher::sip::SipHasher13;
 use unicode_normalization::UnicodeNormalization;
 
 use crate::Refused;
+use crate::experiment::Setting;
 use crate::guarantee::Guarantee;
 use crate::lesson::{COURSE, Lesson};
 use crate::observed::Observed;
@@ -116,6 +117,8 @@ pub struct Solution {
 pub enum Source {
     /// The text of a session in the web lab. A check plays it again.
     Session(String),
+    /// The learner's seed, and the settings that were tried in an experiment. A check measures them again.
+    Experiment(u64, Vec<Setting>),
     /// A run from the command line. Real processes never do the same twice, so a check has to trust its record.
     Recorded(Box<Recording>),
 }

@@ -13,6 +13,7 @@ use serde::Serialize;
 
 pub use self::introductions::{ACTIONS, SYMBOLS};
 pub use self::scene::Scene;
+use crate::experiment::Experiment;
 use crate::goal::{self, Advice, Advised, Conditions, Goal, Reached};
 use crate::guarantee::Guarantee;
 use crate::observed::Observed;
@@ -53,6 +54,8 @@ pub struct Lesson {
     pub guarantee_hint: String,
     /// Goals of the task, in the order in which they must be reached.
     pub goals: Vec<Goal>,
+    /// The experiment that the page sets as the task. The goals are then for runs that were made elsewhere.
+    pub experiment: Option<&'static Experiment>,
     /// Hints that fit only in certain situations.
     #[serde(skip)]
     pub advice: Vec<Advice>,
@@ -129,6 +132,7 @@ impl Lesson {
             title: title.into(),
             summary: summary.trim().replace('\n', " "),
             behaviour: title.into(),
+            experiment: Experiment::of(source),
             sizes: vec![3, 5],
             text: text.into(),
             ..Lesson::default()

@@ -15,6 +15,7 @@
 //! | `notice` | tells a learner why a click cannot be carried out |
 //! | [`search`] | continues a session in the model checker |
 //! | [`lesson`], [`goal`] | the course, and the check of its tasks |
+//! | [`experiment`] | the tasks with knobs and charts |
 //! | [`incident`] | the end of the course: charts from which the learner names a cause |
 //! | [`observed`] | what goals and evidence know of a run, on any backend |
 //! | [`hand_in`], [`guarantee`] | the file with a learner's solutions, and its check |
@@ -24,6 +25,7 @@
 pub mod catalogue;
 mod code;
 pub mod example;
+pub mod experiment;
 pub mod goal;
 pub mod guarantee;
 pub mod hand_in;
@@ -44,6 +46,7 @@ use raftlab_common::Failure;
 use raftlab_viewer as viewer;
 use serde::{Deserialize, Serialize};
 
+use crate::experiment::{Experiment, Setting, Trial};
 use crate::hand_in::HandIn;
 use crate::hand_in::checklist::Checklist;
 use crate::hand_in::review::Review;
@@ -62,6 +65,7 @@ const MODULES: &[viewer::Module] = &[
     ("#page/controls.js", include_str!("page/controls.js")),
     ("#page/editor.js", include_str!("page/editor.js")),
     ("#page/engine.js", include_str!("page/engine.js")),
+    ("#page/experiment.js", include_str!("page/experiment.js")),
     ("#page/forms.js", include_str!("page/forms.js")),
     ("#page/hand-in.js", include_str!("page/hand-in.js")),
     ("#page/home.js", include_str!("page/home.js")),
@@ -101,6 +105,8 @@ pub enum Call {
     Catalogue,
     /// [`lesson::Lesson::open`]
     Lesson,
+    /// [`Experiment::run`]
+    Experiment,
     /// [`incident::incident`]
     Incident,
     /// [`Checklist::of`]
@@ -134,6 +140,10 @@ pub struct Question {
     pub path: String,
     /// Name or text of a lesson.
     pub lesson: String,
+    /// Settings that the learner has tried in an experiment.
+    pub settings: Vec<Setting>,
+    /// Those of them that an earlier call has measured.
+    pub trials: Vec<Trial>,
     /// Seed of an incident.
     pub seed: u32,
     /// Name of the learner.
@@ -159,7 +169,12 @@ pub struct Refused {
 
 /// Returns the page. It calls its server, unless the WebAssembly module is appended to it, as `build.sh` does.
 pub fn page() -> String {
-    let style = [viewer::STYLE, include_str!("page/lab.css")].concat();
+    let style = [
+        viewer::STYLE,
+        experiment::STYLE,
+        include_str!("page/lab.css"),
+    ]
+    .concat();
     let parts = [
         ("{{version}}", env!("CARGO_PKG_VERSION").into()),
         ("{{style}}", style),
@@ -185,6 +200,8 @@ pub fn answer(
         rule,
         path,
         lesson,
+        settings,
+        trials,
         seed,
         name,
         hand_in,
@@ -197,6 +214,11 @@ pub fn answer(
         Call::Catalogue => serde_json::to_string(&catalogue::catalogue()),
         Call::Lesson => {
             serde_json::to_string(&lesson::Lesson::open(lesson)?.seeded(hand_in::seed(name)))
+        }
+        Call::Experiment => {
+            let experiment =
+                Experiment::of(lesson).ok_or_else(|| Refused::bug("the task is no experiment"))?;
+            serde_json::to_string(&experiment.run(settings, trials, hand_in::seed(name), cancel)?)
         }
         Call::Incident => serde_json::to_string(&incident::incident(*seed, cancel)?),
         Call::Checklist => {

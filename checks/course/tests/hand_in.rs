@@ -121,6 +121,30 @@ fn every_edit_of_the_printed_file_is_reported() {
 }
 
 #[test]
+fn the_charts_of_an_experiment_are_measured_again() {
+    let mut hand_in = example::hand_in("Ada").expect("the example");
+    hand_in
+        .solutions
+        .retain(|solution| solution.lesson == "pre-vote");
+    let verdict = |text: &str| {
+        let grade = Grade::of(text, &["pre-vote".into()], &Cancel::default());
+        grade.expect("a hand-in").verdict()
+    };
+
+    let text = file(&hand_in);
+    assert_eq!(verdict(&text), Verdict::Verified);
+    assert_eq!(
+        verdict(&text.replace("▲</b>1", "▲</b>2")),
+        Verdict::Unexpected
+    );
+
+    if let Source::Experiment(_, settings) = &mut hand_in.solutions[0].run {
+        settings.pop();
+    }
+    assert_eq!(verdict(&file(&hand_in)), Verdict::Unexpected);
+}
+
+#[test]
 fn printed_rows_without_sessions_do_not_count() {
     let mut one_session = HAND_IN.clone();
     one_session.solutions.truncate(1);

@@ -64,7 +64,7 @@ fn every_lesson_asks_concludes_and_sets_a_task() {
         }
         for goal in &lesson.goals {
             assert!(
-                goal.text.ends_with('.') && !goal.hint.is_empty(),
+                goal.text.ends_with('.') && goal.hint.is_empty() == lesson.experiment.is_some(),
                 "{}",
                 goal.text
             );

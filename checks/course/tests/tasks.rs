@@ -27,24 +27,19 @@ pub struct Button {
 }
 
 #[rustfmt::skip]
-pub const BUTTONS: [Button; 17] = [
+pub const BUTTONS: [Button; 12] = [
     Button { label: "Write", action: "write", command: "put" },
     Button { label: "Crash", action: "crash", command: "kill" },
     Button { label: "Restart", action: "crash", command: "start" },
     Button { label: "Isolate", action: "isolate", command: "isolate" },
     Button { label: "Heal", action: "isolate", command: "heal" },
     Button { label: "Write to it", action: "through", command: "put" },
-    Button { label: "Read from it", action: "read", command: "get" },
     Button { label: "Election timeout", action: "timeout", command: "timeout" },
     Button { label: "Partition", action: "partition", command: "partition" },
     Button { label: "Split the network", action: "partition", command: "partition" },
     Button { label: "Add a server", action: "members", command: "propose add" },
     Button { label: "Promote", action: "members", command: "propose promote" },
     Button { label: "Very slow (2.5 s)", action: "slow-disk", command: "slow-disk" },
-    Button { label: "Move to a fast disk", action: "slow-disk", command: "move-log" },
-    Button { label: "Slow clock", action: "clock", command: "skew" },
-    Button { label: "Settings", action: "settings", command: "restart all" },
-    Button { label: "Measure reads", action: "load", command: "measure" },
 ];
 
 impl Button {
@@ -142,6 +137,10 @@ fn the_examples_solve_their_tasks_for_every_learner() {
 fn at_each_step_of_an_example_the_hint_advises_that_step_and_no_other() {
     for Example { lesson, steps, .. } in solutions() {
         let task = Task::new(lesson, 0);
+        if task.lesson.experiment.is_some() {
+            continue;
+        }
+
         let mut done = String::new();
         for line in steps.iter().flat_map(|step| step.lines()) {
             if !line.starts_with("wait") {

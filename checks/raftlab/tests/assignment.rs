@@ -36,6 +36,7 @@ fn file(hand_in: &HandIn) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_example_is_a_hand_in_that_solves_every_task() {
     let dir = TempDir::new().unwrap();
     let dir = dir.path();

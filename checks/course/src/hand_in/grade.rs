@@ -209,6 +209,8 @@ pub fn fingerprints(hand_in: &HandIn) -> Vec<Fingerprint> {
                 ));
                 fingerprints.push(hashed(Part::Actions, &format!("{actions:?}")));
             }
+            // There are so few settings that many learners try the same ones.
+            Source::Experiment(..) => {}
             // The same scenario has the same events in the simulator only with the same seed.
             Source::Recorded(recording) => {
                 let events = &recording.observed.stream.events;

@@ -95,6 +95,7 @@ pub fn write(review: &Review<'_>) -> String {
         ("{{name}}", escape(&hand_in.name)),
         ("{{version}}", escape(&hand_in.version)),
         ("{{type-size}}", type_size(&rows).to_string()),
+        ("{{bars}}", crate::experiment::STYLE.into()),
         ("{{summary}}", summary(&checklist)),
         ("{{write-up}}", rows.iter().map(write_up_row).collect()),
         ("{{guarantees}}", Guarantee::ALL.map(definition).concat()),
@@ -304,7 +305,10 @@ fn recording(row: &PrintedTask<'_>) -> String {
         format!("<figure>\n<figcaption>{caption}</figcaption>\n{logs}</figure>\n")
     };
 
-    if let Some(system) = &observed.system {
+    if let Some(results) = &evidence.results {
+        html += &results.charts;
+        let _ = writeln!(html, "<p>{}.</p>", evidence.lines().join(". "));
+    } else if let Some(system) = &observed.system {
         // The disks of another system tell what was written, but not when. Only the final logs are exact.
         for line in evidence.lines() {
             let _ = writeln!(html, "<p>{}</p>", escape(&line));

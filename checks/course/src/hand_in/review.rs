@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::growth::Growth;
 use super::invariants::{Finding, Invariant};
 use super::{GROWTH, HandIn, Solution, Source};
+use crate::experiment::{Results, Setting};
 use crate::goal::Reached;
 use crate::lesson::Lesson;
 use crate::observed::Observed;
@@ -57,6 +58,8 @@ pub struct Evidence<'a> {
     pub observed: Cow<'a, Observed>,
     /// The moment at which each goal was reached, in the order of time.
     pub goals: Vec<Reached>,
+    /// The results of an experiment, in place of goals. The run is then its first trial that shows the behaviour.
+    pub results: Option<Results>,
     /// What the run says about each of [`Invariant::ALL`].
     pub(super) findings: [Finding; 3],
 }
@@ -159,9 +162,13 @@ impl<'a> Evidence<'a> {
         seed: u64,
         cancel: &Cancel,
     ) -> Result<Evidence<'a>, String> {
-        let unplayable =
-            |refused: Refused| format!("the session cannot be played: {}", refused.error);
         let (observed, reached) = match run {
+            Source::Experiment(used_seed, settings) => {
+                if *used_seed != seed {
+                    return Err("the experiment was made under another name".into());
+                }
+                return Evidence::of_experiment(settings, lesson, seed, cancel);
+            }
             Source::Session(text) => {
                 let used = session::parse(text).map_err(unplayable)?.seed();
                 if !used.is_some_and(|used| crate::lesson::seeds_from(seed).contains(&used)) {
@@ -188,7 +195,35 @@ impl<'a> Evidence<'a> {
             goals.push(reached.ok_or_else(|| format!("it does not reach the goal “{sentence}”"))?);
         }
         goals.sort_by_key(|goal| goal.position);
+        Evidence::checked(observed, goals, None)
+    }
 
+    fn of_experiment(
+        settings: &[Setting],
+        lesson: &Lesson,
+        seed: u64,
+        cancel: &Cancel,
+    ) -> Result<Evidence<'a>, String> {
+        let experiment = lesson.experiment.ok_or("the task is no experiment")?;
+        let results = experiment
+            .run(settings, &[], seed, cancel)
+            .map_err(unplayable)?;
+
+        let mut trials = results.trials.iter();
+        let captured = trials
+            .find(|trial| experiment.is_shown_by(trial))
+            .filter(|_| !results.findings.contains(&None))
+            .ok_or("it does not show for each row where the behaviour begins")?;
+        let session = session::play(&captured.scenario, cancel).map_err(unplayable)?;
+        Evidence::checked(Cow::Owned(session.observed), Vec::new(), Some(results))
+    }
+
+    /// Returns the evidence, unless its run breaks an assumption or an invariant of Raft.
+    fn checked(
+        observed: Cow<'a, Observed>,
+        goals: Vec<Reached>,
+        results: Option<Results>,
+    ) -> Result<Evidence<'a>, String> {
         check_assumptions(&observed)?;
         let findings = Invariant::ALL.map(|invariant| invariant.examine(&observed));
         for finding in &findings {
@@ -199,6 +234,7 @@ impl<'a> Evidence<'a> {
         Ok(Evidence {
             observed,
             goals,
+            results,
             findings,
         })
     }
@@ -213,10 +249,17 @@ impl<'a> Evidence<'a> {
         })
     }
 
-    /// Returns the lines of the [moments](Evidence::moments).
+    /// Returns the lines of the [moments](Evidence::moments), or the findings of an experiment.
     pub fn lines(&self) -> Vec<String> {
-        self.moments().map(|(_, line)| line).collect()
+        match &self.results {
+            Some(results) => results.findings.iter().flatten().cloned().collect(),
+            None => self.moments().map(|(_, line)| line).collect(),
+        }
     }
+}
+
+fn unplayable(Refused { error, .. }: Refused) -> String {
+    format!("the session cannot be played: {error}")
 }
 
 /// Checks that a run stays within Raft's assumptions, and violates none of its safety properties.

@@ -13,9 +13,9 @@ pub const SYMBOLS: [&str; 12] = [
 
 /// Names of the learner's actions.
 #[rustfmt::skip]
-pub const ACTIONS: [&str; 16] = [
+pub const ACTIONS: [&str; 15] = [
     "write", "read", "crash", "isolate", "partition", "through", "timeout", "pause", "members", "slow-disk", "clock",
-    "settings", "links", "messages", "load", "tools",
+    "settings", "links", "messages", "tools",
 ];
 
 /// Parses names of symbols and actions that are separated by commas.

@@ -38,6 +38,7 @@ export interface Lesson {
   slides: Slide[];
   guarantees: string[];
   goals: { text: string; hint: string }[];
+  experiment: { columns: Knob; rows: Knob; hint: string } | null;
   sizes: number[];
   /** The name of a lesson of the course, or the whole text of any other. */
   source: string;
@@ -46,6 +47,11 @@ export interface Lesson {
   number: number;
   /** The name from which the seed of the task was made. */
   learnerName: string;
+}
+
+interface Knob {
+  name: string;
+  positions: [label: string, value: string][];
 }
 
 export interface Slide {
@@ -75,7 +81,7 @@ export interface HandIn {
 
 export interface Solution {
   lesson: string;
-  run: { session: string } | { recorded: object };
+  run: { session: string } | { experiment: [number, object[]] } | { recorded: object };
   guarantee: string | null;
   explanation: string;
 }

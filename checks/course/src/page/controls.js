@@ -7,7 +7,6 @@
 import { linkChoices, messageChoices, serverChoices } from "#page/choices.js";
 import { throwForAuthor } from "#page/engine.js";
 import { partitionForm, settingsForm } from "#page/forms.js";
-import { MEASURE_LINE } from "#page/latencies.js";
 import { closeMenu, openMenu } from "#page/menus.js";
 import { readLine, writeLine } from "#page/scenario.js";
 import { blurAfterMouseClick, download, notify, openPanel } from "#page/widgets.js";
@@ -18,7 +17,6 @@ import { roleName, timeText } from "#viewer/words.js";
 const LINE_BUTTONS = {
   put: (lab) => writeLine(lab.session.run, recipient(lab)),
   get: (lab) => readLine(lab.session.run, recipient(lab)),
-  load: () => MEASURE_LINE,
   heal: () => "heal",
   add: (lab) => `propose add ${nextServerName(lab)}`,
 };

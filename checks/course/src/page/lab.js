@@ -13,6 +13,7 @@ import { canHeal } from "#page/choices.js";
 import { stageHandlers } from "#page/controls.js";
 import { Editor } from "#page/editor.js";
 import { isAbandoned, throwForAuthor } from "#page/engine.js";
+import { openExperiment } from "#page/experiment.js";
 import { HandInPage } from "#page/hand-in.js";
 import { DEMO, drawHome } from "#page/home.js";
 import { openIncident } from "#page/incident.js";
@@ -211,6 +212,13 @@ export class Lab {
       this.#showSlide(lesson);
     } else {
       this.screen.showTitle(run.stream);
+    }
+
+    if (lesson?.experiment && lesson.slide.kind === "task" && !this.session.needsName) {
+      this.session.close();
+      closePanel();
+      openExperiment(this, lesson, (findings) => this.#slideView.drawFindings(findings));
+      return;
     }
     this.#showRun();
 

@@ -4,9 +4,6 @@
 import { find } from "#page/widgets.js";
 import { html } from "#viewer/dom.js";
 
-/** The line that measures a read-heavy load. It is short, because every click plays it again. */
-export const MEASURE_LINE = "measure reads: 2 clients for 900ms reads 19:1 keys 1";
-
 const READ_MODES = { log: "Through the log", index: "ReadIndex", lease: "Lease" };
 
 /**

@@ -1,7 +1,7 @@
 // The learner's name and solutions. The browser keeps them for all its tabs. If it refuses, they
 // last as long as this page.
 
-/** @import { CourseEntry, HandIn, Lesson, Run, Solution } from "#page/answers.js" */
+/** @import { CourseEntry, HandIn, Lesson, Solution } from "#page/answers.js" */
 
 const STORAGE_KEY = "raftlab-hand-in";
 
@@ -64,12 +64,12 @@ export class Learner {
   /**
    * Keeps a run as the solution of a lesson's task. An earlier choice and explanation stay.
    * @param {Pick<Lesson, "source">} lesson
-   * @param {Pick<Run, "text">} run
+   * @param {Solution["run"]} run
    */
   solve({ source }, run) {
     const { solved } = this.#load();
     const empty = { lesson: source, guarantee: null, explanation: "" };
-    solved[source] = { ...empty, ...solved[source], run: { session: run.text } };
+    solved[source] = { ...empty, ...solved[source], run };
     this.#store();
   }
 

@@ -115,6 +115,12 @@ export class SlideView {
     if (isSolved && !wasSolved) find("#lesson .main")?.focus({ preventScroll: true });
   }
 
+  /** Updates the task for what its experiment has shown. The focus stays on the knob. */
+  drawFindings(findings) {
+    this.#task.drawFindings(findings);
+    this.#section.classList.toggle("solved", this.#task.isSolved);
+  }
+
   /** Responds to an action of the learner, which is expected only in the task. */
   noteAction() {
     this.#response.textContent =

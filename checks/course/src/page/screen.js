@@ -25,6 +25,7 @@ export class Screen {
     for (const main of document.querySelectorAll("main")) main.hidden = main.id !== page;
     find("#lab").classList.remove("live");
     find("#lesson").replaceChildren();
+    find("#experiment").replaceChildren();
     this.showBanner();
   }
 

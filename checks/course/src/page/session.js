@@ -180,7 +180,9 @@ export class Session {
   #setRun(run, { isExtension = false } = {}) {
     const addsOnlyIdleTime = isExtension && this.#isSolution;
     this.#run = untilRest(run, this.#lesson);
-    if (this.#isSolution && !addsOnlyIdleTime) this.#learner.solve(this.#lesson, this.#run);
+    if (this.#isSolution && !addsOnlyIdleTime) {
+      this.#learner.solve(this.#lesson, { session: run.text });
+    }
 
     // A lesson waits for the learner, but not in the middle of an election that their task has
     // caused. Any other cluster keeps running for a while.

@@ -38,6 +38,14 @@ export function nameForm(onSubmit) {
   return html("form", { class: "tools", onsubmit }, input, submit);
 }
 
+/** Returns the goals of an experiment: one for each row of its charts. */
+function rowGoals({ rows, hint }) {
+  return rows.positions.map(([label]) => ({
+    text: `${label}: find the first ▲, if there is one.`,
+    hint: `${hint} Measure the setting left of a ▲, too. If you find no ▲, try the highest setting.`,
+  }));
+}
+
 export class TaskView {
   /** The goals, and the line that answers the learner. */
   content;
@@ -49,6 +57,7 @@ export class TaskView {
   #addressBar;
   #required;
   #wasSolvedBefore;
+  #goals;
   #goalItems;
   #response = html("p", { id: "response" });
   #hintButton = button("Hint", () => this.#showHint());
@@ -72,7 +81,8 @@ export class TaskView {
     this.#addressBar = addressBar;
     this.#required = required;
     this.#wasSolvedBefore = Boolean(learner.solved[lesson.source]);
-    this.#goalItems = lesson.goals.map((goal) => html("li", {}, goal.text));
+    this.#goals = lesson.experiment ? rowGoals(lesson.experiment) : lesson.goals;
+    this.#goalItems = this.#goals.map((goal) => html("li", {}, goal.text));
 
     const goals = html("ol", { class: "goals", "aria-label": "Goals" }, this.#goalItems);
     this.content = [goals, this.#response];
@@ -103,7 +113,18 @@ export class TaskView {
     this.#status = { openGoal, obstacle, advice, hasActed, hasClockStopped };
     this.#size = clusterSize(run.text);
 
-    this.#hintButton.disabled = !advice?.text && !this.#lesson.goals[openGoal]?.hint;
+    this.#hintButton.disabled = !advice?.text && !this.#goals[openGoal]?.hint;
+    this.#drawResponse();
+  }
+
+  /** Answers the goals of an experiment with its findings, which are `null` for open goals. */
+  drawFindings(findings) {
+    for (const [index, item] of this.#goalItems.entries()) {
+      const text = findings[index] ?? this.#goals[index].text;
+      if (item.textContent !== text) item.textContent = text;
+      item.className = findings[index] ? "right" : "";
+    }
+    this.#status = { ...this.#status, openGoal: findings.indexOf(null), hasActed: true };
     this.#drawResponse();
   }
 
@@ -128,7 +149,7 @@ export class TaskView {
     }
 
     // A warning comes unasked, but only once the cluster has settled.
-    const hint = advice?.text ?? this.#lesson.goals[openGoal].hint;
+    const hint = advice?.text ?? this.#goals[openGoal].hint;
     if (this.#wantsHint || (advice?.is_urgent && hasClockStopped)) {
       return [html("b", {}, "Hint: "), ...withCode(hint)];
     }

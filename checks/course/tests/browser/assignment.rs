@@ -210,10 +210,10 @@ fn check_forgeries(lab: &Lab, saved: &str) {
         &["the printed evidence was changed", "3 of 5 3", "3 of 5 2"],
     );
 
-    // A session is edited: the clock of the old leader is now almost right.
+    // A session is edited: the slow disk is now fast enough.
     check(
-        &saved.replace(" 2%\\n", " 99%\\n"),
-        &["a clock is skewed: it does not reach the goal"],
+        &saved.replace(" 2500ms\\n", " 25ms\\n"),
+        &["gets the leader replaced: it does not reach the goal"],
     );
 
     // The session of the write is handed in for all tasks.

@@ -6,19 +6,29 @@ use raftlab_course::lesson::{BASIC_LESSONS, COURSE, Lesson, SlideKind};
 use serde_json::json;
 
 use crate::in_window;
-use crate::page::{END, ENTER, LAPTOP, LEFT, Lab, PHONE, Page, TAB};
+use crate::page::{END, ENTER, LAPTOP, LEFT, Lab, PHONE, PROJECTOR, Page, RIGHT, TAB};
 
 /// Name of the learner. It is as long as a name may be, and must be escaped in HTML.
 pub const NAME: &str = "Augusta Ada King, Countess of <Lovelace>";
 
 /// Two attempts at the task of a lesson, as actions that are separated by commas.
 ///
-/// `Follower > Crash` uses the menu of the first server in that role, `Pre-vote = on` changes a setting, and
+/// `Follower > Crash` uses the menu of the first server in that role, `Sweep 2` solves two rows of an experiment, and
 /// `Split off n1 n2` makes a partition. `Old` is the server that leads at the start, and `New` is any other leader.
 struct Attempts {
     lesson: &'static str,
     near_miss: &'static str,
     solution: &'static str,
+}
+
+impl Attempts {
+    const fn experiment(lesson: &'static str) -> Attempts {
+        Attempts {
+            lesson,
+            near_miss: "Sweep 1",
+            solution: "Sweep 3",
+        }
+    }
 }
 
 const ATTEMPTS: [Attempts; COURSE.len()] = [
@@ -77,32 +87,15 @@ const ATTEMPTS: [Attempts; COURSE.len()] = [
         near_miss: "Leader > Slow (0.2 s), Write",
         solution: "Leader > Very slow (2.5 s), Write",
     },
-    Attempts {
-        lesson: "flapping",
-        near_miss: "Election timeout = 5 s, Write",
-        solution: "Election timeout = 5 s, Leader > Very slow (2.5 s), Write, Leader > Move to a fast disk, \
-                   Election timeout = 1 s, Write",
-    },
+    Attempts::experiment("flapping"),
     Attempts {
         lesson: "snapshot",
         near_miss: "Follower > Crash, Write, Write, Write, Down > Restart",
         solution: "Follower > Crash, Add a server, Write, Write, Down > Restart",
     },
-    Attempts {
-        lesson: "pre-vote",
-        near_miss: "Follower > Isolate, Heal",
-        solution: "Follower > Isolate, Heal, Pre-vote = on, Follower > Isolate, Heal",
-    },
-    Attempts {
-        lesson: "reads",
-        near_miss: "Measure reads, Read mode = ReadIndex, Read",
-        solution: "Measure reads, Read mode = ReadIndex, Measure reads, Read mode = lease, Measure reads",
-    },
-    Attempts {
-        lesson: "lease",
-        near_miss: "Old > Isolate, Write, Old > Read from it",
-        solution: "Old > Slow clock, Old > Isolate, Write, Old > Read from it",
-    },
+    Attempts::experiment("pre-vote"),
+    Attempts::experiment("reads"),
+    Attempts::experiment("lease"),
     Attempts {
         lesson: "bypassed",
         near_miss: "Partition > Split the network, Old > Write to it",
@@ -133,6 +126,10 @@ const IS_PAUSED: &str = "document.querySelector('[aria-label=\"Play (space)\"]')
 
 /// Carries out actions that are written as in [`Attempts`], and skips to the end of each.
 fn attempt(page: &Page, actions: &str) {
+    if let Some(rows) = actions.strip_prefix("Sweep ") {
+        return sweep(page, rows.parse().expect("a number"));
+    }
+
     // Figure 8 begins without a leader.
     let needs_leader = actions.contains("Old") || actions.contains("New");
     let old_leader = if needs_leader {
@@ -141,11 +138,7 @@ fn attempt(page: &Page, actions: &str) {
         String::new()
     };
     for action in actions.split(", ") {
-        if let Some((setting, value)) = action.split_once(" = ") {
-            page.click("Settings");
-            page.choose(setting, value);
-            page.click("Restart with these");
-        } else if let Some(names) = action.strip_prefix("Split off ") {
+        if let Some(names) = action.strip_prefix("Split off ") {
             let servers = names
                 .split(' ')
                 .map(|name| clickable(page, name, &old_leader));
@@ -156,6 +149,28 @@ fn attempt(page: &Page, actions: &str) {
             }
         }
         skip_to_end(page);
+    }
+}
+
+/// Solves the first rows of a new experiment with the keyboard, each from its highest setting down.
+fn sweep(page: &Page, rows: usize) {
+    let turn = |knob: usize, key| {
+        page.evaluate(&format!(
+            "document.querySelectorAll('.knobs input')[{knob}].focus()"
+        ));
+        page.press(key);
+        page.until("document.querySelector('#experiment [aria-busy=false]')");
+    };
+
+    page.until("location.hash.endsWith('tried=0-0')");
+    for row in 1..=rows {
+        let open_goal = format!("document.querySelector('.goals :nth-child({row}):not(.right)')");
+        turn(0, END);
+        while page.evaluate(&open_goal).is_object() {
+            assert_ne!(page.evaluate("document.activeElement.value"), "0");
+            turn(0, LEFT);
+        }
+        turn(1, RIGHT);
     }
 }
 
@@ -232,7 +247,7 @@ pub fn take_lessons(page: &Page, count: usize, tempo: Pace) {
 
         // A new cluster has no action that could be undone.
         page.click("Start over");
-        page.until("document.querySelector('[data-do=undo]').disabled");
+        page.until("document.querySelector('[data-do=undo]:disabled, .knobs')");
         attempt(page, attempts.solution);
         page.see("Solved.");
         tempo.check(page);
@@ -275,6 +290,27 @@ fn open_task(page: &Page, name: &str) {
     let slides = Lesson::open(name).expect(name).slides;
     page.link(&json!({ "lesson": name, "slide": slides.len() }));
     page.see(&slides.last().expect("a task").text);
+}
+
+#[test]
+fn a_run_of_an_experiment_can_be_watched_and_its_findings_reach_the_hand_in() {
+    in_window(PROJECTOR, &Lab::file(), |_, page| {
+        let slides = Lesson::open("flapping").expect("a lesson").slides;
+        page.link(&json!({ "lesson": "flapping", "slide": slides.len() }));
+        give_name(page);
+        sweep(page, 3);
+        page.check_screen();
+
+        page.click("Watch this run");
+        page.click("Settings");
+        page.choose("Pre-vote", "on");
+        page.click("Restart with these");
+        page.until("location.hash.includes('pre-vote+true')");
+        page.evaluate("history.go(-2)");
+        page.click("Explain it in your hand-in");
+        page.see("Save the hand-in");
+        page.see("5 s timeout: flapping not even at 4 s");
+    });
 }
 
 #[test]

@@ -138,7 +138,7 @@ export async function openSession(parts) {
     stage.notice = text;
   };
   const solutions = [];
-  const learner = { name: "Ada", solve: (_, run) => solutions.push(run.text) };
+  const learner = { name: "Ada", solve: (_, run) => solutions.push(run.session) };
   const session = new Session({ engine, addressBar, learner, now: () => stage.time, notify });
 
   addressBar.visit(parts);

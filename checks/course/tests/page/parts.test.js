@@ -19,7 +19,7 @@ import { hasOwnExplanation, unusedGuarantees } from "#page/write-up.js";
 
 import { play } from "./fakes.js";
 
-const SOLUTION = { text: "up 3", reached: [{ evidence: "n1 is down" }] };
+const SOLUTION = { session: "up 3" };
 
 test("actions run in order, even after one has failed", async () => {
   const log = [];
@@ -73,7 +73,7 @@ test("tabs share the solutions, and a new solution keeps the explanation", () =>
 
   firstTab.solve({ source: "write" }, SOLUTION);
   secondTab.explain("write", "A majority is enough.");
-  firstTab.solve({ source: "write" }, { ...SOLUTION, text: "up 5" });
+  firstTab.solve({ source: "write" }, { session: "up 5" });
   assert.equal(secondTab.solved.write.explanation, "A majority is enough.");
   assert.equal(secondTab.solved.write.run.session, "up 5");
 });
@@ -110,7 +110,7 @@ test("without storage, solutions last as long as the page, and the learner is to
 
   learner.solve({ source: "write" }, SOLUTION);
   learner.rename("Ada");
-  assert.equal(learner.solved.write.run.session, SOLUTION.text);
+  assert.equal(learner.solved.write.run.session, SOLUTION.session);
   assert.equal(warnings, 1);
 });
 

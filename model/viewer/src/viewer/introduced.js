@@ -5,7 +5,7 @@
  * @typedef {"role" | "term" | "timer" | "vote" | "heartbeat" | "commit" | "apply" | "disk" |
  *   "progress" | "quorum" | "no-op" | "reasons"} SymbolName
  * @typedef {"write" | "read" | "crash" | "isolate" | "partition" | "through" | "timeout" | "pause" |
- *   "members" | "slow-disk" | "clock" | "settings" | "links" | "messages" | "load" | "tools"
+ *   "members" | "slow-disk" | "clock" | "settings" | "links" | "messages" | "tools"
  *   } ActionName
  */
 

@@ -1,0 +1,196 @@
+//! Tasks that are experiments: the learner turns two knobs, and the simulator measures each setting.
+//!
+//! The first knob chooses a column of the charts, and the second one a row. In each row, the learner must find where a
+//! behaviour begins, or show that it is absent even in the last column.
+
+mod course;
+
+use std::fmt::Write as _;
+
+use raftlab_runner::Record;
+use raftlab_runner::record::Samples;
+use serde::{Deserialize, Serialize};
+
+use crate::{Cancel, Refused, session};
+
+/// Style sheet of the charts, for the page and for the hand-in.
+pub(crate) const STYLE: &str = include_str!("page/bars.css");
+
+/// A scenario with two knobs, and what is measured in it.
+#[derive(Debug, Serialize)]
+pub struct Experiment {
+    /// Description of the scenario.
+    about: &'static str,
+    hint: &'static str,
+    columns: Knob,
+    rows: Knob,
+    /// Name of the behaviour, which a run shows if its first quantity reaches `threshold`.
+    behaviour: &'static str,
+    threshold: u64,
+    #[serde(skip)]
+    quantities: &'static [Quantity],
+    /// Returns the scenario for the values of a column and a row.
+    #[serde(skip)]
+    script: fn(&str, &str) -> String,
+}
+
+#[derive(Debug, Serialize)]
+struct Knob {
+    name: &'static str,
+    /// Each position's label, and its value in the scenario.
+    positions: &'static [(&'static str, &'static str)],
+}
+
+/// The title of a chart, and the function that measures its values.
+type Quantity = (&'static str, fn(&Record) -> u64);
+
+/// Positions of the two knobs, from 0.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Setting {
+    /// Position of the first knob.
+    pub column: usize,
+    /// Position of the second knob.
+    pub row: usize,
+}
+
+/// A setting that has been measured.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Trial {
+    setting: Setting,
+    pub(crate) scenario: String,
+    /// A value for each quantity.
+    values: Vec<u64>,
+}
+
+/// What an experiment has shown so far.
+#[derive(Debug, Serialize)]
+pub struct Results {
+    /// The trials, row by row.
+    pub trials: Vec<Trial>,
+    /// For each row, a sentence about where the behaviour begins, if the trials show that.
+    pub findings: Vec<Option<String>>,
+    /// The charts, as HTML.
+    pub charts: String,
+}
+
+impl Experiment {
+    /// Returns all settings, row by row.
+    pub fn settings(&self) -> impl Iterator<Item = Setting> {
+        let columns = 0..self.columns.positions.len();
+        let rows = 0..self.rows.positions.len();
+        rows.flat_map(move |row| columns.clone().map(move |column| Setting { column, row }))
+    }
+
+    /// Measures the settings `chosen`, except those that are `known` from an earlier call. Repeated and impossible
+    /// settings are ignored, so a hostile list cannot take long.
+    ///
+    /// # Errors
+    ///
+    /// If the call is cancelled.
+    pub fn run(
+        &self,
+        chosen: &[Setting],
+        known: &[Trial],
+        seed: u64,
+        cancel: &Cancel,
+    ) -> Result<Results, Refused> {
+        let mut trials = Vec::new();
+        for setting in self.settings().filter(|setting| chosen.contains(setting)) {
+            trials.push(match trial_at(known, setting) {
+                Some(trial) if trial.values.len() == self.quantities.len() => trial.clone(),
+                _ => self.measure(setting, seed, cancel)?,
+            });
+        }
+
+        let rows = 0..self.rows.positions.len();
+        Ok(Results {
+            findings: rows.map(|row| self.finding(&trials, row)).collect(),
+            charts: self.charts(&trials),
+            trials,
+        })
+    }
+
+    fn measure(&self, setting: Setting, seed: u64, cancel: &Cancel) -> Result<Trial, Refused> {
+        let (_, column) = self.columns.positions[setting.column];
+        let (_, row) = self.rows.positions[setting.row];
+        let scenario = (self.script)(column, row).replacen('\n', &format!("\nseed {seed}\n"), 1);
+
+        let parsed = session::parse(&scenario)?;
+        let run = session::simulate(&parsed, Samples::None, cancel, async |cluster| {
+            cluster.shut_down().await
+        })?;
+
+        let quantities = self.quantities.iter();
+        Ok(Trial {
+            setting,
+            scenario,
+            values: quantities.map(|(_, value)| value(&run.record)).collect(),
+        })
+    }
+
+    pub(crate) fn is_shown_by(&self, trial: &Trial) -> bool {
+        trial.values[0] >= self.threshold
+    }
+
+    fn finding(&self, trials: &[Trial], row: usize) -> Option<String> {
+        let columns = self.columns.positions;
+        let shown: Vec<_> = (0..columns.len())
+            .map(|column| trial_at(trials, Setting { column, row }))
+            .map(|trial| trial.map(|trial| self.is_shown_by(trial)))
+            .collect();
+
+        let mut neighbours = shown.windows(2);
+        let place = match neighbours.position(|pair| pair == [Some(false), Some(true)]) {
+            Some(before) => format!("at {}, not at {}", columns[before + 1].0, columns[before].0),
+            None if shown.ends_with(&[Some(false)]) && !shown.contains(&Some(true)) => {
+                format!("not even at {}", columns.last()?.0)
+            }
+            None => return None,
+        };
+        let (label, _) = self.rows.positions[row];
+        Some(format!("{label}: {} {place}", self.behaviour))
+    }
+
+    fn charts(&self, trials: &[Trial]) -> String {
+        let quantities = 0..self.quantities.len();
+        let charts: String = quantities.map(|index| self.chart(trials, index)).collect();
+        format!(
+            "<p>{} ▲ marks {} ({} or more).</p>\n<div class=\"bars\">\n{charts}</div>\n",
+            self.about, self.behaviour, self.threshold
+        )
+    }
+
+    /// Returns the bar chart of one quantity. It is a table, so screen readers and graders can quote its numbers.
+    fn chart(&self, trials: &[Trial], quantity: usize) -> String {
+        let (title, _) = self.quantities[quantity];
+        let values = trials.iter().map(|trial| trial.values[quantity]);
+        let highest = values.fold(1, u64::max);
+
+        let mut html = format!("<table style=\"--highest: {highest}\"><caption>{title}</caption>");
+        for setting in self.settings() {
+            if setting.column == 0 {
+                let (label, _) = self.rows.positions[setting.row];
+                let _ = write!(html, "\n<tr><th scope=\"row\">{label}");
+            }
+            let Some(trial) = trial_at(trials, setting) else {
+                html += "<td>?";
+                continue;
+            };
+
+            let value = trial.values[quantity];
+            let is_marked = quantity == 0 && self.is_shown_by(trial);
+            let mark = if is_marked { "<b>▲</b>" } else { "" };
+            let _ = write!(html, "<td style=\"--value: {value}\">{mark}{value}");
+        }
+
+        let _ = write!(html, "\n<tr><th>{}", self.columns.name);
+        for (label, _) in self.columns.positions {
+            let _ = write!(html, "<th scope=\"col\">{label}");
+        }
+        html + "\n</table>\n"
+    }
+}
+
+fn trial_at(trials: &[Trial], setting: Setting) -> Option<&Trial> {
+    trials.iter().find(|trial| trial.setting == setting)
+}

@@ -21,6 +21,7 @@ use raftlab_scenario::{Command, Fault, Member, Time};
 use raftlab_terminal::console::{Console, fit};
 use raftlab_terminal::{Common, WriteOut};
 
+use super::counted;
 use super::run::Variant;
 use super::settings::Settings;
 use super::start::{self, BackendKind, RunOptions, Start};
@@ -374,9 +375,11 @@ fn status_text(status: &RunStatus) -> String {
     }
 
     for FaultCount { fault, fired } in &status.declared {
-        let _ = writeln!(text, "  injected: {fault}: took effect {fired} times");
+        let times = counted(*fired, "time");
+        let _ = writeln!(text, "  injected: {fault}: took effect {times}");
     }
-    text + &format!("clients: {} successful operations\n", status.done)
+    let operations = counted(status.done, "successful operation");
+    text + &format!("clients: {operations}\n")
 }
 
 /// Returns the running cluster's addresses for clients, separated by commas.

@@ -22,7 +22,7 @@ use rayon::prelude::*;
 use serde::Serialize;
 
 use super::one::{LIMITS, Outcome, Score, describe_choice, lines, list_gaps, one_line};
-use crate::commands::assignment;
+use crate::commands::{assignment, counted};
 
 /// Levels of subfolders that are searched. Learning platforms often make one for each learner.
 const DEPTH_MAX: usize = 8;
@@ -269,11 +269,6 @@ fn listed<'a>(mut files: impl Iterator<Item = &'a str>) -> String {
         0 => named.join(", "),
         more => format!("{} and {more} more", named.join(", ")),
     }
-}
-
-fn counted(count: usize, noun: &str) -> String {
-    let ending = if count == 1 { "" } else { "s" };
-    format!("{count} {noun}{ending}")
 }
 
 impl GradedFile {

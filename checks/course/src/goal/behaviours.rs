@@ -203,7 +203,7 @@ fn failure_in_minority(now: &Moment<'_>, event: &Event) -> Option<String> {
         return None;
     }
 
-    let recipient = now.recipient(request, sent_at)?;
+    let recipient = request.server.as_ref()?;
     let (name, state) = now.running().find(|(name, _)| *name == recipient)?;
     let voters = state.voters.len();
     let on_its_side = voters_on_side_of(now, name, state);

@@ -24,9 +24,9 @@ pub struct Election {
 }
 
 impl Election {
-    /// Returns whether the winner has led at any moment from `from_us` to `to_us`.
-    pub fn leads_during(&self, from_us: u64, to_us: u64) -> bool {
-        self.at <= to_us && self.ended_at.is_none_or(|end| end > from_us)
+    /// Returns whether the winner still led at a time.
+    pub fn leads_at(&self, at: u64) -> bool {
+        self.at <= at && self.ended_at.is_none_or(|end| end > at)
     }
 }
 

@@ -1,8 +1,6 @@
 //! One moment of a session, and the questions that facts ask about it.
 
-use raftlab_viewer::stream::{
-    EntryKind, Event, Fault, LogEntry, Request, Role, ServerState, Status,
-};
+use raftlab_viewer::stream::{EntryKind, Event, Fault, LogEntry, Role, ServerState, Status};
 
 use super::milestones::{LostWrite, Milestones};
 use crate::observed::{Observed, States};
@@ -123,19 +121,7 @@ impl Moment<'_> {
     /// Returns whether a server called itself leader at a time.
     pub fn has_led(&self, name: &String, at: u64) -> bool {
         let mut elections = self.milestones.elections.iter();
-        elections.any(|election| election.leader == *name && election.leads_during(at, at))
-    }
-
-    /// Returns the only server that has got a request, unless its client has looked for the leader by itself.
-    pub fn recipient<'r>(&'r self, request: &'r Request, sent_at: u64) -> Option<&'r String> {
-        let server = request.server.as_ref()?;
-        if server != "leader" {
-            return Some(server);
-        }
-
-        let mut elections = self.milestones.elections.iter();
-        let newest = elections.rfind(|election| election.leads_during(sent_at, sent_at))?;
-        Some(&newest.leader)
+        elections.any(|election| election.leader == *name && election.leads_at(at))
     }
 
     /// Returns the uncommitted writes that this event truncates.

@@ -34,7 +34,7 @@ pub fn last_write_went_to_follower(now: &Moment<'_>) -> Option<String> {
         (request.is_write && request.answer.is_none()).then_some((request, event.at))
     })?;
 
-    let recipient = now.recipient(write, sent_at)?;
+    let recipient = write.server.as_ref()?;
     (!now.has_led(recipient, sent_at)).then(String::new)
 }
 

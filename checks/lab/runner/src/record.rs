@@ -125,8 +125,8 @@ pub enum Fact {
     Event(EventLine),
     /// The status of a server.
     Sample(Box<Sample>),
-    /// A single request was sent under this name, by the client with this number.
-    Request(String, u64),
+    /// A single request was sent under this name, by the client with this number, and perhaps to only one server.
+    Request(String, u64, #[serde(default)] Option<ServerId>),
     /// An operation of a client has ended.
     Operation(Operation),
     /// The clients of a load start.
@@ -224,6 +224,8 @@ pub struct Record {
     pub history: Vec<Operation>,
     /// Names of the single requests, by the number of their client.
     pub request_names: BTreeMap<u64, String>,
+    /// Recipients of the single requests that went to only one server, by the number of their client.
+    pub recipients: BTreeMap<u64, ServerId>,
     /// Results of measurements.
     pub measured: Measured,
     /// Panics in the servers' logs, with file and line.
@@ -332,6 +334,7 @@ impl Record {
             monitoring: Monitoring::default(),
             history: Vec::new(),
             request_names: BTreeMap::new(),
+            recipients: BTreeMap::new(),
             measured: Measured::default(),
             panics: Vec::new(),
             fired: None,
@@ -371,7 +374,10 @@ impl Record {
             Fact::Limit(limit) => self.limit = Some(limit),
             Fact::Change(change) => self.changes.push(change),
             Fact::Event(event) => self.monitoring.events.push(event),
-            Fact::Request(name, client) => _ = self.request_names.insert(client, name),
+            Fact::Request(name, client, to) => {
+                self.request_names.insert(client, name);
+                self.recipients.extend(to.map(|server| (client, server)));
+            }
             Fact::Second(second) => self.monitoring.load.push(second),
             Fact::Measured(measure, sample) => self.measured.add(measure, sample),
             Fact::Panic(panic) => self.panics.push(panic),

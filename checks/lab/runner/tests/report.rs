@@ -208,7 +208,7 @@ fn the_verdict_gives_no_duration_if_the_old_leader_led_until_the_election() {
 #[test]
 fn single_requests_are_part_of_the_story() {
     let mut scene = Scene::short();
-    scene.add(700, Fact::Request(String::new(), 2));
+    scene.add(700, Fact::Request(String::new(), 2, None));
     for (client, at_ms) in [(1, 600), (2, 700)] {
         let times = (us(at_ms), us(at_ms + 10));
         scene.add(

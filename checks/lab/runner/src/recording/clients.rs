@@ -7,10 +7,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raftlab_common::Failure;
+use raftlab_core::ServerId;
 use raftlab_monitoring::Second;
 use raftlab_replica::api::Consistency;
 use raftlab_replica::syncs::percentile;
-use raftlab_scenario::{Load, Target};
+use raftlab_scenario::Load;
 use raftlab_workload::load::{Mix, Plan, Report};
 use raftlab_workload::operation::{Action, Operation, Outcome};
 
@@ -64,7 +65,7 @@ pub struct Invocation {
     /// Operation.
     pub action: Action,
     /// The only server that receives the request. `None` if the client looks for the leader.
-    pub to: Option<Target>,
+    pub to: Option<ServerId>,
     /// Time at which it was sent, in microseconds.
     pub start_us: u64,
 }
@@ -180,12 +181,12 @@ impl Recording {
             && *consistency != Consistency::Stale
         {
             let client = self.reserve_clients(1);
-            self.add(Fact::Request(name.into(), client));
+            self.add(Fact::Request(name.into(), client, *to));
             operation = Some(Invocation {
                 client,
                 key: key.clone(),
                 action: action.clone(),
-                to: to.map(Target::Server),
+                to: *to,
                 start_us: self.now(),
             });
         }

@@ -433,15 +433,11 @@ fn label(change: &Change) -> String {
 
 /// Returns the events of a client's request: its start, and its end if it ended.
 fn request_events(report: &Report, request: &Operation) -> Vec<Event> {
-    // Find the scenario's line for this request, to learn which server it was sent to. Clients are numbered in the
-    // order of those lines. The request's name cannot identify the line, because names can repeat.
-    let position = report.record.request_names.range(..request.client).count();
-    let line = report.record.setup.requests().nth(position);
     let sent = Invocation {
         client: request.client,
         key: request.key.clone(),
         action: request.action.clone(),
-        to: line.and_then(|line| line.to),
+        to: report.record.recipients.get(&request.client).copied(),
         start_us: request.start_us,
     };
 

@@ -282,6 +282,13 @@ fn a_near_miss_solves_no_task() {
 }
 
 #[test]
+fn rejecting_an_old_leader_is_no_failed_consistency_check() {
+    let deaf_leader = "partition {follower-1},{follower-2} | {first-leader} one-way";
+    let lines = format!("{deaf_leader}; timeout {{follower-1}}; wait 2s");
+    assert_eq!(Task::new("consistency", 0).open_goals(&lines), 2);
+}
+
+#[test]
 fn a_write_fails_in_the_minority_only_at_its_leader() {
     let without_leader =
         "partition {follower-1},{follower-2} | {first-leader},{follower-3},{follower-4}";

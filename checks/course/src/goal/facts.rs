@@ -185,6 +185,8 @@ fn write_of_majority_is_overwritten(now: &Moment<'_>) -> Option<String> {
 fn follower_rejects_entries(now: &Moment<'_>) -> Option<String> {
     let mut replies = now.event.sent.iter();
     let reply = replies.find(|reply| reply.field("success") == Some("false"))?;
+    now.leaders()
+        .find(|(name, state)| **name == reply.to && state.term == reply.term)?;
     Some(format!(
         "{} rejects a message of {}, because it lacks the entry before the new ones",
         reply.from, reply.to

@@ -177,7 +177,7 @@ impl Events {
         // the omitted steps have changed.
         let is_key = is_key(cause, server, done)
             || self.is_named_step(cause)
-            || (self.keeps_changes && self.is_brief && changes_log(cause, server));
+            || (self.keeps_changes && self.is_brief && concerns_log(cause, server, done));
         let is_after_fault = self.pass_faults();
         let ends_brief_period = self.end_brief_period();
         if is_key || is_after_fault || ends_brief_period {
@@ -524,8 +524,9 @@ fn is_idle(cause: Cause<'_>, done: &StepResult) -> bool {
     is_periodic && done.sent.is_empty()
 }
 
-/// Returns whether a step changes a log, what is durable or committed of it, or what a leader knows about it.
-fn changes_log(cause: Cause<'_>, server: &ReplayedServer) -> bool {
+/// Returns whether a step changes a log, what is durable or committed of it, or what a leader knows about it. A
+/// rejection of entries changes nothing, but counts as well.
+fn concerns_log(cause: Cause<'_>, server: &ReplayedServer, done: &StepResult) -> bool {
     let was = &server.before;
     let is = server.raft();
     let matched = |raft: &Raft, peer| raft.progress(peer).map(|progress| progress.match_index);
@@ -533,6 +534,7 @@ fn changes_log(cause: Cause<'_>, server: &ReplayedServer) -> bool {
     matches!(cause, Cause::Input(Input::Persisted(_)))
         || was.log().last() != is.log().last()
         || was.commit() != is.commit()
+        || done.sent.iter().any(|(_, sent)| is_key_message(sent))
         || is
             .peers()
             .any(|peer| matched(was, peer) != matched(is, peer))

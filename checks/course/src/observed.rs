@@ -6,13 +6,20 @@
 use std::collections::BTreeMap;
 
 use raftlab_judge::journals::Figures;
-use raftlab_runner::record::{Change, ChangeKind};
+use raftlab_runner::record::{Change, ChangeKind, Fact};
 use raftlab_runner::report::configurations::Members;
 use raftlab_runner::{Record, Report};
-use raftlab_scenario::{Command, Fault};
+use raftlab_scenario::Fault;
 use raftlab_viewer::stream::{Event, ServerState, Stream};
 use raftlab_workload::operation::Action;
 use serde::{Deserialize, Serialize};
+
+/// Defaults of the flags that the goals of the course ask about.
+const DEFAULT_FLAGS: [&str; 3] = [
+    "--election-timeout=1s",
+    "--pre-vote=true",
+    "--read-mode=index",
+];
 
 /// States of all servers, by name.
 pub type States<'a> = BTreeMap<&'a String, &'a ServerState>;
@@ -40,7 +47,7 @@ pub struct Observed {
     pub configurations: Vec<Configuration>,
     /// The terms of each server, and the advances of commitIndex.
     pub figures: Figures,
-    /// Results of the scenario's `measure` lines.
+    /// Results of the `measure` commands.
     pub measurements: Vec<Measurement>,
 }
 
@@ -51,6 +58,8 @@ pub struct Measurement {
     pub at: u64,
     /// Value of the servers' flag `--read-mode`.
     pub read_mode: String,
+    /// Number of clients.
+    pub clients: u64,
     /// Ratio of reads to writes.
     pub reads: (u32, u32),
     /// Median latency of a read, in milliseconds.
@@ -141,32 +150,20 @@ impl Observed {
         observed
     }
 
-    /// Adds the result of each `measure` line. The record has neither its time nor the read mode of that time.
+    /// Adds the result of each `measure` command, with the read mode of its time.
     fn add_measurements(&mut self, record: &Record) {
-        let statements = record
-            .setup
-            .scenario
-            .iter()
-            .flat_map(|scenario| &scenario.statements);
-        let mut rows = record.measured.rows.clone();
-        for (statement, span) in statements.zip(&record.steps) {
-            let Command::Measure(measure) = &statement.command else {
-                continue;
-            };
-            let row = rows.iter_mut().find(|row| row.includes(measure));
-            let Some(row) = row.filter(|row| !row.samples.is_empty()) else {
+        for entry in &record.log {
+            let Fact::Measured(measure, sample) = &entry.fact else {
                 continue;
             };
 
-            let sample = row.samples.remove(0);
-            let at = record.since_start(span.until_us);
-            let started_us = record.since_start(span.from_us);
+            // A simulated restart with another mode can follow in the same microsecond.
+            let at = record.since_start(entry.at_us);
+            let read_mode = self.flag("--read-mode", at.saturating_sub(1));
             self.measurements.push(Measurement {
                 at,
-                read_mode: self
-                    .flag("--read-mode", started_us)
-                    .unwrap_or("index")
-                    .into(),
+                read_mode: read_mode.unwrap_or_default().into(),
+                clients: measure.load.clients.into(),
                 reads: measure.load.reads,
                 read_ms: sample.read_p50_ms,
             });
@@ -187,14 +184,15 @@ impl Observed {
         states
     }
 
-    /// Returns the last value that a flag of the servers, such as `--read-mode`, was given up to the time `at`.
+    /// Returns the value that a flag of the servers, such as `--read-mode`, has at the time `at`.
     pub fn flag(&self, name: &str, at: u64) -> Option<&str> {
+        let so_far = self.settings.iter().filter(|settings| settings.at <= at);
+        let given = so_far.flat_map(|settings| &settings.flags);
+
         // A value follows its flag after a space or after `=`.
-        let words: Vec<_> = self
-            .settings
-            .iter()
-            .filter(|settings| settings.at <= at)
-            .flat_map(|settings| &settings.flags)
+        let words: Vec<_> = DEFAULT_FLAGS
+            .into_iter()
+            .chain(given.map(String::as_str))
             .flat_map(|flag| flag.split('='))
             .collect();
         let pair = words.windows(2).rfind(|pair| pair[0] == name)?;

@@ -1,9 +1,10 @@
 //! The facts behind the optional parts of the assignment.
 
-use raftlab_common::format::float;
+use raftlab_common::format::{float, latency};
 use raftlab_viewer::stream::{Role, Status};
 
 use super::moment::{Actor, Moment, last_index, writes};
+use crate::observed::Measurement;
 
 /// Duration of a very slow write, in microseconds. It is the longest election timeout with the usual settings.
 const VERY_SLOW_US: u64 = 2_000_000;
@@ -163,26 +164,35 @@ pub fn lease_reads_are_measured(now: &Moment<'_>) -> Option<String> {
     measured_reads(now, "lease", "with a lease")
 }
 
-/// Describes the last read-heavy load that has been measured in a read mode. `manner` is that mode in words. It does not
-/// count if a mode that should be faster was slower, as happens if the learner delays links in between.
+/// Describes the speed of reads in a read mode. `manner` is that mode in words. It does not count if a mode that should
+/// be faster was slower, as happens if the learner delays links in between.
 fn measured_reads(now: &Moment<'_>, read_mode: &str, manner: &str) -> Option<String> {
-    let last_in = |read_mode: &str| {
-        now.observed.measurements.iter().rfind(|measurement| {
-            let (reads, writes) = measurement.reads;
-            let is_read_heavy = reads / READS_PER_WRITE_MIN >= writes;
-            is_read_heavy && measurement.read_mode == read_mode && measurement.at <= now.event.at
-        })
-    };
-
-    let measured = READ_MODES.into_iter().filter_map(last_in);
-    if !measured.is_sorted_by(|slower, faster| slower.read_ms > faster.read_ms) {
+    let medians = READ_MODES
+        .iter()
+        .filter_map(|mode| best_median_ms(now, mode));
+    if !medians.is_sorted_by(|slower, faster| slower > faster) {
         return None;
     }
-    let measurement = last_in(read_mode)?;
     Some(format!(
-        "under a read-heavy load, the median read {manner} takes {:.0} ms",
-        measurement.read_ms
+        "under a read-heavy load, the median read {manner} takes {}",
+        latency(best_median_ms(now, read_mode)? * 1000.0)
     ))
+}
+
+/// Returns the lowest median so far of the read-heavy loads with the fewest clients. On a real machine, other clients
+/// and other programs add delays that can hide the cost of the read mode.
+fn best_median_ms(now: &Moment<'_>, read_mode: &str) -> Option<f64> {
+    let counts = |measurement: &&Measurement| {
+        let (reads, writes) = measurement.reads;
+        reads / READS_PER_WRITE_MIN >= writes && measurement.read_mode == read_mode
+    };
+    let loads = now.observed.measurements.iter().filter(counts);
+    let fewest = loads.clone().map(|load| load.clients).min()?;
+
+    loads
+        .filter(|load| load.clients == fewest && load.at <= now.event.at)
+        .map(|load| load.read_ms)
+        .reduce(f64::min)
 }
 
 pub fn replaced_leader_has_skewed_clock(now: &Moment<'_>) -> Option<String> {

@@ -6,6 +6,7 @@
 //! | module | subject |
 //! |---|---|
 //! | [`review`] | plays the sessions, and decides which tasks they show |
+//! | `recording` | runs from the command line |
 //! | `invariants`, `growth` | the evidence for the three invariants, and for growing from 3 to 5 |
 //! | [`page`], `pictures` | the file |
 //! | [`checklist`] | what is done and what is missing, for the learner and for the teacher |
@@ -17,27 +18,22 @@ mod growth;
 mod invariants;
 pub mod page;
 mod pictures;
+mod recording;
 pub mod review;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::hash::Hasher;
 
 use raftlab_common::suggest::unknown;
-use raftlab_judge::journals::Options;
-use raftlab_runner::report::replay;
-use raftlab_runner::{Journals, Record, Report};
-use raftlab_viewer::stream::{Event, Kind, ServerState, Stream};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use siphasher::sip::SipHasher13;
 use unicode_normalization::UnicodeNormalization;
 
+pub use self::recording::Recording;
 use crate::Refused;
 use crate::experiment::Setting;
 use crate::guarantee::Guarantee;
 use crate::lesson::{COURSE, Lesson};
-use crate::observed::Observed;
-use crate::session::NEVER_US;
 
 /// The lessons whose tasks the assignment requires, unless a teacher names others.
 pub const REQUIRED: [&str; 7] = [
@@ -65,17 +61,14 @@ pub const EXPLANATION_MAX: usize = 400;
 /// Maximum number of solutions: those of the course, and a few of a teacher's own lessons.
 const SOLUTIONS_MAX: usize = 24;
 
-/// Maximum number of events in a [`Recording`], so that a browser can store one for each task.
-const RECORDED_EVENTS_MAX: usize = 600;
-
-/// Maximum number of servers in a [`Recording`].
-const RECORDED_SERVERS_MAX: usize = 16;
-
-/// Maximum length of any text in a [`Recording`], in bytes. The file may print it once for each server and each goal.
-const RECORDED_TEXT_MAX: usize = 500;
-
-/// Maximum number of operations in a run that is imported. It would take minutes to find out that it has too many events.
-const OPERATIONS_MAX: usize = 20_000;
+/// Flags that matter for tasks, and that real servers have, too.
+const REAL_FLAGS: [&str; 5] = [
+    "pre-vote",
+    "check-quorum",
+    "disk-io",
+    "read-mode",
+    "snapshot-count",
+];
 
 /// Seeds have at most nine digits, so that a learner can type theirs.
 const SEEDS: u64 = 1_000_000_000;
@@ -121,19 +114,6 @@ pub enum Source {
     Experiment(u64, Vec<Setting>),
     /// A run from the command line. Real processes never do the same twice, so a check has to trust its record.
     Recorded(Box<Recording>),
-}
-
-/// The part of a run's record from which the evidence is computed.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Recording {
-    /// Name of the backend: `sim`, `udp`, `etcd` or `hashicorp`.
-    pub backend: String,
-    /// Command that has made the run.
-    pub command: String,
-    /// Seed of the run.
-    pub seed: u64,
-    /// What was observed.
-    pub observed: Observed,
 }
 
 impl Default for HandIn {
@@ -214,127 +194,6 @@ impl HandIn {
     }
 }
 
-impl Recording {
-    /// Judges a finished run, and keeps what the evidence needs.
-    ///
-    /// # Errors
-    ///
-    /// If the run has not ended, has no journals, has failed, or is too long for a hand-in.
-    pub fn new(record: Record, journals: &Journals) -> Result<Recording, Refused> {
-        if !record.is_ended() {
-            return Err(Refused::new(
-                "the run has not ended: end it with `raftlab down`",
-            ));
-        }
-        if matches!(journals, Journals::None) {
-            return Err(Refused::new(
-                "the run has no journals: repeat it without --no-record",
-            ));
-        }
-
-        if record.history.len() > OPERATIONS_MAX {
-            return Err(too_long());
-        }
-
-        // As in a session, keep every change of a log unless there is a load, and no heartbeats.
-        let options = Options {
-            all_events_from: Some(NEVER_US),
-            keeps_changes: record.monitoring.load.is_empty(),
-            ..replay::options(&record)
-        };
-        let report = Report::with(record, journals, &options);
-        if report.verdict.verdict.exit() != raftlab_common::exit::OK {
-            return Err(Refused::new(format!(
-                "the run did not go as it should: {}",
-                report.verdict.summary()
-            )));
-        }
-
-        let setup = &report.record.setup;
-        let recording = Recording {
-            backend: setup.backend.clone(),
-            command: setup.rerun(),
-            seed: setup.seed,
-            observed: Observed::new(&report, without_prose(report.stream())),
-        };
-        recording.validate()?;
-        Ok(recording)
-    }
-
-    /// Checks that the recording is small, so that nothing which is computed from it can be large.
-    fn validate(&self) -> Result<(), Refused> {
-        let stream = &self.observed.stream;
-        let later_states = stream.events.iter().flat_map(|event| &event.after);
-        let mut states = stream.initial.iter().chain(later_states);
-
-        let is_small = stream.servers.len() <= RECORDED_SERVERS_MAX
-            && is_small(&serde_json::json!(self))
-            && states.all(|(name, _)| stream.servers.contains(name));
-        if is_small { Ok(()) } else { Err(too_long()) }
-    }
-}
-
-/// Returns whether no list in a value is longer than that of the events may be, and no text is too long.
-fn is_small(value: &Value) -> bool {
-    match value {
-        Value::String(text) => text.len() <= RECORDED_TEXT_MAX,
-        Value::Array(items) => items.len() <= RECORDED_EVENTS_MAX && items.iter().all(is_small),
-        Value::Object(fields) => {
-            let mut all = fields.iter();
-            fields.len() <= RECORDED_EVENTS_MAX
-                && all.all(|(name, field)| name.len() <= RECORDED_TEXT_MAX && is_small(field))
-        }
-        Value::Null | Value::Bool(_) | Value::Number(_) => true,
-    }
-}
-
-fn too_long() -> Refused {
-    Refused::new(
-        "the run is too long for a hand-in: show the behaviour in a shorter one, with less load",
-    )
-}
-
-/// Returns the states, requests and faults of a stream, without its messages and explanations.
-fn without_prose(stream: Stream) -> Stream {
-    let events = stream
-        .events
-        .into_iter()
-        .filter(|event| {
-            let is_crash = event.kind == Kind::Crash;
-            is_crash || !event.after.is_empty() || event.request.is_some() || event.mark.is_some()
-        })
-        .map(|event| Event {
-            at: event.at,
-            kind: event.kind,
-            server: event.server,
-            request: event.request,
-            after: without_notation(event.after),
-            mark: event.mark,
-            violation: event.violation,
-            ..Event::default()
-        })
-        .collect();
-
-    Stream {
-        schema: stream.schema,
-        unit: stream.unit,
-        servers: stream.servers,
-        initial: without_notation(stream.initial),
-        events,
-        faults: stream.faults,
-        ..Stream::default()
-    }
-}
-
-/// Removes from states the texts that list the entries on a disk. Under load, they are long.
-fn without_notation(mut states: BTreeMap<String, ServerState>) -> BTreeMap<String, ServerState> {
-    for state in states.values_mut() {
-        state.disk.log.clear();
-        state.unsynced.clear();
-    }
-    states
-}
-
 /// Returns the names and lessons of the course whose tasks can be handed in, in the order of the course.
 pub fn tasks() -> impl Iterator<Item = (&'static str, Lesson)> {
     COURSE.iter().filter_map(|(name, _)| {
@@ -361,13 +220,38 @@ pub fn task(name: &str) -> Result<Lesson, Refused> {
     Err(Refused::new(unknown("task", name, names)))
 }
 
-/// Returns the built-in scenario that shows the behaviour of a lesson's task on any backend, if there is one.
-pub fn built_in_scenario(lesson: &str) -> Option<&str> {
-    match lesson {
-        "write" => Some("replication"),
-        "election" | "truncated" | "survives" | "minority" | "membership" => Some(lesson),
-        _ => None,
+/// Returns the built-in scenario that solves a task of the course.
+pub fn built_in_scenario(task: &str) -> &str {
+    match task {
+        "write" => "replication",
+        "consistency" | "commit-index" => "figure-8",
+        "flapping" => "remedies",
+        "bypassed" => "added",
+        _ => task,
     }
+}
+
+/// Returns two commands with which a task of the course can be solved on real processes: one runs its built-in scenario,
+/// and the other starts a cluster like that of its `lesson`, to be broken by hand.
+pub fn commands(task: &str, lesson: &Lesson, seed: u64) -> [String; 2] {
+    let scenario = built_in_scenario(task);
+
+    // On a fast machine, measurements leave such long journals that they would be deleted.
+    let keep_data = if task == "reads" { " --keep-data" } else { "" };
+    let scripted = format!("raftlab run {scenario} --on udp --seed {seed}{keep_data}");
+
+    let (servers, flags) = lesson
+        .task()
+        .map(|task| task.founding())
+        .unwrap_or_default();
+    let mut by_hand = vec![format!("raftlab up --servers {servers}{keep_data}")];
+    for [flag, value] in flags.as_chunks().0 {
+        let name = flag.trim_start_matches('-');
+        if REAL_FLAGS.contains(&name) {
+            by_hand.push(format!("--set {name}={value}"));
+        }
+    }
+    [scripted, by_hand.join(" ")]
 }
 
 /// Returns the seed of a learner's clusters. Only the letters and digits of the name matter, without case and accents.

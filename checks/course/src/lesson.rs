@@ -389,7 +389,7 @@ impl Lesson {
     }
 
     /// Returns the scenario with which the task starts.
-    fn task(&self) -> Option<Scenario> {
+    pub(crate) fn task(&self) -> Option<Scenario> {
         Scenario::parse("task", &self.slides.last()?.scenario).ok()
     }
 

@@ -65,7 +65,7 @@ fn the_built_in_scenarios_solve_their_tasks_with_the_seed_that_the_guide_names()
     let dir = TempDir::new().unwrap();
     let dir = dir.path();
     expect(dir, "assignment example.html --on sim", 0, "example.html");
-    expect(dir, "grade example.html", 0, "6 recorded and not replayed");
+    expect(dir, "grade example.html", 0, "7 recorded and not replayed");
 
     let guide = fs::read_to_string(crate::repository().join("checks/course/README.md")).unwrap();
     assert!(guide.contains(&format!("--seed {}", hand_in::seed(example::NAME))));
@@ -90,7 +90,7 @@ fn a_run_is_imported_and_its_evidence_is_recomputed_from_the_record() {
         dir,
         &format!("{import} minority"),
         65,
-        "does not reach the goal",
+        "confirm a write”. This scenario solves the task: rerun raftlab run minority --on udp --seed",
     );
     expect(
         dir,

@@ -47,8 +47,10 @@ pub struct TaskItem {
     pub status: Status,
     /// The system on which the run was recorded. `None` if it was replayed, or there is none.
     pub recorded_on: Option<String>,
-    /// Name of the built-in scenario that shows the behaviour, if there is one.
-    pub scenario: Option<String>,
+    /// The [commands](super::commands) for real processes, if the task is of the course.
+    pub commands: Option<[String; 2]>,
+    /// The goals that such a run must reach.
+    pub goals: Vec<String>,
     /// A line for each moment at which goals were reached.
     pub evidence: Vec<String>,
     /// Guarantees that explain the behaviour.
@@ -96,9 +98,10 @@ pub enum Gap<'a> {
 impl Checklist {
     /// Returns the state of a hand-in of which the tasks `required` are required.
     pub fn of(review: &Review<'_>, required: &[String]) -> Checklist {
+        let seed = super::seed(&review.hand_in.name);
         let mut tasks: Vec<TaskItem> = Vec::new();
         for task in &review.tasks {
-            let mut item = TaskItem::of(task, required);
+            let mut item = TaskItem::of(task, required, seed);
             item.is_repeated = tasks.iter().any(|earlier| item.repeats(earlier));
             tasks.push(item);
         }
@@ -106,7 +109,7 @@ impl Checklist {
         let invariants = Invariant::ALL.into_iter().enumerate();
         Checklist {
             name: review.hand_in.name.clone(),
-            seed: super::seed(&review.hand_in.name),
+            seed,
             needed: needed_guarantees(&tasks),
             tasks,
             invariants: invariants
@@ -194,7 +197,7 @@ fn words(text: &str) -> BTreeSet<String> {
 }
 
 impl TaskItem {
-    fn of(task: &Task<'_>, required: &[String]) -> TaskItem {
+    fn of(task: &Task<'_>, required: &[String], seed: u64) -> TaskItem {
         let Task {
             lesson, solution, ..
         } = task;
@@ -211,10 +214,8 @@ impl TaskItem {
             is_required: task.is_among(required),
             status: task.status.clone(),
             recorded_on: task.recorded_on(),
-            scenario: task
-                .name
-                .and_then(super::built_in_scenario)
-                .map(String::from),
+            commands: task.name.map(|name| super::commands(name, lesson, seed)),
+            goals: lesson.goals.iter().map(|goal| goal.text.clone()).collect(),
             evidence: task.evidence.iter().flat_map(Evidence::lines).collect(),
             accepted: lesson.guarantees.clone(),
             hint: lesson.guarantee_hint.clone(),

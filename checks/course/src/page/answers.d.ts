@@ -102,7 +102,8 @@ export interface TaskItem {
   is_required: boolean;
   status: { kind: "shown" | "missing" | "rejected"; why?: string };
   recorded_on: string | null;
-  scenario: string | null;
+  commands: [string, string] | null;
+  goals: string[];
   evidence: string[];
   accepted: string[];
   hint: string;

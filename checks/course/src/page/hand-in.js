@@ -267,16 +267,25 @@ export class HandInPage {
 
   /** Shows the commands with which this learner can solve a task on real servers. */
   #drawImport() {
-    const { name, seed, tasks } = this.#checklist;
-    const withScenario = tasks.filter((task) => task.scenario);
-    const { lesson, scenario } =
-      withScenario.find((task) => task.status.kind !== "shown") ?? withScenario[0];
+    const { name, tasks } = this.#checklist;
+    const menu = find("#import-task");
+    if (!menu.value) {
+      const ofCourse = tasks.filter((task) => task.commands);
+      menu.append(
+        ...ofCourse.map((task) => html("option", { value: task.lesson }, task.behaviour)),
+      );
+      menu.addEventListener("change", () => this.#drawImport());
+    }
 
-    const newFile = tasks.some((task) => task.status.kind === "shown") ? "" : " --name 'NAME'";
+    const { commands, goals } = tasks.find((task) => task.lesson === menu.value);
+    find("#import-goals").replaceChildren(...goals.map((goal) => html("li", {}, goal)));
+
+    const [scripted, byHand] = commands;
+    const quotedName = `'${name.replaceAll("'", "'\\''")}'`;
+    const options = `--import runs/latest --task ${menu.value} --name ${quotedName}`;
+    find("#import-by-hand").textContent = byHand;
     find("#import-commands").textContent = name
-      ? `raftlab run ${scenario} --on udp --seed ${seed}\n` +
-        `raftlab assignment hand-in.html --import runs/latest --task ${lesson}` +
-        newFile.replace("NAME", () => name.replaceAll("'", "'\\''"))
+      ? `${scripted}\nraftlab assignment hand-in.html ${options}`
       : "Enter your name first: the seed in these commands is made from it.";
   }
 

@@ -5,13 +5,14 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use fs_err as fs;
-use raftlab_common::Failure;
+use raftlab_common::{Failure, os};
 use raftlab_course::hand_in::checklist::Checklist;
 use raftlab_course::hand_in::review::{Evidence, Review};
 use raftlab_course::hand_in::{self, HandIn, Recording, Source, page};
+use raftlab_course::lesson::Lesson;
 use raftlab_course::{Cancel, Refused, example};
 use raftlab_terminal::Common;
-use raftlab_terminal::console::{Console, fit};
+use raftlab_terminal::console::{Console, fit, rerun};
 
 use super::grade;
 use super::run::Variant;
@@ -22,6 +23,7 @@ use crate::live::directory;
 pub const EXAMPLES: &str = "\
 Examples:
   raftlab assignment example.html
+  raftlab assignment hand-in.html --import runs/latest
   raftlab assignment hand-in.html --import runs/latest --task minority";
 
 /// Arguments of `raftlab assignment`.
@@ -29,16 +31,16 @@ Examples:
 pub struct AssignmentArgs {
     /// A new file for the example, or with --import, your hand-in
     path: PathBuf,
-    /// Add the run in this directory to the hand-in. Its seed must be the one that the hand-in in the web lab names
-    #[arg(long, value_name = "RUN", group = "mode", requires = "task")]
+    /// Add the run in this directory to the hand-in. It can be from `demo`, from `up`, or from `run` with your seed
+    #[arg(long, value_name = "RUN", group = "mode")]
     import: Option<PathBuf>,
-    /// Task that the imported run solves, such as `truncated`
+    /// Task that the imported run solves, such as `truncated` [default: all open tasks that it solves]
     #[arg(long, requires = "import")]
     task: Option<String>,
     /// Name of the learner, if --import starts a new hand-in
     #[arg(long, requires = "import")]
     name: Option<String>,
-    /// Make the example from runs on these servers, as far as there are built-in scenarios for its tasks
+    /// Make the example from runs on these servers, for all tasks on udp, and elsewhere for the required ones that they can show
     #[arg(long, value_enum, value_name = "WHERE", group = "mode")]
     on: Option<BackendKind>,
 }
@@ -49,8 +51,8 @@ pub fn assignment(
     common: &Common,
     console: &Console,
 ) -> Result<u8, Failure> {
-    if let (Some(run), Some(task)) = (&args.import, &args.task) {
-        return import(args, run, task, console);
+    if let Some(run) = &args.import {
+        return import(args, run, console);
     }
     write_example(args, common, console)
 }
@@ -82,7 +84,7 @@ fn write_example(args: &AssignmentArgs, common: &Common, console: &Console) -> R
     save(&hand_in, path, console)
 }
 
-/// Runs the built-in scenario of each task that has one, and makes these runs the solutions.
+/// Runs the built-in scenarios of the tasks, and makes these runs the solutions.
 fn record_built_in_scenarios(
     hand_in: &mut HandIn,
     on: BackendKind,
@@ -91,29 +93,35 @@ fn record_built_in_scenarios(
 ) -> Result<(), Failure> {
     let seed = hand_in::seed(&hand_in.name);
     let mut starts = Vec::new();
-    for task in hand_in::REQUIRED {
-        if let Some(scenario) = hand_in::built_in_scenario(task) {
-            let start = Variant::plain(on).named(scenario, Some(seed))?;
+    for (task, lesson) in hand_in::tasks() {
+        let scenario = hand_in::built_in_scenario(task);
+        let start = Variant::plain(on).named(scenario, Some(seed))?;
+
+        let is_wanted = on == BackendKind::Udp || hand_in::REQUIRED.contains(&task);
+        if is_wanted && start.why_unsupported().is_none() {
             start.check()?;
-            starts.push((task, start));
+            starts.push((task, lesson, start));
         }
     }
 
     let runs = start::directory(common, "assignment")?;
-    for (task, start) in starts {
-        console.note(&start.setup.rerun());
-        let dir = runs.join(task);
-        start.run_in(&dir)?;
-        let run = recorded_solution(&dir, task, &hand_in.name)?;
-        hand_in.solve(task, run);
+    for (task, lesson, start) in starts {
+        // Some tasks share a scenario.
+        let dir = runs.join(hand_in::built_in_scenario(task));
+        if !dir.exists() {
+            console.note(&start.setup.rerun());
+            start.run_in(&dir)?;
+        }
+        let recording = recording(&dir, &hand_in.name)?;
+        hand_in.solve(task, solution(&recording, task, &lesson)?);
     }
     Ok(())
 }
 
-/// Makes a run the solution of a task, in a hand-in that may not exist yet.
-fn import(args: &AssignmentArgs, run: &Path, task: &str, console: &Console) -> Result<u8, Failure> {
+/// Returns the hand-in into which a run is imported. Its file may not exist yet.
+fn open_or_start(args: &AssignmentArgs) -> Result<HandIn, Failure> {
     let path = &args.path;
-    let mut hand_in = match &args.name {
+    let hand_in = match &args.name {
         _ if path.exists() => page::read(&read(path)?).map_err(|refused| at(path, &refused))?,
         Some(name) => HandIn {
             name: name.clone(),
@@ -137,31 +145,59 @@ fn import(args: &AssignmentArgs, run: &Path, task: &str, console: &Console) -> R
             hand_in.name
         )));
     }
+    Ok(hand_in)
+}
 
-    let solution = recorded_solution(run, task, &hand_in.name)?;
-    let has_replaced = hand_in.solve(task, solution);
-    let verb = if has_replaced {
-        "replaces your earlier one for"
+/// Makes the run in `dir` the solution of the given task, or else of all open tasks that it solves.
+fn import(args: &AssignmentArgs, dir: &Path, console: &Console) -> Result<u8, Failure> {
+    let mut hand_in = open_or_start(args)?;
+    let recording = recording(dir, &hand_in.name)?;
+
+    let mut solutions = Vec::new();
+    if let Some(task) = args.task.as_deref() {
+        let lesson = hand_in::task(task).map_err(|refused| Failure::usage(refused.error))?;
+        solutions.push((task, solution(&recording, task, &lesson)?));
     } else {
-        "counts for"
-    };
-    console.print(&fit(&format!("✔ The run {verb} the task {task}.\n")));
+        for (task, lesson) in hand_in::tasks() {
+            let is_open = hand_in.solutions.iter().all(|known| known.lesson != task);
+            if is_open && let Ok(run) = solution(&recording, task, &lesson) {
+                solutions.push((task, run));
+            }
+        }
+    }
+    if solutions.is_empty() {
+        let names: Vec<_> = hand_in::tasks().map(|(name, _)| name).collect();
+        return Err(Failure::data(format!(
+            "the run solves none of your open tasks. To see what it lacks, add --task with one of: {}",
+            names.join(", ")
+        )));
+    }
 
-    let exit = save(&hand_in, path, console)?;
+    for (task, run) in solutions {
+        let has_replaced = hand_in.solve(task, run);
+        let verb = if has_replaced {
+            "replaces your earlier one for"
+        } else {
+            "counts for"
+        };
+        console.print(&fit(&format!("✔ The run {verb} the task {task}.\n")));
+    }
+
+    let exit = save(&hand_in, &args.path, console)?;
     console.print(&fit(
         "To explain the run, go to “Hand-in” in the web lab, and choose “Open a saved hand-in”.\n",
     ));
     Ok(exit)
 }
 
-/// Returns the run in `dir` as a solution, if it solves the task for the learner `name`.
-fn recorded_solution(dir: &Path, task: &str, name: &str) -> Result<Source, Failure> {
-    let lesson = hand_in::task(task).map_err(|refused| Failure::usage(refused.error))?;
+/// Judges the run in `dir`, and returns it as one of the learner `name`.
+fn recording(dir: &Path, name: &str) -> Result<Recording, Failure> {
     let record = directory::load(dir)?;
     let journals = directory::journals(dir, &record)?;
 
+    // No command repeats what a person did by hand, so such a run counts with any seed.
     let seed = hand_in::seed(name);
-    if record.setup.seed != seed {
+    if record.setup.scenario.is_some() && record.setup.seed != seed {
         let mut setup = record.setup;
         setup.seed = seed;
         return Err(Failure::data(format!(
@@ -171,14 +207,27 @@ fn recorded_solution(dir: &Path, task: &str, name: &str) -> Result<Source, Failu
     }
 
     let recording = Recording::new(record, &journals).map_err(|refused| at(dir, &refused))?;
-    let run = Source::Recorded(Box::new(recording));
-    Evidence::of(&run, &lesson, seed, &Cancel::default()).map_err(|why| {
-        Failure::data(format!(
-            "{} does not count for the task {task}: {why}",
-            dir.display()
-        ))
-    })?;
-    Ok(run)
+    Ok(Recording { seed, ..recording })
+}
+
+/// Returns a run as the solution of a task. If it is none, the error says why, and which commands give one.
+fn solution(recording: &Recording, task: &str, lesson: &Lesson) -> Result<Source, Failure> {
+    // Judge the whole run, because shortening it could hide a violation.
+    let whole = Source::Recorded(Box::new(recording.clone()));
+    if let Err(why) = Evidence::of(&whole, lesson, recording.seed, &Cancel::default()) {
+        let [scripted, by_hand] =
+            hand_in::commands(task, lesson, recording.seed).map(|command| rerun(&command));
+        return Err(Failure::data(format!(
+            "the run does not count for the task {task}: {why}.\n\
+             This scenario solves the task:\n{scripted}\
+             To solve it by hand, start with:\n{}",
+            by_hand.trim_end()
+        )));
+    }
+
+    let mut short = recording.clone();
+    short.shorten(lesson).map_err(data_error)?;
+    Ok(Source::Recorded(Box::new(short)))
 }
 
 /// Writes a hand-in, and prints what it still lacks.
@@ -192,7 +241,7 @@ fn save(hand_in: &HandIn, path: &Path, console: &Console) -> Result<u8, Failure>
     // Replace the file in one step, so that a full disk cannot destroy a learner's work.
     let partial = path.with_extension("partial");
     fs::write(&partial, page::write(&review))?;
-    fs::rename(&partial, path)?;
+    os::rename(&partial, path).map_err(|error| Failure::at(path, &error))?;
 
     let checklist = Checklist::of(&review, &hand_in.required);
     console.print(&grade::one::gaps(&checklist));

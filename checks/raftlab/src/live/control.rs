@@ -27,6 +27,9 @@ use crate::live::secret;
 use raftlab_runner::{Report, Verdict};
 use raftlab_scenario::Command;
 
+/// Last sentence of the results of a run.
+const HAND_IN: &str = "To hand it in: raftlab assignment hand-in.html --import runs/latest";
+
 /// Name of the file with the address and the secret, in the run's directory.
 pub const FILE: &str = "control.json";
 
@@ -101,7 +104,7 @@ impl Ended {
                 exit: report.verdict.verdict.exit(),
                 verdict: report.verdict.verdict,
                 message: report.verdict.summary(),
-                results: report.closing_summary(),
+                results: [report.closing_summary(), vec![HAND_IN.into()]].concat(),
                 report: dir.join(PAGE),
             },
             Err(Failure { exit, message }) => Ended {

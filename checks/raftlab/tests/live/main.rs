@@ -2,6 +2,7 @@
 
 mod demo;
 mod etcd;
+mod hand_in;
 mod hashicorp;
 mod language;
 #[cfg(unix)]

@@ -252,6 +252,8 @@ const NEAR_MISSES: &[(&str, &str)] = &[
     ("membership", "propose add n4; wait 1s; propose add n5; wait 4s"),
     ("membership", "add n4; remove {follower-1}; add n5; wait 1s"),
     ("slow-disk", "slow-disk {first-leader} 2500ms; isolate {first-leader}; put x 1 to {first-leader}; wait 8s"),
+    ("slow-disk", "slow-disk {first-leader} 200ms; pause {first-leader} 4s; wait 8s"),
+    ("slow-disk", "slow-disk {first-leader} 200ms; kill {first-leader}; wait 8s"),
     ("slow-disk", "slow-disk {first-leader} 200ms; put x 1; wait 8s"),
     ("flapping", "restart all --election-timeout 5s; slow-disk leader 200ms; put x 1; wait 2s; move-log leader; restart all --election-timeout 1s; put x 2; wait 2s"),
     ("flapping", "restart all --election-timeout 5s; wait 1s; slow-disk leader 2500ms; put x 1; wait 6s; heal; wait 1s; restart all --election-timeout 1s; put x 2; wait 2s"),
@@ -279,6 +281,18 @@ fn a_near_miss_solves_no_task() {
             );
         }
     }
+}
+
+#[test]
+fn a_slow_disk_counts_although_all_entries_are_durable_as_on_a_real_server() {
+    let task = Task::new("slow-disk", 0);
+    let mut session = task.attempt("slow-disk leader 2500ms; put x 1 to leader; wait 6s");
+    for event in &mut session.observed.stream.events {
+        for entry in event.after.values_mut().flat_map(|state| &mut state.log) {
+            entry.durable = true;
+        }
+    }
+    assert!(!task.lesson.reached(&session).contains(&None));
 }
 
 #[test]

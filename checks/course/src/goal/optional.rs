@@ -22,14 +22,24 @@ const READS_PER_WRITE_MIN: u32 = 4;
 // The slow disk, and its two remedies
 
 pub fn timeout_during_slow_sync(now: &Moment<'_>) -> Option<String> {
-    now.event
+    let ran_us = now
+        .event
         .timeout
         .filter(|ran_us| *ran_us >= SILENCE_MIN_US)?;
     let follower = now.actor()?.name;
-    let (leader, _) = now.before.iter().find(|(name, state)| {
-        let is_syncing = state.log.iter().any(|entry| !entry.durable);
-        state.role == Role::Leader && is_syncing && now.has_slow_disk(name)
-    })?;
+
+    // A real leader can also wait for its disk when all its entries are durable, so its state does not tell. The disk
+    // is to blame unless another fault explains the silence.
+    let silent_since = now.event.at.saturating_sub(ran_us);
+    let mut recent = now
+        .ended_faults()
+        .filter(|fault| fault.to > Some(silent_since))
+        .chain(now.faults());
+    if recent.any(|fault| fault.kind != "disk") {
+        return None;
+    }
+
+    let (leader, _) = now.leaders().find(|(name, _)| now.has_slow_disk(name))?;
     Some(format!(
         "{follower} times out while the leader {leader} waits for its disk"
     ))

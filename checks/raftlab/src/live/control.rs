@@ -27,9 +27,6 @@ use crate::live::secret;
 use raftlab_runner::{Report, Verdict};
 use raftlab_scenario::Command;
 
-/// Last sentence of the results of a run.
-const HAND_IN: &str = "To hand it in: raftlab assignment hand-in.html --import runs/latest";
-
 /// Name of the file with the address and the secret, in the run's directory.
 pub const FILE: &str = "control.json";
 
@@ -104,7 +101,7 @@ impl Ended {
                 exit: report.verdict.verdict.exit(),
                 verdict: report.verdict.verdict,
                 message: report.verdict.summary(),
-                results: [report.closing_summary(), vec![HAND_IN.into()]].concat(),
+                results: closing_words(report),
                 report: dir.join(PAGE),
             },
             Err(Failure { exit, message }) => Ended {
@@ -121,6 +118,19 @@ impl Ended {
     pub fn line(&self) -> String {
         self.verdict.line(&self.message, self.exit)
     }
+}
+
+/// Returns the summary of a run, and how to hand it in. A violation can be the aim of a task: a stale read.
+fn closing_words(report: &Report) -> Vec<String> {
+    let mut sentences = report.closing_summary();
+    if matches!(
+        report.verdict.verdict,
+        Verdict::Verified | Verdict::Violated
+    ) {
+        let command = "raftlab assignment hand-in.html --import runs/latest";
+        sentences.push(format!("To hand it in, run `{command}`."));
+    }
+    sentences
 }
 
 /// Status of a cluster.

@@ -10,10 +10,10 @@ use crate::support::{Lab, all_output, fresh_dir, run_lab};
 
 /// Runs `raftlab`, checks its exit code, and returns its output with single spaces.
 fn expect(home: &Path, command: &str, exit: i32) -> String {
-    let output = run_lab(home, &Vec::from_iter(command.split(' ')));
+    let output = run_lab(home, &command.split(' ').collect::<Vec<_>>());
     let text = all_output(&output);
     assert_eq!(output.status.code(), Some(exit), "{command}: {text}");
-    Vec::from_iter(text.split_whitespace()).join(" ")
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 /// Runs the command that the web lab shows for a task, and imports the run into `file`. On a busy machine, a run can
@@ -23,7 +23,7 @@ fn solve(home: &Path, task: &str, lesson: &Lesson, file: &Mutex<&str>) {
     for attempt in 1..=5 {
         let dir = format!("{task}-{attempt}");
         let arguments = command.split(' ').skip(1).chain(["--dir", &dir]);
-        run_lab(home, &Vec::from_iter(arguments));
+        run_lab(home, &arguments.collect::<Vec<_>>());
 
         let file = file.lock().expect("no import has panicked");
         let import = run_lab(
@@ -99,7 +99,10 @@ fn a_long_run_by_hand_counts_for_the_tasks_that_it_solves() {
 
     // Follow the printed advice.
     let mut lines = end.lines();
-    let import = lines.find_map(|line| line.strip_prefix("To hand it in: raftlab "));
+    let import = lines.find_map(|line| {
+        line.strip_prefix("To hand it in, run `raftlab ")?
+            .strip_suffix("`.")
+    });
     let home = lab.dir.parent().expect("a parent directory");
     let text = expect(home, &format!("{} --name Ada", import.expect(&end)), 0);
     for (task, counts) in [

@@ -154,6 +154,11 @@ function ofConflict({ event, message, before, after }) {
   const leader = message?.from ?? after.leader;
   if (!deleted || !leader) return null;
 
+  // In a long log, the first conflict may be among the entries that the stream leaves out.
+  const previous = deleted.index - 1;
+  const shows = ({ log, snapshot = 0 }) => previous === snapshot || entryAt(log, previous);
+  if (!shows(before) || !shows(after)) return null;
+
   const cells = [cellOf(leader, after, deleted.index), cellOf(event.server, before, deleted.index)];
   return cells[0]?.term ? { subject: "replace", isYes: true, cells } : null;
 }

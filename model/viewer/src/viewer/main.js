@@ -379,7 +379,7 @@ export class Viewer {
   #draw(moment) {
     const important = this.#lastImportant(moment);
     this.#stage.draw(moment, this.isPlaying);
-    this.#grid.draw(moment, this.#decisionToShow(important));
+    this.#grid.draw(moment, this.#timeline.decision(important));
     trimLegend(this.#screen);
     if (this.#listsWidth) this.#drawLists(moment);
     this.#inspector.draw(moment);
@@ -398,24 +398,20 @@ export class Viewer {
       this.isPlaying ? timeline.isMinor(moment) : timeline.isQuiet(moment);
     let moment = now;
     while (moment > 0 && isSkipped(moment)) moment--;
-    return moment;
+    return this.#options.keepsUp && this.isPlaying ? this.#lastDecisive(moment) : moment;
   }
 
   /**
    * Real servers are too fast for the eye. So while they play, the last vote, commit or conflict
    * stays until the next one, or until a fault or a request.
    */
-  #decisionToShow(now) {
-    const timeline = this.#timeline;
-    if (!this.#options.keepsUp || !this.isPlaying) return timeline.decision(now);
-
+  #lastDecisive(now) {
     for (let moment = now; moment > 0; moment--) {
-      const decision = timeline.decision(moment);
+      const decision = this.#timeline.decision(moment);
       const isRoutine = decision?.isYes && ["append", "learn"].includes(decision.subject);
-      if (decision && !isRoutine) return decision;
-      if (timeline.isMajor(moment)) break;
+      if ((decision && !isRoutine) || this.#timeline.isMajor(moment)) return moment;
     }
-    return null;
+    return now;
   }
 
   #drawCaption(moment) {

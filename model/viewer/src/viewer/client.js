@@ -46,7 +46,8 @@ export class Client {
     for (const request of requests) {
       const target = this.#target(request, moment, positions);
       const wasAnsweredEarlier = request.to < moment;
-      if (!target || wasAnsweredEarlier) continue;
+      const isGivenUp = request.to === moment && request.answer === "unknown";
+      if (!target || wasAnsweredEarlier || isGivenUp) continue;
       const others = [...positions.values()].filter((position) => position !== target);
       const bend = bendOf(target, others, listWidth);
       arrows.push(requestArrow(target, bend, { isAnswer: request.to === moment }));

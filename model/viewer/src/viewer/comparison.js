@@ -15,12 +15,13 @@ const ANSWERS = {
   "pre-vote": ["would vote", "would not vote"],
   win: ["wins", "has not won"],
   commit: ["commits", "does not commit"],
+  confirm: ["confirms", "does not confirm"],
   follow: ["follows in the newer term"],
   learn: ["commits and applies"],
   resign: ["steps down"],
   campaign: ["starts an election"],
   ask: ["only asks for pre-votes"],
-  "back-up": ["backs up"],
+  "back-up": ["goes back in its log"],
   compact: ["drops those entries"],
   install: ["installs the snapshot"],
   read: ["answers the read"],
@@ -32,7 +33,9 @@ const ANSWERS = {
  * @param {Decision} decision
  * @param {Introduced} introduced
  */
-export function isUnderstood({ subject }, introduced) {
+export function isUnderstood({ subject, entry, tally }, introduced) {
+  // The course begins with majorities for writes, which first matter with three servers.
+  if (!introduced.has("role")) return entry?.kind === "command" && tally.voters.length > 2;
   if (subject === "commit") return introduced.has("commit");
   if (subject === "learn") return introduced.has("apply");
   if (subject === "campaign") return introduced.has("timer");
@@ -54,7 +57,7 @@ export function comparedCells({ cells, entry, tally }) {
  */
 export function comparisonCard(decision, introduced) {
   const { server, subject, isYes } = decision;
-  const [yes, no] = ANSWERS[subject];
+  const [yes, no] = ANSWERS[introduced.has("role") ? subject : "confirm"];
   const answer = html("b", {}, isYes ? `✓ ${server} ${yes}` : `✗ ${server} ${no}`);
   const look = classes("rv-comparison", !isYes && "rv-no");
   return html(
@@ -79,6 +82,7 @@ function comparisons(decision, introduced) {
     const asking = operand("wants to lead", serverChip(sender));
     return compared(asking, "but", operand("still leads", serverChip(leader)));
   }
+  if (entry && !introduced.has("role")) return tallyCompared(`have ${entry.value}`, tally);
   if (entry) {
     const labels = [`entry ${entry.index}`, "leader"];
     return [

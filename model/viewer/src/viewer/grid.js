@@ -74,11 +74,12 @@ export class Grid {
     this.#introduced = introduced;
     this.#strip = new Strip(timeline);
     this.isRaft = !Object.values(timeline.states[0]).some((state) => state.fields);
+    const hasCards = introduced.has("commit") || !introduced.has("role");
     this.element = html(
       "div",
       { class: "rv-logs" },
       this.#table,
-      this.isRaft && introduced.has("commit") && this.#decision,
+      this.isRaft && hasCards && this.#decision,
       this.isRaft && this.#strip.element,
       this.isRaft && legend(introduced),
     );

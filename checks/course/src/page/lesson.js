@@ -153,7 +153,7 @@ export class SlideView {
     });
     this.#section.replaceChildren(
       html("div", {}, caption, content),
-      html("nav", {}, back, this.#nextButton, extras),
+      html("nav", { "aria-label": "Slides" }, back, this.#nextButton, extras),
     );
     caption.focus({ preventScroll: true });
   }

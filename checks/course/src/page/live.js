@@ -220,7 +220,7 @@ class LivePage {
     const isVerified = verdict === "VERIFIED";
     const sentences = isVerified ? results : [...results, `${verdict}: ${message}`];
     find("#lesson").classList.toggle("solved", isVerified);
-    this.#caption.textContent = sentences.join(" ");
+    this.#caption.replaceChildren(...withCode(sentences.join(" ")));
     const next = "Next, take the course with `raftlab serve`, or run the model checker, `check`.";
     this.#remark.replaceChildren(
       ...withCode(`The servers have stopped. ${next} The report is `),

@@ -62,7 +62,7 @@ pub struct Trial {
     values: Vec<u64>,
 }
 
-/// What an experiment has shown so far.
+/// The measurements of an experiment so far, with their findings and charts.
 #[derive(Debug, Serialize)]
 pub struct Results {
     /// The trials, row by row.

@@ -148,7 +148,7 @@ pub struct Event {
 pub struct Period {
     /// Name of the server.
     pub server: String,
-    /// What takes time.
+    /// Kind of the period.
     pub kind: PeriodKind,
     /// Time from its end, or its last renewal, to the event that reports it.
     pub ago: u64,

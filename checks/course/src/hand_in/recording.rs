@@ -42,7 +42,7 @@ pub struct Recording {
     pub command: String,
     /// Seed of the learner whose run it is.
     pub seed: u64,
-    /// What was observed.
+    /// Events, faults and measurements of the run.
     pub observed: Observed,
 }
 

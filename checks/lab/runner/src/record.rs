@@ -125,7 +125,7 @@ pub enum Fact {
     Event(EventLine),
     /// The status of a server.
     Sample(Box<Sample>),
-    /// A single request was sent under this name, by the client with this number, and perhaps to only one server.
+    /// A single request was sent. The fields are its name, its client, and its server if it went to only one.
     Request(String, u64, #[serde(default)] Option<ServerId>),
     /// An operation of a client has ended.
     Operation(Operation),

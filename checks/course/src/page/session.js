@@ -421,7 +421,8 @@ export class Session {
  */
 export async function simulate(engine, text, lesson = null) {
   const played = await engine.call("play", { scenario: text, lesson: lesson?.source });
-  return { ...played, text };
+  const stream = { ...played.stream, heartbeatsFrom: played.all_events_from };
+  return { ...played, stream, text };
 }
 
 /** @param {Lesson | null} lesson */

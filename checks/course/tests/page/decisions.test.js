@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { compareEnds, decisionOf } from "#viewer/decisions.js";
+import { Timeline } from "#viewer/timeline.js";
 
 /** Returns a server in term 3 whose log has entries of these terms. */
 function server(terms, more = {}) {
@@ -51,4 +52,22 @@ test("the entry of Figure 8 has a majority, but not the leader's term", () => {
     });
   const { isYes, tally, entry, term } = decide("AppendReply", {}, leader(0), leader(2));
   assert.deepEqual([isYes, tally.counted, entry.term, term], [false, ["n1", "n2"], 1, 3]);
+});
+
+/** Returns the data of a snapshot of these commands, after a client has sent `request`. */
+function dataAfter(values, request = "write x = 1") {
+  const log = values.map((value, position) => ({ index: position + 1, kind: "command", value }));
+  const after = { n1: server([], { log, commit: log.length }) };
+  const events = [{ at: 1, after, request: { client: 0, text: request } }];
+  /** @type {any} */
+  const stream = { servers: ["n1"], initial: { n1: server([]) }, events };
+  return new Timeline(stream, false).dataUpTo(log.length);
+}
+
+test("a snapshot has the last value of each key that was not deleted", () => {
+  assert.deepEqual(dataAfter(["x=1", "y=1", "x=2", "delete-y"]), ["x=2"]);
+});
+
+test("a snapshot claims no data if a write may have failed its condition", () => {
+  assert.equal(dataAfter(["x=1", "x=2"], "compare-and-swap x"), null);
 });

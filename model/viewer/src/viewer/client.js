@@ -65,7 +65,6 @@ export class Client {
   /** Returns the position of the server that gets a request, if it is known. */
   #target({ server }, moment, positions) {
     if (positions.has(server)) return positions.get(server);
-    if (server === "follower") return undefined;
 
     // A client that is not bound to a server looks for the leader.
     const [leader] = this.#timeline.leadersAt(moment);

@@ -148,7 +148,7 @@ function ofAppend({ event, message, before, after }) {
   return isWorthShowing ? { subject: "append", isYes: true, cells: [previous, own] } : null;
 }
 
-/** This needs no message, so that a long run shows it, too. */
+/** Finds a replaced entry from the states alone, because a long run leaves out most messages. */
 function ofConflict({ event, message, before, after }) {
   const [deleted] = deletedEntries(before, after);
   const leader = message?.from ?? after.leader;

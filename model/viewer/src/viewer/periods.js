@@ -136,6 +136,9 @@ function reportedSpans(timeline, first, now, terms) {
       if (from > now) continue;
 
       const ownSkews = skews.filter(({ servers }) => servers.includes(server));
+      // The stream does not say how far a clock has jumped, so an end by that clock is unknown.
+      if (left > 0 && ownSkews.some(({ percent }) => percent === undefined)) continue;
+
       const isOpen = notedAt > now;
       const end = isOpen ? now : endByClock(notedAt, left, ownSkews);
       const office = terms.findLast((span) => span.server === server && span.from <= notedAt);

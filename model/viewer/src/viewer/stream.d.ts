@@ -17,6 +17,8 @@ export interface Stream {
   events: StreamEvent[];
   faults?: Fault[];
   curves?: Curve[];
+  /** The page sets this for a session, which leaves out the heartbeats before that time. */
+  heartbeatsFrom?: number;
   notes?: string[];
   details?: { title: string; lines: string[]; is_open: boolean }[];
 }

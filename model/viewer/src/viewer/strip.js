@@ -82,7 +82,9 @@ export class Strip {
       svg("rect", { class: "rv-strip-lane", y: top, rx: 4, ...size }),
       svg("text", { class: "rv-lane-name", x: 6, y: top + TRACK_HEIGHT + 5 }, name),
     ];
-    if (!timeline.hasHeartbeats) return parts;
+
+    // Heartbeats that the stream leaves out would look like a silent leader.
+    if (!timeline.hasHeartbeats || this.#axis.from < timeline.heartbeatsFrom) return parts;
 
     const places = new Set();
     for (let moment = timeline.momentAtTime(this.#axis.from) + 1; moment <= last; moment++) {
@@ -102,7 +104,7 @@ export class Strip {
     const width = Math.max(2, this.#x(isOffice ? Math.min(to, this.#now) : to) - x);
     const y = this.#top(server) + (isOffice || kind === "timeout" ? 0 : TRACK_HEIGHT + 1);
 
-    const isOfClock = (fault) => fault.kind === "clock" && fault.servers.includes(server);
+    const isOfClock = (fault) => fault.percent !== undefined && fault.servers.includes(server);
     const labels = labelsOf(span, this.#timeline.faultsAt(moment).findLast(isOfClock));
     // The newest bar of a track has room to its right.
     const within = (room) => labels.find((text) => textWidth(text, FONT_SIZE) + 6 < room);

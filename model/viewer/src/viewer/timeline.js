@@ -75,7 +75,8 @@ export class Timeline {
    * moment stay.
    * @param {Stream} stream
    */
-  update({ events, faults = [], curves = [] }, moment) {
+  update({ events, faults = [], curves = [], heartbeatsFrom = 0 }, moment) {
+    this.heartbeatsFrom = heartbeatsFrom;
     this.faults = faults;
     this.curves = curves;
 
@@ -321,18 +322,26 @@ export class Timeline {
 
   /**
    * Returns the last write to each key up to an index, which is the data of a snapshot. Returns
-   * `null` if the stream leaves out any of those entries.
+   * `null` if the stream does not tell.
    */
   dataUpTo(last) {
+    // In a log, a compare-and-swap looks like a write, even if it has failed.
+    const isConditional = ({ text }) => text.startsWith("compare-and-swap");
+    if ([...this.requests.values()].some(isConditional)) return null;
+
     const writes = new Map();
     for (let index = 1; index <= last; index++) {
       const entry = this.#history.get(index);
       if (!entry) return null;
 
-      const [key] = entry.value.replace("delete ", "").split("=");
-      if (writeText(entry)) writes.set(key, writeText(entry));
+      const deletedKey = /^delete-([^=]*)$/.exec(entry.value)?.[1];
+      if (deletedKey) {
+        writes.delete(deletedKey);
+      } else if (writeText(entry)) {
+        writes.set(entry.value.split("=")[0], writeText(entry));
+      }
     }
-    return [...writes.values()].filter((write) => !write.startsWith("delete "));
+    return [...writes.values()];
   }
 
   /** Returns the deletion that a server is about to make, or has made since the last request. */

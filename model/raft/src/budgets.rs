@@ -75,6 +75,26 @@ pub(crate) fn limits(bounds: &Bounds) -> Vec<u32> {
     limits
 }
 
+/// Changes `limits` to those of a search that starts after `spent` was used up.
+pub(crate) fn deduct(limits: &mut [u32], spent: &[u32]) {
+    // How far the clocks are apart cannot be expressed as a limit.
+    assert_eq!(limits[CLOCKS], 0, "a position must have no clocks");
+
+    for slot in 0..COUNTED.len() {
+        limits[slot] -= spent[slot];
+    }
+    record(spent[ACKNOWLEDGED], limits);
+}
+
+/// Returns what is left of each counter whose limit is not 0.
+pub(crate) fn remaining(limits: &[u32], spent: &[u32]) -> Vec<(Kind, u32)> {
+    let counters = COUNTED.iter().enumerate();
+    counters
+        .filter(|(slot, _)| limits[*slot] > 0)
+        .map(|(slot, (kind, _))| (*kind, limits[slot] - spent[slot]))
+        .collect()
+}
+
 /// Returns the code that tells `spend` which limit an action counts against, or `None` if it is not limited.
 ///
 /// Election timeouts without a limit are not counted, because the count would only make equal states differ.

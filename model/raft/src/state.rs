@@ -63,6 +63,9 @@ pub struct Setup {
     /// starts with an empty disk. The highest term in `bounds` must exceed the terms of these servers, or they start no
     /// election.
     pub start: Arc<[Server]>,
+    /// A state of this same world from which to go on, with its messages and with what it has left of the bounds. The
+    /// world must have no clocks.
+    pub position: Option<State>,
 }
 
 /// The stateright model of a [`Setup`].
@@ -74,8 +77,6 @@ pub struct RaftModel {
     pub(crate) limits: Arc<[u32]>,
     /// True if the world can be searched in term order.
     pub(crate) has_term_order: bool,
-    /// State from which stateright's engines search, if that is not the initial one.
-    after_prefix: Option<State>,
     counters: Arc<Counters>,
     /// Messages that a search must keep: those of the setup, and the dropped ones that had an effect in their test.
     must_keep: Arc<Mutex<Kept>>,
@@ -105,6 +106,7 @@ impl Setup {
             first_only: true,
             only_changes: false,
             start: Arc::default(),
+            position: None,
         }
     }
 
@@ -146,14 +148,20 @@ impl Setup {
             .chain(SESSIONS.iter().filter(move |_| has_resends))
     }
 
+    /// Returns whether the servers are in the middle of a run. They are then not interchangeable.
+    pub fn is_under_way(&self) -> bool {
+        !self.start.is_empty() || self.position.is_some()
+    }
+
     /// Returns the actors of all servers, each in its initial state.
     fn actors(&self) -> Vec<ServerActor> {
         let actors: Vec<_> = self.bounds.ids().map(|id| self.actor(id)).collect();
-        if !self.bounds.has_stable_leader {
-            return actors;
-        }
+        let servers = match &self.position {
+            Some(state) => state.servers().into_iter().cloned().collect(),
+            None if self.bounds.has_stable_leader => stable::servers(&actors),
+            None => return actors,
+        };
 
-        let servers = stable::servers(&actors);
         let pairs = actors.into_iter().zip(servers);
         pairs
             .map(|(actor, server)| actor.resuming(server))
@@ -182,11 +190,17 @@ impl Setup {
 impl RaftModel {
     /// Creates the model of `setup`, with all counters at zero.
     pub fn new(setup: Setup) -> RaftModel {
-        let network = match setup.bounds.network {
+        let mut limits = budgets::limits(&setup.bounds);
+        let mut network = match setup.bounds.network {
             NetworkKind::Set => Network::new_unordered_duplicating([]),
             NetworkKind::Bag => Network::new_unordered_nonduplicating([]),
             NetworkKind::Ordered => Network::new_ordered([]),
         };
+        if let Some(state) = &setup.position {
+            budgets::deduct(&mut limits, &state.spent);
+            network = state.inner.network.clone();
+        }
+
         // Only an ordered network needs an action that loses a message, because an undelivered message would block the
         // rest of its queue. In an unordered network, a lost message is simply one that is never delivered.
         let lossy = if setup.bounds.network == NetworkKind::Ordered {
@@ -201,25 +215,18 @@ impl RaftModel {
 
         RaftModel {
             inner,
-            limits: budgets::limits(&setup.bounds).into(),
+            limits: limits.into(),
             has_term_order: setup.why_not_in_term_order().is_none(),
-            after_prefix: None,
             counters: Arc::new(Counters::new(setup.witnesses.len())),
             must_keep: Arc::new(Mutex::new(setup.kept.clone())),
             setup: setup.into(),
         }
     }
 
-    /// Makes stateright's engines start after these actions. Returns `None` if one of them is not possible.
-    pub fn after_prefix(self, prefix: &[Action]) -> Option<RaftModel> {
-        let mut state = self.initial();
-        for action in prefix {
-            state = self.next(&state, action.clone())?;
-        }
-        Some(RaftModel {
-            after_prefix: Some(state),
-            ..self
-        })
+    /// Returns how often each kind of action may still happen after `state`. Kinds that the bounds do not count, or never
+    /// allow, are left out.
+    pub fn remaining(&self, state: &State) -> Vec<(Kind, u32)> {
+        budgets::remaining(&self.limits, &state.spent)
     }
 
     /// Returns the messages that a search must keep. After a search by the engine, these are more than
@@ -372,7 +379,7 @@ impl Model for RaftModel {
     type Action = Action;
 
     fn init_states(&self) -> Vec<State> {
-        vec![self.after_prefix.clone().unwrap_or_else(|| self.initial())]
+        vec![self.initial()]
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {

@@ -63,7 +63,7 @@ impl Setup {
             "the world is unreduced"
         } else if bounds.network != NetworkKind::Set {
             "the network does not keep messages"
-        } else if !self.start.is_empty() || bounds.has_stable_leader {
+        } else if self.is_under_way() || bounds.has_stable_leader {
             "the servers have a past"
         } else if self.checks_liveness() {
             "liveness depends on servers in earlier terms"

@@ -93,6 +93,13 @@ impl Execution {
         self.steps.last()
     }
 
+    /// Takes the step with this [`label`]. Returns `None` if the bounds allow no such step, or it would change nothing.
+    pub fn take(&mut self, model: &RaftModel, wanted: &str) -> Option<&Transition> {
+        let mut possible = model.successors(self.last()).into_iter();
+        let (action, _) = possible.find(|(action, _)| label(action) == wanted)?;
+        self.push(model, action)
+    }
+
     /// Returns the state after the last step.
     pub fn last(&self) -> &State {
         self.steps.last().map_or(&self.initial, |step| &step.after)

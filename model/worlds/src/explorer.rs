@@ -311,7 +311,7 @@ fn search(tab: &Tab<'_>, bytes_max: u64) {
     };
     let result = explore(&reduced)
         .threads(1)
-        .symmetry(world.setup.start.is_empty())
+        .symmetry(!world.setup.is_under_way())
         .interrupt(&tab.is_abandoned)
         .on_progress(show_progress)
         .timeout(time)

@@ -55,12 +55,12 @@ use std::sync::LazyLock;
 
 use raftlab_common::suggest::unknown;
 use raftlab_common::{Failure, Verdict};
-use raftlab_model::{Bounds, Property, Setup, Weakening};
+use raftlab_model::{Bounds, Property, RaftModel, Setup, Weakening};
 use raftlab_viewer::stream::{Detail, Stream};
 
 use crate::execution::Execution;
 use crate::search::counted;
-use crate::trace::Trace;
+use crate::trace::{Trace, TraceError};
 pub use code::{Code, code};
 pub use experiment::{Experiment, first_violated};
 pub use index::index;
@@ -218,6 +218,25 @@ impl Counterexample {
             result,
         ];
         stream
+    }
+
+    /// Takes the first `count` steps of the trace in `model`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the trace is malformed, or one of these steps is not possible there.
+    pub fn opening(&self, model: &RaftModel, count: usize) -> Result<Execution, Failure> {
+        let failure =
+            |error| Failure::internal(format!("counterexamples/{}.trace: {error}", self.name));
+        let trace = Trace::parse(self.trace).map_err(failure)?;
+
+        let mut execution = Execution::at(model, model.initial());
+        for step in trace.steps.iter().take(count) {
+            execution
+                .take(model, &step.label)
+                .ok_or_else(|| failure(TraceError::new(step.line, "this step is not possible")))?;
+        }
+        Ok(execution)
     }
 
     /// Returns the violated property.

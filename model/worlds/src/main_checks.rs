@@ -13,7 +13,6 @@ use raftlab_model::{Property, RaftModel, Setup, Witness};
 use crate::catalogue::Tier;
 use crate::gallery::{self, Counterexample};
 use crate::search::{Engine, Plan, SearchResult, search};
-use crate::trace::Trace;
 use crate::walk;
 
 /// A main property, with the rule that it needs.
@@ -100,11 +99,7 @@ impl MainCheck {
 
         if plan.engine != Engine::Raftlab {
             setup.bounds.unreduced = true;
-            let plan = Plan {
-                prefix: self.first_actions(entry)?,
-                ..plan.clone()
-            };
-            return search(self.rule, setup, &plan, &|_| ());
+            return self.search_after_prefix(entry, setup, plan);
         }
 
         // Where the search for a shortest execution takes long, take any, and remove the steps that it does not need.
@@ -150,16 +145,25 @@ impl MainCheck {
         false
     }
 
-    fn first_actions(&self, entry: &Counterexample) -> Result<Vec<raftlab_model::Action>, Failure> {
-        if self.prefix == 0 {
-            return Ok(Vec::new());
-        }
+    /// Searches from the end of the prefix. The execution in the result includes the prefix.
+    fn search_after_prefix(
+        &self,
+        entry: &Counterexample,
+        setup: Setup,
+        plan: &Plan,
+    ) -> Result<SearchResult, Failure> {
+        let mut execution = entry.opening(&RaftModel::new(setup.clone()), self.prefix)?;
+        let resumed = Setup {
+            position: Some(execution.last().clone()),
+            ..setup.clone()
+        };
+        let mut result = search(self.rule, resumed, plan, &|_| ())?;
 
-        let execution = Trace::parse(entry.trace).and_then(|trace| trace.replay());
-        let execution = execution.map_err(|error| {
-            Failure::internal(format!("counterexamples/{}.trace: {error}", entry.name))
-        })?;
-        let steps = execution.steps.into_iter().take(self.prefix);
-        Ok(steps.map(|step| step.action).collect())
+        if let Some(violation) = &mut result.violation {
+            execution.steps.append(&mut violation.execution.steps);
+            violation.execution = execution;
+            violation.shortest &= self.prefix == 0;
+        }
+        Ok(SearchResult { setup, ..result })
     }
 }

@@ -54,8 +54,6 @@ pub struct Plan {
     pub reductions: Reductions,
     /// True to report a violation as a reduced search has found it, and not to search for the shortest one.
     pub takes_any_violation: bool,
-    /// Actions that stateright's engines take before they search. Our own does not support this.
-    pub prefix: Vec<Action>,
     /// Method by which our own engine compares states.
     pub mode: Mode,
     /// Maximum number of steps from the initial state. States at this depth are tested but not expanded.

@@ -277,11 +277,10 @@ fn model_id(setup: &Setup) -> String {
     format!("{focus:?} {liveness:?} {witnesses:?} {rest:?}")
 }
 
-/// Returns whether the servers are interchangeable, and few enough for symmetry reduction. The servers of a running
-/// cluster are not interchangeable: they have different roles and logs.
+/// Returns whether the servers are interchangeable, and few enough for symmetry reduction.
 fn is_symmetric(model: &RaftModel) -> bool {
     let setup = model.setup();
-    setup.start.is_empty() && setup.bounds.servers <= SYMMETRIC_SERVERS_MAX
+    !setup.is_under_way() && setup.bounds.servers <= SYMMETRIC_SERVERS_MAX
 }
 
 /// Renames the servers so that the execution is easy to read: `n1` acts before `n2`. This is possible only if the

@@ -65,8 +65,6 @@ fn with_tested_drops(setup: Setup, plan: &Plan) -> Result<(Setup, u64), Failure>
 
 fn spawn(model: RaftModel, plan: &Plan, watch: Watch) -> Result<SearchResult, Failure> {
     let builder = model
-        .after_prefix(&plan.prefix)
-        .ok_or_else(|| failed("its prefix is not possible"))?
         .checker()
         .finish_when(HasDiscoveries::AnyFailures)
         .threads(plan.threads.max(1));
@@ -218,9 +216,7 @@ fn violation(checker: &impl Checker<RaftModel>, plan: &Plan) -> Option<Result<Vi
         .discovery(property.name)
         .map(stateright::Path::into_actions)
         .unwrap_or_default();
-    let actions = [plan.prefix.clone(), actions].concat();
-    let shortest =
-        plan.engine == Engine::StaterightBfs && plan.threads <= 1 && plan.prefix.is_empty();
+    let shortest = plan.engine == Engine::StaterightBfs && plan.threads <= 1;
     Some(Violation::confirm(
         checker.model(),
         property,

@@ -10,6 +10,7 @@ use serde::Serialize;
 use crate::guarantee::Guarantee;
 use crate::hand_in::REQUIRED;
 use crate::lesson::{BASIC_LESSONS, COURSE, Lesson};
+use crate::puzzle::{self, Puzzle};
 
 /// Scenarios that are not listed: they measure for minutes, which is too long in a browser.
 const LONG: [&str; 2] = ["demo", "reads"];
@@ -29,6 +30,8 @@ const GOAL_SECONDS: usize = 60;
 pub struct Catalogue {
     /// The lessons of the course, in order.
     pub course: Vec<CourseEntry>,
+    /// The levels, exercises and incidents.
+    pub puzzles: Vec<Puzzle>,
     /// The guarantees from which a learner chooses: each with its name and its meaning.
     guarantees: [(Guarantee, &'static str, &'static str); 5],
     /// Everything that can be typed, under headings.
@@ -105,6 +108,7 @@ pub fn catalogue() -> Catalogue {
 
     Catalogue {
         course,
+        puzzles: puzzle::all(),
         guarantees: Guarantee::ALL
             .map(|guarantee| (guarantee, guarantee.name(), guarantee.meaning())),
         syntax,

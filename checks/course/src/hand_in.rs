@@ -21,7 +21,7 @@ mod pictures;
 mod recording;
 pub mod review;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hasher;
 
 use raftlab_common::suggest::unknown;
@@ -81,12 +81,14 @@ pub struct HandIn {
     pub version: String,
     /// Name of the learner, from which the [`seed`] of all sessions is made.
     pub name: String,
-    /// Lessons that the learner was told to solve, for the learner's checklist. The file does not contain them, because
+    /// Tasks and puzzles that the learner was told to solve, for the learner's checklist. The file does not contain them, because
     /// a check has the teacher's own list.
     #[serde(skip_serializing)]
     pub required: Vec<String>,
     /// At most one solution for each lesson.
     pub solutions: Vec<Solution>,
+    /// The answer to each solved [puzzle](crate::puzzle), by its name.
+    pub puzzles: BTreeMap<String, String>,
 }
 
 /// A learner's work on one task.
@@ -123,6 +125,7 @@ impl Default for HandIn {
             name: String::new(),
             required: REQUIRED.map(String::from).to_vec(),
             solutions: Vec::new(),
+            puzzles: BTreeMap::new(),
         }
     }
 }
@@ -164,10 +167,7 @@ impl HandIn {
         } else if explanations.any(|text| text.chars().count() > EXPLANATION_MAX) {
             format!("an explanation has more than {EXPLANATION_MAX} characters")
         } else {
-            return self
-                .required
-                .iter()
-                .try_for_each(|name| task(name).map(drop));
+            return Ok(());
         };
         Err(Refused::new(problem))
     }
@@ -218,6 +218,38 @@ pub fn task(name: &str) -> Result<Lesson, Refused> {
 
     let names: Vec<_> = tasks().map(|(name, _)| name).collect();
     Err(Refused::new(unknown("task", name, names)))
+}
+
+/// Returns the tasks and puzzles that a teacher's list stands for. Besides their names, it may have those of groups: `all`
+/// for the tasks of all lessons, and a plural such as `levels` for the puzzles of one kind.
+///
+/// # Errors
+///
+/// If a name is unknown. The message suggests another.
+pub fn required(names: &[String]) -> Result<Vec<String>, Refused> {
+    let mut meanings = BTreeMap::<String, Vec<String>>::new();
+    let mut define = |name: &str, group: &str| {
+        for word in [name, group] {
+            meanings.entry(word.into()).or_default().push(name.into());
+        }
+    };
+    for (name, _) in tasks() {
+        define(name, "all");
+    }
+    for puzzle in crate::puzzle::all() {
+        let (kind, _) = puzzle.name.split_once('-').unwrap_or_default();
+        define(&puzzle.name, &format!("{kind}s"));
+    }
+
+    let mut required = Vec::new();
+    for name in names {
+        let Some(meaning) = meanings.get(name) else {
+            let known = meanings.keys().map(String::as_str);
+            return Err(Refused::new(unknown("task", name, known)));
+        };
+        required.extend_from_slice(meaning);
+    }
+    Ok(required)
 }
 
 /// Returns the built-in scenario that solves a task of the course.

@@ -19,6 +19,7 @@
 //! | [`incident`] | the end of the course: charts from which the learner names a cause |
 //! | [`observed`] | what goals and evidence know of a run, on any backend |
 //! | [`hand_in`], [`guarantee`] | the file with a learner's solutions, and its check |
+//! | [`puzzle`] | levels, exercises and incidents, as parts of a hand-in |
 //! | [`example`] | a model solution of each task |
 //! | `page/` | HTML, CSS and JavaScript, around `raftlab-viewer`; start with `session.js` and `lab.js` |
 
@@ -33,6 +34,7 @@ pub mod incident;
 pub mod lesson;
 mod notice;
 pub mod observed;
+pub mod puzzle;
 pub mod search;
 pub mod session;
 mod snapshots;
@@ -223,7 +225,8 @@ pub fn answer(
         Call::Incident => serde_json::to_string(&incident::incident(*seed, cancel)?),
         Call::Checklist => {
             let review = Review::of(hand_in, cancel)?;
-            serde_json::to_string(&Checklist::of(&review, &hand_in.required))
+            let required = hand_in::required(&hand_in.required)?;
+            serde_json::to_string(&Checklist::of(&review, &required))
         }
         Call::WriteHandIn => {
             serde_json::to_string(&hand_in::page::write(&Review::of(hand_in, cancel)?))

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::invariants::{Finding, Invariant};
 use super::review::{Evidence, Review, Status, Task};
 use crate::guarantee::Guarantee;
+use crate::puzzle::PuzzleItem;
 
 /// Maximum length of a behaviour, in characters. A lesson that is not of the course may have one of any length.
 const BEHAVIOUR_MAX: usize = 100;
@@ -24,6 +25,8 @@ pub struct Checklist {
     pub seed: u64,
     /// All tasks of the course, and then the solved tasks of other lessons.
     pub tasks: Vec<TaskItem>,
+    /// All puzzles.
+    pub puzzles: Vec<PuzzleItem>,
     /// Guarantees that the write-up must use: all five, or none if a teacher requires too few tasks to call for each.
     pub needed: Vec<Guarantee>,
     /// The three invariants.
@@ -93,10 +96,12 @@ pub enum Gap<'a> {
     Use(Guarantee),
     /// Evidence for an invariant.
     Evidence(&'a InvariantItem),
+    /// A solution of a required puzzle.
+    Solution(&'a PuzzleItem),
 }
 
 impl Checklist {
-    /// Returns the state of a hand-in of which the tasks `required` are required.
+    /// Returns the state of a hand-in of which the tasks and puzzles `required` are required.
     pub fn of(review: &Review<'_>, required: &[String]) -> Checklist {
         let seed = super::seed(&review.hand_in.name);
         let mut tasks: Vec<TaskItem> = Vec::new();
@@ -106,12 +111,18 @@ impl Checklist {
             tasks.push(item);
         }
 
+        let mut puzzles = review.puzzles.clone();
+        for puzzle in &mut puzzles {
+            puzzle.is_required = required.contains(&puzzle.name);
+        }
+
         let invariants = Invariant::ALL.into_iter().enumerate();
         Checklist {
             name: review.hand_in.name.clone(),
             seed,
             needed: needed_guarantees(&tasks),
             tasks,
+            puzzles,
             invariants: invariants
                 .map(|(index, invariant)| {
                     let findings = review
@@ -144,11 +155,20 @@ impl Checklist {
         }
         gaps.extend(self.unused().into_iter().map(Gap::Use));
 
-        let without_evidence = self
-            .invariants
-            .iter()
-            .filter(|invariant| invariant.runs == 0);
-        gaps.extend(without_evidence.map(Gap::Evidence));
+        for puzzle in &self.puzzles {
+            if puzzle.is_required && puzzle.status != Status::Shown {
+                gaps.push(Gap::Solution(puzzle));
+            }
+        }
+
+        // Only the run of a task gives evidence for the invariants.
+        if self.tasks.iter().any(|task| task.is_required) {
+            let without_evidence = self
+                .invariants
+                .iter()
+                .filter(|invariant| invariant.runs == 0);
+            gaps.extend(without_evidence.map(Gap::Evidence));
+        }
         gaps
     }
 
@@ -285,6 +305,7 @@ impl Gap<'_> {
     pub fn is_omission(&self) -> bool {
         match self {
             Gap::Run(task) => task.status == Status::Missing,
+            Gap::Solution(puzzle) => puzzle.status == Status::Missing,
             Gap::RightChoice(_) | Gap::OwnExplanation(_) => false,
             Gap::Choice(_) | Gap::Explanation(_) | Gap::Use(_) | Gap::Evidence(_) => true,
         }

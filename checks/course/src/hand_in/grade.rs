@@ -7,8 +7,9 @@ use raftlab_scenario::Command;
 use serde::{Deserialize, Serialize};
 
 use super::checklist::{Checklist, TaskItem};
-use super::review::{Review, Status};
+use super::review::Review;
 use super::{HandIn, Solution, Source, fingerprint, normalized, page};
+use crate::puzzle::PuzzleItem;
 use crate::{Cancel, Refused, session};
 
 /// Maximum number of differences that are described. The others are only counted.
@@ -97,14 +98,23 @@ impl Grade {
     /// Returns the tasks with a run that does not count.
     pub fn rejected_tasks(&self) -> impl Iterator<Item = &TaskItem> {
         let tasks = self.checklist.tasks.iter();
-        tasks.filter(|task| matches!(task.status, Status::Rejected(_)))
+        tasks.filter(|task| task.status.is_rejected())
+    }
+
+    /// Returns the puzzles with an answer that does not count.
+    pub fn rejected_puzzles(&self) -> impl Iterator<Item = &PuzzleItem> {
+        let puzzles = self.checklist.puzzles.iter();
+        puzzles.filter(|puzzle| puzzle.status.is_rejected())
     }
 
     /// Returns `UNEXPECTED` if the file was edited or a required run does not count, `INCOMPLETE` if something required is missing or
     /// a guarantee is wrong, and otherwise `VERIFIED`. No verdict says anything about the quality of the explanations.
     pub fn verdict(&self) -> Verdict {
         let has_wrong_choice = self.checklist.tasks.iter().any(TaskItem::has_wrong_choice);
-        if self.difference_count > 0 || self.rejected_tasks().any(|task| task.is_required) {
+        if self.difference_count > 0
+            || self.rejected_tasks().any(|task| task.is_required)
+            || self.rejected_puzzles().any(|puzzle| puzzle.is_required)
+        {
             Verdict::Unexpected
         } else if has_wrong_choice || !self.checklist.gaps().is_empty() {
             Verdict::Incomplete

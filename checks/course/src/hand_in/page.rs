@@ -74,6 +74,11 @@ pub fn read(text: &str) -> Result<HandIn, Refused> {
         ))
     })?;
     hand_in.validate()?;
+
+    // The web lab keeps solved levels without a name, but a file needs one.
+    if super::is_blank(&hand_in.name) {
+        return Err(Refused::new("the name is missing"));
+    }
     Ok(hand_in)
 }
 
@@ -104,6 +109,7 @@ pub fn write(review: &Review<'_>) -> String {
         ("{{invariants}}", invariants(&rows)),
         ("{{growth}}", growth(&rows)),
         ("{{further}}", further_tasks(&rows)),
+        ("{{puzzles}}", puzzles(&checklist)),
         ("{{data}}", data),
     ];
     fill(include_str!("../page/hand-in.html"), &parts)
@@ -156,7 +162,11 @@ fn summary(checklist: &Checklist) -> String {
         .iter()
         .filter(|task| task.is_of_course && task.status == Status::Shown);
     let basic = shown.clone().filter(|task| task.is_required).count();
-    let optional = shown.count() - basic;
+    let solved = checklist
+        .puzzles
+        .iter()
+        .filter(|puzzle| puzzle.status == Status::Shown);
+    let optional = shown.count() - basic + solved.count();
 
     let mut text = format!(
         "This hand-in shows {basic} of the {} behaviours of the assignment",
@@ -285,6 +295,23 @@ fn further_tasks(rows: &[PrintedTask<'_>]) -> String {
         return String::new();
     }
     format!("<h2>Optional parts</h2>\n{recordings}")
+}
+
+fn puzzles(checklist: &Checklist) -> String {
+    let mut rows = String::new();
+    for puzzle in &checklist.puzzles {
+        let result = match &puzzle.status {
+            Status::Missing => continue,
+            Status::Shown => format!("<td>✓ {}", escape(&puzzle.evidence)),
+            Status::Rejected(why) => format!("<td class=\"missing\">✗ {}", escape(why)),
+        };
+        let title = escape(&puzzle.title);
+        let _ = writeln!(rows, "<tr><td>{}<td>{title}{result}", puzzle.name);
+    }
+    if rows.is_empty() {
+        return rows;
+    }
+    format!("<h2>Puzzles</h2>\n<table class=\"facts\">\n{rows}</table>\n")
 }
 
 /// Returns the section about one run: where it comes from, and the logs at the moment of each goal.

@@ -13,6 +13,7 @@ use crate::experiment::{Results, Setting};
 use crate::goal::Reached;
 use crate::lesson::Lesson;
 use crate::observed::Observed;
+use crate::puzzle::{self, PuzzleItem};
 use crate::{Cancel, Refused, session};
 
 /// A hand-in whose sessions were played.
@@ -22,6 +23,8 @@ pub struct Review<'a> {
     pub hand_in: &'a HandIn,
     /// All tasks of the course, solved or not, and then the solved tasks of other lessons.
     pub tasks: Vec<Task<'a>>,
+    /// All puzzles, solved or not.
+    pub puzzles: Vec<PuzzleItem>,
 }
 
 /// A task, and what the learner has done about it.
@@ -39,7 +42,7 @@ pub struct Task<'a> {
     pub evidence: Option<Evidence<'a>>,
 }
 
-/// Whether a hand-in shows the behaviour of a task.
+/// Whether a hand-in shows the behaviour of a task, or the solution of a puzzle.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", content = "why", rename_all = "kebab-case")]
 pub enum Status {
@@ -62,6 +65,13 @@ pub struct Evidence<'a> {
     pub results: Option<Results>,
     /// What the run says about each of [`Invariant::ALL`].
     pub(super) findings: [Finding; 3],
+}
+
+impl Status {
+    /// Returns whether something was handed in that does not count.
+    pub fn is_rejected(&self) -> bool {
+        matches!(self, Status::Rejected(_))
+    }
 }
 
 impl<'a> Review<'a> {
@@ -89,7 +99,11 @@ impl<'a> Review<'a> {
                 tasks.push(Task::new(None, lesson, Some(solution), seed, cancel));
             }
         }
-        Ok(Review { hand_in, tasks })
+        Ok(Review {
+            hand_in,
+            tasks,
+            puzzles: puzzle::review(hand_in, cancel),
+        })
     }
 
     /// Returns the tasks whose behaviours are shown, each with its evidence.

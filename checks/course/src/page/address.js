@@ -7,6 +7,11 @@ export function address(parts) {
   return `#${new URLSearchParams(defined)}`;
 }
 
+/** Returns the address of a puzzle, such as `#exercise=vote` for the name `exercise-vote`. */
+export function puzzleAddress(name) {
+  return `#${name.replace("-", "=")}`;
+}
+
 /** The browser's address bar and its history. */
 export class AddressBar {
   #window;

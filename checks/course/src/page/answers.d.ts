@@ -77,6 +77,7 @@ export interface HandIn {
   name: string;
   required?: string[];
   solutions: Solution[];
+  puzzles?: Record<string, string>;
 }
 
 export interface Solution {
@@ -90,6 +91,7 @@ export interface Checklist {
   name: string;
   seed: number;
   tasks: TaskItem[];
+  puzzles: PuzzleItem[];
   needed: string[];
   invariants: { statement: string; runs: number; lacking: string[] }[];
 }
@@ -111,7 +113,16 @@ export interface TaskItem {
   explanation: string;
 }
 
+export interface PuzzleItem {
+  name: string;
+  title: string;
+  is_required: boolean;
+  status: TaskItem["status"];
+  evidence: string;
+}
+
 export interface Catalogue {
+  puzzles: { name: string; title: string; lesson: string }[];
   guarantees: [guarantee: string, name: string, meaning: string][];
   course: CourseEntry[];
   syntax: [heading: string, forms: [usage: string, help: string][]][];

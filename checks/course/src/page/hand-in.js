@@ -1,10 +1,10 @@
 // The page "Hand-in": a checklist of the assignment, on which the learner chooses a guarantee for
 // each behaviour, explains it, and saves the file for a teacher.
 
-/** @import { Catalogue, Checklist, TaskItem } from "#page/answers.js" */
+/** @import { Catalogue, Checklist, PuzzleItem, TaskItem } from "#page/answers.js" */
 /** @import { Engine } from "#page/engine.js" */
 /** @import { Learner } from "#page/learner.js" */
-import { address } from "#page/address.js";
+import { address, puzzleAddress } from "#page/address.js";
 import { button, download, find, notify, notifySuccess, showError } from "#page/widgets.js";
 import {
   hasOwnExplanation,
@@ -46,13 +46,15 @@ export class HandInPage {
   /** Has the engine play all sessions again, and draws the page. */
   async draw() {
     this.#checklist = await this.#engine.call("checklist", { hand_in: this.#learner.handIn });
-    const { name, tasks } = this.#checklist;
+    const { name, tasks, puzzles } = this.#checklist;
 
     find("#learner").value = name;
     const cards = (isRequired) =>
       tasks.filter((task) => task.is_required === isRequired).map((task) => this.#card(task));
     find("#required-tasks").replaceChildren(...cards(true));
     find("#optional-tasks").replaceChildren(...cards(false));
+    find("#required-title").hidden = !tasks.some((task) => task.is_required);
+    find("#hand-in-puzzles").replaceChildren(...puzzles.map(puzzleRow));
     this.#drawGuarantees();
     this.#drawImport();
     this.#drawChecklist();
@@ -73,31 +75,33 @@ export class HandInPage {
   // The checklist
 
   #drawChecklist() {
-    const { tasks, needed } = this.#checklist;
+    const { tasks, puzzles, needed } = this.#checklist;
     const required = tasks.filter((task) => task.is_required);
     const unused = unusedGuarantees(this.#checklist);
+    const listedPuzzles = puzzles.filter((puzzle) => puzzle.is_required || isShown(puzzle));
 
-    find("#checklist").replaceChildren(
+    const items = [
       checkItem("Required tasks solved", required, isShown),
       checkItem("Guarantees chosen", required, isMapped),
       checkItem("Explanations written", required, (task) => hasOwnExplanation(task, tasks)),
-    );
-    if (needed.length > 0) {
-      const isUsed = (guarantee) => !unused.includes(guarantee);
-      find("#checklist").append(checkItem("Different guarantees used", needed, isUsed));
-    }
+      checkItem("Different guarantees used", needed, (guarantee) => !unused.includes(guarantee)),
+      checkItem("Puzzles solved", listedPuzzles, isShown),
+    ];
+    find("#checklist").replaceChildren(...items.filter(Boolean));
 
     const steps = this.#missingSteps();
     find("#missing").replaceChildren(...steps.map((step) => html("li", {}, step)));
     find("#missing-title").textContent = steps.length ? "Still missing" : "Nothing is missing.";
     find("#save-hand-in").className = steps.length ? "" : "main";
-    find("#save-hand-in").disabled = !tasks.some(isShown);
+    find("#save-hand-in").disabled = ![...tasks, ...puzzles].some(isShown);
   }
 
   /** Returns the content of a list item for each thing that the learner still has to do. */
   #missingSteps() {
-    const { tasks, invariants } = this.#checklist;
+    const { tasks, puzzles } = this.#checklist;
     const steps = [];
+    if (!this.#learner.name && puzzles.some(isShown)) steps.push("Enter your name above.");
+
     for (const task of tasks) {
       // An optional task is listed as soon as the learner has begun it.
       const part = missingPart(task, tasks);
@@ -111,6 +115,17 @@ export class HandInPage {
       ]);
     }
 
+    for (const puzzle of puzzles) {
+      if (puzzle.is_required && !isShown(puzzle)) steps.push(["Solve ", puzzleLink(puzzle)]);
+    }
+    return [...steps, ...this.#missingOverall()];
+  }
+
+  /** Returns the steps that the required tasks need as a whole. */
+  #missingOverall() {
+    const { tasks, invariants } = this.#checklist;
+    const steps = [];
+
     // Until each required task has a guarantee, the learner may still be about to use the others.
     const required = tasks.filter((task) => task.is_required);
     const unused = required.every(isMapped) ? unusedGuarantees(this.#checklist) : [];
@@ -120,7 +135,7 @@ export class HandInPage {
 
     // Any session gives evidence for the invariants, so they matter only if all runs are recorded.
     for (const { statement, runs, lacking } of invariants) {
-      if (runs > 0 || lacking.length === 0) continue;
+      if (runs > 0 || lacking.length === 0 || required.length === 0) continue;
       steps.push(`Evidence for “${statement}”: ${lacking[0]}. Solve one task in this lab.`);
     }
     return steps;
@@ -300,13 +315,20 @@ export class HandInPage {
     this.#learner.rename(name);
     await this.draw();
 
-    if (this.#checklist.tasks.some((task) => task.status.kind === "rejected") && earlier) {
+    const { tasks, puzzles } = this.#checklist;
+    if ([...tasks, ...puzzles].some(({ status }) => status.kind === "rejected") && earlier) {
       const undo = button("Undo", () => this.#rename(earlier).then(() => notify(null), showError));
       notify("Each run belongs to a name, so your earlier runs no longer count.", undo);
     }
   }
 
   async #save() {
+    if (!this.#learner.name) {
+      notify("Enter your name first. It goes on the file.");
+      find("#learner").focus();
+      return;
+    }
+
     const file = await this.#engine.call("write-hand-in", { hand_in: this.#learner.handIn });
     download(file, "hand-in.html");
     const state = this.#missingSteps().length
@@ -323,8 +345,8 @@ export class HandInPage {
     input.value = "";
     const saved = await this.#engine.call("read-hand-in", { file: text });
 
-    const { name, solved } = this.#learner;
-    if (saved.name !== name && Object.keys(solved).length > 0) {
+    const { name, solved, puzzles } = this.#learner;
+    if (name && saved.name !== name && Object.keys({ ...solved, ...puzzles }).length > 0) {
       const question = `This is the hand-in of ${saved.name}. Delete the work of ${name}, and open it?`;
       if (!confirm(question)) return;
     }
@@ -334,8 +356,10 @@ export class HandInPage {
   }
 }
 
-/** Returns the line of the checklist for one part of the assignment. */
+/** Returns the line of the checklist for one part of the assignment, unless that is empty. */
 function checkItem(title, items, isDone) {
+  if (items.length === 0) return null;
+
   const done = items.filter(isDone).length;
   const isComplete = done === items.length;
   return html(
@@ -344,6 +368,23 @@ function checkItem(title, items, isDone) {
     html("span", {}, `${isComplete ? "✓" : "○"} ${title}`),
     html("span", {}, `${done} of ${items.length}`),
   );
+}
+
+/** @param {PuzzleItem} puzzle */
+function puzzleRow(puzzle) {
+  const { name, status, evidence } = puzzle;
+  const [kind] = name.split("-");
+  const results = {
+    shown: [html("b", { class: "right" }, "✓ Solved: "), evidence],
+    rejected: [html("b", { class: "wrong" }, "Does not count: "), status.why],
+    missing: puzzle.is_required ? html("b", {}, "Required, and not solved yet") : "Optional",
+  };
+  return html("li", {}, kind, puzzleLink(puzzle), html("span", {}, results[status.kind]));
+}
+
+/** @param {PuzzleItem} puzzle */
+function puzzleLink({ name, title }) {
+  return html("a", { href: puzzleAddress(name) }, title);
 }
 
 /** @param {TaskItem} task */

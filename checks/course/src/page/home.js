@@ -57,6 +57,7 @@ export function drawHome(catalogue, learner, runs) {
     ...lesson,
     is_required: required.includes(lesson.name),
   }));
+  drawProgress(required, learner);
   drawCourse(course, learner.solved);
   drawCounterexamples(catalogue.rules);
   drawScenarios(catalogue.stories);
@@ -84,9 +85,11 @@ function drawCourse(course, solved) {
     "#advanced",
     course.filter((lesson) => !lesson.is_basic),
   );
+}
 
-  const required = course.filter((lesson) => lesson.is_required);
-  const solvedCount = required.filter(({ name }) => solved[name]).length;
+/** @param {Learner} learner */
+function drawProgress(required, learner) {
+  const solvedCount = required.filter((name) => learner.hasSolved(name)).length;
   find("#progress").textContent =
     solvedCount === required.length
       ? "You have solved all required tasks."

@@ -27,6 +27,7 @@ import { openRules } from "#page/rules.js";
 import { disabledRule, lastActionTime, withoutRule, withoutWaiting } from "#page/scenario.js";
 import { Screen, canUpdate } from "#page/screen.js";
 import { EXTENSION_US, Session, simulate } from "#page/session.js";
+import { NAME_QUESTION, nameForm } from "#page/task.js";
 import { Turns } from "#page/turns.js";
 import {
   button,
@@ -194,12 +195,30 @@ export class Lab {
     this.#handInPage.reveal(lesson);
   }
 
-  /** Follows a teacher's link that names the required tasks. */
-  async #requireTasks(lessons) {
-    // The engine refuses the name of a task that does not exist.
-    await this.engine.call("checklist", { hand_in: { required: lessons } });
-    this.learner.require(lessons);
+  /** Follows a teacher's link that names the required tasks and puzzles. */
+  async #requireTasks(names) {
+    // The engine refuses an unknown name, and knows what a group such as `levels` stands for.
+    const { tasks, puzzles } = await this.engine.call("checklist", {
+      hand_in: { required: names },
+    });
+    const required = [...tasks, ...puzzles].filter((item) => item.is_required);
+    this.learner.require(required.map((item) => item.lesson ?? item.name));
     await this.#openHome();
+  }
+
+  /** Asks for the learner's name in place of a puzzle that needs it, and then opens that puzzle. */
+  askForName() {
+    this.session.close();
+    this.reset("naming");
+    closePanel();
+    const form = nameForm((name) => this.#continueAs(name));
+    find("#naming div").replaceChildren(html("h1", {}, NAME_QUESTION), ...form);
+    find("#naming input").focus();
+  }
+
+  #continueAs(name) {
+    this.learner.rename(name);
+    this.followAddress();
   }
 
   /** Opens a scenario or a slide, given the parts of its address. */
@@ -397,7 +416,7 @@ export class Lab {
 
   /**
    * Removes the viewer and the slide, and shows one of the pages.
-   * @param {"home" | "lab" | "hand-in" | "incident"} page
+   * @param {string} page The ID of its `main` element.
    */
   reset(page) {
     this.#slideView?.endReading();
@@ -435,10 +454,7 @@ export class Lab {
       addressBar: this.addressBar,
       required: this.learner.requiredOf(course),
       next: isInCourse ? afterLesson(course, index) : null,
-      onName: (name) => {
-        this.learner.rename(name);
-        this.followAddress();
-      },
+      onName: (name) => this.#continueAs(name),
     });
   }
 

@@ -6,7 +6,7 @@
 const STORAGE_KEY = "raftlab-hand-in";
 
 export class Learner {
-  /** @type {{ name: string, required?: string[], solved: Record<string, Solution> }} */
+  /** @type {Omit<HandIn, "solutions"> & { solved: Record<string, Solution> }} */
   #work = { name: "", solved: {} };
   #canStore = true;
   #storage;
@@ -31,13 +31,23 @@ export class Learner {
     return this.#load().solved;
   }
 
-  /** The lessons whose tasks a teacher requires, or `undefined` for those of the assignment. */
+  /** The answers to the solved levels, exercises and incidents, by the names of these puzzles. */
+  get puzzles() {
+    return this.#load().puzzles ?? {};
+  }
+
+  /** Returns whether the task of a lesson, or a puzzle, is solved. */
+  hasSolved(name) {
+    return name in this.solved || name in this.puzzles;
+  }
+
+  /** The tasks and puzzles that a teacher requires, or `undefined` for those of the assignment. */
   get required() {
     return this.#load().required;
   }
 
   /**
-   * Returns the names of the lessons whose tasks this learner must solve.
+   * Returns the names of the tasks and puzzles that this learner must solve.
    * @param {CourseEntry[]} course
    */
   requiredOf(course) {
@@ -47,7 +57,7 @@ export class Learner {
   /** @returns {HandIn} */
   get handIn() {
     const { name, required, solved } = this.#load();
-    return { name, required, solutions: Object.values(solved) };
+    return { name, required, solutions: Object.values(solved), puzzles: this.puzzles };
   }
 
   rename(name) {
@@ -55,9 +65,9 @@ export class Learner {
     this.#store();
   }
 
-  /** @param {string[]} lessons */
-  require(lessons) {
-    this.#load().required = lessons;
+  /** @param {string[]} names */
+  require(names) {
+    this.#load().required = names;
     this.#store();
   }
 
@@ -70,6 +80,17 @@ export class Learner {
     const { solved } = this.#load();
     const empty = { lesson: source, guarantee: null, explanation: "" };
     solved[source] = { ...empty, ...solved[source], run };
+    this.#store();
+  }
+
+  /**
+   * Keeps the answer that solves a puzzle, in place of an earlier one.
+   * @param {string} name
+   * @param {string} answer
+   */
+  solvePuzzle(name, answer) {
+    const work = this.#load();
+    work.puzzles = { ...work.puzzles, [name]: answer };
     this.#store();
   }
 
@@ -90,10 +111,15 @@ export class Learner {
    * stay, and so do choices and explanations that are here already: they may be newer than the file.
    * @param {HandIn} handIn
    */
-  merge({ name, solutions }) {
+  merge({ name, solutions, puzzles }) {
     const work = this.#load();
     if (work.name !== name) work.solved = {};
+
+    // Levels can be solved before a name is given, and then belong to this learner, too.
+    const isSameLearner = !work.name || work.name === name;
+    work.puzzles = isSameLearner ? { ...puzzles, ...work.puzzles } : puzzles;
     work.name = name;
+
     for (const saved of solutions) {
       const present = work.solved[saved.lesson];
       work.solved[saved.lesson] = {

@@ -5,13 +5,10 @@
 /** @import { Session } from "#page/session.js" */
 /** @import { Viewer } from "#viewer/main.js" */
 import { readingTime } from "#page/reading.js";
-import { TaskView, nameForm } from "#page/task.js";
+import { NAME_QUESTION, TaskView, nameForm } from "#page/task.js";
 import { button, find } from "#page/widgets.js";
 import { html, withCode } from "#viewer/dom.js";
 import { withNames } from "#viewer/pointing.js";
-
-const NAME_QUESTION = "Before your first task: what is your name?";
-const NAME_REASON = "It goes on the file that you hand in, and is not sent anywhere.";
 
 export class SlideView {
   #session;
@@ -140,7 +137,7 @@ export class SlideView {
 
   #drawNameQuestion(onName) {
     this.#section.classList.add("naming");
-    this.#draw([NAME_QUESTION], [html("p", {}, NAME_REASON), nameForm(onName)], []);
+    this.#draw([NAME_QUESTION], nameForm(onName), []);
     find("#lesson input").focus({ preventScroll: true });
   }
 

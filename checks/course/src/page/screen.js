@@ -18,7 +18,7 @@ export class Screen {
 
   /**
    * Removes the viewer and everything that belongs to it, and shows one of the pages.
-   * @param {"home" | "lab" | "hand-in" | "incident"} page
+   * @param {string} page The ID of its `main` element.
    */
   reset(page) {
     this.#closeViewer();

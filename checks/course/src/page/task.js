@@ -17,8 +17,11 @@ const OBSTACLES = {
 };
 const CLOCK_NOTE = "The cluster is waiting for your next step.";
 
+export const NAME_QUESTION = "Before your first task: what is your name?";
+const NAME_REASON = "It goes on the file that you hand in, and is not sent anywhere.";
+
 /**
- * Returns the form that asks for the learner's name, in place of the first task.
+ * Returns the reason for asking for the learner's name, and the form that does so.
  * @param {(name: string) => void} onSubmit
  */
 export function nameForm(onSubmit) {
@@ -28,14 +31,14 @@ export function nameForm(onSubmit) {
     autocomplete: "name",
     maxlength: 40,
     required: true,
-    pattern: ".*\\S.*",
+    pattern: ".*[\\p{L}\\p{N}].*",
   });
   const onsubmit = (event) => {
     event.preventDefault();
     onSubmit(input.value.trim());
   };
   const submit = html("button", { class: "main" }, "Start the task");
-  return html("form", { class: "tools", onsubmit }, input, submit);
+  return [html("p", {}, NAME_REASON), html("form", { class: "tools", onsubmit }, input, submit)];
 }
 
 /** Returns the goals of an experiment: one for each row of its charts. */
@@ -162,9 +165,8 @@ export class TaskView {
   }
 
   get #solvedText() {
-    const { solved } = this.#learner;
     const isRequired = this.#required.includes(this.#lesson.source);
-    const isComplete = isRequired && this.#required.every((name) => solved[name]);
+    const isComplete = isRequired && this.#required.every((name) => this.#learner.hasSolved(name));
     return isComplete ? "Solved. All required tasks are done." : "Solved.";
   }
 

@@ -6,7 +6,7 @@
 /** Share of their words that two explanations must have in common to count as the same. */
 const REPEATED_PERCENT = 80;
 
-/** @param {TaskItem} task */
+/** @param {Pick<TaskItem, "status">} task */
 export function isShown(task) {
   return task.status.kind === "shown";
 }

@@ -54,7 +54,7 @@ fn a_learner_does_the_whole_assignment_and_a_teacher_grades_it() {
         // The check writes the file again. So this also shows that WebAssembly and native code write the same.
         let findings = [
             "VERIFIED",
-            "16 of 16 required behaviours are shown",
+            "16 of 16 required tasks are solved",
             "chose Log Matching",
         ];
         check_grade(lab, &saved, "all", exit::OK, &findings);

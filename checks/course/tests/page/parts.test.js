@@ -101,6 +101,16 @@ test("a saved hand-in adds its runs, and replaces the work of another learner", 
   assert.deepEqual(learner.handIn.solutions, [saved]);
 });
 
+test("puzzles that were solved without a name go to the first learner, and to no other", () => {
+  const learner = new Learner(() => ({ getItem: () => null, setItem() {} }), assert.fail);
+  learner.solvePuzzle("level-1", "here");
+  learner.merge({ name: "Ada", solutions: [], puzzles: { "level-2": "saved" } });
+  assert.deepEqual(learner.handIn.puzzles, { "level-1": "here", "level-2": "saved" });
+
+  learner.merge({ name: "Grace", solutions: [], puzzles: {} });
+  assert.ok(!learner.hasSolved("level-1"));
+});
+
 test("without storage, solutions last as long as the page, and the learner is told once", () => {
   let warnings = 0;
   const blocked = () => {

@@ -25,7 +25,8 @@ Examples:
 pub struct GradeArgs {
     /// A hand-in, as “Save the hand-in” in the web lab makes it, or a folder of them
     path: PathBuf,
-    /// Tasks that must be solved, such as write,election,lease, or `all` [default: the seven of the assignment]
+    /// Tasks and puzzles that must be solved, such as write,lease,exercise-vote, or groups: `all` (the tasks of all lessons),
+    /// `levels`, `exercises`, `incidents` [default: the seven tasks of the assignment]
     #[arg(long, value_name = "TASKS", value_delimiter = ',')]
     require: Vec<String>,
     /// New file for the results of a folder [default: grades.csv in that folder, or grades-2.csv if that exists]
@@ -35,7 +36,11 @@ pub struct GradeArgs {
 
 /// Grades the hand-ins, and returns the exit code.
 pub fn grade(args: &GradeArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
-    let required = required_tasks(&args.require)?;
+    let required = match args.require.as_slice() {
+        [] => hand_in::REQUIRED.map(String::from).to_vec(),
+        names => hand_in::required(names).map_err(|refused| Failure::usage(refused.error))?,
+    };
+
     if args.path.is_dir() {
         class::grade(&args.path, &required, args.csv.as_deref(), common, console)
     } else if args.csv.is_some() {
@@ -44,19 +49,5 @@ pub fn grade(args: &GradeArgs, common: &Common, console: &Console) -> Result<u8,
         ))
     } else {
         one::grade(&args.path, &required, common, console)
-    }
-}
-
-/// Returns the names of the tasks that `--require` stands for.
-fn required_tasks(names: &[String]) -> Result<Vec<String>, Failure> {
-    match names {
-        [] => Ok(hand_in::REQUIRED.map(String::from).to_vec()),
-        [all] if all == "all" => Ok(hand_in::tasks().map(|(name, _)| name.into()).collect()),
-        _ => {
-            for name in names {
-                hand_in::task(name).map_err(|refused| Failure::usage(refused.error))?;
-            }
-            Ok(names.to_vec())
-        }
     }
 }

@@ -15,7 +15,7 @@ use raftlab_common::{Failure, Verdict, exit, os};
 use raftlab_course::hand_in::checklist::{Gap, TaskItem};
 use raftlab_course::hand_in::grade::{self, Fingerprint, Grade, Part};
 use raftlab_course::hand_in::review::Status;
-use raftlab_course::{example, hand_in};
+use raftlab_course::{example, hand_in, puzzle};
 use raftlab_terminal::console::{Console, columns, wrap_words};
 use raftlab_terminal::{Common, WriteOut};
 use rayon::prelude::*;
@@ -38,7 +38,7 @@ const RARE_SESSIONS_MIN: usize = 3;
 /// Maximum length of a field in the CSV file, in characters.
 const FIELD_MAX: usize = 1000;
 
-/// The first columns of the CSV file. Three for each task follow.
+/// The first columns of the CSV file. Three for each task follow, and then one for each puzzle.
 const COLUMNS: [&str; 12] = [
     "file",
     "name",
@@ -320,13 +320,13 @@ impl GradedFile {
                 grade.version
             ));
         }
+        for puzzle in grade.rejected_puzzles() {
+            remarks.push(format!("does not count: {}", puzzle.name));
+        }
         let mut omissions = grade.checklist.gaps();
         omissions.retain(Gap::is_omission);
         for (label, list) in [
-            (
-                "does not count",
-                names(|task| matches!(task.status, Status::Rejected(_))),
-            ),
+            ("does not count", names(|task| task.status.is_rejected())),
             ("wrong guarantee", names(TaskItem::has_wrong_choice)),
             ("repeated explanation", names(|task| task.is_repeated)),
             ("missing", list_gaps(&omissions)),
@@ -415,6 +415,7 @@ fn csv_text(rows: &[GradedFile]) -> String {
             format!("{task} explanation"),
         ]);
     }
+    head.extend(puzzle::all().into_iter().map(|puzzle| puzzle.name));
 
     // The byte order mark tells spreadsheets that the file is UTF-8.
     let mut text = String::from('\u{feff}');
@@ -452,11 +453,10 @@ fn csv_record(row: &GradedFile) -> Vec<String> {
     }
     fields.extend([row.identical.join("; "), row.remarks().join("; ")]);
 
-    let tasks = row
-        .grade()
-        .into_iter()
-        .flat_map(|grade| &grade.checklist.tasks);
-    for task in tasks.filter(|task| task.is_of_course) {
+    let Some(Grade { checklist, .. }) = row.grade() else {
+        return fields;
+    };
+    for task in checklist.tasks.iter().filter(|task| task.is_of_course) {
         let status = match (&task.status, &task.recorded_on) {
             (Status::Shown, None) => "shown".into(),
             (Status::Shown, Some(system)) => format!("recorded on {system}"),
@@ -468,6 +468,12 @@ fn csv_record(row: &GradedFile) -> Vec<String> {
             describe_choice(task).unwrap_or_default(),
             task.explanation.clone(),
         ]);
+    }
+    for puzzle in &checklist.puzzles {
+        fields.push(match &puzzle.status {
+            Status::Rejected(why) => format!("does not count: {why}"),
+            Status::Shown | Status::Missing => puzzle.evidence.clone(),
+        });
     }
     fields
 }

@@ -84,6 +84,14 @@ fn describe(grade: &Grade) -> String {
             text += &describe_task(task);
         }
     }
+    for puzzle in &checklist.puzzles {
+        let title = format!("{} ({})", puzzle.title, puzzle.name);
+        text += &match &puzzle.status {
+            Status::Missing => continue,
+            Status::Shown => item('✔', &title) + &detail(&puzzle.evidence),
+            Status::Rejected(why) => item('✗', &title) + &detail(why),
+        };
+    }
     text.push('\n');
     text.extend(checklist.invariants.iter().map(describe_invariant));
 
@@ -213,6 +221,7 @@ pub fn list_gaps(gaps: &[Gap<'_>]) -> String {
             Gap::RightChoice(task) => ("the right guarantee", task.lesson.clone()),
             Gap::Explanation(task) => ("an explanation", task.lesson.clone()),
             Gap::OwnExplanation(task) => ("a different explanation", task.lesson.clone()),
+            Gap::Solution(puzzle) => ("a solution", puzzle.name.clone()),
             Gap::Use(guarantee) => ("a use", guarantee.name().to_string()),
             Gap::Evidence(invariant) => ("evidence", format!("“{}”", invariant.statement)),
         };
@@ -241,14 +250,12 @@ fn summary(grade: &Grade) -> String {
     if grade.difference_count > 0 {
         parts.push("the printed evidence was changed".into());
     }
-    match grade.rejected_tasks().count() {
+    match grade.rejected_tasks().count() + grade.rejected_puzzles().count() {
         0 => {}
         1 => parts.push("1 run does not count".into()),
         runs => parts.push(format!("{runs} runs do not count")),
     }
-    parts.push(format!(
-        "{shown} of {required} required behaviours are shown"
-    ));
+    parts.push(format!("{shown} of {required} required tasks are solved"));
     if recorded > 0 {
         parts.push(format!("{recorded} recorded and not replayed"));
     }
@@ -263,7 +270,7 @@ fn summary(grade: &Grade) -> String {
     parts.join("; ")
 }
 
-/// Counts of the tasks in a hand-in.
+/// Counts of the tasks in a hand-in. A puzzle counts as a task without a guarantee and an explanation.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Score {
     pub required: usize,
@@ -295,6 +302,16 @@ impl Score {
                 score.explained += usize::from(task.has_own_explanation());
             } else if task.is_of_course {
                 score.optional += 1;
+            }
+        }
+
+        for puzzle in &checklist.puzzles {
+            let solved = usize::from(puzzle.status == Status::Shown);
+            if puzzle.is_required {
+                score.required += 1;
+                score.shown += solved;
+            } else {
+                score.optional += solved;
             }
         }
         score

@@ -63,11 +63,17 @@ pub(super) fn explain(was: &Raft, tick: Tick, is: &Raft, output: &StepOutput) ->
             "{id} hands over to {to}",
             because = "an operator asked for it"
         ),
-        Tick::Change(_) => cite!(
-            "D 4.1",
-            "{id} changes the configuration",
-            because = "an operator asked for it"
-        ),
+        Tick::Change(requested) => match was.check_change(&requested.change()) {
+            Ok(_) => cite!(
+                "D 4.1",
+                "{id} changes the configuration",
+                because = "an operator asked for it"
+            ),
+            Err(refusal) => {
+                let (.., reason) = super::change(id, &requested.change(), Some(refusal));
+                reason
+            }
+        },
 
         Tick::Sync if has_won(was, is) || has_committed_as_leader(was, is) => return None,
         Tick::Sync => of_sync(was, output),

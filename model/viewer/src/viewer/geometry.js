@@ -61,6 +61,29 @@ export class Path {
   }
 }
 
+/**
+ * Returns the point of an area that is nearest to `wanted`, and at which a box overlaps none of
+ * those that are `taken`. Returns `null` if there is none.
+ * @param {Point} wanted
+ * @param {Size} size
+ * @param {(Point & Size)[]} taken
+ * @param {Size} area
+ */
+export function nearestFreeSpot(wanted, size, taken, area) {
+  const step = 4;
+  let nearest = null;
+  let leastDistance = Infinity;
+  for (let x = size.width / 2; x <= area.width - size.width / 2; x += step) {
+    for (let y = size.height / 2; y <= area.height - size.height / 2; y += step) {
+      const distance = Math.hypot(x - wanted.x, y - wanted.y);
+      if (distance >= leastDistance || taken.some((box) => overlaps({ x, y }, size, box))) continue;
+      nearest = { x, y };
+      leastDistance = distance;
+    }
+  }
+  return nearest;
+}
+
 /** Returns whether a box of this size around `middle` overlaps another box. */
 function overlaps(middle, size, other) {
   return (

@@ -58,6 +58,13 @@ const SAMPLES = [
     meaning: "RequestVote",
     of: "[data-kind=RequestVote] text",
   },
+  {
+    symbol: "term",
+    look: "rv-key-message rv-key-outdated",
+    text: "gray",
+    meaning: "its receiver is in a newer term",
+    of: ".rv-outdated",
+  },
 ];
 
 /** What the look of an entry means to a learner who knows nothing of Raft yet. */

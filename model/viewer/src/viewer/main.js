@@ -23,6 +23,9 @@ import { Timeline } from "#viewer/timeline.js";
  * @property {(from: string, to: string, event: Event) => void} [onLinkClick] Makes links clickable.
  * @property {(message: Message, event: Event) => void} [onMessageClick] Handles a click on a
  *   message, instead of opening the panel with its fields.
+ * @property {(moment: number) => number[] | null} [waiting] Returns the ids of the messages that
+ *   the user can deliver, or `null` if there is nothing to choose at that moment. While playback is
+ *   paused, each is shown as a card.
  * @property {(moment: number, event?: StreamEvent) => void} [onSeek] Is called after each change of
  *   the moment.
  * @property {boolean} [live] True if more events follow. Messages without an arrival are then still
@@ -98,6 +101,7 @@ export class Viewer {
     this.#stage = new Stage(timeline, introduced, {
       onServerClick: options.onServerClick ?? ((name) => this.inspect(name)),
       onLinkClick: options.onLinkClick,
+      waiting: options.waiting,
       onMessageClick: options.onMessageClick ?? ((message) => this.#inspectMessage(message)),
     });
     this.#grid = new Grid(timeline, introduced);

@@ -36,6 +36,7 @@ export class Stage {
   #timeline;
   #introduced;
   #onLinkClick;
+  #waiting;
   #isPlaying = false;
   /** @type {Selection | null} */
   #selection = null;
@@ -67,10 +68,11 @@ export class Stage {
    * @param {Timeline} timeline
    * @param {Introduced} introduced
    */
-  constructor(timeline, introduced, { onServerClick, onLinkClick, onMessageClick }) {
+  constructor(timeline, introduced, { onServerClick, onLinkClick, onMessageClick, waiting }) {
     this.#timeline = timeline;
     this.#introduced = introduced;
     this.#onLinkClick = onLinkClick;
+    this.#waiting = waiting;
     this.#client = new Client(timeline, introduced);
     this.#traffic = new Traffic(timeline, introduced, onMessageClick);
     this.#quorumLine.hidden = !introduced.has("quorum");
@@ -111,7 +113,7 @@ export class Stage {
     const left = this.#timeline.hasClock && !isNarrow ? CLIENT_WIDTH : 0;
 
     const { clientWidth, clientHeight, offsetTop } = this.frame;
-    const needed = sizeNeeded(this.#timeline.servers.length);
+    const needed = sizeNeeded(this.#timeline.servers.length, Boolean(this.#waiting));
     const scale = Math.min(clientHeight / needed.height, clientWidth / (needed.width + left)) || 1;
     this.#area = { left, width: clientWidth / scale, height: clientHeight / scale };
 
@@ -148,7 +150,14 @@ export class Stage {
     // A preview leaves the links as they are, so that nobody takes it for a partition.
     this.#drawLinks(connected, faults, cutLinks);
     if (this.#timeline.hasClock) this.#client.draw(moment, positions, this.#area.left);
-    this.#traffic.draw({ moment, isPlaying, positions, obstacles: this.#obstacles });
+    this.#traffic.draw({
+      moment,
+      isPlaying,
+      positions,
+      obstacles: this.#obstacles,
+      area: this.#area,
+      waiting: isPlaying ? null : this.#waiting?.(moment),
+    });
     if (this.#selection) this.select(this.#selection);
   }
 
@@ -391,8 +400,8 @@ function setRing(ring, timer, time) {
 }
 
 /** Returns the room that a number of servers need, with the messages between them. */
-function sizeNeeded(serverCount) {
-  if (serverCount <= 3) return { width: 335, height: 280 };
+function sizeNeeded(serverCount, hasCards) {
+  if (serverCount <= 3 && !hasCards) return { width: 335, height: 280 };
   return serverCount <= 5 ? { width: 400, height: 330 } : { width: 460, height: 400 };
 }
 

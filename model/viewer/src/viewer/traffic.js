@@ -1,10 +1,11 @@
-// The messages on the stage. Each is a "pill" with a label, which moves along its link.
+// The messages on the stage. Each is a "pill" with a label, which moves along its link. One that
+// waits for the user to deliver it is a larger "card", which also names its route and its term.
 
 /** @import { Introduced } from "#viewer/introduced.js" */
 /** @import { Timeline } from "#viewer/timeline.js" */
 import { isRefusal } from "#viewer/decisions.js";
 import { buttonRole, classes, svg, textWidth } from "#viewer/dom.js";
-import { Path } from "#viewer/geometry.js";
+import { Path, nearestFreeSpot } from "#viewer/geometry.js";
 import { arrow, messageClass, tooltip } from "#viewer/shapes.js";
 import { messageText } from "#viewer/words.js";
 
@@ -17,6 +18,9 @@ const ARROWHEAD = { width: 12, height: 12 };
 const DOT = { width: 13, height: 13 };
 /** Size of a heartbeat, or of another routine message. */
 const SMALL_DOT = { width: 9, height: 9 };
+const CARD = { width: 94, height: 33 };
+/** The room that a card takes, with a gap to its neighbors. */
+const CARD_ROOM = { width: CARD.width + 10, height: CARD.height + 8 };
 
 export class Traffic {
   arrowLayer = svg("g");
@@ -47,6 +51,8 @@ export class Traffic {
    * @param {boolean} scene.isPlaying
    * @param {Map<string, { x: number, y: number }>} scene.positions The position of each server.
    * @param {object[]} scene.obstacles Boxes that messages must not cover.
+   * @param {{ width: number, height: number }} scene.area
+   * @param {number[] | null} [scene.waiting] The ids of the messages to show as cards.
    */
   draw(scene) {
     this.#scene = scene;
@@ -55,7 +61,8 @@ export class Traffic {
 
     // Dots come first, so that they pass behind the labels.
     const pills = [...this.#pills.values()].sort((a, b) => a.hasLabel - b.hasLabel);
-    this.pillLayer.replaceChildren(...pills.map((pill) => pill.element));
+    const elements = scene.waiting ? this.#cards() : pills.map((pill) => pill.element);
+    this.pillLayer.replaceChildren(...elements);
 
     this.arrowLayer.replaceChildren();
     const arrived = this.#shownArrival(scene.moment);
@@ -152,6 +159,36 @@ export class Traffic {
       pills.set(message.id, { ...shape, path, fate, element });
     }
     return pills;
+  }
+
+  /** Returns a card for each waiting message. Older ones choose first, so that few cards move. */
+  #cards() {
+    const { waiting, obstacles, area } = this.#scene;
+    const taken = [...obstacles];
+    const cards = [];
+    for (const id of waiting.toSorted((a, b) => a - b)) {
+      const message = this.#timeline.network.messages.get(id);
+      const wanted = this.#path(message).at(0.7);
+      const spot = nearestFreeSpot(wanted, CARD_ROOM, taken, area) ?? wanted;
+      taken.push({ ...spot, ...CARD_ROOM });
+      cards.push(this.#card(message, spot));
+    }
+    return cards;
+  }
+
+  #card(message, spot) {
+    const { from, to, term, sent, arrivals } = message;
+    const { moment } = this.#scene;
+    const hasArrivedBefore = arrivals.some((arrival) => arrival <= moment);
+    const route = `${from} → ${to}, ${hasArrivedBefore ? "again" : `term ${term}`}`;
+
+    const card = this.#pill(message, "waiting", { spot, size: CARD, hasLabel: true });
+    card.classList.toggle("rv-fresh", sent === moment);
+    card.classList.toggle("rv-outdated", term < this.#timeline.states[moment][to].term);
+    card.querySelector("rect").setAttribute("rx", "6");
+    card.querySelector("text").setAttribute("y", "11");
+    card.append(svg("text", { class: "rv-route", y: -4 }, route));
+    return card;
   }
 
   #pill(message, fate, { spot, size, hasLabel }) {

@@ -14,6 +14,7 @@
 //! | [`session`] | plays a session in the simulator |
 //! | `notice` | tells a learner why a click cannot be carried out |
 //! | [`search`] | continues a session in the model checker |
+//! | [`level`] | the levels, in which a learner breaks a cluster that lacks one rule |
 //! | [`lesson`], [`goal`] | the course, and the check of its tasks |
 //! | [`experiment`] | the tasks with knobs and charts |
 //! | [`incident`] | the end of the course: charts from which the learner names a cause |
@@ -32,6 +33,7 @@ pub mod guarantee;
 pub mod hand_in;
 pub mod incident;
 pub mod lesson;
+pub mod level;
 mod notice;
 pub mod observed;
 pub mod puzzle;
@@ -52,6 +54,7 @@ use crate::experiment::{Experiment, Setting, Trial};
 use crate::hand_in::HandIn;
 use crate::hand_in::checklist::Checklist;
 use crate::hand_in::review::Review;
+use crate::level::Game;
 
 /// Maximum length of a scenario or a lesson, in bytes.
 pub const TEXT_BYTES_MAX: usize = 64 << 10;
@@ -76,10 +79,12 @@ const MODULES: &[viewer::Module] = &[
     ("#page/latencies.js", include_str!("page/latencies.js")),
     ("#page/learner.js", include_str!("page/learner.js")),
     ("#page/lesson.js", include_str!("page/lesson.js")),
+    ("#page/level.js", include_str!("page/level.js")),
     ("#page/live.js", include_str!("page/live.js")),
     ("#page/live-charts.js", include_str!("page/live-charts.js")),
     ("#page/main.js", include_str!("page/main.js")),
     ("#page/menus.js", include_str!("page/menus.js")),
+    ("#page/moves.js", include_str!("page/moves.js")),
     ("#page/partition.js", include_str!("page/partition.js")),
     ("#page/reading.js", include_str!("page/reading.js")),
     ("#page/recorded.js", include_str!("page/recorded.js")),
@@ -128,6 +133,10 @@ pub enum Call {
     Break,
     /// [`search::follow`]
     Follow,
+    /// [`Game::show`]
+    Level,
+    /// [`Game::hint`]
+    Hint,
 }
 
 /// Arguments of a [`Call`]. Those that it does not need are empty.
@@ -138,8 +147,10 @@ pub struct Question {
     pub scenario: String,
     /// Name of the disabled rule.
     pub rule: String,
-    /// Steps of the model, as a [path](raftlab_worlds::browse::path).
-    pub path: String,
+    /// Steps of the model: one [label](raftlab_model::label) on each line.
+    pub steps: String,
+    /// Number of a level.
+    pub level: String,
     /// Name or text of a lesson.
     pub lesson: String,
     /// Settings that the learner has tried in an experiment.
@@ -200,7 +211,8 @@ pub fn answer(
     let Question {
         scenario,
         rule,
-        path,
+        steps,
+        level,
         lesson,
         settings,
         trials,
@@ -245,7 +257,9 @@ pub fn answer(
         Call::Page => serde_json::to_string(&viewer::page(&session::report(scenario, cancel)?)),
         Call::Counterexample => serde_json::to_string(&search::counterexample(rule)?),
         Call::Break => serde_json::to_string(&search::violation(scenario, rule, cancel, progress)?),
-        Call::Follow => serde_json::to_string(&search::follow(scenario, rule, path, cancel)?),
+        Call::Follow => serde_json::to_string(&search::follow(scenario, rule, steps, cancel)?),
+        Call::Level => serde_json::to_string(&Game::new(level, steps)?.show()),
+        Call::Hint => serde_json::to_string(&Game::new(level, steps)?.hint(cancel)?),
     };
     json.map_err(Refused::bug)
 }

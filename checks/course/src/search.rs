@@ -8,11 +8,13 @@ use std::time::Duration;
 use raftlab_core::Features;
 use raftlab_engine::Limit;
 use raftlab_judge::journals::{self, decode_commands, describe_command};
-use raftlab_model::{Action, Bounds, Event, RaftModel, Server, Setup, at, label, server_id};
+use raftlab_model::{
+    Action, Bounds, Event, Property, RaftModel, Server, Setup, State, at, label, server_id,
+};
 use raftlab_runner::Journals;
 use raftlab_runner::record::Samples;
 use raftlab_runner::report::replay;
-use raftlab_viewer::stream::{Message, Stream};
+use raftlab_viewer::stream::{Event as StreamEvent, Stream};
 use raftlab_worlds::execution::Execution;
 use raftlab_worlds::gallery::{self, Counterexample};
 use raftlab_worlds::search::{Plan, search};
@@ -31,26 +33,52 @@ const BYTES_MAX: u64 = 256 << 20;
 /// Maximum number of entries in the history of a server with which the model can start.
 const ENTRIES_MAX: usize = 4096;
 
-/// Maximum length of a path in bytes. A step takes two or three.
-const PATH_BYTES_MAX: usize = 1000;
+/// Maximum number of steps that a person can choose.
+const STEPS_MAX: usize = 200;
 
-/// An execution of the model without a rule.
+/// An execution of the model, and the ways in which a person can continue it.
 #[derive(Debug, Serialize)]
 pub struct ShownExecution {
     /// Events. The last one has the violation, if there is one.
     pub stream: Stream,
-    /// [Path](browse::path) of the last state. `None` if the execution does not start with the session's servers.
-    pub path: Option<String>,
-    /// Steps that can follow, each with its server and a description, in the order of their numbers in a path.
-    pub next: Vec<(String, String)>,
+    /// [Labels](label) of its steps.
+    pub steps: Vec<String>,
+    /// Choices at each moment: before the first step, and after each one.
+    pub choices: Vec<Choices>,
+    /// Highest term that the bounds allow.
+    max_term: u64,
+}
+
+/// What can happen next in one state.
+#[derive(Debug, Serialize)]
+pub struct Choices {
+    /// Steps that would change the state.
+    pub moves: Vec<Move>,
+    /// How often each limited kind of step, such as `crash`, may still happen.
+    remaining: Vec<(&'static str, u32)>,
+}
+
+/// A step that a person can choose.
+#[derive(Debug, Serialize)]
+pub struct Move {
+    /// Its [`label`].
+    pub step: String,
+    /// Server at which it happens.
+    server: String,
+    /// The step in plain words.
+    description: String,
+    /// For a delivery, the id of its message in the stream.
+    pub message: Option<u64>,
 }
 
 /// Result of a search for a violation.
 #[derive(Debug, Serialize)]
 pub struct Searched {
-    /// The violation. If the search found none, this is the counterexample of the gallery, without a path: some rules
-    /// matter only in a new cluster, for example while logs are empty.
+    /// The violation. If the search found none, this is the counterexample of the gallery: some rules matter only in a
+    /// new cluster, for example while logs are empty.
     pub execution: ShownExecution,
+    /// True if the execution starts with the session's servers.
+    pub is_found: bool,
     /// True if the property holds in all states within the bounds.
     pub holds: bool,
     states: u64,
@@ -84,49 +112,55 @@ pub fn violation(
 ) -> Result<Searched, Refused> {
     let entry = gallery::find(rule)?;
     let setup = on_stage(scenario, entry.setup(), cancel)?;
-    let plan = Plan {
-        timeout: Some(DURATION_MAX),
-        max_memory: Some(bytes_max(&setup)),
-        interrupt: Some(cancel.clone()),
-        ..Plan::default()
-    };
+    let plan = plan(&setup, cancel);
     let result = search(entry.name, setup.clone(), &plan, &|so_far| {
         progress(so_far.states);
     })?;
 
     let execution = match &result.violation {
         Some(violation) => show(Some(entry), &browse::model(setup), &violation.execution),
-        None => ShownExecution {
-            path: None,
-            ..counterexample(rule)?
-        },
+        None => counterexample(rule)?,
     };
     Ok(Searched {
         execution,
+        is_found: result.violation.is_some(),
         holds: result.is_complete(),
         states: result.report.progress.states,
         is_out_of_memory: result.report.limit == Some(Limit::Memory),
     })
 }
 
-/// Takes the steps of a [path](browse::path) in the model of a scenario.
+/// Takes the steps with these [labels](label), one on each line, in the model of a scenario.
 ///
 /// # Errors
 ///
-/// If there is no such rule, the scenario cannot be played, or the path is too long or not possible.
+/// If there is no such rule, the scenario cannot be played, or the steps are too many or not possible.
 pub fn follow(
     scenario: &str,
     rule: &str,
-    path: &str,
+    steps: &str,
     cancel: &Cancel,
 ) -> Result<ShownExecution, Refused> {
-    if path.len() > PATH_BYTES_MAX {
+    let model = model(scenario, rule, cancel)?;
+    let execution = continued(Execution::at(&model, model.initial()), &model, steps)?;
+    Ok(show(gallery::find(rule).ok(), &model, &execution))
+}
+
+/// Returns an execution with more steps, whose labels are the lines of `steps`.
+pub(crate) fn continued(
+    mut execution: Execution,
+    model: &RaftModel,
+    steps: &str,
+) -> Result<Execution, Refused> {
+    if steps.lines().count() > STEPS_MAX {
         return Err(Refused::too_large());
     }
-    let model = model(scenario, rule, cancel)?;
-    let execution = browse::follow(&model, path)
-        .ok_or_else(|| Refused::bug(format!("{path} is not possible")))?;
-    Ok(show(gallery::find(rule).ok(), &model, &execution))
+    for (number, step) in (1..).zip(steps.lines()) {
+        execution
+            .take(model, step)
+            .ok_or_else(|| Refused::new(format!("Step {number} is not possible.")))?;
+    }
+    Ok(execution)
 }
 
 /// Returns the model for browsing. It starts with a new cluster if the scenario is empty. If `rule` is empty, all rules
@@ -148,10 +182,16 @@ fn model(scenario: &str, rule: &str, cancel: &Cancel) -> Result<RaftModel, Refus
     Ok(browse::model(on_stage(scenario, setup, cancel)?))
 }
 
-/// Returns the maximum size of the tables of a search. They do not include the logs in the states of servers, so they
-/// must be smaller if the logs are long.
-fn bytes_max(setup: &Setup) -> u64 {
-    BYTES_MAX / (1 + longest_history(&setup.start) / 64) as u64
+/// Returns the settings of a search in the lab.
+pub(crate) fn plan(setup: &Setup, cancel: &Cancel) -> Plan {
+    // The tables do not include the logs in the states of servers, so they must be smaller if the logs are long.
+    let bytes_max = BYTES_MAX / (1 + longest_history(&setup.start) / 64) as u64;
+    Plan {
+        timeout: Some(DURATION_MAX),
+        max_memory: Some(bytes_max),
+        interrupt: Some(cancel.clone()),
+        ..Plan::default()
+    }
 }
 
 /// Returns the number of entries in the longest history of a server, compacted or not.
@@ -164,7 +204,7 @@ fn longest_history(servers: &[Server]) -> usize {
 }
 
 /// Prepares an execution for the page. `entry` is the counterexample of the disabled rule, if there is one.
-fn show(
+pub(crate) fn show(
     entry: Option<&Counterexample>,
     model: &RaftModel,
     execution: &Execution,
@@ -175,40 +215,76 @@ fn show(
     };
     let mut stream = match entry {
         Some(entry) => entry.stream(&readable),
-        None => readable.stream("Steps that you choose", None),
+        None => readable.stream("Steps that you choose", violated(model, execution.last())),
     };
+
+    let choices = (0..=execution.steps.len())
+        .map(|moment| choices(model, execution.before(moment), &stream.events[..moment]))
+        .collect();
     decode_commands(&mut stream);
 
-    let labels = execution.steps.iter().map(|step| step.label.clone());
-    let path = browse::path(model, labels).ok();
-    let next = model
-        .successors(execution.last())
-        .iter()
-        .map(|(action, _)| describe(action))
-        .collect();
-    ShownExecution { stream, path, next }
+    ShownExecution {
+        stream,
+        steps: execution
+            .steps
+            .iter()
+            .map(|step| step.label.clone())
+            .collect(),
+        choices,
+        max_term: model.setup().bounds.max_term,
+    }
 }
 
-/// Returns the server of a step, and a description.
-fn describe(action: &Action) -> (String, String) {
-    let Some((id, event)) = at(action) else {
-        // The step happens at no server. A lost message is listed with its receiver.
-        let server = match action {
-            Action::Drop(lost) => server_id(lost.dst).to_string(),
-            _ => String::new(),
-        };
-        return (server, label(action));
-    };
+/// Returns the first of the model's properties that a state violates.
+pub(crate) fn violated(model: &RaftModel, state: &State) -> Option<&'static Property> {
+    let mut properties = model.setup().judged();
+    properties.find(|property| property.holds(&state.servers()).is_err())
+}
 
-    let description = if let Event::Deliver { from, message } = &event {
-        // Only the message's kind and label are needed, so its id does not matter.
-        let message_id = 0;
-        let Message { kind, label, .. } = stream::message(message_id, *from, id, message);
-        format!("{id} receives {kind} from {from}: {label}")
-    } else {
-        explain::describe(id, &event).1
+/// Returns the choices in `state`, to which the events `so_far` have led.
+fn choices(model: &RaftModel, state: &State, so_far: &[StreamEvent]) -> Choices {
+    let successors = model.successors(state);
+    let mut moves: Vec<_> = successors
+        .iter()
+        .map(|(action, _)| Move::of(action, so_far))
+        .collect();
+    moves.sort_by(|a, b| a.step.cmp(&b.step));
+
+    let remaining = model.remaining(state).into_iter();
+    Choices {
+        moves,
+        remaining: remaining
+            .map(|(kind, count)| (kind.name(), count))
+            .collect(),
+    }
+}
+
+impl Move {
+    fn of(action: &Action, so_far: &[StreamEvent]) -> Move {
+        let step = label(action);
+        let (server, description) = match (action, at(action)) {
+            (_, Some((id, event))) => (id.to_string(), explain::describe(id, &event).1),
+            // A message gets lost at no server, so that is offered at its receiver.
+            (Action::Drop(lost), _) => (server_id(lost.dst).to_string(), step.clone()),
+            _ => (String::new(), step.clone()),
+        };
+        Move {
+            step,
+            server,
+            description,
+            message: delivered_id(action, so_far),
+        }
+    }
+}
+
+/// Returns the id of the newest message that equals the one which `action` delivers.
+fn delivered_id(action: &Action, so_far: &[StreamEvent]) -> Option<u64> {
+    let (to, Event::Deliver { from, message }) = at(action)? else {
+        return None;
     };
-    (id.to_string(), description)
+    let mut all = so_far.iter().flat_map(|event| &event.sent);
+    let newest = all.rfind(|sent| **sent == stream::message(sent.id, from, to, &message))?;
+    Some(newest.id)
 }
 
 /// Plays a scenario, and returns a copy of `setup` whose initial state has the servers as they are at its end. If the

@@ -11,7 +11,6 @@ fn is_too_large(call: Call, scenario: &str) -> bool {
     let question = Question {
         scenario: scenario.into(),
         rule: "persist-vote".into(),
-        path: "/0".into(),
         ..Question::default()
     };
     answer(call, &question, &Cancel::default(), &|_| ()).is_err_and(|refused| refused.is_too_large)
@@ -71,7 +70,12 @@ fn the_model_takes_no_long_log_and_no_long_path() {
         Call::Break,
         "up 1\nload 8 clients rate 1000 reads 0:1\nwait 5s"
     ));
-    let followed = search::follow("", "persist-vote", &"/0".repeat(10_000), &Cancel::default());
+    let followed = search::follow(
+        "",
+        "persist-vote",
+        &"crash n1\n".repeat(10_000),
+        &Cancel::default(),
+    );
     assert!(followed.is_err_and(|refused| refused.is_too_large));
 }
 

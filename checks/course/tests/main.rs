@@ -5,6 +5,7 @@ mod experiments;
 mod hand_in;
 mod incidents;
 mod lessons;
+mod levels;
 mod limits;
 mod notices;
 mod reasons;

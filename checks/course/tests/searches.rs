@@ -1,27 +1,36 @@
 //! Sessions that continue in the model checker.
 
 use raftlab_course::Cancel;
-use raftlab_course::search::{ShownExecution, counterexample, follow, violation};
+use raftlab_course::search::{Searched, counterexample, follow, violation};
 use raftlab_worlds::gallery;
 
-/// Returns the property that is violated at the end of an execution which starts with the servers of its session.
-fn violated(execution: &ShownExecution) -> Option<&str> {
-    execution.path.as_ref()?;
-    let last = execution.stream.events.last()?;
-    Some(&last.violation.as_ref()?.property)
+/// Returns the property that a search has violated with the servers of its session.
+fn violated(searched: &Searched) -> Option<&str> {
+    let last = searched.execution.stream.events.last()?;
+    let violation = last.violation.as_ref().filter(|_| searched.is_found)?;
+    Some(&violation.property)
 }
 
-fn search(scenario: &str, rule: &str) -> ShownExecution {
-    violation(scenario, rule, &Cancel::default(), &|_| ())
-        .expect(scenario)
-        .execution
+fn search(scenario: &str, rule: &str) -> Searched {
+    violation(scenario, rule, &Cancel::default(), &|_| ()).expect(scenario)
 }
 
 #[test]
-fn every_counterexample_opens() {
+fn every_counterexample_opens_and_can_be_played_by_clicking() {
     for entry in gallery::all() {
         let execution = counterexample(entry.name).expect(entry.name);
         assert!(execution.stream.verdict.is_some(), "{}", entry.name);
+
+        for (step, choices) in execution.steps.iter().zip(&execution.choices) {
+            let offered = choices.moves.iter().find(|other| other.step == *step);
+            let has_card = offered.expect(step).message.is_some();
+            assert_eq!(
+                has_card,
+                step.starts_with("deliver"),
+                "{}: {step}",
+                entry.name
+            );
+        }
     }
 }
 
@@ -85,7 +94,7 @@ fn a_running_cluster_breaks_without_a_rule_for_client_sessions() {
 fn a_snapshot_on_the_stage_is_no_violation() {
     let scenario = "up 3 --snapshot-count 5\nload 1 clients rate 20\nwait 1s\nstop-load\nwait 1s\n";
     for rule in ["majority-commits", "chunks-in-order"] {
-        let execution = follow(scenario, rule, "/0", &Cancel::default()).expect(rule);
+        let execution = follow(scenario, rule, "", &Cancel::default()).expect(rule);
         assert_eq!(execution.stream.verdict, None, "{rule}");
     }
 }

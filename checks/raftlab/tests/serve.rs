@@ -115,7 +115,7 @@ fn eventually<T>(value: impl Fn() -> Option<T>) -> T {
 #[ignore = "needs strace"]
 fn a_click_opens_no_file_and_starts_no_process() {
     let server = WebLab::start();
-    let question = json!({"scenario": "up 3\nput x 1\nkill leader\nwait 3s", "rule": "persist-vote", "path": "/0/0"});
+    let question = json!({"scenario": "up 3\nput x 1\nkill leader\nwait 3s", "rule": "persist-vote", "steps": "crash n1"});
     // The first request asks the system for the number of cores.
     server.post("/api/catalogue", &question);
 

@@ -60,7 +60,7 @@ use raftlab_viewer::stream::{Detail, Stream};
 
 use crate::execution::Execution;
 use crate::search::counted;
-use crate::trace::{Trace, TraceError};
+use crate::trace::{Trace, TraceError, columns};
 pub use code::{Code, code};
 pub use experiment::{Experiment, first_violated};
 pub use index::index;
@@ -147,6 +147,14 @@ pub fn find(name: &str) -> Result<&'static Counterexample, Failure> {
 }
 
 impl Trace {
+    /// Returns the name and the address in each line `seen in`.
+    fn reports(&self) -> impl Iterator<Item = (&str, &str)> {
+        let facts = self.facts.iter();
+        facts
+            .filter(|(key, _)| key == "seen in")
+            .map(|(_, value)| columns(value))
+    }
+
     /// Returns the stream of `execution`, which is the [replay](Trace::replay) of this trace, with what the header says.
     pub fn stream(&self, execution: &Execution) -> Stream {
         let mut stream = match named(self.name("rule")) {
@@ -237,6 +245,11 @@ impl Counterexample {
                 .ok_or_else(|| failure(TraceError::new(step.line, "this step is not possible")))?;
         }
         Ok(execution)
+    }
+
+    /// Returns the name and the address of each report of this bug.
+    pub fn reports(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
+        self.header.reports()
     }
 
     /// Returns the violated property.

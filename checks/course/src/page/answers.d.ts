@@ -122,12 +122,53 @@ export interface PuzzleItem {
 }
 
 export interface Catalogue {
-  puzzles: { name: string; title: string; lesson: string }[];
+  puzzles: Puzzle[];
   guarantees: [guarantee: string, name: string, meaning: string][];
   course: CourseEntry[];
   syntax: [heading: string, forms: [usage: string, help: string][]][];
   stories: { name: string; title: string; scenario: string }[];
   rules: Rule[];
+}
+
+export interface Puzzle {
+  name: string;
+  title: string;
+  lesson: string;
+}
+
+/** A `search::ShownExecution`. */
+export interface Execution {
+  stream: Stream;
+  steps: string[];
+  choices: { moves: Move[]; remaining: [kind: string, count: number][] }[];
+  max_term: number;
+}
+
+export interface Move {
+  step: string;
+  server: string;
+  description: string;
+  message: number | null;
+}
+
+/** A `level::ShownGame`. */
+export interface Game {
+  level: Level;
+  execution: Execution;
+  is_won: boolean;
+  with_rule: Stream | null;
+  reports: [name: string, address: string][];
+}
+
+interface Level {
+  lesson: string;
+  rule: string | null;
+  flaw: string;
+  harm: string;
+  given: number;
+  position: string;
+  par: number;
+  moral: string;
 }
 
 export interface Rule {

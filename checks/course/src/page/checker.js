@@ -1,19 +1,20 @@
 // The model checker in the lab: searches for a violation, counterexamples, and executions whose
 // steps the user chooses.
 
+/** @import { Execution } from "#page/answers.js" */
 /** @import { Lab } from "#page/lab.js" */
-/** @import { ModelOrigin } from "#page/session.js" */
 import { address } from "#page/address.js";
 import { canHeal } from "#page/choices.js";
 import { isAbandoned, noticeOf } from "#page/engine.js";
-import { openMenu } from "#page/menus.js";
-import { disabledRule, newCluster, withoutRule } from "#page/scenario.js";
-import { button, showError } from "#page/widgets.js";
+import { HOW_TO_MOVE, offerMoves, showChoices } from "#page/moves.js";
+import { newCluster, withoutRule } from "#page/scenario.js";
+import { button } from "#page/widgets.js";
 import { html, withCode } from "#viewer/dom.js";
 import { plainText } from "#viewer/words.js";
 
-/** The path of the model's first state. Each step adds its number to it, as in `/0/3/1`. */
-const START_PATH = "/0";
+const START_NOTE =
+  "The model checker continues from this state, but without the messages in flight. " +
+  "All servers run, and all links work.";
 
 /**
  * Shows the end of a scenario, and starts a search from there without a rule.
@@ -67,10 +68,8 @@ async function search(lab, scenario, rule) {
     return;
   }
 
-  // Without a path, the search found nothing, and the execution is the rule's usual counterexample.
-  const { stream, path } = result.execution;
-  const sentences = [conclusion(stream)];
-  if (path) {
+  const sentences = [conclusion(result.execution.stream)];
+  if (result.is_found) {
     sentences.push("This is the shortest way to a violation from your cluster.", ...differences);
   } else {
     const reason = whyNotFound(result, lab.ruleNamed(rule));
@@ -79,7 +78,7 @@ async function search(lab, scenario, rule) {
   sentences.push(`The search explored ${effort(result.states)}.`);
 
   const banner = [html("p", {}, plainText(sentences.join(" "))), backButton];
-  lab.openRecording(stream, { banner, origin: { scenario, rule, path } });
+  watch(lab, result.execution, banner, { scenario: result.is_found ? scenario : "", break: rule });
 }
 
 function whyNotFound(result, rule) {
@@ -107,92 +106,61 @@ function differencesFromStage({ state, faults }) {
 }
 
 /**
- * Opens an execution of the model checker. Without a `path` in the address, that is a rule's usual
- * counterexample. With one, it consists of the steps that the user has chosen, and opens at its
- * end.
+ * Opens the usual counterexample of a rule.
  * @param {Lab} lab
- * @param {Record<string, string>} parts The parts of the address.
  */
-export async function openExecution(lab, parts) {
-  const { scenario = "", path } = parts;
-  const rule = parts.break ?? parts.counterexample;
-  const execution = await lab.engine.call(path ? "follow" : "counterexample", {
-    scenario,
-    rule,
-    path,
-  });
+export async function openCounterexample(lab, rule) {
+  const execution = await lab.engine.call("counterexample", { rule });
   const { stream } = execution;
 
-  const advice = stream.events.length
-    ? "Stop at any step, click a server, and choose what happens next."
-    : plainText(stream.verdict?.text ?? "");
+  const verdict = stream.events.length ? "" : plainText(stream.verdict?.text ?? "");
   /** @type {Element[]} */
-  const banner = [html("p", {}, plainText(conclusion(stream)), " ", advice)];
+  const banner = [html("p", {}, plainText(conclusion(stream)), " ", verdict)];
   if (lab.ruleNamed(rule)?.is_simulated) {
     const href = address({ scenario: withoutRule(newCluster(3), rule) });
     banner.push(html("a", { href }, "Can you do it yourself?"));
   }
-  if (path) banner.push(button("Undo the last step", () => lab.addressBar.back()));
-
-  lab.openRecording(stream, { banner, origin: { scenario, rule, path: execution.path } });
-  if (path) lab.viewer.seek(lab.viewer.length);
+  watch(lab, execution, banner, { break: rule });
 }
 
 /**
- * Opens a menu with the steps that the model can take next: those at `server`, or all of them if it
- * is `null`. Choosing a step opens the execution that continues with it.
+ * Plays an execution that the checker has found. The user can take over at any step.
  * @param {Lab} lab
+ * @param {Execution} execution
+ * @param {Element[]} banner
+ * @param {Record<string, string>} origin The parts of an address that name its model.
  */
-export async function offerNextSteps(lab, server = null) {
-  lab.viewer.pause();
-  const origin = stateOnStage(lab);
-  const execution = await lab.engine.call("follow", origin).catch(showError);
-  if (!execution) return;
-
-  const actions = [];
-  for (const [number, [actor, label]] of execution.next.entries()) {
-    if (server && actor !== server) continue;
-    const parts = {
-      scenario: origin.scenario,
-      break: origin.rule,
-      path: `${origin.path}/${number}`,
-    };
-    actions.push({ label, action: () => lab.addressBar.visit(parts) });
-  }
-
-  if (server) {
-    actions.push({ label: "Show its state", action: () => lab.viewer.inspect(server) });
-  }
-
-  let note = "";
-  if (lab.session.run) {
-    const sentences = [
-      "The model checker continues from this state, but without the messages in flight.",
-      ...differencesFromStage(lab.viewer),
-    ];
-    note = `${sentences.join(" ")} `;
-  } else if (execution.next.length === 0) {
-    note = "No further step is possible within the bounds of this model.";
-  }
-  const title = server ? `What can happen next at ${server}` : "What can happen next";
-  const { viewer } = lab;
-  openMenu({ title, note, actions, onClose: () => viewer.select(null) });
-  if (server) viewer.select({ server });
+function watch(lab, execution, banner, origin) {
+  const takeOver = (...ownSteps) => {
+    const steps = [...execution.steps.slice(0, lab.viewer.moment), ...ownSteps];
+    lab.addressBar.visit({ ...origin, steps: steps.join("\n") });
+  };
+  lab.openRecording(execution.stream, {
+    banner,
+    onTakeOver: takeOver,
+    onServerClick: (name) => offerMoves(lab, execution, name, (move) => takeOver(move.step)),
+  });
 }
 
 /**
- * Returns the way to the state of the model that is on the stage.
+ * Opens the execution with the steps that the user has chosen, at its end.
  * @param {Lab} lab
- * @returns {ModelOrigin}
+ * @param {Record<string, string>} parts The parts of the address.
  */
-function stateOnStage({ session, viewer }) {
-  if (session.run) {
-    const rule = disabledRule(session.run.text) ?? "";
-    return { scenario: session.textSoFar, rule, path: START_PATH };
-  }
+export async function openChosenSteps(lab, { scenario, break: rule, steps }) {
+  const execution = await lab.engine.call("follow", { scenario, rule, steps });
+  const sentences = [
+    plainText(conclusion(execution.stream)),
+    scenario && !steps ? START_NOTE : "",
+    HOW_TO_MOVE,
+  ];
 
-  const origin = session.modelOrigin;
-  // Keep the start of the path, and one segment for each step up to the moment that is shown.
-  const segments = START_PATH.split("/").length + viewer.moment;
-  return { ...origin, path: origin.path.split("/").slice(0, segments).join("/") };
+  lab.session.close();
+  lab.reset("lab");
+  lab.screen.showTitle(execution.stream);
+  lab.screen.showBanner(
+    html("p", {}, sentences.join(" ")),
+    button("Stop choosing", () => lab.addressBar.back()),
+  );
+  showChoices(lab, execution);
 }

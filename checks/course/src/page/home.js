@@ -1,28 +1,26 @@
-// The first page: a cluster at work, the course, famous counterexamples, scenarios and recorded
+// The first page: a cluster at work, the course, puzzles, counterexamples, scenarios and recorded
 // runs.
 
-/** @import { Catalogue, CourseEntry, Rule } from "#page/answers.js" */
+/** @import { Catalogue, CourseEntry, Puzzle, Rule } from "#page/answers.js" */
 /** @import { Learner } from "#page/learner.js" */
-import { address } from "#page/address.js";
+import { address, puzzleAddress } from "#page/address.js";
 import { newCluster } from "#page/scenario.js";
 import { find } from "#page/widgets.js";
 import { html } from "#viewer/dom.js";
 
-/** Counterexamples that many people have heard of, in plain words. */
-const FAMOUS = {
-  "commit-own-term": {
-    title: "The lost commit",
-    text:
-      "A leader commits an entry from an older term because a majority has it, " +
-      "and the entry is still lost (Figure 8 of the Raft paper).",
+/** The card of each kind of puzzle. */
+const PUZZLE_CARDS = {
+  level: {
+    title: "Break it yourself",
+    text: "One rule is missing, and you are the network. A model checker is your coach.",
   },
-  "persist-vote": {
-    title: "The lost vote",
-    text: "A server forgets its vote in a crash, and votes again. Now one term has two leaders.",
+  exercise: {
+    title: "Be the server",
+    text: "Do you grant this vote? Do you accept these entries? How far may you commit?",
   },
-  "read-confirms-leadership": {
-    title: "The stale read",
-    text: "A leader does not know that it has been replaced, and answers with an old value.",
+  incident: {
+    title: "Be on call",
+    text: "You see only a dashboard. Find the cause, and apply a remedy.",
   },
 };
 
@@ -59,6 +57,7 @@ export function drawHome(catalogue, learner, runs) {
   }));
   drawProgress(required, learner);
   drawCourse(course, learner.solved);
+  drawPuzzles(catalogue.puzzles, learner);
   drawCounterexamples(catalogue.rules);
   drawScenarios(catalogue.stories);
   drawRuns(runs);
@@ -105,29 +104,37 @@ function lessonCard({ name, title, summary, minutes, is_required: isRequired }, 
     isRequired && html("b", { class: "required" }, "task required"),
     Boolean(solution) && html("b", { class: "solved" }, "✓ solved"),
   );
-  return card({ lesson: name }, `${number}. ${title}`, summary, badges);
+  return card(address({ lesson: name }), `${number}. ${title}`, summary, badges);
+}
+
+/**
+ * Draws a card for each kind of puzzle, which leads to the first unsolved one.
+ * @param {Puzzle[]} puzzles
+ * @param {Learner} learner
+ */
+function drawPuzzles(puzzles, learner) {
+  const cards = Object.entries(PUZZLE_CARDS).map(([kind, { title, text }]) => {
+    const names = puzzles.map(({ name }) => name).filter((name) => name.startsWith(kind));
+    const open = names.filter((name) => !learner.hasSolved(name));
+    const progress = `${names.length - open.length} of ${names.length} ${kind}s solved`;
+    return card(puzzleAddress(open[0] ?? names[0]), title, text, html("small", {}, progress));
+  });
+  find("#puzzles").replaceChildren(...cards);
 }
 
 /** @param {Rule[]} rules */
 function drawCounterexamples(rules) {
-  const cards = Object.entries(FAMOUS).map(([name, { title, text }]) =>
-    card({ counterexample: name }, title, text),
-  );
-  find("#famous").replaceChildren(...cards);
-
-  const others = rules.filter(({ name }) => !FAMOUS[name]);
-  const items = others.map(({ name, statement, property }) => {
+  const items = rules.map(({ name, statement, property }) => {
     const consequence = ` Without it, “${property}” no longer holds.`;
     return html("li", {}, link({ counterexample: name }, statement), consequence);
   });
-  find("#others summary").textContent =
-    `${others.length} more rules, and what happens without them`;
+  find("#others summary").textContent = `${rules.length} rules, and what happens without them`;
   find("#others ul").replaceChildren(...items);
 }
 
 function drawScenarios(scenarios) {
   const cards = scenarios.map(({ name, scenario, title }) =>
-    card({ scenario }, name, withoutMarkup(title)),
+    card(address({ scenario }), name, withoutMarkup(title)),
   );
   find("#more summary").textContent =
     `${scenarios.length} scenarios with the settings of production`;
@@ -149,8 +156,9 @@ function link(parts, ...content) {
   return html("a", { href: address(parts) }, content);
 }
 
-function card(parts, title, text, badges = null) {
-  return html("li", {}, link(parts, html("strong", {}, title), html("span", {}, text), badges));
+function card(href, title, text, badges = null) {
+  const content = [html("strong", {}, title), html("span", {}, text), badges];
+  return html("li", {}, html("a", { href }, content));
 }
 
 /** Returns a text without backquotes, and without references to sections of the paper. */

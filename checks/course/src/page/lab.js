@@ -5,10 +5,9 @@
 /** @import { AddressBar } from "#page/address.js" */
 /** @import { Catalogue, Run } from "#page/answers.js" */
 /** @import { Engine } from "#page/engine.js" */
-/** @import { ModelOrigin } from "#page/session.js" */
 /** @import { Options } from "#viewer/main.js" */
 /** @import { Stream } from "#viewer/stream.js" */
-import { offerNextSteps, openExecution, openSearch } from "#page/checker.js";
+import { openChosenSteps, openCounterexample, openSearch } from "#page/checker.js";
 import { canHeal } from "#page/choices.js";
 import { stageHandlers } from "#page/controls.js";
 import { Editor } from "#page/editor.js";
@@ -20,6 +19,7 @@ import { openIncident } from "#page/incident.js";
 import { drawLatencies } from "#page/latencies.js";
 import { Learner } from "#page/learner.js";
 import { SlideView } from "#page/lesson.js";
+import { openLevel } from "#page/level.js";
 import { openLivePage } from "#page/live.js";
 import { closeMenu } from "#page/menus.js";
 import { openRecordedRun } from "#page/recorded.js";
@@ -56,6 +56,11 @@ const OTHER_COURSE_NOTICE =
   "one of its actions is impossible. Undo your last actions, or start a new cluster.";
 const UNSAVED_NOTICE =
   "This browser cannot store your solutions. Save your hand-in before you close the page.";
+
+/**
+ * The options of the viewer, and what lets the user choose the next steps from the present moment.
+ * @typedef {Options & { onTakeOver?: () => void }} StageOptions
+ */
 
 export class Lab {
   screen = new Screen();
@@ -160,7 +165,9 @@ export class Lab {
   }
 
   #route(parts) {
-    if (parts.path || parts.counterexample) return openExecution(this, parts);
+    if (parts.level) return openLevel(this, parts);
+    if ("steps" in parts) return openChosenSteps(this, parts);
+    if (parts.counterexample) return openCounterexample(this, parts.counterexample);
     if (parts.break) return openSearch(this, parts);
     if (parts.lesson || parts.scenario) return this.openSession(parts);
     if (parts.run) return openRecordedRun(this, parts.run);
@@ -269,19 +276,16 @@ export class Lab {
   /**
    * Shows a stream that the user cannot change, and plays it.
    * @param {Stream} stream
-   * @param {object} details
-   * @param {Element[]} details.banner
-   * @param {ModelOrigin} [details.origin] The origin of an execution of the model checker.
+   * @param {StageOptions & { banner: Element[] }} options
    */
-  openRecording(stream, { banner, origin = null }) {
-    this.session.close(origin);
+  openRecording(stream, { banner, ...options }) {
+    this.session.close();
     this.reset("lab");
     notify(null);
     this.screen.showBanner(...banner);
     this.screen.showTitle(stream);
 
-    const onServerClick = origin?.path ? (name) => offerNextSteps(this, name) : null;
-    this.showStream(stream, { onServerClick });
+    this.showStream(stream, options);
     if (!this.addressBar.parts.at) {
       this.viewer.seek(this.viewer.opening);
       this.viewer.play();
@@ -343,6 +347,13 @@ export class Lab {
   async #search(rule) {
     this.session.requestSearch(rule);
     await this.#open();
+  }
+
+  /** Continues from the cluster on the stage in the model, where the user chooses every step. */
+  #takeOver() {
+    const { run, textSoFar } = this.session;
+    this.session.save();
+    this.addressBar.visit({ scenario: textSoFar, break: disabledRule(run.text), steps: "" });
   }
 
   /** Opens the text in the editor. If it has a mistake, that line is selected. */
@@ -429,14 +440,18 @@ export class Lab {
   /**
    * Shows a stream in a new viewer.
    * @param {Stream} stream
-   * @param {Options} options
+   * @param {StageOptions} options
    */
-  showStream(stream, options) {
-    const onSeek = () => this.#drawMoment();
+  showStream(stream, { onTakeOver, ...options }) {
+    const onSeek = (moment) => {
+      options.onSeek?.(moment);
+      this.#drawMoment();
+    };
     const { introduced } = this;
-    const explain = (event) => (introduced.has("tools") ? [this.#eventButtons(event)] : []);
+    const explain = (event) =>
+      introduced.has("tools") ? [this.#eventButtons(event, onTakeOver)] : [];
     const isBrief = Boolean(this.session.lesson);
-    this.screen.showStream(stream, { onSeek, explain, introduced, isBrief, ...options });
+    this.screen.showStream(stream, { explain, introduced, isBrief, ...options, onSeek });
     this.screen.showIntroduced(introduced);
     find("[data-do=text]").disabled = !this.session.run;
     this.#drawMoment();
@@ -453,6 +468,7 @@ export class Lab {
       learner: this.learner,
       addressBar: this.addressBar,
       required: this.learner.requiredOf(course),
+      puzzles: this.catalogue.puzzles.filter((puzzle) => puzzle.lesson === lesson.source),
       next: isInCourse ? afterLesson(course, index) : null,
       onName: (name) => this.#continueAs(name),
     });
@@ -478,6 +494,7 @@ export class Lab {
         tools: this.#tools,
         onMore: () => this.#extend(),
         onResume: () => this.#resume(),
+        onTakeOver: () => this.#takeOver(),
         ...stageHandlers(this),
       });
     }
@@ -525,7 +542,7 @@ export class Lab {
   }
 
   /** Returns the buttons beside an event: the rules that its reasons cite, and other next steps. */
-  #eventButtons(event) {
+  #eventButtons(event, onTakeOver) {
     const buttons = [];
     const hasRules = (section) =>
       this.catalogue.rules.some((rule) => rule.section.includes(section));
@@ -534,9 +551,7 @@ export class Lab {
       buttons.push(button("Which rules apply?", () => this.listRules(section)));
     }
 
-    if (this.session.run || this.session.modelOrigin?.path) {
-      buttons.push(button("What else can happen next?", () => offerNextSteps(this)));
-    }
+    if (onTakeOver) buttons.push(button("Choose the next steps", () => onTakeOver()));
     return html("div", { class: "reasons" }, buttons);
   }
 }

@@ -1,6 +1,7 @@
 // The current slide of a lesson: its caption, its question or task, and its buttons.
 
 /** @import { AddressBar } from "#page/address.js" */
+/** @import { Puzzle } from "#page/answers.js" */
 /** @import { Learner } from "#page/learner.js" */
 /** @import { Session } from "#page/session.js" */
 /** @import { Viewer } from "#viewer/main.js" */
@@ -30,10 +31,11 @@ export class SlideView {
    * @param {Learner} surroundings.learner
    * @param {AddressBar} surroundings.addressBar
    * @param {string[]} surroundings.required The lessons whose tasks the learner must solve.
+   * @param {Puzzle[]} surroundings.puzzles The puzzles that are offered after this lesson.
    * @param {{ label: string, parts: object } | null} surroundings.next What follows in the course.
    * @param {(name: string) => void} surroundings.onName Is called with the learner's name.
    */
-  constructor(session, { learner, addressBar, required, next, onName }) {
+  constructor(session, { learner, addressBar, required, puzzles, next, onName }) {
     const { lesson } = session;
     this.#session = session;
     this.#lesson = lesson;
@@ -47,7 +49,7 @@ export class SlideView {
     if (session.needsName) {
       this.#drawNameQuestion(onName);
     } else if (lesson.slide.kind === "task") {
-      this.#task = new TaskView(lesson, { learner, addressBar, required });
+      this.#task = new TaskView(lesson, { learner, addressBar, required, puzzles });
       const caption = [html("b", {}, "Your turn. "), withCode(lesson.slide.text)];
       this.#draw(caption, this.#task.content, this.#task.buttons);
     } else {

@@ -18,13 +18,21 @@ async function start() {
   const lab = new Lab(engine, addressBar, catalogue);
 
   connectButtons(lab);
-  addEventListener("keydown", (event) => {
-    if (event.key !== "Escape") return;
-    closeMenu();
-    closePanel();
-  });
+  addEventListener("keydown", handleKey);
   addEventListener("popstate", () => lab.followAddress());
   await lab.followAddress();
+}
+
+/** Escape closes what is open. A letter presses the button that names it as its shortcut. */
+function handleKey({ key = "", target, ctrlKey, metaKey, altKey }) {
+  if (key === "Escape") {
+    closeMenu();
+    closePanel();
+  }
+
+  const isTyping = target.matches?.("input:not([type=range]), textarea, select");
+  if (isTyping || ctrlKey || metaKey || altKey) return;
+  find(`[aria-keyshortcuts="${CSS.escape(key.toUpperCase())}"]`)?.click();
 }
 
 start()

@@ -52,6 +52,6 @@ function ruleItem(rule, onDisable) {
   );
 }
 
-function sourceLine({ file, line, text }) {
+export function sourceLine({ file, line, text }) {
   return html("p", { class: "code" }, html("span", {}, `${file}:${line}`), html("code", {}, text));
 }

@@ -23,7 +23,8 @@ export class Screen {
   reset(page) {
     this.#closeViewer();
     for (const main of document.querySelectorAll("main")) main.hidden = main.id !== page;
-    find("#lab").classList.remove("live");
+    find("#lab").classList.remove("live", "choosing");
+    find("#levels").replaceChildren();
     find("#lesson").replaceChildren();
     find("#experiment").replaceChildren();
     this.showBanner();

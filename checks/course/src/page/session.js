@@ -32,19 +32,11 @@ const PATIENCE_MS = 400;
 /** Real time for which the stage must rest before its time is saved, in milliseconds. */
 const SAVE_DELAY_MS = 300;
 
-/**
- * The origin of an execution of the model checker: the scenario from whose end it starts, the
- * disabled rule, and the steps taken, as a path such as `/0/2/1`.
- * @typedef {{ scenario: string, rule: string, path: string | null }} ModelOrigin
- */
-
 export class Session {
   /** @type {Run | null} */
   #run = null;
   /** @type {Lesson | null} */
   #lesson = null;
-  /** @type {ModelOrigin | null} */
-  #modelOrigin = null;
 
   /** The simulation that the next click will probably need. See `prepareLine`. */
   #prepared = null;
@@ -86,11 +78,6 @@ export class Session {
   /** The open lesson, or `null`. */
   get lesson() {
     return this.#lesson;
-  }
-
-  /** The origin of the recording that is shown, if the model checker has made it. */
-  get modelOrigin() {
-    return this.#modelOrigin;
   }
 
   /** True if the run is a slide as its lesson has it, without any action of the user. */
@@ -162,14 +149,10 @@ export class Session {
     if (nextSlide) this.#prepare(nextSlide.scenario);
   }
 
-  /**
-   * Leaves the scenario and the lesson, for the first page or for a recording.
-   * @param {ModelOrigin | null} modelOrigin
-   */
-  close(modelOrigin = null) {
+  /** Leaves the scenario and the lesson, for the first page or for a recording. */
+  close() {
     this.#run = null;
     this.#lesson = null;
-    this.#modelOrigin = modelOrigin;
   }
 
   /**

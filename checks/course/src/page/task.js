@@ -1,11 +1,11 @@
 // The task of a lesson: its goals, its hints, and the news that it is solved.
 
 /** @import { AddressBar } from "#page/address.js" */
-/** @import { Lesson } from "#page/answers.js" */
+/** @import { Lesson, Puzzle } from "#page/answers.js" */
 /** @import { Learner } from "#page/learner.js" */
 /** @import { Session } from "#page/session.js" */
 /** @import { Viewer } from "#viewer/main.js" */
-import { address } from "#page/address.js";
+import { address, puzzleAddress } from "#page/address.js";
 import { clusterSize, resizedCluster } from "#page/scenario.js";
 import { button } from "#page/widgets.js";
 import { html, withCode } from "#viewer/dom.js";
@@ -59,6 +59,7 @@ export class TaskView {
   #learner;
   #addressBar;
   #required;
+  #puzzles;
   #wasSolvedBefore;
   #goals;
   #goalItems;
@@ -76,13 +77,18 @@ export class TaskView {
 
   /**
    * @param {Lesson} lesson
-   * @param {{ learner: Learner, addressBar: AddressBar, required: string[] }} surroundings
+   * @param {object} surroundings
+   * @param {Learner} surroundings.learner
+   * @param {AddressBar} surroundings.addressBar
+   * @param {string[]} surroundings.required
+   * @param {Puzzle[]} surroundings.puzzles
    */
-  constructor(lesson, { learner, addressBar, required }) {
+  constructor(lesson, { learner, addressBar, required, puzzles }) {
     this.#lesson = lesson;
     this.#learner = learner;
     this.#addressBar = addressBar;
     this.#required = required;
+    this.#puzzles = puzzles;
     this.#wasSolvedBefore = Boolean(learner.solved[lesson.source]);
     this.#goals = lesson.experiment ? rowGoals(lesson.experiment) : lesson.goals;
     this.#goalItems = this.#goals.map((goal) => html("li", {}, goal.text));
@@ -148,7 +154,11 @@ export class TaskView {
     const { openGoal, obstacle, advice, hasActed, hasClockStopped } = this.#status;
     if (obstacle) return [OBSTACLES[obstacle]];
     if (this.isSolved) {
-      return [html("b", { class: "right" }, this.#solvedText), ...this.#handInLink("main")];
+      return [
+        html("b", { class: "right" }, this.#solvedText),
+        ...this.#handInLink("main"),
+        ...this.#puzzleLinks(),
+      ];
     }
 
     // A warning comes unasked, but only once the cluster has settled.
@@ -159,7 +169,7 @@ export class TaskView {
     if (hasClockStopped) return [CLOCK_NOTE];
 
     const history = this.#wasSolvedBefore
-      ? ["You have solved this task before.", ...this.#handInLink()]
+      ? ["You have solved this task before.", ...this.#handInLink(), ...this.#puzzleLinks()]
       : [];
     return hasActed ? history : [...history, ...this.#otherSizeButtons()];
   }
@@ -176,6 +186,14 @@ export class TaskView {
     if (guarantees.length === 0) return [];
     const href = address({ "hand-in": source });
     return [" ", html("a", { class: look, href }, "Explain it in your hand-in")];
+  }
+
+  /** Offers the levels and exercises about what this lesson has taught. */
+  #puzzleLinks() {
+    const links = this.#puzzles
+      .filter(({ name }) => !name.startsWith("incident-"))
+      .map(({ name, title }) => html("a", { href: puzzleAddress(name) }, title));
+    return links.length > 0 ? [html("span", { class: "offers" }, "Play it:", links)] : [];
   }
 
   #otherSizeButtons() {

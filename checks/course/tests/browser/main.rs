@@ -4,6 +4,7 @@
 mod assignment;
 mod course;
 mod incident;
+mod levels;
 mod live;
 mod page;
 
@@ -78,7 +79,7 @@ fn a_server_has_the_same_page_and_recorded_runs() {
         ));
         page.click("lesson");
         page.see("12. Flapping, and two remedies");
-        page.click("What else can happen next?");
+        page.click("Choose the next steps");
         page.see("The model checker continues from this state");
         page.visit(&lab.url);
         the_checker_finds_figure_8_when_the_rule_is_disabled(lab, page);
@@ -228,9 +229,13 @@ fn a_search_shows_progress_can_be_stopped_and_ends_at_its_limit(_: &Lab, page: &
 
 fn the_next_steps_are_shown_in_place(_: &Lab, page: &Page) {
     page.link(&json!({ "scenario": "up 3\nmove-leader n1\nwait 1s", "at": 9_000_000 }));
-    page.click("What else can happen next?");
-    page.click("the election timer of n2 fires");
-    page.click("Undo the last step");
+    page.click("Choose the next steps");
+    page.see("The model checker continues from this state");
+    page.click("n2");
+    page.click("Time out");
+    page.see("n2 → n3, term");
+    page.check_screen();
+    page.click("Stop choosing");
     page.see("All guarantees hold");
 }
 
@@ -349,13 +354,15 @@ fn the_checker_finds_figure_8_when_the_rule_is_disabled(_: &Lab, page: &Page) {
 }
 
 fn a_counterexample_can_be_continued_differently(_: &Lab, page: &Page) {
-    page.click("The lost commit");
+    page.link(&json!({ "counterexample": "commit-own-term" }));
     page.see("Can you do it yourself?");
     page.press(HOME);
     page.click("n1");
-    page.click("the election timer of n1 fires");
+    page.click("Time out");
     page.see("“Leader Completeness” still holds.");
-    page.click("Undo the last step");
+    page.click_path("//*[@data-message][*='n1 → n3, term 1']");
+    page.see("n3 → n1, term 1");
+    page.click("Stop choosing");
     page.see("“Leader Completeness” is violated after");
 }
 

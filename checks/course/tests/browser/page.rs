@@ -404,6 +404,11 @@ impl Page {
         self.check_width();
     }
 
+    /// Waits until an element that this `XPath` finds can be clicked, and clicks it.
+    pub fn click_path(&self, path: &str) {
+        self.on(path, None);
+    }
+
     /// Replaces the text of the field with this label.
     pub fn fill(&self, label: &str, text: &str) {
         self.on(

@@ -255,12 +255,11 @@ test("saving overwrites neither a search nor a link that is being opened", async
 
 test("a recording replaces the lesson and its run, and the other way round", async () => {
   const { session } = await openSession({ lesson: "two" });
-  const origin = { scenario: "", rule: "persist-vote", path: "/0/1" };
-  session.close(origin);
-  assert.deepEqual([session.run, session.lesson, session.modelOrigin], [null, null, origin]);
+  session.close();
+  assert.deepEqual([session.run, session.lesson], [null, null]);
 
   await session.open({ scenario: CLUSTER });
-  assert.equal(session.modelOrigin, null);
+  assert.equal(session.run.text, CLUSTER);
 });
 
 test("a prepared action is simulated before the click, and only once", async () => {

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use raftlab_common::format::grouped;
 
 use super::{Counterexample, End, Searched, UNREACHABLE};
-use crate::trace::{Trace, columns};
+use crate::trace::Trace;
 
 const HEAD: &str = "\
 # Counterexamples
@@ -86,13 +86,10 @@ fn row(entry: &Counterexample, header: &Trace) -> String {
     let way = header.name("way");
     let published = header.fact("published").unwrap_or_default();
 
-    let mut links = Vec::new();
-    for (key, value) in &header.facts {
-        if key == "seen in" {
-            let (report, address) = columns(value);
-            links.push(format!("[{report}]({address})"));
-        }
-    }
+    let links: Vec<_> = header
+        .reports()
+        .map(|(report, address)| format!("[{report}]({address})"))
+        .collect();
     let seen = links.join(", ");
 
     let found = Searched::parse(header, "found");

@@ -1,0 +1,293 @@
+//! The levels: one rule is disabled, and the learner chooses each step of the model until the harm happens. The model
+//! checker is the coach.
+//!
+//! `levels.json` has the data. A level takes its world from the gallery, except that each message arrives at most once,
+//! so that it leaves the picture when it is clicked.
+
+use std::iter::zip;
+use std::sync::LazyLock;
+
+use raftlab_model::{Bounds, NetworkKind, Property, RaftModel, Server, Setup, State};
+use raftlab_viewer::stream::Stream;
+use raftlab_worlds::browse;
+use raftlab_worlds::execution::{Execution, Transition};
+use raftlab_worlds::gallery::{self, Counterexample};
+use raftlab_worlds::search::{SearchResult, search};
+use serde::{Deserialize, Serialize};
+
+use crate::puzzle::Puzzle;
+use crate::search::{ShownExecution, continued, plan, show, violated};
+use crate::{Cancel, Refused};
+
+/// All levels, in order.
+pub static LEVELS: LazyLock<Vec<Level>> = LazyLock::new(|| {
+    serde_json::from_str(include_str!("../levels.json")).expect("the levels are valid")
+});
+
+/// The data of a level.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Level {
+    /// Title.
+    pub title: &'static str,
+    /// Name of the lesson that teaches its rule.
+    pub lesson: &'static str,
+    /// Entry of the gallery whose rule is disabled. `None` in the last level.
+    pub rule: Option<&'static str>,
+    /// What the servers do without that rule, as a sentence.
+    flaw: &'static str,
+    /// What the learner must bring about, as a sentence.
+    harm: &'static str,
+    /// Property that the harm violates, if it is not that of the entry.
+    violates: Option<&'static str>,
+    /// Bounds that differ from those of the entry.
+    limits: Option<&'static str>,
+    /// Number of steps of the entry's trace that prepare the position.
+    pub given: usize,
+    /// A sentence about that position.
+    position: &'static str,
+    /// Length of the shortest counterexample from there. A test compares it with a search.
+    pub par: usize,
+    /// How the rule prevents the harm, as a sentence.
+    moral: &'static str,
+}
+
+/// A level, and the steps that a learner has taken in it.
+pub struct Game {
+    level: &'static Level,
+    entry: Option<&'static Counterexample>,
+    setup: Setup,
+    model: RaftModel,
+    /// The given steps, and then those of the learner.
+    execution: Execution,
+}
+
+/// A game as the page shows it.
+#[derive(Debug, Serialize)]
+pub struct ShownGame {
+    level: &'static Level,
+    /// The given steps, and then those of the learner.
+    pub execution: ShownExecution,
+    is_won: bool,
+    /// After a win, the same steps with the rule enabled, up to the one in which it prevents the harm.
+    pub with_rule: Option<Stream>,
+    /// Name and address of each report of this bug.
+    reports: Vec<(&'static str, &'static str)>,
+}
+
+/// What a search from the learner's position has found.
+#[derive(Debug, PartialEq, Eq, Serialize)]
+#[serde(tag = "kind", rename_all = "kebab-case")]
+pub enum Hint {
+    /// The level can be won.
+    Open {
+        /// Labels of the steps of a shortest way.
+        steps: Vec<String>,
+    },
+    /// A complete search has found no way to win.
+    Lost {
+        /// Number of states that can still be reached.
+        states: u64,
+        /// Least number of steps to undo. `None` if the level cannot be won from its start either.
+        undo: Option<usize>,
+    },
+}
+
+/// Returns the levels as puzzles.
+pub fn puzzles() -> Vec<Puzzle> {
+    let puzzle = |(number, level): (usize, &Level)| Puzzle {
+        name: format!("level-{number}"),
+        title: format!("Level {number}: {}", level.title),
+        lesson: level.lesson,
+    };
+    (1..).zip(LEVELS.iter()).map(puzzle).collect()
+}
+
+/// Takes a learner's steps again, and returns a line of evidence. In the last level, any attempt counts.
+///
+/// # Errors
+///
+/// The reason why the steps do not count, as a clause.
+pub fn repeat(number: &str, steps: &str, _seed: u64, _: &Cancel) -> Result<String, String> {
+    let game = Game::new(number, steps).map_err(|_| "its steps are not possible")?;
+    let count = steps.lines().count();
+    match violated(&game.model, game.execution.last()) {
+        Some(property) => Ok(format!(
+            "violates “{}” in {count} steps (par {})",
+            property.name, game.level.par
+        )),
+        None if game.entry.is_none() && count > 0 => Ok(format!("given up after step {count}")),
+        None => Err("its steps do no harm".into()),
+    }
+}
+
+impl Level {
+    fn setup(&self, entry: Option<&Counterexample>) -> Result<Setup, Refused> {
+        let mut setup = entry.map_or_else(|| Setup::new(Bounds::default()), Counterexample::setup);
+        setup.bounds.network = NetworkKind::Bag;
+
+        // Of two equal bounds in a text, the later one counts.
+        if let Some(limits) = self.limits {
+            let text = format!("{} · {limits}", setup.bounds);
+            setup.bounds = text.parse().map_err(Refused::bug)?;
+        }
+        if let Some(name) = self.violates {
+            setup.focus = Property::named(name);
+        }
+        Ok(setup)
+    }
+}
+
+impl Game {
+    /// Plays the level with this number, from 1. `steps` has one [label](raftlab_model::label) on each line.
+    ///
+    /// # Errors
+    ///
+    /// If there is no such level, or a step is not possible.
+    pub fn new(number: &str, steps: &str) -> Result<Game, Refused> {
+        let (_, level) = (1..)
+            .zip(LEVELS.iter())
+            .find(|(other, _)| other.to_string() == number)
+            .ok_or_else(|| Refused::new(format!("There are the levels 1 to {}.", LEVELS.len())))?;
+        let entry = level.rule.map(gallery::find).transpose()?;
+        let setup = level.setup(entry)?;
+        let model = browse::model(setup.clone());
+
+        let start = match entry {
+            Some(entry) => entry.opening(&model, level.given)?,
+            None => Execution::at(&model, model.initial()),
+        };
+        Ok(Game {
+            execution: continued(start, &model, steps)?,
+            level,
+            entry,
+            setup,
+            model,
+        })
+    }
+
+    /// Returns whether the harm has happened.
+    pub fn is_won(&self) -> bool {
+        violated(&self.model, self.execution.last()).is_some()
+    }
+
+    /// Prepares the game for the page.
+    pub fn show(&self) -> ShownGame {
+        ShownGame {
+            level: self.level,
+            execution: show(None, &self.model, &self.execution),
+            is_won: self.is_won(),
+            with_rule: self
+                .with_rule()
+                .map(|execution| execution.stream(self.level.title, None)),
+            reports: self
+                .entry
+                .into_iter()
+                .flat_map(Counterexample::reports)
+                .collect(),
+        }
+    }
+
+    /// Searches from the learner's position. If that is lost, also searches from the earlier ones.
+    ///
+    /// # Errors
+    ///
+    /// If a search ends before it has found a way, or has visited every state.
+    pub fn hint(&self, cancel: &Cancel) -> Result<Hint, Refused> {
+        let result = self.search(self.execution.last(), cancel)?;
+        if let Some(violation) = result.violation {
+            let steps = violation.execution.steps.into_iter();
+            return Ok(Hint::Open {
+                steps: steps.map(|step| step.label).collect(),
+            });
+        }
+
+        Ok(Hint::Lost {
+            states: result.report.progress.states,
+            undo: self.steps_to_undo(cancel)?,
+        })
+    }
+
+    fn steps_to_undo(&self, cancel: &Cancel) -> Result<Option<usize>, Refused> {
+        let now = self.execution.steps.len();
+        for moment in (self.level.given..now).rev() {
+            let result = self.search(self.execution.before(moment), cancel)?;
+            if result.violation.is_some() {
+                return Ok(Some(now - moment));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns the result of a search that has found the harm, or is complete.
+    fn search(&self, position: &State, cancel: &Cancel) -> Result<SearchResult, Refused> {
+        let setup = Setup {
+            position: Some(position.clone()),
+            ..self.setup.clone()
+        };
+        let plan = plan(&setup, cancel);
+        let result = search(self.level.title, setup, &plan, &|_| ())?;
+        if result.violation.is_none() && !result.is_complete() {
+            return Err(Refused::new(
+                "The search has ended early, so it cannot tell whether you can still win. Try again.",
+            ));
+        }
+        Ok(result)
+    }
+
+    /// Takes the steps of a win with the rule enabled, up to the first one that goes differently. If the win did not
+    /// need that step, it is left out, and the replay goes on.
+    fn with_rule(&self) -> Option<Execution> {
+        if !self.is_won() {
+            return None;
+        }
+        let correct = browse::model(Setup {
+            weakening: None,
+            ..self.setup.clone()
+        });
+
+        let mut win = self.execution.clone();
+        loop {
+            let replay = until_different(&correct, &win)?;
+            let shorter = self.without_step(&win, replay.steps.len() - 1);
+            if violated(&self.model, shorter.last()).is_none() {
+                return Some(replay);
+            }
+            win = shorter;
+        }
+    }
+
+    /// Returns an execution without one of its steps, and without those that are then no longer possible.
+    fn without_step(&self, execution: &Execution, index: usize) -> Execution {
+        let mut shorter = execution.clone();
+        shorter.steps.truncate(index);
+        for step in &execution.steps[index + 1..] {
+            shorter.take(&self.model, &step.label);
+        }
+        shorter
+    }
+}
+
+/// Takes the steps of `original` in another model, up to the first one with a different effect. `None` if there is none.
+fn until_different(model: &RaftModel, original: &Execution) -> Option<Execution> {
+    let mut replay = Execution::at(model, model.initial());
+    for step in &original.steps {
+        let repeated = replay.push(model, step.action.clone())?;
+        if !have_same_effect(repeated, step) {
+            return Some(replay);
+        }
+    }
+    None
+}
+
+/// Compares what two steps mean to others: their messages, and the logs, commits and answered reads of all servers. A
+/// vote that is missing on a disk makes no difference yet.
+fn have_same_effect(first: &Transition, second: &Transition) -> bool {
+    let are_alike = |(a, b): (&Server, &Server)| {
+        a.raft().log() == b.raft().log()
+            && a.raft().commit() == b.raft().commit()
+            && a.ghosts.reads_answered == b.ghosts.reads_answered
+    };
+    let mut servers = zip(first.after.servers(), second.after.servers());
+    first.done.sent == second.done.sent && servers.all(are_alike)
+}

@@ -1,0 +1,153 @@
+// Steps of the model that the user chooses in the picture. A click on a message delivers it, and a
+// click on a server offers what else can happen there.
+
+/** @import { Execution, Move } from "#page/answers.js" */
+/** @import { Lab } from "#page/lab.js" */
+import { openMenu } from "#page/menus.js";
+import { button, find } from "#page/widgets.js";
+import { html } from "#viewer/dom.js";
+import { serverFields } from "#viewer/fields.js";
+import { plainText, roleName } from "#viewer/words.js";
+
+/** For the usual kinds of step: the label of the button, and the name of the limit. */
+const WORDS = {
+  timeout: { action: "Time out", limit: "Timeouts" },
+  crash: { action: "Crash", limit: "Crashes" },
+  propose: { action: "Write", limit: "Writes" },
+  read: { action: "Read", limit: "Reads" },
+  heartbeat: { action: "Send heartbeats", limit: "Heartbeats" },
+  retry: { action: "Send again", limit: "Retries" },
+  change: { limit: "Membership changes" },
+};
+
+export const HOW_TO_MOVE = "Click a message to deliver it, or a server to act on it.";
+
+/**
+ * Shows the end of an execution, and lets the user continue it from any moment. The address holds
+ * the user's steps.
+ * @param {Lab} lab
+ * @param {Execution} execution
+ * @param {object} [level] What is special in a level.
+ * @param {number} [level.given] The number of steps at the start that the user cannot change.
+ * @param {boolean} [level.isWon] True if nothing may follow the last step.
+ */
+export function showChoices(lab, execution, level) {
+  const { stream, steps, choices } = execution;
+  const { given = 0, isWon = false } = level ?? {};
+  const isOpen = (moment) => moment >= given && !(isWon && moment === steps.length);
+  const movesAt = (moment) => (isOpen(moment) ? choices[moment].moves : []);
+  const take = (move) => setSteps(lab, [...steps.slice(given, lab.viewer.moment), move.step]);
+
+  const limits = html("ul", { id: "limits", "aria-label": "Limits" });
+  const undoButton = button("Undo", () => undo(lab, 1), {
+    disabled: steps.length === given,
+    title: "Takes back your last step (U).",
+    "aria-keyshortcuts": "U",
+  });
+
+  find("#lab").classList.add("choosing");
+  lab.showStream(stream, {
+    isBrief: Boolean(level),
+    tools: html("div", { class: "tools" }, undoButton, limits),
+    onSeek: (moment) => limits.replaceChildren(...limitItems(execution, moment)),
+    waiting: (moment) =>
+      isOpen(moment) ? movesAt(moment).flatMap((move) => move.message ?? []) : null,
+    onMessageClick: ({ id }) => {
+      const move = movesAt(lab.viewer.moment).find((other) => other.message === id);
+      if (move) take(move);
+    },
+    onServerClick: (name) =>
+      isOpen(lab.viewer.moment) ? offerMoves(lab, execution, name, take) : lab.viewer.inspect(name),
+  });
+  lab.viewer.seek(steps.length);
+
+  // The keyboard goes on from the server that has just acted.
+  const server = lab.viewer.event?.server ?? stream.servers[0];
+  find(`.rv-stage [data-server="${server}"]`).focus({ preventScroll: true });
+}
+
+/**
+ * Takes back the user's last steps.
+ * @param {Lab} lab
+ */
+export function undo(lab, count) {
+  // The address is ahead of the picture if the user clicks quickly.
+  const steps = lab.addressBar.parts.steps?.split("\n") ?? [];
+  setSteps(lab, steps.slice(0, -count));
+}
+
+/** @param {Lab} lab */
+export function setSteps(lab, steps) {
+  lab.addressBar.replace({ ...lab.addressBar.parts, steps: steps.join("\n") });
+  lab.followAddress();
+}
+
+/**
+ * Opens a menu with the steps that can happen at a server now, except for deliveries.
+ * @param {Lab} lab
+ * @param {Execution} execution
+ * @param {string} server
+ * @param {(move: Move) => void} take
+ */
+export function offerMoves({ viewer }, execution, server, take) {
+  viewer.pause();
+  const state = viewer.state[server];
+  const { moves, remaining } = execution.choices[viewer.moment];
+  const own = moves.filter((move) => move.server === server && move.message === null);
+
+  // Few actions have room for their explanations.
+  const actions = own.map((move) => ({
+    label: actionName(move),
+    about: own.length <= 4 ? plainText(move.description) : "",
+    action: () => take(move),
+  }));
+  actions.push({ label: "Show its state", about: "", action: () => viewer.inspect(server) });
+
+  let note = "";
+  if (remaining.some(([kind, count]) => kind === "timeout" && count === 0)) {
+    note = "No timeout is left.";
+  } else if (state.term >= execution.max_term) {
+    note = `${server} cannot time out: it is in term ${state.term}, the last that the limits allow.`;
+  } else if (state.role === "leader") {
+    note = "A leader does not time out. It steps down when it hears of a newer term.";
+  }
+
+  openMenu({
+    title: `${server} · ${roleName(state, server)}`,
+    fields: own.length <= 4 ? serverFields(state) : null,
+    note,
+    actions,
+    onClose: () => viewer.select(null),
+  });
+  viewer.select({ server });
+}
+
+/**
+ * Returns the label of the button for a step at a server.
+ * @param {Move} move
+ */
+export function actionName({ step, server }) {
+  const [kind] = step.split(" ");
+  if (WORDS[kind]?.action) {
+    const [keptWrites = ""] = / keeping .*/.exec(step) ?? [];
+    return WORDS[kind].action + keptWrites;
+  }
+
+  const request = step
+    .replace(`change ${server}: `, "")
+    .replace(/change to \{(.*)\}/, "keep only $1");
+  return capitalized(request);
+}
+
+/** @param {Execution} execution */
+function limitItems(execution, moment) {
+  const item = (name, value) => html("li", {}, `${name}: `, html("b", {}, value));
+  const counters = execution.choices[moment].remaining.map(([kind, count]) =>
+    item(`${WORDS[kind]?.limit ?? capitalized(kind)} left`, count),
+  );
+  return [...counters, item("Last allowed term", execution.max_term)];
+}
+
+function capitalized(text) {
+  return text[0].toUpperCase() + text.slice(1).replaceAll("-", " ");
+}

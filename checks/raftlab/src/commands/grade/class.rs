@@ -320,13 +320,13 @@ impl GradedFile {
                 grade.version
             ));
         }
-        for puzzle in grade.rejected_puzzles() {
-            remarks.push(format!("does not count: {}", puzzle.name));
-        }
+        let puzzles = grade.rejected_puzzles();
+        let rejected: Vec<_> = puzzles.map(|puzzle| puzzle.name.as_str()).collect();
         let mut omissions = grade.checklist.gaps();
         omissions.retain(Gap::is_omission);
         for (label, list) in [
             ("does not count", names(|task| task.status.is_rejected())),
+            ("rejected answer", rejected.join(", ")),
             ("wrong guarantee", names(TaskItem::has_wrong_choice)),
             ("repeated explanation", names(|task| task.is_repeated)),
             ("missing", list_gaps(&omissions)),

@@ -16,6 +16,7 @@
 //! | [`search`] | continues a session in the model checker |
 //! | [`level`] | the levels, in which a learner breaks a cluster that lacks one rule |
 //! | [`lesson`], [`goal`] | the course, and the check of its tasks |
+//! | [`exercise`] | cases that the learner decides in place of a server |
 //! | [`experiment`] | the tasks with knobs and charts |
 //! | [`incident`] | the end of the course: charts from which the learner names a cause |
 //! | [`observed`] | what goals and evidence know of a run, on any backend |
@@ -27,6 +28,7 @@
 pub mod catalogue;
 mod code;
 pub mod example;
+pub mod exercise;
 pub mod experiment;
 pub mod goal;
 pub mod guarantee;
@@ -65,11 +67,13 @@ pub const QUESTION_BYTES_MAX: usize = hand_in::BYTES_MAX;
 /// The page's JavaScript modules, besides those of the viewer.
 const MODULES: &[viewer::Module] = &[
     ("#page/address.js", include_str!("page/address.js")),
+    ("#page/cases.js", include_str!("page/cases.js")),
     ("#page/checker.js", include_str!("page/checker.js")),
     ("#page/choices.js", include_str!("page/choices.js")),
     ("#page/controls.js", include_str!("page/controls.js")),
     ("#page/editor.js", include_str!("page/editor.js")),
     ("#page/engine.js", include_str!("page/engine.js")),
+    ("#page/exercise.js", include_str!("page/exercise.js")),
     ("#page/experiment.js", include_str!("page/experiment.js")),
     ("#page/forms.js", include_str!("page/forms.js")),
     ("#page/hand-in.js", include_str!("page/hand-in.js")),
@@ -112,6 +116,8 @@ pub enum Call {
     Catalogue,
     /// [`lesson::Lesson::open`]
     Lesson,
+    /// [`exercise::round`]
+    Exercise,
     /// [`Experiment::run`]
     Experiment,
     /// [`incident::incident`]
@@ -153,6 +159,10 @@ pub struct Question {
     pub level: String,
     /// Name or text of a lesson.
     pub lesson: String,
+    /// ID of an exercise.
+    pub exercise: String,
+    /// Number of its round.
+    pub round: u32,
     /// Settings that the learner has tried in an experiment.
     pub settings: Vec<Setting>,
     /// Those of them that an earlier call has measured.
@@ -214,6 +224,8 @@ pub fn answer(
         steps,
         level,
         lesson,
+        exercise,
+        round,
         settings,
         trials,
         seed,
@@ -228,6 +240,9 @@ pub fn answer(
         Call::Catalogue => serde_json::to_string(&catalogue::catalogue()),
         Call::Lesson => {
             serde_json::to_string(&lesson::Lesson::open(lesson)?.seeded(hand_in::seed(name)))
+        }
+        Call::Exercise => {
+            serde_json::to_string(&exercise::round(exercise, *round, hand_in::seed(name))?)
         }
         Call::Experiment => {
             let experiment =

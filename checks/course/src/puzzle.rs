@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::hand_in::review::Status;
 use crate::hand_in::{self, HandIn};
-use crate::{Cancel, level};
+use crate::{Cancel, exercise, level};
 
 /// A function that repeats an answer, given the puzzle's ID, the untrusted answer, and the learner's seed. It returns a
 /// line of evidence, or a clause that says why the answer does not count.
@@ -14,7 +14,10 @@ type Repeat = fn(&str, &str, u64, &Cancel) -> Result<String, String>;
 /// The functions that list the puzzles of one kind, and repeat their answers.
 type Kind = (fn() -> Vec<Puzzle>, Repeat);
 
-const KINDS: &[Kind] = &[(level::puzzles, level::repeat)];
+const KINDS: &[Kind] = &[
+    (level::puzzles, level::repeat),
+    (exercise::puzzles, exercise::repeat),
+];
 
 /// A level, an exercise or an incident.
 #[derive(Clone, Debug, Serialize)]

@@ -347,3 +347,81 @@ fn growing_does_not_count_if_two_changes_were_in_force_at_once() {
         "{status:?}"
     );
 }
+
+/// Returns a hand-in with nothing but the three exercises.
+fn only_exercises() -> HandIn {
+    let mut hand_in = HandIn {
+        name: HAND_IN.name.clone(),
+        ..HandIn::default()
+    };
+    for id in ["vote", "append", "commit"] {
+        let answer = crate::exercises::solution(id, hand_in::seed(&hand_in.name));
+        hand_in.puzzles.insert(format!("exercise-{id}"), answer);
+    }
+    hand_in
+}
+
+fn verdict_on_exercises(text: &str) -> Verdict {
+    let required = hand_in::required(&["exercises".into()]).expect("a group");
+    Grade::of(text, &required, &Cancel::default())
+        .expect("a hand-in")
+        .verdict()
+}
+
+#[test]
+fn puzzles_are_optional_unless_a_teacher_requires_them() {
+    let all = hand_in::required(&["all".into()]).expect("a group");
+    assert!(hand_in::tasks().map(|(name, _)| name).eq(all));
+
+    let mut hand_in = only_exercises();
+    assert_eq!(verdict_on_exercises(&file(&hand_in)), Verdict::Verified);
+    assert_eq!(grade(&file(&hand_in)).verdict(), Verdict::Incomplete);
+
+    hand_in.puzzles.remove("exercise-vote");
+    assert_eq!(verdict_on_exercises(&file(&hand_in)), Verdict::Incomplete);
+}
+
+#[test]
+fn an_edited_or_copied_answer_to_a_puzzle_does_not_count() {
+    let honest = only_exercises();
+    let mut forgeries = vec![
+        file(&honest).replace("8 right", "9 right"),
+        file(&HandIn {
+            name: "Grace".into(),
+            ..honest.clone()
+        }),
+    ];
+    for (from, to) in [
+        ("true", "false"),
+        ("true,", ""),
+        (":0", ":1"),
+        ("{", "</script>"),
+    ] {
+        let mut edited = honest.clone();
+        let answer = edited.puzzles.get_mut("exercise-vote").expect("an answer");
+        *answer = answer.replacen(from, to, 1);
+        forgeries.push(file(&edited));
+    }
+
+    for forgery in forgeries {
+        assert_eq!(verdict_on_exercises(&forgery), Verdict::Unexpected);
+    }
+}
+
+#[test]
+fn puzzles_without_a_name_can_be_reviewed_but_not_handed_in() {
+    let mut hand_in = only_exercises();
+    hand_in.name.clear();
+    assert!(page::read(&file(&hand_in)).is_err());
+}
+
+#[test]
+fn puzzles_add_no_line_to_the_write_up() {
+    let write_up_lines = |text: &str| text.lines().position(|line| line.starts_with("<h2>Part 1"));
+    let text = file(&HandIn {
+        puzzles: only_exercises().puzzles,
+        ..HAND_IN.clone()
+    });
+    assert!(text.contains("exercise-vote<td>"));
+    assert_eq!(write_up_lines(&text), write_up_lines(&FILE));
+}

@@ -1,6 +1,7 @@
 //! Integration tests of the web lab's functions. The tests of `raftlab` try its server, and its page in a browser.
 //! The tests in `page/` are JavaScript, and `.ci/page` runs them.
 
+mod exercises;
 mod experiments;
 mod hand_in;
 mod incidents;

@@ -63,6 +63,28 @@ export interface Slide {
   introduces?: string[];
 }
 
+/** An `exercise::Round`. */
+export interface Round {
+  cases: Case[];
+  solution: { round: number; seed: number; answers: Answer[] };
+}
+
+export interface Case {
+  term: number;
+  log: number[];
+  matter: {
+    term?: number;
+    log?: number[];
+    voted_for?: number | null;
+    previous?: number;
+    commit?: number;
+    matched?: number[];
+  };
+  is_figure_7: boolean;
+}
+
+export type Answer = boolean | number[] | null | number;
+
 export interface CourseEntry {
   name: string;
   title: string;

@@ -12,6 +12,7 @@ import { canHeal } from "#page/choices.js";
 import { stageHandlers } from "#page/controls.js";
 import { Editor } from "#page/editor.js";
 import { isAbandoned, throwForAuthor } from "#page/engine.js";
+import { openExercise } from "#page/exercise.js";
 import { openExperiment } from "#page/experiment.js";
 import { HandInPage } from "#page/hand-in.js";
 import { DEMO, drawHome } from "#page/home.js";
@@ -170,6 +171,7 @@ export class Lab {
     if (parts.counterexample) return openCounterexample(this, parts.counterexample);
     if (parts.break) return openSearch(this, parts);
     if (parts.lesson || parts.scenario) return this.openSession(parts);
+    if (parts.exercise) return openExercise(this, parts.exercise);
     if (parts.run) return openRecordedRun(this, parts.run);
     if ("live" in parts) return openLivePage(this, this.addressBar.takeToken());
     if ("incident" in parts) return openIncident(this, parts.incident);

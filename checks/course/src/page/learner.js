@@ -3,10 +3,19 @@
 
 /** @import { CourseEntry, HandIn, Lesson, Solution } from "#page/answers.js" */
 
+/**
+ * @typedef {object} Work
+ * @property {string} name
+ * @property {string[]} [required]
+ * @property {Record<string, Solution>} solved
+ * @property {Record<string, string>} [puzzles]
+ * @property {Record<string, number>} [rounds]
+ */
+
 const STORAGE_KEY = "raftlab-hand-in";
 
 export class Learner {
-  /** @type {Omit<HandIn, "solutions"> & { solved: Record<string, Solution> }} */
+  /** @type {Work} */
   #work = { name: "", solved: {} };
   #canStore = true;
   #storage;
@@ -91,6 +100,18 @@ export class Learner {
   solvePuzzle(name, answer) {
     const work = this.#load();
     work.puzzles = { ...work.puzzles, [name]: answer };
+    this.#store();
+  }
+
+  /** Returns the number of the first round of an exercise that the learner has not ended. */
+  roundOf(exercise) {
+    return this.#load().rounds?.[exercise] ?? 0;
+  }
+
+  endRound(exercise) {
+    const next = this.roundOf(exercise) + 1;
+    const work = this.#load();
+    work.rounds = { ...work.rounds, [exercise]: next };
     this.#store();
   }
 

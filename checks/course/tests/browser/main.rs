@@ -3,6 +3,7 @@
 
 mod assignment;
 mod course;
+mod exercise;
 mod incident;
 mod levels;
 mod live;

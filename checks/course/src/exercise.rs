@@ -1,0 +1,149 @@
+//! Exercises in which the learner is the server n1, and decides about a vote, about entries, or about its commitIndex.
+//!
+//! An exercise is solved by a round of cases without a mistake. A mistake reveals the answer, so the learner then gets
+//! the next round, with other logs in another order. `cases` generates these, and `server` asks the core for the answers.
+
+mod cases;
+mod server;
+
+use raftlab_engine::walk::Rng;
+use serde::{Deserialize, Serialize};
+
+use crate::puzzle::Puzzle;
+use crate::{Cancel, Refused, hand_in};
+
+/// A log, as the terms of its entries.
+pub type Terms = Vec<u64>;
+
+/// The state of the learner's server, and what it has to decide.
+#[derive(Clone, Debug, Serialize)]
+pub struct Case {
+    /// The server's term.
+    pub term: u64,
+    /// Its log.
+    pub log: Terms,
+    /// The matter to decide.
+    pub matter: Matter,
+    /// True if the logs are those of Figure 7 of the Raft paper.
+    pub is_figure_7: bool,
+}
+
+/// Something that a server has to decide.
+#[derive(Clone, Debug, Serialize)]
+#[serde(untagged)]
+pub enum Matter {
+    /// n2 asks for a vote.
+    Vote {
+        /// The candidate's term.
+        term: u64,
+        /// The candidate's log.
+        log: Terms,
+        /// Number of the server for which n1 has voted in its own term.
+        voted_for: Option<u64>,
+    },
+    /// n2 sends entries.
+    Append {
+        /// The sender's term.
+        term: u64,
+        /// The sender's log, up to the last entry that is sent.
+        log: Terms,
+        /// Index of the entry before those that are sent.
+        previous: usize,
+    },
+    /// The server leads, and has heard from its followers.
+    Commit {
+        /// Its commitIndex before that.
+        commit: usize,
+        /// The matchIndex of n2, n3 and so on.
+        matched: Vec<usize>,
+    },
+}
+
+/// The decision about a [`Matter`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(untagged)]
+pub enum Answer {
+    /// True if the vote is granted.
+    Vote(bool),
+    /// The log afterwards, or `None` if the entries are rejected.
+    Append(Option<Terms>),
+    /// The commitIndex afterwards.
+    Commit(u64),
+}
+
+/// The cases of one attempt at an exercise.
+#[derive(Debug, Serialize)]
+pub struct Round {
+    /// The cases, in the order in which they are asked.
+    pub cases: Vec<Case>,
+    /// The core's answers.
+    pub solution: AnswerSheet,
+}
+
+/// The answers to a round. A hand-in contains them as JSON.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct AnswerSheet {
+    /// Number of the round.
+    pub round: u32,
+    /// Seed of its cases. Without it, another learner's yes and no could fit by chance.
+    pub seed: u64,
+    /// One answer for each case.
+    pub answers: Vec<Answer>,
+}
+
+/// Returns the three exercises.
+pub fn puzzles() -> Vec<Puzzle> {
+    let puzzle = |name: &str, title: &str, lesson| Puzzle {
+        name: name.into(),
+        title: title.into(),
+        lesson,
+    };
+    vec![
+        puzzle(
+            "exercise-append",
+            "Do you accept these entries?",
+            "truncated",
+        ),
+        puzzle("exercise-vote", "Do you grant this vote?", "survives"),
+        puzzle("exercise-commit", "How far may you commit?", "figure-8"),
+    ]
+}
+
+/// Returns a round of the exercise `id` for the learner with this seed.
+///
+/// # Errors
+///
+/// If there is no such exercise.
+pub fn round(id: &str, round: u32, learner_seed: u64) -> Result<Round, Refused> {
+    let seed = hand_in::seed(&format!("{learner_seed} {id} {round}"));
+    let cases = cases::generate(id, &mut Rng::for_walk(seed, 0))
+        .ok_or_else(|| Refused::new("The exercises are `append`, `vote` and `commit`."))?;
+    let answers = cases.iter().map(server::answer).collect();
+    Ok(Round {
+        cases,
+        solution: AnswerSheet {
+            round,
+            seed,
+            answers,
+        },
+    })
+}
+
+/// Compares an [`AnswerSheet`] with the core's answers, and returns a line of evidence.
+///
+/// # Errors
+///
+/// The reason why the answers do not count, as a clause for people.
+pub fn repeat(id: &str, answer: &str, seed: u64, _: &Cancel) -> Result<String, String> {
+    let sheet: AnswerSheet = serde_json::from_str(answer).map_err(|_| "the answers are damaged")?;
+    let Round { cases, solution } =
+        round(id, sheet.round, seed).map_err(|refused| refused.error)?;
+
+    if sheet.seed != solution.seed {
+        return Err("the cases were made for another name".into());
+    }
+    if sheet.answers != solution.answers {
+        return Err("an answer is wrong or missing".into());
+    }
+    Ok(format!("{} right answers in a row", cases.len()))
+}

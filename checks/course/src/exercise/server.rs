@@ -1,0 +1,144 @@
+//! Puts the real core into the state of a case, and reads the answer from what it does.
+
+use std::convert::Infallible;
+use std::iter::zip;
+
+use raftlab_core::{
+    AppendResult, Body, Command, Config, Durable, Entry, Index, Input, LogId, Message, Payload,
+    Raft, Round, ServerId, Span, Term, Time, Timer, Voters,
+};
+
+use super::{Answer, Case, Matter};
+
+/// Number of the server that sends the requests.
+const SENDER: u64 = 2;
+
+/// Returns the core's answer to a case.
+pub fn answer(case: &Case) -> Answer {
+    match &case.matter {
+        Matter::Vote {
+            term,
+            log,
+            voted_for,
+        } => {
+            let mut server = Server::new(3, case.term, &case.log, *voted_for);
+            let request = Body::RequestVote {
+                last: last_entry(log),
+                transfer: false,
+            };
+            let replies = server.receive(SENDER, *term, request);
+            Answer::Vote(replies.contains(&Body::VoteReply { granted: true }))
+        }
+        Matter::Append {
+            term,
+            log,
+            previous,
+        } => {
+            let mut server = Server::new(3, case.term, &case.log, None);
+            let replies = server.receive(SENDER, *term, append_entries(log, *previous, 0));
+            let is_accepted = replies.contains(&acceptance(log.len()));
+            let terms = server.0.log().entries().iter().map(|entry| entry.id.term.0);
+            Answer::Append(is_accepted.then(|| terms.collect()))
+        }
+        Matter::Commit { commit, matched } => {
+            let mut server = Server::leader(matched.len() as u64 + 1, case, *commit);
+            for (follower, index) in zip(2.., matched) {
+                server.receive(follower, case.term, acceptance(*index));
+            }
+            Answer::Commit(server.0.commit().0)
+        }
+    }
+}
+
+/// The server n1, with a disk that confirms each write at once.
+struct Server(Raft);
+
+impl Server {
+    /// Starts a follower in a cluster of `size` servers.
+    fn new(size: u64, term: u64, log: &[u64], voted_for: Option<u64>) -> Server {
+        let voters = Voters::new((1..=size).map(ServerId));
+        let config = Config::new(ServerId(1), voters).expect("n1 is a voter");
+        let mut durable = Durable {
+            term: Term(term),
+            voted_for: voted_for.map(ServerId),
+            ..Durable::default()
+        };
+        durable.log.replace_after(Index(0), &entries(log));
+        Server(Raft::recover(config, durable).0)
+    }
+
+    /// Returns a leader with the term and the log of a case.
+    fn leader(size: u64, case: &Case, commit: usize) -> Server {
+        // The entries of earlier terms, and how far they are committed, come from the leader before it.
+        let inherited = case.log.partition_point(|term| *term < case.term);
+        let mut server = Server::new(size, 0, &[], None);
+        let request = append_entries(&case.log[..inherited], 0, commit);
+        server.receive(SENDER, case.term - 1, request);
+
+        server.step(Input::Timeout(Timer::Election));
+        for voter in 2..=size {
+            server.receive(voter, case.term, Body::VoteReply { granted: true });
+        }
+
+        // The first entry of its own term is its no-op.
+        for _ in inherited + 1..case.log.len() {
+            server.step(Input::Propose(Command::new(b"")));
+        }
+        server
+    }
+
+    fn receive(&mut self, from: u64, term: u64, body: Body) -> Vec<Body> {
+        self.step(Input::Receive {
+            from: ServerId(from),
+            message: Message {
+                term: Term(term),
+                body,
+            },
+        })
+    }
+
+    /// Handles an input, and returns what the server sends.
+    fn step(&mut self, input: Input) -> Vec<Body> {
+        let effects = self.0.step(Time(0), input);
+        let Ok(outbox) = effects.persist(|_| Ok::<(), Infallible>(()));
+        if let Some(persisted) = outbox.persisted {
+            self.step(Input::Persisted(persisted));
+        }
+
+        let sent = outbox.messages.into_iter();
+        sent.map(|(_, message)| message.body).collect()
+    }
+}
+
+fn entries(log: &[u64]) -> Vec<Entry> {
+    let entry = |index| Entry {
+        id: last_entry(&log[..index]),
+        payload: Payload::Noop,
+    };
+    (1..=log.len()).map(entry).collect()
+}
+
+fn last_entry(log: &[u64]) -> LogId {
+    let term = log.last().copied().unwrap_or(0);
+    LogId::new(Term(term), Index(log.len() as u64))
+}
+
+/// Returns the request that sends the entries of `log` after the index `previous`.
+fn append_entries(log: &[u64], previous: usize, commit: usize) -> Body {
+    Body::AppendEntries {
+        prev: last_entry(&log[..previous]),
+        entries: entries(log).split_off(previous),
+        commit: Index(commit as u64),
+        round: Round(0),
+    }
+}
+
+/// Returns the reply of a follower whose log matches up to `index`.
+fn acceptance(index: usize) -> Body {
+    let matched = Index(index as u64);
+    Body::AppendReply {
+        answer: AppendResult::Accepted { matched },
+        round: Round(0),
+        promise: Span(0),
+    }
+}

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { compareEnds, decisionOf } from "#viewer/decisions.js";
+import { compareEnds, decisionOf, lostEntry } from "#viewer/decisions.js";
 import { Timeline } from "#viewer/timeline.js";
 
 /** Returns a server in term 3 whose log has entries of these terms. */
@@ -70,4 +70,18 @@ test("a snapshot has the last value of each key that was not deleted", () => {
 
 test("a snapshot claims no data if a write may have failed its condition", () => {
   assert.equal(dataAfter(["x=1", "x=2"], "compare-and-swap x"), null);
+});
+
+test("a lost entry is the first committed one that the leader lacks", () => {
+  /** @type {any} */
+  const states = {
+    n1: server([1, 1, 1], { commit: 2 }),
+    n2: server([1, 3]),
+    n3: server([1, 1, 3]),
+  };
+  assert.deepEqual(lostEntry("n2", states).cells, [
+    { server: "n1", index: 2, term: 1 },
+    { server: "n2", index: 2, term: 3 },
+  ]);
+  assert.equal(lostEntry("n3", states), null);
 });

@@ -25,6 +25,7 @@ const ANSWERS = {
   compact: ["drops those entries"],
   install: ["installs the snapshot"],
   read: ["answers the read"],
+  inherit: ["", "leads without it"],
   configure: ["", "bypasses the log"],
 };
 
@@ -56,10 +57,11 @@ export function comparedCells({ cells, entry, tally }) {
  * @param {Introduced} introduced
  */
 export function comparisonCard(decision, introduced) {
-  const { server, subject, isYes } = decision;
+  const { server, subject, isYes, isAgainstRule } = decision;
   const [yes, no] = ANSWERS[introduced.has("role") ? subject : "confirm"];
-  const answer = html("b", {}, isYes ? `✓ ${server} ${yes}` : `✗ ${server} ${no}`);
-  const look = classes("rv-comparison", !isYes && "rv-no");
+  const agreement = isAgainstRule ? `⚠ ${server} ${yes} anyway` : `✓ ${server} ${yes}`;
+  const answer = html("b", {}, isYes ? agreement : `✗ ${server} ${no}`);
+  const look = classes("rv-comparison", (!isYes || isAgainstRule) && "rv-no");
   return html(
     "div",
     { class: look, "data-subject": subject },
@@ -71,7 +73,7 @@ export function comparisonCard(decision, introduced) {
 /** @param {Decision} decision */
 function comparisons(decision, introduced) {
   const { server, sender, terms, earlierVote, leader, tally, entry, term } = decision;
-  if (decision.change) return changeShown(decision);
+  if (decision.change && !tally) return changeShown(decision);
   if (decision.subject === "read") return proofOfRead(decision);
   if (terms) return termsCompared([`message of ${sender}`, `${server} was in`], terms);
   if (earlierVote) {
@@ -140,7 +142,7 @@ function cellsCompared({ subject, sender, cells: [theirs, own] }) {
     return compared(end(theirs), relation(compareEnds(theirs, own)), end(own));
   }
 
-  const role = subject === "append" ? "previous entry of" : "new entry of";
+  const role = { append: "previous entry of", inherit: "committed by" }[subject] ?? "new entry of";
   const left = operand(`${role} ${theirs.server}`, cellChip(theirs));
   const right = operand(`in the log of ${own.server}`, cellChip(own));
   return compared(left, theirs.term === own.term ? "=" : "≠", right);

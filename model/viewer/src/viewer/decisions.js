@@ -16,6 +16,7 @@ import { deletedEntries, entryAt, lastIndex, quorum } from "#viewer/raft.js";
  * @property {string} server The server that decides.
  * @property {string} subject One of those for which `comparison.js` has an answer.
  * @property {boolean} isYes
+ * @property {boolean} [isAgainstRule] True if the server could say yes only because a rule is off.
  * @property {string} [sender] The server that has asked.
  * @property {[number, number]} [terms] The sender's term and the server's own, if they decide.
  * @property {[Cell, Cell]} [cells] The sender's entry and the server's own.
@@ -33,6 +34,7 @@ import { deletedEntries, entryAt, lastIndex, quorum } from "#viewer/raft.js";
  * @property {Message} message The message that the event delivers, if any.
  * @property {ServerState} before The state of the event's server, if it has one.
  * @property {ServerState} after
+ * @property {boolean} [isOfModel] True in an execution of the model, which is about a safety rule.
  */
 
 /**
@@ -57,7 +59,30 @@ export function decisionOf(step) {
     ofLeaderCommit,
   ];
   const decision = kinds.map((of) => of(step)).find(Boolean) ?? null;
-  return decision && { server: event.server, sender: message?.from, ...decision };
+  const isAgainstRule = event.because?.some((reason) => reason.includes(", against "));
+  return decision && { server: event.server, sender: message?.from, isAgainstRule, ...decision };
+}
+
+/**
+ * Compares a committed entry with what the leader that lacks it has at its index.
+ * @param {string} leader
+ * @param {Record<string, ServerState>} states
+ * @returns {Decision | null}
+ */
+export function lostEntry(leader, states) {
+  for (const [server, { log, commit }] of Object.entries(states)) {
+    for (const { index, term } of log.filter((entry) => entry.index <= commit)) {
+      const own = cellOf(leader, states[leader], index);
+      if (!own || own.term === term) continue;
+      return {
+        server: leader,
+        subject: "inherit",
+        isYes: false,
+        cells: [{ server, index, term }, own],
+      };
+    }
+  }
+  return null;
 }
 
 /** Returns whether a message answers a request with no. */
@@ -107,7 +132,8 @@ function groundsOfVote({ event, message, before, after }, { theirs, isPreVote, i
 }
 
 /**
- * A newer term is the news if a leader steps down, or if the step has no vote and no conflict.
+ * A newer term is the news if the step has no vote and no conflict, or if a leader steps down in a
+ * run.
  * @returns {any}
  */
 function ofTerm(step) {
@@ -117,7 +143,7 @@ function ofTerm(step) {
 
   const [theirs, own] = (ofAppend(step) ?? ofConflict(step))?.cells ?? [];
   const hasOtherNews = ofVote(step) || theirs?.term !== own?.term;
-  if (before.role !== "leader" && hasOtherNews) return null;
+  if (hasOtherNews && (before.role !== "leader" || step.isOfModel)) return null;
   return {
     subject: before.role === "leader" ? "resign" : "follow",
     isYes: true,
@@ -191,12 +217,23 @@ function ofCommit({ event, message, before, after }) {
   return { subject: "commit", isYes, tally, entry, term: after.term };
 }
 
-function ofTimeout({ event, before, after }) {
+function ofTimeout({ event, before, after, isOfModel }) {
   const hasFired = event.timeout !== undefined || event.kind === "timeout";
   const change = [before.term, after.term];
-  if (hasFired && after.role === "candidate" && after.term > before.term) {
-    return { subject: "campaign", isYes: true, change };
+  const isNewTerm = hasFired && after.term > before.term;
+
+  // Without the rule of the majority, its own vote is enough.
+  const ownVote = isOfModel &&
+    after.voters?.includes(event.server) && {
+      tally: { voters: after.voters, counted: [event.server] },
+    };
+  if (isNewTerm && after.role === "leader" && ownVote) {
+    return { subject: "win", isYes: true, ...ownVote };
   }
+  if (isNewTerm && after.role === "candidate") {
+    return { subject: "campaign", isYes: true, change, ...ownVote };
+  }
+
   const asks = hasFired && event.sent?.some(({ kind }) => kind === "PreVote");
   return asks ? { subject: "ask", isYes: true, change } : null;
 }

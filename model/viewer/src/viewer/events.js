@@ -104,6 +104,9 @@ export function summarizeEvent(timeline, moment) {
   const event = timeline.event(moment);
   if (event.violation) return [violationLine(event)];
 
+  // The model has few steps, and any of their reasons may be the one about the disabled rule.
+  if (!timeline.hasClock) return [html("p", { class: "rv-effect" }, stepText(timeline, moment))];
+
   // The label of a delivery or of a disk's work says less than its effect. And why a server has
   // waited for its disk is a detail, unless that decides an election or a commit.
   const isOfDisk = event.kind === "disk";
@@ -113,6 +116,17 @@ export function summarizeEvent(timeline, moment) {
   const lines = [html("p", { class: "rv-effect" }, effect)];
   if (reason) lines.push(html("p", { class: "rv-because" }, withCode(`${reason}.`)));
   return lines;
+}
+
+/** Returns all reasons for a step of the model, or else what has happened. */
+function stepText(timeline, moment) {
+  const { because = [], label } = timeline.event(moment);
+  const news = because.filter(
+    (reason) => because.length === 1 || !reason.includes("moves to term"),
+  );
+  const reasons = news.map((reason) => mainReason([reason])).filter(Boolean);
+  const sentences = reasons.length > 0 ? reasons : [label, ...timeline.effects(moment)];
+  return `${sentences.join(". ")}.`;
 }
 
 function violationLine({ violation = null }) {

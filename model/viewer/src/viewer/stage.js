@@ -156,7 +156,7 @@ export class Stage {
       positions,
       obstacles: this.#obstacles,
       area: this.#area,
-      waiting: isPlaying ? null : this.#waiting?.(moment),
+      waiting: isPlaying ? null : this.#waiting,
     });
     if (this.#selection) this.select(this.#selection);
   }

@@ -9,7 +9,7 @@
 /** @import { Decision } from "#viewer/decisions.js" */
 /** @import { States, Stream, StreamEvent } from "#viewer/stream.js" */
 import { changeText, changedWrite } from "#viewer/changes.js";
-import { compareEnds, decisionOf, isRefusal } from "#viewer/decisions.js";
+import { compareEnds, decisionOf, lostEntry, isRefusal } from "#viewer/decisions.js";
 import { Film } from "#viewer/film.js";
 import { MemberChanges } from "#viewer/members.js";
 import { Network } from "#viewer/network.js";
@@ -386,9 +386,25 @@ export class Timeline {
     if (event.request?.is_done) return this.#proofOfRead(event.request);
     if (event.kind === "restart") return this.#otherVoters(moment);
 
-    const decision = decisionOf({ event, message: this.delivered(moment), ...this.change(moment) });
-    if (decision?.subject !== "win") return decision;
-    return { ...decision, cells: this.#comparedByVoter(this.delivered(moment)) };
+    const lost = this.#lostEntry(moment);
+    if (lost) return lost;
+
+    const message = this.delivered(moment);
+    const decision = decisionOf({
+      event,
+      message,
+      isOfModel: !this.hasClock,
+      ...this.change(moment),
+    });
+    if (decision?.subject !== "win" || !message) return decision;
+    return { ...decision, cells: this.#comparedByVoter(message) };
+  }
+
+  /** Returns the committed entry that the newest leader lacks, if that is the event's violation. */
+  #lostEntry(moment) {
+    if (this.event(moment).violation?.property !== "Leader Completeness") return null;
+    const [leader] = this.leadersAt(moment);
+    return leader && lostEntry(leader.name, this.states[moment]);
   }
 
   /** Returns the last entries that the sender of a vote has compared, if they differ. */

@@ -5,7 +5,7 @@
 /** @import { Timeline } from "#viewer/timeline.js" */
 import { isRefusal } from "#viewer/decisions.js";
 import { buttonRole, classes, svg, textWidth } from "#viewer/dom.js";
-import { Path, nearestFreeSpot } from "#viewer/geometry.js";
+import { Path, RADIUS, nearestFreeSpot } from "#viewer/geometry.js";
 import { arrow, messageClass, tooltip } from "#viewer/shapes.js";
 import { messageText } from "#viewer/words.js";
 
@@ -21,6 +21,8 @@ const SMALL_DOT = { width: 9, height: 9 };
 const CARD = { width: 94, height: 33 };
 /** The room that a card takes, with a gap to its neighbors. */
 const CARD_ROOM = { width: CARD.width + 10, height: CARD.height + 8 };
+/** The room that a server takes among cards, with its tags and the ring of a selection. */
+const SERVER_ROOM = { width: 2 * RADIUS + 8, height: 2 * RADIUS + 14 };
 
 export class Traffic {
   arrowLayer = svg("g");
@@ -52,19 +54,24 @@ export class Traffic {
    * @param {Map<string, { x: number, y: number }>} scene.positions The position of each server.
    * @param {object[]} scene.obstacles Boxes that messages must not cover.
    * @param {{ width: number, height: number }} scene.area
-   * @param {number[] | null} [scene.waiting] The ids of the messages to show as cards.
+   * @param {(moment: number) => number[] | null} [scene.waiting] See the options of the viewer.
    */
   draw(scene) {
     this.#scene = scene;
     this.#pills = this.#layOut(scene.moment);
     this.#nextPills = null;
 
+    this.arrowLayer.replaceChildren();
+    if (scene.waiting?.(scene.moment)) {
+      const spots = [...this.#cardSpots()];
+      this.pillLayer.replaceChildren(...spots.map(([id, spot]) => this.#card(id, spot)));
+      return;
+    }
+
     // Dots come first, so that they pass behind the labels.
     const pills = [...this.#pills.values()].sort((a, b) => a.hasLabel - b.hasLabel);
-    const elements = scene.waiting ? this.#cards() : pills.map((pill) => pill.element);
-    this.pillLayer.replaceChildren(...elements);
+    this.pillLayer.replaceChildren(...pills.map((pill) => pill.element));
 
-    this.arrowLayer.replaceChildren();
     const arrived = this.#shownArrival(scene.moment);
     if (arrived) {
       const path = this.#path(arrived);
@@ -161,22 +168,28 @@ export class Traffic {
     return pills;
   }
 
-  /** Returns a card for each waiting message. Older ones choose first, so that few cards move. */
-  #cards() {
-    const { waiting, obstacles, area } = this.#scene;
-    const taken = [...obstacles];
-    const cards = [];
-    for (const id of waiting.toSorted((a, b) => a - b)) {
-      const message = this.#timeline.network.messages.get(id);
-      const wanted = this.#path(message).at(0.7);
-      const spot = nearestFreeSpot(wanted, CARD_ROOM, taken, area) ?? wanted;
-      taken.push({ ...spot, ...CARD_ROOM });
-      cards.push(this.#card(message, spot));
+  /** Returns the spot of each waiting message, by its id. It stays where it has first appeared. */
+  #cardSpots() {
+    const { waiting, positions, area, moment: now } = this.#scene;
+    const servers = [...positions.values()].map((position) => ({ ...position, ...SERVER_ROOM }));
+
+    let spots = new Map();
+    for (let moment = 0; moment <= now; moment++) {
+      const ids = waiting(moment) ?? [];
+      spots = new Map([...spots].filter(([id]) => ids.includes(id)));
+
+      // The newest messages matter most, so they get the best of the free spots.
+      for (const id of ids.filter((other) => !spots.has(other)).sort((a, b) => b - a)) {
+        const wanted = this.#path(this.#timeline.network.messages.get(id)).at(0.7);
+        const spot = nearestFreeSpot(wanted, CARD_ROOM, [...servers, ...spots.values()], area);
+        spots.set(id, { ...(spot ?? wanted), ...CARD_ROOM });
+      }
     }
-    return cards;
+    return spots;
   }
 
-  #card(message, spot) {
+  #card(id, spot) {
+    const message = this.#timeline.network.messages.get(id);
     const { from, to, term, sent, arrivals } = message;
     const { moment } = this.#scene;
     const hasArrivedBefore = arrivals.some((arrival) => arrival <= moment);

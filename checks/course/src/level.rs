@@ -46,6 +46,8 @@ pub struct Level {
     pub given: usize,
     /// A sentence about that position.
     position: &'static str,
+    /// The plan of a win, which comes with each hint.
+    idea: &'static str,
     /// Length of the shortest counterexample from there. A test compares it with a search.
     pub par: usize,
     /// How the rule prevents the harm, as a sentence.

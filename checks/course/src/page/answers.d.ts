@@ -189,6 +189,7 @@ interface Level {
   harm: string;
   given: number;
   position: string;
+  idea: string;
   par: number;
   moral: string;
 }

@@ -78,14 +78,14 @@ export class HandInPage {
     const { tasks, puzzles, needed } = this.#checklist;
     const required = tasks.filter((task) => task.is_required);
     const unused = unusedGuarantees(this.#checklist);
-    const listedPuzzles = puzzles.filter((puzzle) => puzzle.is_required || isShown(puzzle));
+    const requiredPuzzles = puzzles.filter((puzzle) => puzzle.is_required);
 
     const items = [
       checkItem("Required tasks solved", required, isShown),
       checkItem("Guarantees chosen", required, isMapped),
       checkItem("Explanations written", required, (task) => hasOwnExplanation(task, tasks)),
       checkItem("Different guarantees used", needed, (guarantee) => !unused.includes(guarantee)),
-      checkItem("Puzzles solved", listedPuzzles, isShown),
+      checkItem("Required puzzles solved", requiredPuzzles, isShown),
     ];
     find("#checklist").replaceChildren(...items.filter(Boolean));
 

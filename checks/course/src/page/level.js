@@ -64,7 +64,7 @@ class LevelView {
     if (isWon) this.#keepSolution();
 
     const rule = level.rule
-      ? [html("b", {}, "One rule is off: "), level.flaw]
+      ? [html("b", {}, "The bug: "), level.flaw]
       : [html("b", {}, "All rules are on.")];
     const par = level.rule ? ` · par: ${level.par}` : "";
     const score = html(
@@ -138,6 +138,11 @@ class LevelView {
 
   #advice() {
     const { level, execution } = this.#game;
+    const solution = this.#lab.learner.puzzles[this.#name];
+    if (this.#stepCount === 0 && solution && level.rule) {
+      const href = address({ ...this.#position, steps: solution });
+      return [level.position, html("a", { href }, "Show your solution")];
+    }
     if (this.#stepCount === 0) return `${level.position} ${HOW_TO_MOVE}`;
     if (execution.choices.at(-1).moves.length === 0) {
       return "Nothing more can happen within the limits. Undo some steps, or start over.";
@@ -205,7 +210,7 @@ class LevelView {
       "div",
       { id: "rule-evidence" },
       sourceLine({ ...rule.code, file: `The rule in our core, ${rule.code.file}` }),
-      html("p", {}, html("b", {}, "Reports of this bug: "), links),
+      html("p", {}, html("b", {}, "This bug was reported in: "), links),
     );
   }
 
@@ -238,13 +243,16 @@ class LevelView {
     if (hint.kind === "open") {
       this.#respond(
         html("b", {}, `You can still win, in ${counted(hint.steps.length, "more step")}.`),
+        ` ${this.#game.level.idea}`,
         button("Show the next step", () => this.#pointAt(hint.steps[0])),
       );
     } else {
+      const { stream } = this.#game.execution;
       const effort = hint.states === 1 ? "1 state" : `${hint.states.toLocaleString("en")} states`;
       this.#respond(
         html("b", {}, "This cannot be won any more."),
-        ` The model checker has tried every way to go on (${effort}).`,
+        ` The model checker has tried every way to go on (${effort}). `,
+        `Your last chance was before this step: ${stream.events.at(-hint.undo).label}.`,
         button(`Undo ${counted(hint.undo, "step")}`, () => undo(this.#lab, hint.undo)),
       );
     }
@@ -260,7 +268,7 @@ class LevelView {
     const advice = message
       ? `Deliver the framed message, from ${message.from} to ${message.to}.`
       : `Click ${move.server}, and choose “${actionName(move)}”.`;
-    this.#respond(html("b", {}, "Next step: "), advice);
+    this.#respond(html("b", {}, `Next step: ${advice}`), ` ${this.#game.level.idea}`);
 
     viewer.seek(viewer.length);
     viewer.select(message ? { message: message.id } : { server: move.server });

@@ -10,7 +10,8 @@ const FOCUS_STEPS = { ArrowDown: 1, ArrowUp: -1, ArrowRight: 1, ArrowLeft: -1 };
 /**
  * @typedef {object} MenuAction
  * @property {string} label
- * @property {() => void} action Is called just before the menu closes.
+ * @property {() => void} [action] Is called just before the menu closes. Without it, the button is
+ *   disabled.
  * @property {string} [about] A sentence that explains the action.
  * @property {string} [group] The heading of its group. Only a menu without groups has large
  *   buttons, with room for the explanations.
@@ -104,7 +105,8 @@ function actionButton({ label, about, look, action, onPress }, { hasRoom }) {
   return button(content, choose, {
     class: classes(look),
     title: !isExplained && about,
-    "data-action": true,
+    disabled: !action,
+    "data-action": Boolean(action),
     onpointerdown: () => onPress?.(),
   });
 }

@@ -6,7 +6,6 @@
 import { openMenu } from "#page/menus.js";
 import { button, find } from "#page/widgets.js";
 import { html } from "#viewer/dom.js";
-import { serverFields } from "#viewer/fields.js";
 import { plainText, roleName } from "#viewer/words.js";
 
 /** For the usual kinds of step: the label of the button, and the name of the limit. */
@@ -92,34 +91,43 @@ export function setSteps(lab, steps) {
 export function offerMoves({ viewer }, execution, server, take) {
   viewer.pause();
   const state = viewer.state[server];
-  const { moves, remaining } = execution.choices[viewer.moment];
+  const { moves } = execution.choices[viewer.moment];
   const own = moves.filter((move) => move.server === server && move.message === null);
-
-  // Few actions have room for their explanations.
-  const actions = own.map((move) => ({
+  const hasRoom = own.length <= 3;
+  const actionOf = (move) => ({
     label: actionName(move),
-    about: own.length <= 4 ? plainText(move.description) : "",
+    about: hasRoom ? plainText(move.description) : "",
     action: () => take(move),
-  }));
-  actions.push({ label: "Show its state", about: "", action: () => viewer.inspect(server) });
+  });
 
-  let note = "";
-  if (remaining.some(([kind, count]) => kind === "timeout" && count === 0)) {
-    note = "No timeout is left.";
-  } else if (state.term >= execution.max_term) {
-    note = `${server} cannot time out: it is in term ${state.term}, the last that the limits allow.`;
-  } else if (state.role === "leader") {
-    note = "A leader does not time out. It steps down when it hears of a newer term.";
-  }
+  // "Time out" always comes first, so that no other action takes its place.
+  const timeout = own.find((move) => move.step.startsWith("timeout"));
+  const actions = [
+    timeout ? actionOf(timeout) : { label: WORDS.timeout.action },
+    ...own.filter((move) => move !== timeout).map(actionOf),
+    { label: "Show its state", action: () => viewer.inspect(server) },
+  ];
 
   openMenu({
     title: `${server} · ${roleName(state, server)}`,
-    fields: own.length <= 4 ? serverFields(state) : null,
-    note,
+    note: timeout
+      ? "What happens to this server next?"
+      : whyNoTimeout(execution, viewer.moment, state),
     actions,
     onClose: () => viewer.select(null),
   });
   viewer.select({ server });
+}
+
+/** @param {Execution} execution */
+function whyNoTimeout(execution, moment, { term, role }) {
+  const remaining = Object.fromEntries(execution.choices[moment].remaining);
+  if (remaining.timeout === 0) return "No timeout is left.";
+  if (term >= execution.max_term) {
+    return `It cannot time out: term ${term} is the last one allowed.`;
+  }
+  if (role === "leader") return "A leader does not time out, until a newer term deposes it.";
+  return "It starts no election now.";
 }
 
 /**

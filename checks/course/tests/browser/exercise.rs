@@ -34,7 +34,7 @@ fn exercises_are_solved_by_a_round_without_a_mistake_and_graded() {
         }
 
         page.link(&json!({ "hand-in": "" }));
-        page.see("Puzzles solved 3 of 3 Nothing is missing.");
+        page.see("Required puzzles solved 3 of 3 Nothing is missing.");
         page.click("Save the hand-in");
         lab.saved(page, "hand-in.html");
         let (code, output) = lab.run(&["grade", "hand-in.html", "--require", "exercises"]);
@@ -57,7 +57,7 @@ fn a_puzzle_without_a_name_is_listed_and_saving_asks_for_the_name() {
         ));
 
         page.click("Your hand-in");
-        page.see("Puzzles solved 1 of 1");
+        page.see("8 right answers in a row");
         page.click("Save the hand-in");
         page.see("Enter your name first. It goes on the file.");
     });

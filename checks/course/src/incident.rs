@@ -1,201 +1,312 @@
-//! The end of the course: an incident that the learner diagnoses from its metrics.
+//! The end of the course: incidents that the learner diagnoses from their charts, and then remedies.
 //!
-//! A seed chooses the cause and the details. The charts show only what monitoring has sampled, and never the faults.
+//! The learner's seed and the incident's number choose a cause, one of its templates, and the details. A template is a
+//! scenario in which `$a`, `$b` and `$c` are the first three servers in some order, and `$a` is the one to be named.
+//! Comments mark the period of the evidence, and the place of the remedy. No template says which remedy is right: the
+//! simulator carries out the learner's choice, and the result is measured.
 
-use raftlab_common::format::float;
-use raftlab_monitoring::{Sample, Second};
+pub mod causes;
+mod dashboard;
+
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+
 use raftlab_runner::Record;
+use raftlab_runner::cluster::Cluster;
 use raftlab_runner::record::Samples;
 use raftlab_scenario::template::fill;
 use raftlab_viewer::stream::Curve;
-use serde::Serialize;
+use raftlab_workload::operation::{Action, Outcome};
+use serde::{Deserialize, Serialize};
 
-use crate::{Cancel, Refused, session};
+use self::causes::{CAUSES, Cause, DO_NOTHING, REMEDIES, Remedy};
+use crate::puzzle::Puzzle;
+use crate::{Cancel, Refused, hand_in, session};
 
-/// A cause from which the learner chooses.
-#[derive(Debug, Serialize)]
-pub struct Cause {
-    /// Name on its button.
-    pub name: &'static str,
-    /// What the name means.
-    meaning: &'static str,
-    /// Response to a learner who chooses it wrongly: what the charts would show then.
-    otherwise: &'static str,
-    /// Titles of the charts that tell it from the other causes, each with what it shows.
-    evidence: &'static [(&'static str, &'static str)],
-}
+/// Number of incidents in a round. It has every cause, and some twice, so that the last cannot be told by elimination.
+/// The first round counts for the hand-in.
+pub const ROUND: usize = 8;
 
-/// An incident, with its answer. The page shows the answer last.
+// The comments that divide a template.
+const EVIDENCE_BEGINS: &str = "# evidence begins";
+const EVIDENCE_ENDS: &str = "# evidence ends";
+const REMEDY: &str = "# remedy";
+
+/// Line that gives a remedy time to work. The cluster must be healthy from then on.
+const SETTLE: &str = "wait 4s # for the remedy to work";
+
+/// The clients for which `$load` stands. They have so many keys that a lost write leaves its key missing.
+const LOAD: &str = "load 3 clients reads 0:1 keys 10000 rate 6";
+
+/// A write to the newest leader, which the clients of the load do not find while an older one serves them. In a template,
+/// `$writes` stands for four seconds of these.
+const WRITE: &str = "put k{1..999999} 1 to leader\nwait 250ms\n";
+
+/// Time by which the learner may miss the evidence, in microseconds. A chart can show a change a second early.
+const MARGIN_US: u64 = 1_500_000;
+
+/// An incident up to the moment at which the learner is called, with its diagnosis. Times are microseconds since its start.
 #[derive(Debug, Serialize)]
 pub struct Incident {
-    /// The lines of the dashboard, with times in microseconds since the start.
+    /// Lines of the charts.
     pub curves: Vec<Curve>,
-    /// All causes.
-    pub causes: &'static [Cause],
-    /// Position of the true cause among them.
+    causes: &'static [Cause],
+    remedies: &'static [Remedy],
+    /// Position of the true cause in [`CAUSES`].
     pub cause: usize,
-    /// Time before which nothing unusual has happened, in microseconds.
-    pub onset: u64,
-    /// Scenario that replays the incident. Its comment says what has happened.
-    pub scenario: String,
-    /// That comment.
-    story: String,
+    /// Server that the learner must name.
+    pub server: String,
+    /// Period in which the learner must point to the evidence.
+    pub evidence: RangeInclusive<u64>,
+    /// Time at which a remedy is applied.
+    pub now: u64,
+    /// Account of what has happened.
+    pub story: String,
+    /// Whole scenario, without a remedy.
+    #[serde(skip)]
+    scenario: String,
+    #[serde(skip)]
+    record: Record,
 }
 
-const REQUESTS: &str = "Requests per second";
-const LEADER: &str = "Who claims to be the leader";
-const TERM: &str = "Term";
-const FSYNC: &str = "Slowest writes to disk";
-const COMMIT: &str = "commitIndex";
-const VOTERS: &str = "Voters that each server counts";
+/// The run of an incident with a remedy.
+#[derive(Debug, Serialize)]
+pub struct Aftermath {
+    /// Lines of the charts, from the start of the incident.
+    pub curves: Vec<Curve>,
+    /// Effect of the remedy.
+    pub effect: Effect,
+    /// Number of confirmed writes that are in the store of no running server in the end.
+    pub lost_writes: usize,
+    /// Scenario that replays the run.
+    pub scenario: String,
+}
 
-const CAUSES: [Cause; 4] = [
-    Cause {
-        name: "A slow disk",
-        meaning: "Writes to a log take far too long.",
-        otherwise: "Then some server's writes to disk would have become much slower than before.",
-        evidence: &[(
-            FSYNC,
-            "Writes to disk take many times longer than before, and no other cause does that.",
-        )],
-    },
-    Cause {
-        name: "No pre-vote",
-        meaning: "A server that was cut off returns, and deposes the leader.",
-        otherwise: "Then one server's term would have climbed alone for seconds, until the others jumped up to it.",
-        evidence: &[(
-            TERM,
-            "One server's term climbs alone, and then the others jump up to it. With pre-vote, it would stay flat.",
-        )],
-    },
-    Cause {
-        name: "A bypassed membership",
-        meaning: "Servers were added by editing files, not through the log.",
-        otherwise: "Then the servers would go on disagreeing about the number of voters.",
-        evidence: &[
-            (
-                VOTERS,
-                "Some servers count three voters and others five, for good. Through the log, all would have gone from three to four to five.",
-            ),
-            (
-                LEADER,
-                "Two servers lead at once, and neither steps down, because each has a majority of the voters that it counts.",
-            ),
-            (
-                TERM,
-                "Two groups stay in different terms, and the one in the older term goes on working as if it were the cluster.",
-            ),
-        ],
-    },
-    Cause {
-        name: "Nothing",
-        meaning: "The cluster is healthy, whatever has changed.",
-        otherwise: "Then all disks would stay fast, and the servers would agree about the term and the voters.",
-        evidence: &[
-            (
-                LEADER,
-                "One server leads at a time. A gap of one sample only means that it was taken during a handover.",
-            ),
-            (
-                TERM,
-                "The servers agree about the term, and no term climbs alone.",
-            ),
-            (FSYNC, "All disks stay fast."),
-            (
-                COMMIT,
-                "All servers commit the same entries at the same pace.",
-            ),
-            (VOTERS, "The servers agree about the voters."),
-        ],
-    },
-];
+/// Effect of a remedy.
+#[derive(Debug, PartialEq, Eq, Serialize)]
+#[serde(tag = "kind", content = "trouble", rename_all = "kebab-case")]
+pub enum Effect {
+    /// The cluster is healthy, and nothing needless was done to it.
+    Right,
+    /// The cluster is healthy, but so it is without the remedy.
+    Needless,
+    /// The cluster is not healthy. The clause says why.
+    Useless(String),
+}
 
-/// For each cause, the templates of its scenarios. An empty line separates two of them.
-const TEMPLATES: [&str; 4] = [
-    include_str!("../incidents/slow-disk.txt"),
-    include_str!("../incidents/no-pre-vote.txt"),
-    include_str!("../incidents/bypassed.txt"),
-    include_str!("../incidents/nothing.txt"),
-];
+/// A learner's choices. The hand-in has them as JSON.
+#[derive(Deserialize)]
+struct Answer {
+    cause: usize,
+    server: String,
+    chart: String,
+    time: u64,
+    remedy: usize,
+}
 
-/// The line of a template after which the incident begins.
-const ONSET: &str = "# onset";
+/// Returns the incidents that count for the hand-in.
+pub fn puzzles() -> Vec<Puzzle> {
+    let puzzle = |number| Puzzle {
+        name: format!("incident-{number}"),
+        title: format!("Be on call: incident {number}"),
+        lesson: "bypassed",
+    };
+    (1..=ROUND).map(puzzle).collect()
+}
 
-/// Simulates the incident that a seed chooses.
+/// Checks a learner's answer, and applies its remedy again. Returns one line of evidence.
 ///
 /// # Errors
 ///
-/// If the call is cancelled.
-pub fn incident(seed: u32, cancel: &Cancel) -> Result<Incident, Refused> {
-    // The seed is in the page's address, so its last digit must not give away the cause.
-    let choice = crate::hand_in::seed(&seed.to_string());
-    let choice = usize::try_from(choice).map_err(Refused::bug)?;
-    let cause = choice % CAUSES.len();
-    let templates = TEMPLATES[cause].replace('\r', "");
-    let templates: Vec<_> = templates.trim().split("\n\n").collect();
-    let template = templates[choice / CAUSES.len() % templates.len()];
+/// A clause that says why the answer does not count.
+pub fn repeat(id: &str, answer: &str, seed: u64, cancel: &Cancel) -> Result<String, String> {
+    let number = id.parse().map_err(|_| "there is no such incident")?;
+    let answer: Answer = serde_json::from_str(answer).map_err(|_| "the answer cannot be read")?;
+    let incident = Incident::new(seed, number, cancel).map_err(|refused| refused.error)?;
 
-    let text = format!("{}\nseed {seed}\n", fill(template, seed.into()));
-    let (calm, _) = text.split_once(ONSET).unwrap_or_default();
-    let calm_steps = session::parse(calm)?.statements.len();
+    let Cause { name, evidence, .. } = CAUSES[incident.cause];
+    if answer.cause != incident.cause || answer.server != incident.server {
+        return Err("it names the wrong cause or server".into());
+    }
+    if !evidence.contains(&answer.chart.as_str()) || !incident.evidence.contains(&answer.time) {
+        return Err("it does not point to the evidence".into());
+    }
 
-    let scenario = session::parse(&text)?;
-    let run = session::simulate(&scenario, Samples::Status, cancel, async |cluster| {
-        cluster.finish()
-    })?;
-    Ok(Incident {
-        curves: dashboard(&run.record),
-        causes: &CAUSES,
-        cause,
-        onset: run.record.steps[calm_steps - 1].until_us,
-        story: scenario.about.replace('\n', " "),
-        scenario: text,
-    })
+    let aftermath = incident
+        .apply(answer.remedy, cancel)
+        .map_err(|refused| refused.error)?;
+    if aftermath.effect != Effect::Right {
+        return Err("its remedy does not help".into());
+    }
+    let line = format!(
+        "{name} at $a. {}. Confirmed writes lost: {}.",
+        REMEDIES[answer.remedy].name, aftermath.lost_writes
+    );
+    Ok(line.replace("$a", &incident.server))
 }
 
-fn dashboard(record: &Record) -> Vec<Curve> {
-    // The run ends in the middle of a second, whose count would look like a drop.
-    let load = &record.monitoring.load;
-    let whole_seconds = &load[..load.len().saturating_sub(1)];
-    let of_clients = |name: &str, read: fn(&Second) -> u64| {
-        let seconds = whole_seconds.iter();
-        let points = seconds.map(|second| (second.at_us, Some(float(read(second)))));
-        Curve {
-            chart: REQUESTS.into(),
-            name: name.into(),
-            unit: String::new(),
-            points: points.collect(),
-        }
-    };
-    let mut curves = vec![
-        of_clients("succeeded", |second| second.done),
-        of_clients("failed or timed out", |second| {
-            second.failed + second.unknown
-        }),
-    ];
+/// Returns the position in [`CAUSES`] of the cause of a learner's incident. Numbers begin at 1.
+pub fn cause_of(seed: u64, number: usize) -> usize {
+    let position = number.saturating_sub(1);
+    let round = position / ROUND;
 
-    let mut add_chart = |chart: &str, unit: &str, read: fn(&Sample) -> Option<f64>| {
-        for name in record.server_names() {
-            let samples = record.monitoring.samples.iter();
-            let own = samples.filter(|sample| sample.server == name);
-            curves.push(Curve {
-                points: own.map(|sample| (sample.at_us, read(sample))).collect(),
-                chart: chart.into(),
-                name,
-                unit: unit.into(),
-            });
+    // Shuffle a deck with one card for each incident. The offset decides which causes have two cards.
+    let mut deck: Vec<_> = (0..ROUND).collect();
+    deck.sort_by_key(|card| draw(seed, &format!("round {round} card {card}")));
+    let offset = draw(seed, &format!("round {round}"));
+    (deck[position % ROUND] + offset) % CAUSES.len()
+}
+
+/// Returns a random number that depends only on a seed and on its purpose.
+#[expect(clippy::cast_possible_truncation, reason = "a seed has nine digits")]
+fn draw(seed: u64, purpose: &str) -> usize {
+    hand_in::seed(&format!("{seed} {purpose}")) as usize
+}
+
+impl Incident {
+    /// Simulates the incident with this number, for the learner with this seed.
+    ///
+    /// # Errors
+    ///
+    /// If the call is cancelled.
+    pub fn new(seed: u64, number: usize, cancel: &Cancel) -> Result<Incident, Refused> {
+        let cause = cause_of(seed, number);
+        let details = draw(seed, &format!("incident {number}"));
+        let templates = CAUSES[cause].templates.replace('\r', "");
+        let templates: Vec<_> = templates.split("\n\n").collect();
+        let mut servers = ["n1", "n2", "n3"];
+        servers.sort_by_key(|server| draw(details as u64, server));
+
+        let template = templates[details % templates.len()].replace("$writes\n", &WRITE.repeat(16));
+        let scenario = fill(&template, details as u64)
+            .replace(
+                EVIDENCE_BEGINS,
+                &format!("seed {details}\n{EVIDENCE_BEGINS}"),
+            )
+            .replace("$load", LOAD)
+            .replace("$a", servers[0])
+            .replace("$b", servers[1])
+            .replace("$c", servers[2]);
+        let (past, _) = scenario.split_once(REMEDY).unwrap_or_default();
+        let past = session::parse(past)?;
+        let run = session::simulate(&past, Samples::Status, cancel, async |cluster| {
+            cluster.finish()
+        })?;
+
+        let record = run.record;
+        let begins = time_after(EVIDENCE_BEGINS, &scenario, &record)?;
+        let ends = time_after(EVIDENCE_ENDS, &scenario, &record)?;
+        Ok(Incident {
+            curves: dashboard::curves(&record),
+            causes: CAUSES,
+            remedies: REMEDIES,
+            cause,
+            server: servers[0].into(),
+            evidence: begins - MARGIN_US..=ends + MARGIN_US,
+            now: record.end_us,
+            story: past.about,
+            scenario,
+            record,
+        })
+    }
+
+    /// Carries out the remedy with this position in [`REMEDIES`], and lets the cluster run on.
+    ///
+    /// # Errors
+    ///
+    /// If there is no such remedy, or the call is cancelled.
+    pub fn apply(&self, remedy: usize, cancel: &Cancel) -> Result<Aftermath, Refused> {
+        let chosen = REMEDIES
+            .get(remedy)
+            .ok_or_else(|| Refused::new("there is no such remedy"))?;
+        let lines = format!("{REMEDY}\n{}\n{SETTLE}", self.commands(chosen));
+        let scenario = self.scenario.replace(REMEDY, &lines);
+
+        let mut lost = Vec::new();
+        let parsed = session::parse(&scenario)?;
+        let run = session::simulate(&parsed, Samples::Status, cancel, async |cluster| {
+            lost = lost_writes(cluster).await;
+            cluster.finish()
+        })?;
+        let record = &run.record;
+
+        let settled = time_after(SETTLE, &scenario, record)?;
+        let effect = if let Err(trouble) = dashboard::check_health(record, settled) {
+            Effect::Useless(trouble)
+        } else if remedy != DO_NOTHING && self.apply(DO_NOTHING, cancel)?.effect == Effect::Right {
+            Effect::Needless
+        } else {
+            Effect::Right
+        };
+
+        let mut curves = dashboard::curves(record);
+        curves.push(dashboard::per_second(dashboard::LOST, &lost, record));
+        Ok(Aftermath {
+            curves,
+            effect,
+            lost_writes: lost.len(),
+
+            scenario,
+        })
+    }
+
+    /// Returns the lines that carry out a remedy on this cluster.
+    fn commands(&self, remedy: &Remedy) -> String {
+        let record = &self.record;
+        let newest = dashboard::newest_leader(record).map_or(&self.server, |leader| &leader.server);
+
+        let added = record
+            .servers
+            .keys()
+            .filter(|server| server.0 > record.setup.initial_voters);
+        let kill_added: Vec<_> = added.map(|server| format!("try kill {server}")).collect();
+
+        // The command `heal` repairs disks, too. No incident has both a slow disk and a cut link.
+        let has_slow_disk = self.scenario.contains("slow-disk");
+
+        remedy
+            .commands
+            .replace("$reconnect", if has_slow_disk { "" } else { "heal" })
+            .replace("$kill-added", &kill_added.join("\n"))
+            .replace("$newest", newest)
+            .replace("$a", &self.server)
+    }
+}
+
+/// Returns the time at which the run of a scenario has passed one of its lines, in microseconds.
+fn time_after(line: &str, scenario: &str, record: &Record) -> Result<u64, Refused> {
+    let passed = scenario.split_inclusive(line).next().unwrap_or_default();
+    let steps = session::parse(passed)?.statements.len();
+    Ok(record.steps[steps - 1].until_us)
+}
+
+/// Returns the times at which those writes were confirmed that no running server has, in microseconds.
+async fn lost_writes(cluster: &Cluster) -> Vec<u64> {
+    let history = cluster.run.record().history.clone();
+    let deleted_keys: BTreeSet<_> = history
+        .iter()
+        .filter(|request| {
+            matches!(
+                request.action,
+                Action::Delete | Action::Cas { value: None, .. }
+            )
+        })
+        .map(|request| &request.key)
+        .collect();
+
+    let servers = cluster.running();
+    let mut times = Vec::new();
+    'writes: for write in &history {
+        let is_confirmed = matches!(write.outcome, Outcome::Done | Outcome::Swapped);
+        if !is_confirmed || deleted_keys.contains(&write.key) {
+            continue;
         }
-    };
-    add_chart(LEADER, "", |sample| sample.is_leader().then_some(1.0));
-    add_chart(TERM, "", |sample| sample.term.map(float));
-    add_chart(FSYNC, "ms", |sample| {
-        Some(float(sample.fsync_p99_us?) / 1000.0)
-    });
-    add_chart(COMMIT, "", |sample| sample.commit.map(float));
-    add_chart(VOTERS, "", |sample| {
-        // A server that is still joining knows no voters.
-        let voters = sample.voters.as_ref()?.len() as u64;
-        (voters > 0).then(|| float(voters))
-    });
-    curves
+        for server in &servers {
+            if let Some(Some(_)) = cluster.backend.read(*server, &write.key).await {
+                continue 'writes;
+            }
+        }
+        times.extend(write.end_us);
+    }
+    times
 }

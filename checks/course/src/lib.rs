@@ -18,7 +18,7 @@
 //! | [`lesson`], [`goal`] | the course, and the check of its tasks |
 //! | [`exercise`] | cases that the learner decides in place of a server |
 //! | [`experiment`] | the tasks with knobs and charts |
-//! | [`incident`] | the end of the course: charts from which the learner names a cause |
+//! | [`incident`] | the end of the course: charts from which the learner finds a cause and its remedy |
 //! | [`observed`] | what goals and evidence know of a run, on any backend |
 //! | [`hand_in`], [`guarantee`] | the file with a learner's solutions, and its check |
 //! | [`puzzle`] | levels, exercises and incidents, as parts of a hand-in |
@@ -56,6 +56,7 @@ use crate::experiment::{Experiment, Setting, Trial};
 use crate::hand_in::HandIn;
 use crate::hand_in::checklist::Checklist;
 use crate::hand_in::review::Review;
+use crate::incident::Incident;
 use crate::level::Game;
 
 /// Maximum length of a scenario or a lesson, in bytes.
@@ -78,6 +79,10 @@ const MODULES: &[viewer::Module] = &[
     ("#page/forms.js", include_str!("page/forms.js")),
     ("#page/hand-in.js", include_str!("page/hand-in.js")),
     ("#page/home.js", include_str!("page/home.js")),
+    (
+        "#page/incident-charts.js",
+        include_str!("page/incident-charts.js"),
+    ),
     ("#page/incident.js", include_str!("page/incident.js")),
     ("#page/lab.js", include_str!("page/lab.js")),
     ("#page/latencies.js", include_str!("page/latencies.js")),
@@ -120,8 +125,10 @@ pub enum Call {
     Exercise,
     /// [`Experiment::run`]
     Experiment,
-    /// [`incident::incident`]
+    /// [`Incident::new`]
     Incident,
+    /// [`Incident::apply`]
+    Remedy,
     /// [`Checklist::of`]
     Checklist,
     /// [`hand_in::page::write`]
@@ -167,8 +174,10 @@ pub struct Question {
     pub settings: Vec<Setting>,
     /// Those of them that an earlier call has measured.
     pub trials: Vec<Trial>,
-    /// Seed of an incident.
-    pub seed: u32,
+    /// Number of an incident.
+    pub incident: usize,
+    /// Position of a remedy for it.
+    pub remedy: usize,
     /// Name of the learner.
     pub name: String,
     /// The learner's work.
@@ -228,7 +237,8 @@ pub fn answer(
         round,
         settings,
         trials,
-        seed,
+        incident,
+        remedy,
         name,
         hand_in,
         file,
@@ -249,7 +259,13 @@ pub fn answer(
                 Experiment::of(lesson).ok_or_else(|| Refused::bug("the task is no experiment"))?;
             serde_json::to_string(&experiment.run(settings, trials, hand_in::seed(name), cancel)?)
         }
-        Call::Incident => serde_json::to_string(&incident::incident(*seed, cancel)?),
+        Call::Incident => {
+            serde_json::to_string(&Incident::new(hand_in::seed(name), *incident, cancel)?)
+        }
+        Call::Remedy => {
+            let incident = Incident::new(hand_in::seed(name), *incident, cancel)?;
+            serde_json::to_string(&incident.apply(*remedy, cancel)?)
+        }
         Call::Checklist => {
             let review = Review::of(hand_in, cancel)?;
             let required = hand_in::required(&hand_in.required)?;

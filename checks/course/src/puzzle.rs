@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::hand_in::review::Status;
 use crate::hand_in::{self, HandIn};
-use crate::{Cancel, exercise, level};
+use crate::{Cancel, exercise, incident, level};
 
 /// A function that repeats an answer, given the puzzle's ID, the untrusted answer, and the learner's seed. It returns a
 /// line of evidence, or a clause that says why the answer does not count.
@@ -17,6 +17,7 @@ type Kind = (fn() -> Vec<Puzzle>, Repeat);
 const KINDS: &[Kind] = &[
     (level::puzzles, level::repeat),
     (exercise::puzzles, exercise::repeat),
+    (incident::puzzles, incident::repeat),
 ];
 
 /// A level, an exercise or an incident.

@@ -1,77 +1,297 @@
-//! The incidents at the end of the course: their charts must tell the cause, whatever the seed.
+//! The incidents at the end of the course. These tests read the charts as a learner does, and never the templates.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftlab_course::Cancel;
-use raftlab_course::incident::{Incident, incident};
+use raftlab_course::incident::causes::{CAUSES, REMEDIES};
+use raftlab_course::incident::{Effect, Incident, ROUND, cause_of, repeat};
+use raftlab_testing::{Share, long_test};
+use raftlab_viewer::stream::Curve;
+use serde_json::json;
 
-const SEEDS: u32 = 40;
+const SEEDS: u64 = 200;
+const SECOND_US: u64 = 1_000_000;
 
-/// Returns the values of all lines of a chart, for each time.
-fn chart(incident: &Incident, title: &str) -> Vec<Vec<f64>> {
-    let mut by_time = BTreeMap::<_, Vec<_>>::new();
-    for curve in incident
-        .curves
-        .iter()
-        .filter(|curve| curve.chart.starts_with(title))
-    {
-        for (at, value) in &curve.points {
-            by_time.entry(*at).or_default().extend(*value);
+const SLOW_DISK: &str = "A slow disk";
+const PAUSE: &str = "A paused leader";
+const RETURN: &str = "A disruptive return";
+const CRASH: &str = "A crashed leader";
+const BYPASS: &str = "A bypassed membership";
+const PARTITION: &str = "A harmless partition";
+
+/// The charts of a run. Times are whole seconds.
+struct Charts<'a>(&'a [Curve]);
+
+impl Charts<'_> {
+    fn end(&self) -> u64 {
+        self.0[0].points.len() as u64
+    }
+
+    /// Returns what a chart draws at a time, by the names of its lines.
+    fn at(&self, title: &str, second: u64) -> BTreeMap<&str, f64> {
+        let mut values = BTreeMap::new();
+        for curve in self.0.iter().filter(|curve| curve.chart.starts_with(title)) {
+            let next = curve
+                .points
+                .iter()
+                .position(|(at_us, _)| at_us / SECOND_US >= second);
+            if let Some(index @ 1..) = next
+                && let (_, Some(value)) = curve.points[index]
+            {
+                values.insert(curve.name.as_str(), value);
+            }
+        }
+        values
+    }
+
+    fn leaders(&self, second: u64) -> Vec<&str> {
+        self.at("Who claims", second).into_keys().collect()
+    }
+
+    fn answers(&self, server: &str, second: u64) -> bool {
+        self.at("Who answers", second).contains_key(server)
+    }
+
+    fn is_slow(&self, server: &str, second: u64) -> bool {
+        self.at("Slowest write", second).get(server) > Some(&200.0)
+    }
+
+    fn commits(&self, server: &str, second: u64) -> bool {
+        let index = |second| self.at("commitIndex", second).remove(server);
+        index(second + 1) > index(second)
+    }
+
+    /// Returns each cause whose evidence shows at a time, with its server.
+    fn evidence(&self, second: u64) -> Vec<(&'static str, &str)> {
+        let mut found = Vec::new();
+        let terms = self.at("Term", second);
+        let mut leaders = self.leaders(second);
+        leaders.sort_by(|a, b| terms[a].total_cmp(&terms[b]));
+
+        for leader in self.leaders(second - 1) {
+            let is_silent = (second..second + 3).all(|later| !self.answers(leader, later));
+            if is_silent {
+                let returns = self.answers(leader, self.end());
+                found.push((if returns { PAUSE } else { CRASH }, leader));
+            }
+        }
+
+        if let [leader] = leaders[..] {
+            if self.is_slow(leader, second + 1) {
+                found.push((SLOW_DISK, leader));
+            }
+            for (server, term) in &terms {
+                if *term >= terms[leader] + 2.0 && self.commits(leader, second) {
+                    found.push((RETURN, *server));
+                }
+            }
+        }
+        if let [older, newer] = leaders[..]
+            && self.leaders(second + 3).len() == 2
+            && self.commits(newer, second + 1)
+            && !self.is_slow(older, second)
+        {
+            let both_commit = self.commits(older, second + 1);
+            found.push(if both_commit {
+                (BYPASS, newer)
+            } else {
+                (PARTITION, older)
+            });
+        }
+        found
+    }
+
+    /// Returns whether the charts show the symptom that a cause shares with its look-alike.
+    fn has_symptom(&self, cause: &str) -> bool {
+        let highest = |title, second| self.at(title, second).into_values().fold(0.0, f64::max);
+        let new_terms = highest("Term", self.end()) - highest("Term", 4);
+        let seconds = 4..=self.end();
+        match cause {
+            SLOW_DISK | PAUSE => {
+                let slowest = seconds.map(|second| highest("Slowest write", second));
+                slowest.fold(0.0, f64::max) > 2000.0 && new_terms >= 1.0
+            }
+            RETURN | CRASH => new_terms >= 3.0,
+            _ => {
+                seconds
+                    .filter(|second| self.leaders(*second).len() == 2)
+                    .count()
+                    >= 4
+            }
         }
     }
-    assert!(by_time.len() > 15, "{title}");
-    by_time.into_values().collect()
+
+    /// Returns whether one leader serves the clients in the last seconds, and at least three fast servers commit.
+    fn has_recovered(&self) -> bool {
+        let leaders = self.leaders(self.end());
+        (self.end() - 2..self.end()).all(|second| {
+            let servers = self.at("Who answers", second);
+            let works =
+                |server: &&str| self.commits(server, second) && !self.is_slow(server, second);
+            leaders.len() == 1
+                && self.leaders(second) == leaders
+                && servers.len() >= 3
+                && servers.keys().all(works)
+        })
+    }
 }
 
-/// Returns the number of samples in which two servers differ by at least `difference`.
-fn disagreements(chart: &[Vec<f64>], difference: f64) -> usize {
-    let differs = |values: &&Vec<f64>| {
-        let exceeds = |high: &f64| values.iter().any(|low| high - low >= difference);
-        values.iter().any(exceeds)
+/// Returns the number of a learner's first incident with a cause, and that incident.
+fn incident_with(cause: &str, seed: u64) -> (usize, Incident) {
+    let has_cause = |number: &usize| CAUSES[cause_of(seed, *number)].name == cause;
+    let number = (1..=ROUND).find(has_cause).expect("a round has all causes");
+    (
+        number,
+        Incident::new(seed, number, &Cancel::default()).expect("an incident"),
+    )
+}
+
+/// Returns the position of the remedy that an expert would choose.
+fn right_remedy(incident: &Incident) -> usize {
+    let charts = Charts(&incident.curves);
+    let name = match CAUSES[incident.cause].name {
+        SLOW_DISK => "Give $a a new disk",
+        RETURN => "Switch on pre-vote",
+        CRASH => "Restart $a",
+        BYPASS => "Discard the new leader",
+        PARTITION if charts.leaders(charts.end()).len() == 2 => "Reconnect the network",
+        _ => "Do nothing",
     };
-    chart.iter().filter(differs).count()
+    REMEDIES
+        .iter()
+        .position(|remedy| remedy.name == name)
+        .expect("a remedy")
 }
 
-/// Returns each cause whose sign the charts show, as the page describes it.
-fn signs(incident: &Incident) -> Vec<&'static str> {
-    let mut signs = Vec::new();
-    if chart(incident, "Slowest writes")
-        .concat()
-        .iter()
-        .any(|ms| *ms > 100.0)
-    {
-        signs.push("A slow disk");
+/// Returns what is wrong with the charts of an incident, or with the effect of its right remedy.
+fn flaws(incident: &Incident) -> Vec<String> {
+    let cause = CAUSES[incident.cause].name;
+    let charts = Charts(&incident.curves);
+    let mut flaws = Vec::new();
+    if !charts.has_symptom(cause) {
+        flaws.push("no symptom".into());
     }
-    if disagreements(&chart(incident, "Voters"), 2.0) > 5 {
-        signs.push("A bypassed membership");
+
+    // The charts have the evidence of this cause and of no other, and a click counts only near its beginning.
+    let mut seconds = 4..charts.end() - 2;
+    let found: BTreeSet<_> = seconds
+        .clone()
+        .flat_map(|second| charts.evidence(second))
+        .collect();
+    if found != BTreeSet::from([(cause, incident.server.as_str())]) {
+        flaws.push(format!("evidence of {found:?}"));
     }
-    if signs.is_empty() && disagreements(&chart(incident, "Term"), 2.0) > 1 {
-        signs.push("No pre-vote");
+    let first = seconds
+        .find(|second| !charts.evidence(*second).is_empty())
+        .unwrap_or(0);
+    let counts = |second: u64| incident.evidence.contains(&(second * SECOND_US));
+    if !counts(first) || counts(first + 9) || counts(3) {
+        flaws.push(format!(
+            "evidence at {first} s, but a click counts in {:?}",
+            incident.evidence
+        ));
     }
-    if signs.is_empty() {
-        signs.push("Nothing");
+
+    let aftermath = incident
+        .apply(right_remedy(incident), &Cancel::default())
+        .expect("a run");
+    let after = Charts(&aftermath.curves);
+    if aftermath.effect != Effect::Right || !after.has_recovered() {
+        flaws.push(format!("no recovery: {:?}", aftermath.effect));
     }
-    signs
+    if (aftermath.lost_writes > 0) != (cause == BYPASS) {
+        flaws.push(format!("{} lost writes", aftermath.lost_writes));
+    }
+    if after.at("commitIndex", charts.end()) != charts.at("commitIndex", charts.end()) {
+        flaws.push("the remedy changes the past".into());
+    }
+    flaws
+}
+
+long_test!(
+    #[ignore = "slow"]
+    each_incident_shows_its_symptom_and_only_its_evidence_and_its_remedy_helps
+);
+fn each_incident_shows_its_symptom_and_only_its_evidence_and_its_remedy_helps(share: Share) {
+    let mut all = Vec::new();
+    for seed in share.of_many(0..SEEDS) {
+        for cause in CAUSES {
+            let (_, incident) = incident_with(cause.name, seed);
+            for flaw in flaws(&incident) {
+                all.push(format!("seed {seed}: {flaw}: {}", incident.story));
+            }
+        }
+    }
+    assert!(all.is_empty(), "{}", all.join("\n"));
+}
+
+long_test!(
+    #[ignore = "slow"]
+    every_other_remedy_is_carried_out_and_replayed_but_does_not_help
+);
+fn every_other_remedy_is_carried_out_and_replayed_but_does_not_help(share: Share) {
+    for seed in share.of_many(0..20) {
+        for cause in CAUSES {
+            let (_, incident) = incident_with(cause.name, seed);
+            for remedy in 0..REMEDIES.len() {
+                let aftermath = incident.apply(remedy, &Cancel::default()).expect("a run");
+                let scenario = &aftermath.scenario;
+                let is_right = remedy == right_remedy(&incident);
+                assert_eq!(aftermath.effect == Effect::Right, is_right, "{scenario}");
+                if !is_right && share != Share::All {
+                    continue;
+                }
+
+                // The replay opens, and only a bypassed membership breaks a guarantee.
+                let verdict = crate::verdict(&crate::play(scenario));
+                assert_eq!(verdict.is_some(), cause.name == BYPASS, "{scenario}");
+            }
+        }
+    }
 }
 
 #[test]
-#[ignore = "slow"]
-fn the_charts_show_the_sign_of_the_true_cause_and_of_no_other() {
-    let mut titles = BTreeSet::new();
+fn each_learner_meets_all_causes_and_no_number_tells_one() {
     for seed in 0..SEEDS {
-        let incident = incident(seed, &Cancel::default()).expect("an incident");
-        let cause = incident.causes[incident.cause].name;
-        assert_eq!(signs(&incident), [cause], "{}", incident.scenario);
-
-        // The replay opens, and only a bypassed membership breaks a guarantee.
-        let verdict = crate::verdict(&crate::play(&incident.scenario));
-        assert_eq!(
-            verdict.is_some(),
-            cause == "A bypassed membership",
-            "{}",
-            incident.scenario
-        );
-        titles.insert(cause);
+        let causes: BTreeSet<_> = (1..=ROUND).map(|number| cause_of(seed, number)).collect();
+        assert_eq!(causes.len(), CAUSES.len());
     }
-    assert_eq!(titles.len(), 4);
+    for number in 1..=ROUND {
+        let causes: BTreeSet<_> = (0..SEEDS).map(|seed| cause_of(seed, number)).collect();
+        assert_eq!(causes.len(), CAUSES.len());
+    }
+}
+
+#[test]
+fn grading_accepts_an_answer_only_if_every_part_is_right() {
+    let (number, incident) = incident_with(BYPASS, 1);
+    let grade = |answer: &str, seed| repeat(&number.to_string(), answer, seed, &Cancel::default());
+    let right = json!({
+        "cause": incident.cause,
+        "server": incident.server,
+        "chart": "commitIndex",
+        "time": incident.evidence.end(),
+        "remedy": right_remedy(&incident),
+    });
+    assert!(
+        grade(&right.to_string(), 1)
+            .expect("evidence")
+            .starts_with(BYPASS)
+    );
+    assert!(grade(&right.to_string(), 2).is_err(), "a copy counts");
+
+    for (field, value) in [
+        ("cause", json!(99)),
+        ("server", json!("n4")),
+        ("chart", json!("Who claims to be the leader")),
+        ("time", json!(0)),
+        ("time", json!(incident.now)),
+        ("time", json!(null)),
+        ("remedy", json!(0)),
+        ("remedy", json!(99)),
+    ] {
+        let mut wrong = right.clone();
+        wrong[field] = value;
+        assert!(grade(&wrong.to_string(), 1).is_err(), "{wrong}");
+    }
 }

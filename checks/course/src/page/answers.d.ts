@@ -208,11 +208,28 @@ export interface Rule {
 /** An `incident::Incident`. */
 export interface Incident {
   curves: Curve[];
-  causes: { name: string; meaning: string; otherwise: string; evidence: [string, string][] }[];
+  causes: {
+    name: string;
+    meaning: string;
+    sign: string;
+    question: string;
+    evidence: string[];
+    hint: string;
+  }[];
+  remedies: { name: string; meaning: string }[];
   cause: number;
-  onset: number;
-  scenario: string;
+  server: string;
+  evidence: { start: number; end: number };
+  now: number;
   story: string;
+}
+
+/** An `incident::Aftermath`. */
+export interface Aftermath {
+  curves: Curve[];
+  effect: { kind: "right" | "needless" | "useless"; trouble?: string };
+  lost_writes: number;
+  scenario: string;
 }
 
 /** The `News` of a live cluster, which `raftlab demo` and `raftlab up` send. */

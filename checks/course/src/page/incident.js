@@ -1,174 +1,352 @@
-// The end of the course: the learner sees the charts of an incident, names its cause, points to the
-// evidence, and only then gets the replay.
+// The end of the course: the learner sees the charts of an incident, names its cause and its server,
+// points to the evidence, and applies a remedy. The address holds the answer so far, and the step
+// follows from that, so the back button and a reload lose nothing.
 
-/** @import { Incident } from "#page/answers.js" */
+/** @import { Aftermath, Incident } from "#page/answers.js" */
 /** @import { Lab } from "#page/lab.js" */
 import { address } from "#page/address.js";
-import { button, closePanel, find } from "#page/widgets.js";
-import { timeAxis } from "#viewer/axis.js";
-import { MARGIN_TOP, byChart, chart } from "#viewer/chart.js";
-import { buttonRole, html, svg } from "#viewer/dom.js";
+import { IncidentCharts } from "#page/incident-charts.js";
+import { simulate } from "#page/session.js";
+import { button, closePanel, find, showError } from "#page/widgets.js";
+import { html } from "#viewer/dom.js";
+import { mount } from "#viewer/main.js";
 
-/** Seeds have at most six digits, so that people can tell each other which incident they mean. */
-const SEEDS = 1_000_000;
-
-/** The only chart that has a row for each server. */
-const LEADER_CHART = "Who claims to be the leader";
-
-/** Time at which the charts begin, in microseconds. The cluster has elected a leader by then. */
-const START_US = 3e6;
-/** Least range of a chart of durations, in milliseconds, so that noise does not look like a fault. */
-const DURATION_RANGE_MIN = 50;
-
-/** Time by which a click may miss the onset, and by which the replay begins before it. */
-const MARGIN_US = 1e6;
-
-/** Height of a panel around its picture, and minimum height of that picture, in pixels. */
-const PANEL_FRAME = 58;
-const PICTURE_HEIGHT_MIN = 120;
+const STEPS = ["Cause", "Server", "Evidence", "Remedy", "Result"];
 
 /**
- * Opens the incident with a seed, or a new one if the address has none.
+ * Opens the incident that an address names, or else the learner's first unsolved one.
  * @param {Lab} lab
  */
-export async function openIncident(lab, seedText) {
-  if (!/^\d{0,9}$/.test(seedText)) {
+export async function openIncident(lab, parts) {
+  if (!/^\d{0,9}$/.test(parts.incident)) {
     throw new Error("An incident has a number of at most nine digits.");
   }
-  const seed = seedText ? Number(seedText) : newSeed();
-  const incident = await lab.engine.call("incident", { seed });
+  const { learner, engine } = lab;
+  if (!learner.name) {
+    lab.askForName();
+    return;
+  }
 
-  lab.addressBar.replace({ incident: seed });
-  lab.session.close();
-  lab.reset("incident");
-  closePanel();
-  document.title = "Diagnose an incident · raftlab";
-  find("#next-incident").onclick = () => lab.addressBar.visit({ incident: newSeed() });
-  new IncidentView(incident).draw();
+  const number = Number(parts.incident) || firstUnsolved(learner);
+  const incident = await engine.call("incident", { incident: number, name: learner.name });
+  const answer = parseAnswer(parts.answer ?? learner.puzzles[`incident-${number}`]);
+  await new IncidentView(lab, number, incident, answer).open("replay" in parts);
 }
 
-function newSeed() {
-  return Math.floor(Math.random() * SEEDS);
+function firstUnsolved(learner) {
+  let number = 1;
+  while (learner.hasSolved(`incident-${number}`)) number++;
+  return number;
+}
+
+/** Returns the answer in a text, or an empty one if the text is missing or damaged. */
+function parseAnswer(text) {
+  try {
+    return { ...JSON.parse(text) };
+  } catch {
+    return {};
+  }
 }
 
 class IncidentView {
+  #lab;
+  #number;
   #incident;
-  /** @type {"cause" | "evidence" | "solved"} What the learner is asked for. */
-  #step = "cause";
-  /** The title of the chart that the learner has pointed to, and the time there, if any. */
-  #pointed = { title: "", time: null };
+  /** @type {{ cause?: number, server?: string, chart?: string, time?: number, remedy?: number }} */
+  #answer;
+  /** @type {Aftermath | null} */
+  #aftermath = null;
+  #charts = new IncidentCharts(find("#dashboard"));
   #response = html("p", { class: "response" });
 
-  /** @param {Incident} incident */
-  constructor(incident) {
+  /**
+   * @param {Lab} lab
+   * @param {number} number
+   * @param {Incident} incident
+   */
+  constructor(lab, number, incident, answer) {
+    this.#lab = lab;
+    this.#number = number;
     this.#incident = incident;
-    window.onresize = () => this.#drawCharts();
+    this.#answer = answer;
   }
 
   get #cause() {
     return this.#incident.causes[this.#incident.cause];
   }
 
-  draw() {
-    const parts = {
-      cause: () => this.#causeQuestion(),
-      evidence: () => [
-        caption("Now show the evidence: click the chart, at the place that proves it."),
-      ],
-      solved: () => this.#solution(),
-    };
-    const question = find("#question");
-    question.className = this.#step;
-    question.replaceChildren(...parts[this.#step](), this.#response);
-    this.#drawCharts();
-    find("#question .caption").focus({ preventScroll: true });
+  /** The first step that the answer does not get right. */
+  get #step() {
+    const { cause, server, chart, time } = this.#answer;
+    if (cause !== this.#incident.cause) return "Cause";
+    if (server !== this.#incident.server) return "Server";
+    if (this.#objection(chart, time)) return "Evidence";
+    return this.#aftermath ? "Result" : "Remedy";
   }
 
+  /** The parts of the address that leads back to this step. */
+  get #parts() {
+    const answer = this.#step === "Cause" ? undefined : JSON.stringify(this.#answer);
+    return { incident: this.#number, answer };
+  }
+
+  /** The incidents that count for the hand-in. */
+  get #counted() {
+    return this.#lab.catalogue.puzzles.filter(({ name }) => name.startsWith("incident-"));
+  }
+
+  async open(wantsReplay) {
+    const lab = this.#lab;
+    const { remedy } = this.#answer;
+    if (this.#step === "Remedy" && this.#incident.remedies[remedy]) await this.#apply(remedy);
+    const hasReplay = wantsReplay && this.#aftermath;
+    const run = hasReplay ? await simulate(lab.engine, this.#aftermath.scenario) : null;
+
+    lab.session.close();
+    lab.reset("incident");
+    closePanel();
+    const total = this.#counted.length;
+    const title = `Incident ${this.#number}${this.#number <= total ? ` of ${total}` : ", for practice"}`;
+    document.title = `${title} · raftlab`;
+    find("#incident h1").textContent = title;
+    find("#next-incident").href = address({ incident: this.#number + 1 });
+    find("#replay").replaceChildren();
+    window.onresize = () => this.#drawCharts();
+
+    if (run) {
+      this.#showReplay(run.stream);
+    } else {
+      this.#advance({});
+    }
+  }
+
+  /** Has the simulator carry out a remedy. If it is right, the incident is solved. */
+  async #apply(remedy) {
+    const { engine, learner } = this.#lab;
+    const question = { incident: this.#number, name: learner.name, remedy };
+    this.#aftermath = await engine.call("remedy", question);
+    this.#answer.remedy = remedy;
+
+    const puzzle = this.#counted[this.#number - 1];
+    if (puzzle && this.#aftermath.effect.kind === "right") {
+      learner.solvePuzzle(puzzle.name, JSON.stringify(this.#answer));
+    }
+  }
+
+  /** Adds choices to the answer, and shows the step that follows. */
+  #advance(choices) {
+    Object.assign(this.#answer, choices);
+    this.#lab.addressBar.replace(this.#parts);
+    this.#response.replaceChildren();
+
+    const contents = {
+      Cause: () => this.#causeQuestion(),
+      Server: () => this.#serverQuestion(),
+      Evidence: () => this.#evidenceQuestion(),
+      Remedy: () => this.#remedyQuestion(),
+      Result: () => this.#result(),
+    };
+    this.#draw(this.#aftermath?.effect.kind === "right" ? "solved" : "", contents[this.#step]());
+    this.#drawCharts();
+    find("#question .caption").focus();
+  }
+
+  /** Says why a choice is wrong. The step stays. */
+  #reject(reason, element = null) {
+    element?.classList.add("wrong");
+    this.#response.replaceChildren(html("b", { class: "wrong" }, "No. "), reason);
+    this.#response.scrollIntoView({ block: "nearest" });
+  }
+
+  // The steps
+
   #causeQuestion() {
-    const buttons = this.#incident.causes.map((cause) => {
-      const content = [html("strong", {}, cause.name), html("small", {}, cause.meaning)];
-      return button(content, (event) => this.#choose(cause, event.currentTarget));
-    });
+    const { causes } = this.#incident;
+    const choose = (cause, element) => {
+      if (cause === this.#incident.cause) this.#advance({ cause });
+      else this.#reject(`With that cause, ${causes[cause].sign}.`, element);
+    };
     return [
-      caption("You are on call, and these charts are all that you have. What has gone wrong?"),
-      html("div", { class: "causes" }, buttons),
+      caption("You are on call, and these charts are all that you have. What has happened?"),
+      this.#options(causes, choose),
+      this.#response,
     ];
   }
 
-  #solution() {
-    const { story, scenario, onset } = this.#incident;
-    const href = address({ scenario, at: onset - MARGIN_US, play: "" });
-    const replay = html("a", { class: "main", href }, "Watch the replay");
-    return [caption(`This is what happened. ${story}`), html("p", { class: "tools" }, replay)];
+  #serverQuestion() {
+    const { name, question, sign } = this.#cause;
+    const terms = this.#incident.curves.filter((curve) => curve.chart === "Term");
+    const buttons = terms.map(({ name: server }) =>
+      button(server, ({ currentTarget }) => {
+        if (server === this.#incident.server) this.#advance({ server });
+        else this.#reject(`Look for this in the charts: ${sign}.`, currentTarget);
+      }),
+    );
+    return [
+      praise(`The cause is ${name.toLowerCase()}.`),
+      caption(question),
+      html("p", { class: "tools" }, buttons),
+      this.#response,
+    ];
   }
 
-  #choose(cause, element) {
-    if (cause !== this.#cause) {
-      element.className = "wrong";
-      this.#respond("wrong", "No.", `${cause.otherwise} Look at the charts again.`);
-      return;
+  #evidenceQuestion() {
+    const { causes, cause, server } = this.#incident;
+    const lookAlike = causes[cause % 2 ? cause - 1 : cause + 1];
+    return [
+      praise(`The server is ${server}.`),
+      caption(
+        `What shows that this is ${this.#cause.name.toLowerCase()}, and not ${lookAlike.name.toLowerCase()}?`,
+      ),
+      html(
+        "p",
+        {},
+        html("b", {}, "Click in one of the charts below, at the moment when it first shows. "),
+        "(Keyboard: Tab to the chart, ← → to the moment, Enter.)",
+      ),
+      this.#response,
+    ];
+  }
+
+  /** Returns the reason why a place in a chart is no evidence, or `null` if it is. */
+  #objection(chart, time) {
+    const { evidence, hint } = this.#cause;
+    const { start, end } = this.#incident.evidence;
+    if (!evidence.includes(chart)) return `“${chart}” does not settle it. ${hint}`;
+    if (time >= start && time <= end) return null;
+
+    const seconds = Math.round(time / 1e6);
+    const direction = time < start ? "early: click further right" : "late: click further left";
+    return `The chart is right, but ${seconds} s is too ${direction}. ${hint}`;
+  }
+
+  #point(chart, time) {
+    const objection = this.#objection(chart, time);
+    if (objection) this.#reject(objection);
+    else this.#advance({ chart, time, remedy: undefined });
+  }
+
+  #remedyQuestion() {
+    const choose = (remedy) => this.#apply(remedy).then(() => this.#advance({}), showError);
+    return [
+      praise(this.#incident.story),
+      caption("What do you do now? The cluster will run on with your remedy."),
+      this.#options(this.#incident.remedies, choose),
+    ];
+  }
+
+  #result() {
+    const { effect } = this.#aftermath;
+    const name = this.#withServer(this.#incident.remedies[this.#answer.remedy].name);
+    const verdicts = {
+      right: `Solved. “${name}” was right: one leader stays, and all its voters keep up.`,
+      needless: `“${name}” was not needed: the cluster is healthy without it, too.`,
+      useless: `“${name}” has not helped: ${effect.trouble}.`,
+    };
+
+    const isSolved = effect.kind === "right";
+    const retry = () => {
+      this.#aftermath = null;
+      this.#advance({ remedy: undefined });
+    };
+    const visit = (parts) => () => this.#lab.addressBar.visit(parts);
+    const buttons = [
+      button("Try another remedy", retry, { class: !isSolved && "main" }),
+      button("Watch the replay", visit({ ...this.#parts, replay: "" })),
+    ];
+    if (isSolved) {
+      buttons.unshift(
+        button("Next incident", visit({ incident: this.#number + 1 }), { class: "main" }),
+      );
     }
-    this.#respond("right", `Right: ${cause.name.toLowerCase()}.`, "");
-    this.#step = "evidence";
-    this.draw();
+    return [
+      caption(verdicts[effect.kind]),
+      html(
+        "p",
+        {},
+        html("b", {}, lossText(this.#aftermath)),
+        " The charts are grey after your remedy.",
+      ),
+      html("p", {}, `How to recognize this cause: ${this.#cause.sign}.`),
+      html("p", { class: "tools" }, buttons),
+    ];
   }
 
-  /** Judges a click on a chart. `time` is `null` if the learner has used the keyboard. */
-  #point(title, time) {
-    if (this.#step === "cause") this.#respond("", "First choose a cause.", "");
-    if (this.#step !== "evidence") return;
+  #showReplay(stream) {
+    const { screen, addressBar } = this.#lab;
+    const back = button("Back to the result", () => addressBar.visit(this.#parts), {
+      class: "main",
+    });
+    const advice = html("b", {}, " Click a chart to go to that moment.");
+    this.#draw("replay", [html("p", {}, this.#incident.story, advice), back]);
 
-    this.#pointed = { title, time };
-    const [, reason] = this.#cause.evidence.find(([other]) => other === title) ?? [];
-    if (!reason) {
-      const advice = "Which chart shows something that only this cause does?";
-      this.#respond("wrong", "That does not tell this cause from the others.", advice);
-    } else if (time !== null && time < this.#incident.onset - MARGIN_US) {
-      this.#respond("wrong", "The right chart, but too early.", "Nothing had changed yet.");
-    } else {
-      this.#respond("right", "Right.", reason);
-      this.#step = "solved";
-    }
-    this.draw();
+    const onSeek = () => {
+      if (screen.viewer) this.#charts.moveCursor(screen.viewer.time);
+    };
+    const viewer = mount(find("#replay"), stream, { isEmbedded: true, isBrief: true, onSeek });
+    screen.viewer = viewer;
+    find("#question").scrollIntoView({ block: "nearest" });
+    this.#drawCharts();
+    viewer.seek(viewer.momentAt(this.#incident.evidence.start));
+    viewer.play();
   }
 
-  #respond(look, verdict, explanation) {
-    this.#response.replaceChildren(html("b", { class: look }, verdict), " ", explanation);
+  // Drawing
+
+  #draw(look, content) {
+    const steps = STEPS.map((step, index) =>
+      html("li", { "aria-current": step === this.#step && "step" }, `${index + 1}. ${step}`),
+    );
+    find("#incident-steps").replaceChildren(...steps);
+    find("#question").className = look;
+    find("#question").replaceChildren(...content);
   }
 
   #drawCharts() {
-    const dashboard = find("#dashboard");
-    if (!dashboard.checkVisibility()) return;
+    if (find("#incident").hidden) return;
 
-    // The style sheet decides how large a panel is, so lay out empty ones first.
-    const charts = [...byChart(this.#incident.curves)];
-    const panels = charts.map(() => html("div", { class: "panel" }));
-    dashboard.replaceChildren(...panels);
-    const { clientWidth: width, clientHeight } = panels[0];
-    const height = Math.max(clientHeight - PANEL_FRAME, PICTURE_HEIGHT_MIN);
+    const { viewer } = this.#lab;
+    let onPoint = null;
+    if (this.#step === "Evidence") onPoint = (chart, time) => this.#point(chart, time);
+    if (viewer) onPoint = (_, time) => viewer.seek(viewer.momentAt(time));
 
-    const end = Math.max(...this.#incident.curves.map(({ points }) => points.at(-1)?.[0] ?? 0));
-    const axis = timeAxis(START_US, end, width, "us");
-    for (const [index, [title, curves]] of charts.entries()) {
-      const hasLanes = title === LEADER_CHART;
-      const scaleMin = curves[0].unit === "ms" ? DURATION_RANGE_MIN : 0;
-      const { figure, picture } = chart(curves, { axis, height, hasLanes, scaleMin });
-      const point = (event) => {
-        const isPointer = event.detail > 0;
-        const x = event.clientX - picture.getBoundingClientRect().left;
-        this.#point(title, isPointer ? axis.time(x) : null);
-      };
-
-      if (this.#pointed.title === title && this.#pointed.time !== null) {
-        const x = axis.x(this.#pointed.time);
-        picture.append(svg("line", { class: "pointed", x1: x, x2: x, y1: MARGIN_TOP, y2: height }));
-      }
-      const attributes = this.#step === "evidence" ? buttonRole(point) : { onclick: point };
-      panels[index].append(html("div", attributes, figure));
-    }
+    const { curves } = this.#aftermath ?? this.#incident;
+    this.#charts.draw(curves, { now: this.#incident.now, onPoint });
   }
+
+  /** Returns a button for each cause or remedy. `onChoose` gets its position and its button. */
+  #options(options, onChoose) {
+    const buttons = options.map(({ name, meaning }, index) => {
+      const content = [html("strong", {}, this.#withServer(name)), html("small", {}, meaning)];
+      return button(content, (event) => onChoose(index, event.currentTarget));
+    });
+    return html("div", { class: "options" }, buttons);
+  }
+
+  #withServer(text) {
+    return text.replace("$a", this.#incident.server);
+  }
+}
+
+/** @param {Aftermath} aftermath */
+function lossText({ effect, lost_writes: count }) {
+  const writes = `${count} of the writes that clients were told had succeeded`;
+
+  // A cluster that is still broken may have such a write in a log, or may yet have to give one up.
+  if (effect.kind === "useless") {
+    return count
+      ? `No running server has applied ${writes}.`
+      : "No confirmed write is lost so far.";
+  }
+  return count
+    ? `Lost for good: ${writes}. Diverged logs cannot be merged.`
+    : "No confirmed write is lost.";
 }
 
 function caption(text) {
   return html("p", { class: "caption", tabindex: -1 }, text);
+}
+
+function praise(text) {
+  return html("p", {}, html("b", { class: "right" }, "Right. "), text);
 }

@@ -174,7 +174,7 @@ export class Lab {
     if (parts.exercise) return openExercise(this, parts.exercise);
     if (parts.run) return openRecordedRun(this, parts.run);
     if ("live" in parts) return openLivePage(this, this.addressBar.takeToken());
-    if ("incident" in parts) return openIncident(this, parts.incident);
+    if ("incident" in parts) return openIncident(this, parts);
     if ("hand-in" in parts) return this.#openHandIn(parts["hand-in"]);
     if (parts.require) return this.#requireTasks(parts.require.split(","));
     if (this.addressBar.isEmpty) return this.#openHome();

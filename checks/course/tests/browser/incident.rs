@@ -1,48 +1,83 @@
 //! The incident at the end of the course, and the accessibility of each kind of page.
 
-use raftlab_course::Cancel;
-use raftlab_course::incident::incident;
+use raftlab_course::incident::causes::CAUSES;
+use raftlab_course::incident::{Incident, cause_of};
+use raftlab_course::{Cancel, hand_in};
 use serde_json::json;
 
 use crate::in_window;
-use crate::page::{Lab, PROJECTOR};
+use crate::page::{Lab, PROJECTOR, Page};
 
-#[test]
-fn the_replay_of_an_incident_comes_only_after_its_cause_and_its_evidence() {
-    in_window(PROJECTOR, &Lab::file(), |_, page| {
-        let has_no_pre_vote = |seed: &u32| {
-            let incident = incident(*seed, &Cancel::default()).expect("an incident");
-            incident.causes[incident.cause].name == "No pre-vote"
-        };
-        let seed = (0..100).find(has_no_pre_vote).expect("a seed");
-        let point_to = |chart: &str| {
-            let picture = format!("document.querySelector('svg[aria-label=\"{chart}\"]')");
-            page.evaluate(&format!("{picture}.closest('[role=button]').click()"));
-        };
+const NAME: &str = "Ada Example";
 
-        page.link(&json!({ "incident": seed }));
-        page.click("A slow disk");
-        page.see("Look at the charts again");
-        page.click("No pre-vote");
-        point_to("Requests per second");
-        page.see("does not tell this cause from the others");
-        assert!(!page.text().contains("replay"));
-        page.check_accessibility();
+/// Opens the first incident, as a new learner does.
+fn begin(page: &Page) {
+    page.click("Be on call");
+    page.fill("Your name", NAME);
+    page.click("Start the task");
+    page.see("Incident 1 of 8");
+}
 
-        point_to("Term");
-        page.click("Watch the replay");
-        page.see("A follower was cut off");
-    });
+/// Moves the cursor of a chart by some seconds, and points to that place, all with the keyboard.
+fn point(page: &Page, chart: &str, seconds: i64) {
+    let picture = format!("document.querySelector('svg[aria-label=\"{chart}\"]')");
+    page.evaluate(&format!("{picture}.closest('[role=button]').focus()"));
+
+    let [left, right, enter] = ["\u{e012}", "\u{e014}", "\u{e007}"];
+    for _ in 0..seconds.abs() {
+        page.press(if seconds < 0 { left } else { right });
+    }
+    page.press(enter);
 }
 
 #[test]
-fn each_attempt_has_a_new_seed() {
+fn an_incident_is_solved_step_by_step_and_stays_solved() {
     in_window(PROJECTOR, &Lab::file(), |_, page| {
-        page.click("Diagnose an incident");
-        page.see("You are on call, and these charts");
-        let first = page.evaluate("location.hash");
-        page.click("Another incident");
-        page.until(&format!("location.hash !== {first}"));
+        let seed = hand_in::seed(NAME);
+        let is_bypass =
+            |number: &usize| CAUSES[cause_of(seed, *number)].name == "A bypassed membership";
+        let number = (1..=8).find(is_bypass).expect("a bypass");
+        let incident = Incident::new(seed, number, &Cancel::default()).expect("an incident");
+
+        begin(page);
+        page.link(&json!({ "incident": number }));
+        page.see(&format!("Incident {number} of 8"));
+        page.click("A harmless partition");
+        page.see("No. With that cause");
+        page.check_accessibility();
+        page.click("A bypassed membership");
+        page.click("n4");
+        page.see("No. Look for this");
+        page.click(&incident.server);
+
+        point(page, "commitIndex", -20);
+        page.see("too early");
+        point(page, "commitIndex", 20);
+        page.see("too late");
+        point(page, "Who claims to be the leader", -5);
+        page.see("does not settle it");
+        page.check_accessibility();
+        point(page, "commitIndex", 0);
+
+        page.click("Do nothing");
+        page.see("has not helped: two servers still claim");
+        page.click("Try another remedy");
+        page.click("Discard the new leader");
+        page.see("Lost for good");
+
+        page.click("Watch the replay");
+        page.until("document.querySelector('#replay .rv-stage')");
+        page.see("Writes confirmed then, gone now");
+        page.check_accessibility();
+        page.evaluate("history.back()");
+        page.see("Solved.");
+
+        page.click("Next incident");
+        page.see("What has happened?");
+        page.link(&json!({ "incident": number }));
+        page.see("Solved.");
+        page.link(&json!({ "hand-in": "" }));
+        page.see("Solved: A bypassed membership");
     });
 }
 
@@ -59,7 +94,7 @@ fn no_kind_of_page_has_a_serious_flaw_of_accessibility() {
                 "is violated",
             ),
             (json!({ "hand-in": "" }), "Still missing"),
-            (json!({ "incident": 1 }), "You are on call, and these"),
+            (json!({ "incident": 1 }), "what is your name?"),
         ] {
             page.link(&link);
             page.see(text);

@@ -8,7 +8,7 @@ use raftlab_terminal::console::Console;
 /// Arguments of `raftlab drill`.
 #[derive(Clone, Debug, Args)]
 pub struct DrillArgs {
-    /// Number of the incident. Leave it out for a new one
+    /// Number of the incident. Leave it out for your first unsolved one
     number: Option<u64>,
 }
 

@@ -1,0 +1,133 @@
+//! The causes and the remedies from which the learner chooses. They are the same in every incident.
+
+use serde::Serialize;
+
+use super::dashboard::{ANSWERS, COMMIT, DISK, LEADER, REQUESTS};
+
+/// A cause of incidents.
+#[derive(Debug, Serialize)]
+pub struct Cause {
+    /// Name on its button.
+    pub name: &'static str,
+    /// Explanation of the name.
+    meaning: &'static str,
+    /// Clause that says what the charts show with this cause.
+    sign: &'static str,
+    /// Question for the server.
+    question: &'static str,
+    /// Titles of the charts that tell it from its look-alike.
+    pub evidence: &'static [&'static str],
+    /// Hint for a learner who points to another chart.
+    hint: &'static str,
+    /// Templates of its scenarios. An empty line separates two of them.
+    #[serde(skip)]
+    pub(super) templates: &'static str,
+}
+
+/// An action of the engineer on call. In all its texts, `$a` is the server that the learner has named.
+#[derive(Debug, Serialize)]
+pub struct Remedy {
+    /// Name on its button.
+    pub name: &'static str,
+    /// Explanation of the name.
+    meaning: &'static str,
+    /// Lines of a scenario that carry it out. They must be possible in every incident.
+    #[serde(skip)]
+    pub(super) commands: &'static str,
+}
+
+/// All causes, in pairs that look alike.
+pub const CAUSES: &[Cause] = &[
+    Cause {
+        name: "A slow disk",
+        meaning: "The leader waited for its disk, and was replaced.",
+        sign: "the leader's writes become slow before it is replaced, and it answers monitoring all the time",
+        question: "Which server has the slow disk?",
+        evidence: &[DISK, ANSWERS],
+        hint: "What held the leader up just before it was replaced?",
+        templates: include_str!("../../incidents/slow-disk.txt"),
+    },
+    Cause {
+        name: "A paused leader",
+        meaning: "Its whole process froze for a while, and then went on.",
+        sign: "the leader does not even answer monitoring for some seconds, and then comes back",
+        question: "Which server was paused?",
+        evidence: &[ANSWERS],
+        hint: "A pause can make a write look slow, too. What can a server with a slow disk still do, but not a frozen one?",
+        templates: include_str!("../../incidents/paused.txt"),
+    },
+    Cause {
+        name: "A disruptive return",
+        meaning: "A server was cut off, came back, and deposed the leader.",
+        sign: "the leader goes on working while another server's term climbs, and steps down only when that term reaches it",
+        question: "Which server returned, and deposed the leader?",
+        evidence: &[LEADER, COMMIT, REQUESTS, ANSWERS],
+        hint: "Terms also climb when the leader is gone. Was the leader still working while this term climbed?",
+        templates: include_str!("../../incidents/disruptive-return.txt"),
+    },
+    Cause {
+        name: "A crashed leader",
+        meaning: "Its process ended, and has not come back.",
+        sign: "the leader falls silent before any term rises, and never answers again",
+        question: "Which server was the leader that crashed?",
+        evidence: &[LEADER, COMMIT, REQUESTS, ANSWERS],
+        hint: "The term of a server that is cut off climbs, too. Was the leader still working when the terms began to climb?",
+        templates: include_str!("../../incidents/crashed.txt"),
+    },
+    Cause {
+        name: "A bypassed membership",
+        meaning: "Servers were added by editing files, not through the log.",
+        sign: "two servers lead at once, and the commitIndex of both rises, so each has a majority of its own",
+        question: "Which server became leader with the votes of the added servers?",
+        evidence: &[COMMIT],
+        hint: "A leader that is cut off also keeps its title, its term and its old voters. What can it not do without a majority?",
+        templates: include_str!("../../incidents/bypassed.txt"),
+    },
+    Cause {
+        name: "A harmless partition",
+        meaning: "The leader was cut off, and the majority went on without it.",
+        sign: "two servers claim to lead, but the commitIndex of the older one stands still, although its disk is fast",
+        question: "Which leader was cut off from the majority?",
+        evidence: &[COMMIT],
+        hint: "Two leaders do no harm as long as only one has a majority. What can the other one not do?",
+        templates: include_str!("../../incidents/partition.txt"),
+    },
+];
+
+/// Position of the remedy that does nothing.
+pub const DO_NOTHING: usize = 0;
+
+/// All remedies.
+pub const REMEDIES: &[Remedy] = &[
+    Remedy {
+        name: "Do nothing",
+        meaning: "Raft has already dealt with it.",
+        commands: "",
+    },
+    Remedy {
+        name: "Reconnect the network",
+        meaning: "Repair all links that are cut right now.",
+        commands: "$reconnect",
+    },
+    Remedy {
+        name: "Restart $a",
+        meaning: "Start its process again, with the data that it has.",
+        commands: "try stop $a\nstart $a",
+    },
+    Remedy {
+        name: "Discard the new leader",
+        meaning: "Scrap it and any added servers. Add an empty one.",
+        commands: "kill $newest\n$kill-added\nwait 2s\npropose remove $newest\nwait 500ms\n\
+                   propose add n6\nwait 1s\npropose promote n6",
+    },
+    Remedy {
+        name: "Give $a a new disk",
+        meaning: "Move its log there, with all entries.",
+        commands: "try move-log $a",
+    },
+    Remedy {
+        name: "Switch on pre-vote",
+        meaning: "Restart the running servers with this setting.",
+        commands: "restart all --pre-vote true",
+    },
+];

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { compareEnds, decisionOf, lostEntry } from "#viewer/decisions.js";
+import { majorityAvoiding } from "#viewer/raft.js";
 import { Timeline } from "#viewer/timeline.js";
 
 /** Returns a server in term 3 whose log has entries of these terms. */
@@ -84,4 +85,9 @@ test("a lost entry is the first committed one that the leader lacks", () => {
     { server: "n2", index: 2, term: 3 },
   ]);
   assert.equal(lostEntry("n3", states), null);
+});
+
+test("the old majority that is drawn avoids the new voters, whichever they are", () => {
+  assert.deepEqual(majorityAvoiding(["n1", "n2", "n3"], ["n1"]), ["n2", "n3"]);
+  assert.deepEqual(majorityAvoiding(["n1", "n2", "n3"], ["n3"]), ["n1", "n2"]);
 });

@@ -74,3 +74,9 @@ export function hasGrantedVote(name, before, after) {
   if (!after.vote || after.vote === name) return false;
   return after.vote !== before.vote || after.term !== before.term;
 }
+
+/** Returns a majority of `voters` with as few of the `others` as possible. */
+export function majorityAvoiding(voters, others) {
+  const outsidersFirst = voters.toSorted((a, b) => others.includes(a) - others.includes(b));
+  return outsidersFirst.slice(0, quorum(voters)).sort();
+}

@@ -7,7 +7,7 @@ import { arrowhead, buttonRole, classes, html, svg } from "#viewer/dom.js";
 import { Path, RADIUS, onEllipse } from "#viewer/geometry.js";
 import { linkKey } from "#viewer/network.js";
 import { clamp } from "#viewer/numbers.js";
-import { isRetired, quorum } from "#viewer/raft.js";
+import { isRetired, majorityAvoiding, quorum } from "#viewer/raft.js";
 import {
   VOTES_POSITION,
   WARNING_POSITION,
@@ -238,8 +238,8 @@ export class Stage {
     const voters = leader?.state.log.at(-1)?.change?.voters;
     if (!voters || !this.#introduced.has("quorum")) return;
 
-    const old = voters.before.slice(0, quorum(voters.before));
-    const next = voters.after.slice(-quorum(voters.after));
+    const old = majorityAvoiding(voters.before, voters.after);
+    const next = majorityAvoiding(voters.after.toReversed(), old);
     if (![...old, ...next].every((name) => this.#positions.has(name))) return;
 
     const shared = old.filter((name) => next.includes(name));

@@ -254,6 +254,11 @@ export class Timeline {
     for (const name of this.servers.filter((server) => removed.has(server))) {
       // With a rule disabled, a committed removal can be lost, and the server votes again.
       if (this.votersAt(moment).includes(name)) continue;
+
+      // After too large a change, a majority of the old voters may know nothing of it.
+      const { voters = [] } = states[name];
+      const unaware = voters.filter((voter) => states[voter]?.voters?.includes(name));
+      if (unaware.length >= quorum(voters)) continue;
       states[name] = { ...states[name], isRemoved: true };
     }
     return states;

@@ -243,7 +243,7 @@ class LevelView {
     if (hint.kind === "open") {
       this.#respond(
         html("b", {}, `You can still win, in ${counted(hint.steps.length, "more step")}.`),
-        ` ${this.#game.level.idea}`,
+        ` The plan: ${this.#game.level.idea}`,
         button("Show the next step", () => this.#pointAt(hint.steps[0])),
       );
     } else {
@@ -268,7 +268,7 @@ class LevelView {
     const advice = message
       ? `Deliver the framed message, from ${message.from} to ${message.to}.`
       : `Click ${move.server}, and choose “${actionName(move)}”.`;
-    this.#respond(html("b", {}, `Next step: ${advice}`), ` ${this.#game.level.idea}`);
+    this.#respond(html("b", {}, `Next step: ${advice}`), ` The plan: ${this.#game.level.idea}`);
 
     viewer.seek(viewer.length);
     viewer.select(message ? { message: message.id } : { server: move.server });
@@ -285,11 +285,13 @@ class LevelView {
     }
 
     if (this.#stepCount > 0) this.#keepSolution();
+    const finish = button("Finish", () => this.#lab.addressBar.visit({}), { class: "main" });
+    this.#draw(["Nobody can win this level."], [this.#response], [finish]);
     find("#lesson").classList.add("solved");
+    finish.focus({ preventScroll: true });
     this.#respond(
-      html("b", { class: "right" }, "Nobody can win this level."),
       withCode(
-        " The model checker has just tried every order of steps within its limits: " +
+        "The model checker has just tried every order of steps within the limits of this level: " +
           `${result.states.toLocaleString("en")} states, and every guarantee holds in each. ` +
           "`cargo run --bin check` does the same with more servers, terms and faults.",
       ),

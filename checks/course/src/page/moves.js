@@ -97,6 +97,7 @@ export function offerMoves({ viewer }, execution, server, take) {
   const actionOf = (move) => ({
     label: actionName(move),
     about: hasRoom ? plainText(move.description) : "",
+    group: move.step.startsWith("change") ? "Members" : undefined,
     action: () => take(move),
   });
 
@@ -144,7 +145,7 @@ export function actionName({ step, server }) {
   const request = step
     .replace(`change ${server}: `, "")
     .replace(/change to \{(.*)\}/, "keep only $1");
-  return capitalized(request);
+  return capitalized(request.replace(/^demote (.*)/, "make $1 a learner"));
 }
 
 /** @param {Execution} execution */

@@ -26,6 +26,7 @@ export class Screen {
     find("#lab").classList.remove("live", "choosing");
     find("#levels").replaceChildren();
     find("#lesson").replaceChildren();
+    find("#lesson").className = "";
     find("#experiment").replaceChildren();
     this.showBanner();
   }

@@ -54,6 +54,10 @@ fn every_level_is_won_after_ten_random_steps_and_the_advised_undos() {
             undos += follow_hints(page);
         }
         assert!(undos > 0, "some of these positions are lost");
+
+        // A level hides the lab's other tools, but only while it is open.
+        page.link(&json!({ "counterexample": "persist-vote", "at": 3 }));
+        page.click("Choose the next steps");
     });
 }
 

@@ -20,12 +20,14 @@ const ANSWERS = {
   learn: ["commits and applies"],
   resign: ["steps down"],
   campaign: ["starts an election"],
+  canvass: ["must ask for votes"],
   ask: ["only asks for pre-votes"],
   "back-up": ["goes back in its log"],
   compact: ["drops those entries"],
   install: ["installs the snapshot"],
   read: ["answers the read"],
   inherit: ["", "leads without it"],
+  stale: ["", "answers without it"],
   configure: ["", "bypasses the log"],
 };
 
@@ -73,7 +75,7 @@ export function comparisonCard(decision, introduced) {
 /** @param {Decision} decision */
 function comparisons(decision, introduced) {
   const { server, sender, terms, earlierVote, leader, tally, entry, term } = decision;
-  if (decision.change && !tally) return changeShown(decision);
+  if (decision.change) return changeShown(decision);
   if (decision.subject === "read") return proofOfRead(decision);
   if (terms) return termsCompared([`message of ${sender}`, `${server} was in`], terms);
   if (earlierVote) {
@@ -140,6 +142,11 @@ function cellsCompared({ subject, sender, cells: [theirs, own] }) {
   if (["vote", "pre-vote", "win"].includes(subject)) {
     const end = (cell) => operand(`last entry of ${cell.server}`, cellChip(cell));
     return compared(end(theirs), relation(compareEnds(theirs, own)), end(own));
+  }
+
+  if (subject === "stale") {
+    const write = operand(`write committed by ${theirs.server}`, cellChip(theirs));
+    return compared(write, ">", operand(`applied by ${own.server}`, cellChip(own)));
   }
 
   const role = { append: "previous entry of", inherit: "committed by" }[subject] ?? "new entry of";

@@ -53,13 +53,16 @@ export function decisionOf(step) {
     ofConflict,
     ofWin,
     ofCommit,
+    ofOwnVote,
     ofTimeout,
     ofRejection,
     ofSnapshot,
     ofLeaderCommit,
   ];
   const decision = kinds.map((of) => of(step)).find(Boolean) ?? null;
-  const isAgainstRule = event.because?.some((reason) => reason.includes(", against "));
+  const isSecondWinner = event.violation?.property === "Election Safety";
+  const isAgainstRule =
+    isSecondWinner || event.because?.some((reason) => reason.includes(", against "));
   return decision && { server: event.server, sender: message?.from, isAgainstRule, ...decision };
 }
 
@@ -81,6 +84,22 @@ export function lostEntry(leader, states) {
         cells: [{ server, index, term }, own],
       };
     }
+  }
+  return null;
+}
+
+/**
+ * Compares a committed write with the last entry that a server has applied when it answers a read.
+ * @param {string} reader
+ * @param {Record<string, ServerState>} states
+ * @returns {Decision | null}
+ */
+export function missedWrite(reader, states) {
+  const own = cellOf(reader, states[reader], states[reader].applied);
+  for (const [server, { log, commit }] of Object.entries(states)) {
+    const write = log.findLast(({ kind, index }) => kind === "command" && index <= commit);
+    if (!own || !write || write.index <= own.index) continue;
+    return { server: reader, subject: "stale", isYes: false, cells: [{ ...write, server }, own] };
   }
   return null;
 }
@@ -217,23 +236,21 @@ function ofCommit({ event, message, before, after }) {
   return { subject: "commit", isYes, tally, entry, term: after.term };
 }
 
-function ofTimeout({ event, before, after, isOfModel }) {
+/** In the model, a timeout shows the votes: without the rule of the majority, its own is enough. */
+function ofOwnVote({ event, before, after, isOfModel }) {
+  const isElection = event.kind === "timeout" && after.term > before.term;
+  if (!isOfModel || !isElection || !after.voters?.includes(event.server)) return null;
+
+  const tally = { voters: after.voters, counted: [event.server] };
+  return { subject: after.role === "leader" ? "win" : "canvass", isYes: true, tally };
+}
+
+function ofTimeout({ event, before, after }) {
   const hasFired = event.timeout !== undefined || event.kind === "timeout";
   const change = [before.term, after.term];
-  const isNewTerm = hasFired && after.term > before.term;
-
-  // Without the rule of the majority, its own vote is enough.
-  const ownVote = isOfModel &&
-    after.voters?.includes(event.server) && {
-      tally: { voters: after.voters, counted: [event.server] },
-    };
-  if (isNewTerm && after.role === "leader" && ownVote) {
-    return { subject: "win", isYes: true, ...ownVote };
+  if (hasFired && after.role === "candidate" && after.term > before.term) {
+    return { subject: "campaign", isYes: true, change };
   }
-  if (isNewTerm && after.role === "candidate") {
-    return { subject: "campaign", isYes: true, change, ...ownVote };
-  }
-
   const asks = hasFired && event.sent?.some(({ kind }) => kind === "PreVote");
   return asks ? { subject: "ask", isYes: true, change } : null;
 }

@@ -9,7 +9,7 @@
 /** @import { Decision } from "#viewer/decisions.js" */
 /** @import { States, Stream, StreamEvent } from "#viewer/stream.js" */
 import { changeText, changedWrite } from "#viewer/changes.js";
-import { compareEnds, decisionOf, lostEntry, isRefusal } from "#viewer/decisions.js";
+import { compareEnds, decisionOf, lostEntry, missedWrite, isRefusal } from "#viewer/decisions.js";
 import { Film } from "#viewer/film.js";
 import { MemberChanges } from "#viewer/members.js";
 import { Network } from "#viewer/network.js";
@@ -405,11 +405,17 @@ export class Timeline {
     return { ...decision, cells: this.#comparedByVoter(message) };
   }
 
-  /** Returns the committed entry that the newest leader lacks, if that is the event's violation. */
+  /** Returns the committed entry that a leader or a read lacks, if that is the event's violation. */
   #lostEntry(moment) {
-    if (this.event(moment).violation?.property !== "Leader Completeness") return null;
+    const { violation, server } = this.event(moment);
+    const states = this.states[moment];
+    if (violation?.property === "Linearizability of reads" && !this.hasClock) {
+      return missedWrite(server, states);
+    }
+    if (violation?.property !== "Leader Completeness") return null;
+
     const [leader] = this.leadersAt(moment);
-    return leader && lostEntry(leader.name, this.states[moment]);
+    return leader && lostEntry(leader.name, states);
   }
 
   /** Returns the last entries that the sender of a vote has compared, if they differ. */

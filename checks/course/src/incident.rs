@@ -245,7 +245,6 @@ impl Incident {
             curves,
             effect,
             lost_writes: lost.len(),
-
             scenario,
         })
     }

@@ -171,6 +171,9 @@ fn flaws(incident: &Incident) -> Vec<String> {
     if !charts.has_symptom(cause) {
         flaws.push("no symptom".into());
     }
+    if charts.at("Successful requests", 4)["clients"] < 1.0 {
+        flaws.push("no requests before the fault".into());
+    }
 
     // The charts have the evidence of this cause and of no other, and a click counts only near its beginning.
     let mut seconds = 4..charts.end() - 2;

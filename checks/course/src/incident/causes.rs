@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::dashboard::{ANSWERS, COMMIT, DISK, LEADER, REQUESTS};
+use super::dashboard::{ANSWERS, COMMIT, DISK, LEADER, REQUESTS, TERM};
 
 /// A cause of incidents.
 #[derive(Debug, Serialize)]
@@ -31,6 +31,8 @@ pub struct Remedy {
     pub name: &'static str,
     /// Explanation of the name.
     meaning: &'static str,
+    /// What the charts show afterwards if this is the right remedy.
+    result: &'static str,
     /// Lines of a scenario that carry it out. They must be possible in every incident.
     #[serde(skip)]
     pub(super) commands: &'static str,
@@ -41,7 +43,7 @@ pub const CAUSES: &[Cause] = &[
     Cause {
         name: "A slow disk",
         meaning: "The leader waited for its disk, and was replaced.",
-        sign: "the leader's writes become slow before it is replaced, and it answers monitoring all the time",
+        sign: "the leader's writes are slow when it is replaced, and it answers monitoring all the time",
         question: "Which server has the slow disk?",
         evidence: &[DISK, ANSWERS],
         hint: "What held the leader up just before it was replaced?",
@@ -61,7 +63,7 @@ pub const CAUSES: &[Cause] = &[
         meaning: "A server was cut off, came back, and deposed the leader.",
         sign: "the leader goes on working while another server's term climbs, and steps down only when that term reaches it",
         question: "Which server returned, and deposed the leader?",
-        evidence: &[LEADER, COMMIT, REQUESTS, ANSWERS],
+        evidence: &[LEADER, TERM, COMMIT, REQUESTS, ANSWERS],
         hint: "Terms also climb when the leader is gone. Was the leader still working while this term climbed?",
         templates: include_str!("../../incidents/disruptive-return.txt"),
     },
@@ -70,7 +72,7 @@ pub const CAUSES: &[Cause] = &[
         meaning: "Its process ended, and has not come back.",
         sign: "the leader falls silent before any term rises, and never answers again",
         question: "Which server was the leader that crashed?",
-        evidence: &[LEADER, COMMIT, REQUESTS, ANSWERS],
+        evidence: &[LEADER, TERM, COMMIT, REQUESTS, ANSWERS],
         hint: "The term of a server that is cut off climbs, too. Was the leader still working when the terms began to climb?",
         templates: include_str!("../../incidents/crashed.txt"),
     },
@@ -89,7 +91,7 @@ pub const CAUSES: &[Cause] = &[
         sign: "two servers claim to lead, but the commitIndex of the older one stands still, although its disk is fast",
         question: "Which leader was cut off from the majority?",
         evidence: &[COMMIT],
-        hint: "Two leaders do no harm as long as only one has a majority. What can the other one not do?",
+        hint: "With either cause, two servers can lead, and can count different voters. What can a leader not do without a majority?",
         templates: include_str!("../../incidents/partition.txt"),
     },
 ];
@@ -102,32 +104,38 @@ pub const REMEDIES: &[Remedy] = &[
     Remedy {
         name: "Do nothing",
         meaning: "Raft has already dealt with it.",
+        result: "The new leader stays, and all its voters keep up.",
         commands: "",
     },
     Remedy {
         name: "Reconnect the network",
         meaning: "Repair all links that are cut right now.",
+        result: "$a hears of the newer term, steps down, and catches up.",
         commands: "$reconnect",
     },
     Remedy {
         name: "Restart $a",
         meaning: "Start its process again, with the data that it has.",
+        result: "$a follows the new leader, and catches up. The cluster tolerates as many failures as before.",
         commands: "try stop $a\nstart $a",
     },
     Remedy {
         name: "Discard the new leader",
-        meaning: "Scrap it and any added servers. Add an empty one.",
+        meaning: "Erase it, with any added servers and their data.",
+        result: "One side had to go. The empty server n6 has replaced $a, through the log.",
         commands: "kill $newest\n$kill-added\nwait 2s\npropose remove $newest\nwait 500ms\n\
                    propose add n6\nwait 1s\npropose promote n6",
     },
     Remedy {
         name: "Give $a a new disk",
         meaning: "Move its log there, with all entries.",
+        result: "The writes of $a are fast again.",
         commands: "try move-log $a",
     },
     Remedy {
         name: "Switch on pre-vote",
-        meaning: "Restart the running servers with this setting.",
+        meaning: "Restart all, so that they ask before raising a term.",
+        result: "The restart costs one election. Later, another server is cut off for a while, but its term no longer climbs, so the leader stays.",
         commands: "restart all --pre-vote true",
     },
 ];

@@ -3,6 +3,7 @@
 use raftlab_common::format::float;
 use raftlab_monitoring::Sample;
 use raftlab_runner::Record;
+use raftlab_scenario::KEY_PREFIX;
 use raftlab_viewer::stream::Curve;
 
 pub const REQUESTS: &str = "Successful requests per second";
@@ -12,7 +13,7 @@ pub const COMMIT: &str = "commitIndex";
 pub const ANSWERS: &str = "Who answers monitoring";
 pub const VOTERS: &str = "Voters that each server counts";
 pub const DISK: &str = "Slowest write to disk";
-pub const LOST: &str = "Writes confirmed then, gone now";
+pub const LOST: &str = "When the lost writes were confirmed";
 
 const SECOND_US: u64 = 1_000_000;
 
@@ -24,7 +25,12 @@ const LAG_MAX: u64 = 10;
 
 /// Returns the lines of all charts. The value of a point applies to the time since the point before it.
 pub fn curves(record: &Record) -> Vec<Curve> {
-    let successes = record.history.iter().filter(|request| request.is_done());
+    // The single writes of a template begin with its fault, which would then seem to raise the throughput.
+    let of_load = record
+        .history
+        .iter()
+        .filter(|request| request.key.starts_with(KEY_PREFIX));
+    let successes = of_load.filter(|request| request.is_done());
     let ends: Vec<_> = successes.filter_map(|request| request.end_us).collect();
     let mut curves = vec![per_second(REQUESTS, &ends, record)];
 
@@ -37,7 +43,7 @@ pub fn curves(record: &Record) -> Vec<Curve> {
         let charts = [
             (LEADER, "", points(|sample| sample.is_leader().then_some(1))),
             (TERM, "", points(|sample| sample.term)),
-            (COMMIT, "", points(|sample| sample.commit)),
+            (COMMIT, "", points(known_commit)),
             (DISK, "ms", slowest_writes(&samples)),
             (ANSWERS, "", points(|sample| sample.reachable.then_some(1))),
             (VOTERS, "", points(voter_count)),
@@ -64,7 +70,7 @@ pub fn per_second(chart: &str, times_us: &[u64], record: &Record) -> Curve {
     };
     Curve {
         chart: chart.into(),
-        name: "all clients".into(),
+        name: "clients".into(),
         unit: String::new(),
         points: (1..=record.end_us / SECOND_US).map(point).collect(),
     }
@@ -73,6 +79,11 @@ pub fn per_second(chart: &str, times_us: &[u64], record: &Record) -> Curve {
 fn samples_of<'a>(record: &'a Record, server: &str) -> Vec<&'a Sample> {
     let samples = record.monitoring.samples.iter();
     samples.filter(|sample| sample.server == server).collect()
+}
+
+/// Returns a server's commitIndex, or `None` if it has not yet learned it again after a restart.
+fn known_commit(sample: &Sample) -> Option<u64> {
+    sample.commit.filter(|commit| *commit > 0)
 }
 
 /// Returns the number of voters that a server counts, or `None` while it is still joining.

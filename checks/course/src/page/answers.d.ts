@@ -216,7 +216,7 @@ export interface Incident {
     evidence: string[];
     hint: string;
   }[];
-  remedies: { name: string; meaning: string }[];
+  remedies: { name: string; meaning: string; result: string }[];
   cause: number;
   server: string;
   evidence: { start: number; end: number };

@@ -17,9 +17,9 @@ const DURATION_RANGE_MIN = 200;
 /** Number of panels. Until a remedy has added the last chart, its panel has the `GUIDE`. */
 const PANELS = 8;
 const GUIDE = [
-  "Time runs to the right, and ends now. Monitoring asks each server once a second. A gap in a bar means “no”.",
-  "Lines with equal values lie on top of each other.",
-  "Point at a chart to mark the same moment in all of them. What happened first?",
+  "Time runs to the right, and ends now. A gap in a bar means “no”.",
+  "Monitoring asks each server once a second, over a network of its own.",
+  "Equal lines lie on top of each other. Point at a chart to read the values of that moment in all of them.",
 ];
 
 /** Height of a panel around its picture, and minimum height of that picture, in pixels. */
@@ -29,6 +29,8 @@ const PICTURE_HEIGHT_MIN = 80;
 export class IncidentCharts {
   #element;
   #axis;
+  /** Each chart of several lines: its curves, and the text with their values at the cursor. */
+  #readouts = [];
   /** Time of the cursor, in microseconds. */
   #time = START_US;
 
@@ -53,6 +55,7 @@ export class IncidentCharts {
     const end = Math.max(...allCurves.map(({ points }) => points.at(-1)?.[0] ?? 0));
     const axis = timeAxis(START_US, end, width, "us");
     this.#axis = axis;
+    this.#readouts = [];
 
     for (const [title, curves] of byChart(allCurves.map(withWholeSteps))) {
       const hasLanes = title.startsWith("Who");
@@ -63,9 +66,19 @@ export class IncidentCharts {
         const x = axis.x(now - (now % 1e6));
         picture.prepend(
           svg("rect", { class: "after", x, y: MARGIN_TOP, width: axis.right - x, height }),
+          svg(
+            "text",
+            { class: "after-label", x: x + 4, y: height - 12 },
+            curves.length === 1 && "remedy →",
+          ),
         );
       }
       picture.append(svg("line", { class: "cursor", y1: MARGIN_TOP, y2: height }));
+      if (curves.length > 1 && !hasLanes) {
+        const text = svg("text", { class: "readout", x: axis.x(START_US) + 6, y: MARGIN_TOP + 18 });
+        picture.append(text);
+        this.#readouts.push({ curves, text });
+      }
 
       const frame = html(
         "div",
@@ -87,6 +100,7 @@ export class IncidentCharts {
     for (const line of this.#element.querySelectorAll(".cursor")) {
       line.setAttribute("transform", `translate(${axis.x(this.#time)} 0)`);
     }
+    for (const { curves, text } of this.#readouts) text.textContent = valuesAt(curves, this.#time);
   }
 
   /** Lets the pointer and the arrow keys move the cursor. */
@@ -117,4 +131,21 @@ function withWholeSteps(curve) {
     points.push([time, value]);
   }
   return /** @type {Curve} */ ({ ...curve, points });
+}
+
+/**
+ * Returns the values of all servers at a time, such as "n1 n3: 4 · n2: 3".
+ * @param {Curve[]} curves
+ */
+function valuesAt(curves, time) {
+  const names = new Map();
+  for (const { name, points } of curves) {
+    // A value applies to the time before its point, and a server may have joined later.
+    const [, value = null] = points.find(([at]) => at >= time) ?? [];
+    if (value === null || time < points[0][0] - 1e6) continue;
+    const rounded = Math.round(value);
+    names.set(rounded, [...(names.get(rounded) ?? []), name]);
+  }
+  const values = [...names].map(([value, servers]) => `${servers.join(" ")} = ${value}`);
+  return `at ${Math.floor(time / 1e6)} s: ${values.join(", ")}`;
 }

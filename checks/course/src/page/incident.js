@@ -154,6 +154,7 @@ class IncidentView {
   /** Says why a choice is wrong. The step stays. */
   #reject(reason, element = null) {
     element?.classList.add("wrong");
+    find("#question .right")?.remove();
     this.#response.replaceChildren(html("b", { class: "wrong" }, "No. "), reason);
     this.#response.scrollIntoView({ block: "nearest" });
   }
@@ -237,9 +238,10 @@ class IncidentView {
 
   #result() {
     const { effect } = this.#aftermath;
-    const name = this.#withServer(this.#incident.remedies[this.#answer.remedy].name);
+    const remedy = this.#incident.remedies[this.#answer.remedy];
+    const name = this.#withServer(remedy.name);
     const verdicts = {
-      right: `Solved. “${name}” was right: one leader stays, and all its voters keep up.`,
+      right: `Solved. “${name}” was right.`,
       needless: `“${name}” was not needed: the cluster is healthy without it, too.`,
       useless: `“${name}” has not helped: ${effect.trouble}.`,
     };
@@ -265,7 +267,7 @@ class IncidentView {
         "p",
         {},
         html("b", {}, lossText(this.#aftermath)),
-        " The charts are grey after your remedy.",
+        isSolved && ` ${this.#withServer(remedy.result)}`,
       ),
       html("p", {}, `How to recognize this cause: ${this.#cause.sign}.`),
       html("p", { class: "tools" }, buttons),
@@ -324,7 +326,7 @@ class IncidentView {
   }
 
   #withServer(text) {
-    return text.replace("$a", this.#incident.server);
+    return text.replaceAll("$a", this.#incident.server);
   }
 }
 

@@ -67,7 +67,7 @@ fn an_incident_is_solved_step_by_step_and_stays_solved() {
 
         page.click("Watch the replay");
         page.until("document.querySelector('#replay .rv-stage')");
-        page.see("Writes confirmed then, gone now");
+        page.see("When the lost writes were confirmed");
         page.check_accessibility();
         page.evaluate("history.back()");
         page.see("Solved.");

@@ -6,7 +6,7 @@
 /** @import { Session } from "#page/session.js" */
 /** @import { Viewer } from "#viewer/main.js" */
 import { readingTime } from "#page/reading.js";
-import { NAME_QUESTION, TaskView, nameForm } from "#page/task.js";
+import { NAME_QUESTION, TaskView, nameForm, offers } from "#page/task.js";
 import { button, find } from "#page/widgets.js";
 import { html, withCode } from "#viewer/dom.js";
 import { withNames } from "#viewer/pointing.js";
@@ -54,6 +54,11 @@ export class SlideView {
       this.#draw(caption, this.#task.content, this.#task.buttons);
     } else {
       this.#drawExplanation();
+    }
+
+    if (lesson.slide.kind === "conclude") {
+      const levels = puzzles.filter(({ name }) => name.startsWith("level-"));
+      this.#response.append(...offers("Optional, with a model checker as your coach:", levels));
     }
   }
 

@@ -10,7 +10,7 @@ import { plainText, roleName } from "#viewer/words.js";
 
 /** For the usual kinds of step: the label of the button, and the name of the limit. */
 const WORDS = {
-  timeout: { action: "Time out", limit: "Timeouts" },
+  timeout: { action: "Election timeout", limit: "Timeouts" },
   crash: { action: "Crash", limit: "Crashes" },
   propose: { action: "Write", limit: "Writes" },
   read: { action: "Read", limit: "Reads" },
@@ -101,7 +101,7 @@ export function offerMoves({ viewer }, execution, server, take) {
     action: () => take(move),
   });
 
-  // "Time out" always comes first, so that no other action takes its place.
+  // "Election timeout" always comes first, so that no other action takes its place.
   const timeout = own.find((move) => move.step.startsWith("timeout"));
   const actions = [
     timeout ? actionOf(timeout) : { label: WORDS.timeout.action },

@@ -41,6 +41,16 @@ export function nameForm(onSubmit) {
   return [html("p", {}, NAME_REASON), html("form", { class: "tools", onsubmit }, input, submit)];
 }
 
+/**
+ * Returns links to puzzles after some words, or nothing if there are none.
+ * @param {string} words
+ * @param {Puzzle[]} puzzles
+ */
+export function offers(words, puzzles) {
+  const links = puzzles.map(({ name, title }) => html("a", { href: puzzleAddress(name) }, title));
+  return links.length > 0 ? [html("span", { class: "offers" }, words, links)] : [];
+}
+
 /** Returns the goals of an experiment: one for each row of its charts. */
 function rowGoals({ rows, hint }) {
   return rows.positions.map(([label]) => ({
@@ -88,7 +98,8 @@ export class TaskView {
     this.#learner = learner;
     this.#addressBar = addressBar;
     this.#required = required;
-    this.#puzzles = puzzles;
+    // The incidents are behind the button that leaves the last lesson.
+    this.#puzzles = puzzles.filter(({ name }) => !name.startsWith("incident-"));
     this.#wasSolvedBefore = Boolean(learner.solved[lesson.source]);
     this.#goals = lesson.experiment ? rowGoals(lesson.experiment) : lesson.goals;
     this.#goalItems = this.#goals.map((goal) => html("li", {}, goal.text));
@@ -157,7 +168,7 @@ export class TaskView {
       return [
         html("b", { class: "right" }, this.#solvedText),
         ...this.#handInLink("main"),
-        ...this.#puzzleLinks(),
+        ...offers("Play it:", this.#puzzles),
       ];
     }
 
@@ -169,7 +180,11 @@ export class TaskView {
     if (hasClockStopped) return [CLOCK_NOTE];
 
     const history = this.#wasSolvedBefore
-      ? ["You have solved this task before.", ...this.#handInLink(), ...this.#puzzleLinks()]
+      ? [
+          "You have solved this task before.",
+          ...this.#handInLink(),
+          ...offers("Play it:", this.#puzzles),
+        ]
       : [];
     return hasActed ? history : [...history, ...this.#otherSizeButtons()];
   }
@@ -186,14 +201,6 @@ export class TaskView {
     if (guarantees.length === 0) return [];
     const href = address({ "hand-in": source });
     return [" ", html("a", { class: look, href }, "Explain it in your hand-in")];
-  }
-
-  /** Offers the levels and exercises about what this lesson has taught. */
-  #puzzleLinks() {
-    const links = this.#puzzles
-      .filter(({ name }) => !name.startsWith("incident-"))
-      .map(({ name, title }) => html("a", { href: puzzleAddress(name) }, title));
-    return links.length > 0 ? [html("span", { class: "offers" }, "Play it:", links)] : [];
   }
 
   #otherSizeButtons() {

@@ -233,7 +233,7 @@ fn the_next_steps_are_shown_in_place(_: &Lab, page: &Page) {
     page.click("Choose the next steps");
     page.see("The model checker continues from this state");
     page.click("n2");
-    page.click("Time out");
+    page.click("Election timeout");
     page.see("n2 → n3, term");
     page.check_screen();
     page.click("Stop choosing");
@@ -359,7 +359,7 @@ fn a_counterexample_can_be_continued_differently(_: &Lab, page: &Page) {
     page.see("Can you do it yourself?");
     page.press(HOME);
     page.click("n1");
-    page.click("Time out");
+    page.click("Election timeout");
     page.see("“Leader Completeness” still holds.");
     page.click_path("//*[@data-message][*='n1 → n3, term 1']");
     page.see("n3 → n1, term 1");

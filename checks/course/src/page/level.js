@@ -87,10 +87,11 @@ class LevelView {
     const { level, with_rule: stream } = this.#game;
     const rule = this.#lab.ruleNamed(level.rule);
     const evidence = this.#evidence(rule);
-    const stop = `Here, in step ${stream.events.length - level.given}, the rule stops you. `;
     const onSeek = (moment) => {
       evidence.hidden = moment < stream.events.length;
-      this.#respond(evidence.hidden ? "Watch …" : [html("b", {}, stop), level.moral]);
+      this.#respond(
+        evidence.hidden ? "Watch …" : [html("b", {}, "Here the rule stops you. "), level.moral],
+      );
     };
 
     const back = button("Back", () => this.#lab.addressBar.visit(this.#position));
@@ -230,7 +231,7 @@ class LevelView {
 
   /** First says whether the level can still be won. Only a second request gives a step away. */
   async #hint() {
-    const offered = this.#response.querySelector("button");
+    const offered = find("#show-step");
     if (offered) {
       offered.click();
       return;
@@ -243,8 +244,8 @@ class LevelView {
     if (hint.kind === "open") {
       this.#respond(
         html("b", {}, `You can still win, in ${counted(hint.steps.length, "more step")}.`),
-        ` The plan: ${this.#game.level.idea}`,
-        button("Show the next step", () => this.#pointAt(hint.steps[0])),
+        ` One way to win: ${this.#game.level.idea}`,
+        button("Show the next step", () => this.#pointAt(hint.steps[0]), { id: "show-step" }),
       );
     } else {
       const { stream } = this.#game.execution;
@@ -268,7 +269,10 @@ class LevelView {
     const advice = message
       ? `Deliver the framed message, from ${message.from} to ${message.to}.`
       : `Click ${move.server}, and choose “${actionName(move)}”.`;
-    this.#respond(html("b", {}, `Next step: ${advice}`), ` The plan: ${this.#game.level.idea}`);
+    this.#respond(
+      html("b", {}, `Next step: ${advice}`),
+      ` One way to win: ${this.#game.level.idea}`,
+    );
 
     viewer.seek(viewer.length);
     viewer.select(message ? { message: message.id } : { server: move.server });
@@ -291,7 +295,8 @@ class LevelView {
     finish.focus({ preventScroll: true });
     this.#respond(
       withCode(
-        "The model checker has just tried every order of steps within the limits of this level: " +
+        "The model checker has just tried every order of steps within the limits of this level, " +
+          "where each message arrives at most once: " +
           `${result.states.toLocaleString("en")} states, and every guarantee holds in each. ` +
           "`cargo run --bin check` does the same with more servers, terms and faults.",
       ),

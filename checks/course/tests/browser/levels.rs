@@ -104,6 +104,15 @@ fn follow_hints(page: &Page) -> usize {
         let is_lost = page.text().contains("This cannot be won");
         undos += usize::from(is_lost);
         assert!(undos <= 1, "the hints lead astray");
+        if is_lost {
+            let address = page.evaluate("location.hash");
+            page.click("Hint");
+            assert_eq!(
+                page.evaluate("location.hash"),
+                address,
+                "a hint undoes nothing"
+            );
+        }
 
         changing_steps(page, || {
             page.click_path("//*[@id='response']/button");

@@ -28,7 +28,7 @@ pub struct Case {
     pub is_figure_7: bool,
 }
 
-/// Something that a server has to decide.
+/// A question that a server has to decide.
 #[derive(Clone, Debug, Serialize)]
 #[serde(untagged)]
 pub enum Matter {

@@ -34,9 +34,9 @@ pub struct Level {
     pub lesson: &'static str,
     /// Entry of the gallery whose rule is disabled. `None` in the last level.
     pub rule: Option<&'static str>,
-    /// What the servers do without that rule, as a sentence.
+    /// Sentence about the servers' behaviour without that rule.
     flaw: &'static str,
-    /// What the learner must bring about, as a sentence.
+    /// Sentence that sets the learner's goal.
     harm: &'static str,
     /// Property that the harm violates, if it is not that of the entry.
     violates: Option<&'static str>,
@@ -50,7 +50,7 @@ pub struct Level {
     idea: &'static str,
     /// Length of the shortest counterexample from there. A test compares it with a search.
     pub par: usize,
-    /// How the rule prevents the harm, as a sentence.
+    /// Explanation of the step in which the rule prevents the harm.
     moral: &'static str,
 }
 
@@ -77,7 +77,7 @@ pub struct ShownGame {
     reports: Vec<(&'static str, &'static str)>,
 }
 
-/// What a search from the learner's position has found.
+/// Result of a search from the learner's position.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 pub enum Hint {
@@ -128,7 +128,7 @@ impl Level {
         let mut setup = entry.map_or_else(|| Setup::new(Bounds::default()), Counterexample::setup);
         setup.bounds.network = NetworkKind::Bag;
 
-        // Of two equal bounds in a text, the later one counts.
+        // If the text names a bound twice, the later value counts.
         if let Some(limits) = self.limits {
             let text = format!("{} · {limits}", setup.bounds);
             setup.bounds = text.parse().map_err(Refused::bug)?;
@@ -194,7 +194,7 @@ impl Game {
     ///
     /// # Errors
     ///
-    /// If a search ends before it has found a way, or has visited every state.
+    /// If a search is cancelled, or reaches its limit of time or memory.
     pub fn hint(&self, cancel: &Cancel) -> Result<Hint, Refused> {
         let result = self.search(self.execution.last(), cancel)?;
         if let Some(violation) = result.violation {

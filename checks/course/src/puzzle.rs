@@ -40,7 +40,7 @@ pub struct PuzzleItem {
     pub title: String,
     /// True if a teacher requires it.
     pub is_required: bool,
-    /// Whether the learner's answer solves it.
+    /// Verdict on the learner's answer.
     pub status: Status,
     /// One line about a solution. Empty if there is none.
     pub evidence: String,

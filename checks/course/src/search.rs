@@ -8,9 +8,7 @@ use std::time::Duration;
 use raftlab_core::Features;
 use raftlab_engine::Limit;
 use raftlab_judge::journals::{self, decode_commands, describe_command};
-use raftlab_model::{
-    Action, Bounds, Event, Property, RaftModel, Server, Setup, State, at, label, server_id,
-};
+use raftlab_model::{Action, Bounds, Event, Property, RaftModel, Server, Setup, State, at, label};
 use raftlab_runner::Journals;
 use raftlab_runner::record::Samples;
 use raftlab_runner::report::replay;
@@ -49,7 +47,7 @@ pub struct ShownExecution {
     max_term: u64,
 }
 
-/// What can happen next in one state.
+/// The possible steps in one state, and the rest of its limits.
 #[derive(Debug, Serialize)]
 pub struct Choices {
     /// Steps that would change the state.
@@ -246,7 +244,7 @@ fn choices(model: &RaftModel, state: &State, so_far: &[StreamEvent]) -> Choices 
     let successors = model.successors(state);
     let mut moves: Vec<_> = successors
         .iter()
-        .map(|(action, _)| Move::of(action, so_far))
+        .filter_map(|(action, _)| Move::of(action, so_far))
         .collect();
     moves.sort_by(|a, b| a.step.cmp(&b.step));
 
@@ -260,20 +258,16 @@ fn choices(model: &RaftModel, state: &State, so_far: &[StreamEvent]) -> Choices 
 }
 
 impl Move {
-    fn of(action: &Action, so_far: &[StreamEvent]) -> Move {
-        let step = label(action);
-        let (server, description) = match (action, at(action)) {
-            (_, Some((id, event))) => (id.to_string(), explain::describe(id, &event).1),
-            // A message gets lost at no server, so that is offered at its receiver.
-            (Action::Drop(lost), _) => (server_id(lost.dst).to_string(), step.clone()),
-            _ => (String::new(), step.clone()),
-        };
-        Move {
-            step,
-            server,
+    /// Returns `None` for the loss of a message, which no world of the lab has as a step.
+    fn of(action: &Action, so_far: &[StreamEvent]) -> Option<Move> {
+        let (id, event) = at(action)?;
+        let (_, description) = explain::describe(id, &event);
+        Some(Move {
+            step: label(action),
+            server: id.to_string(),
             description,
             message: delivered_id(action, so_far),
-        }
+        })
     }
 }
 

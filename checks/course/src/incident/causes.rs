@@ -31,7 +31,7 @@ pub struct Remedy {
     pub name: &'static str,
     /// Explanation of the name.
     meaning: &'static str,
-    /// What the charts show afterwards if this is the right remedy.
+    /// Description of the charts afterwards, if this is the right remedy.
     result: &'static str,
     /// Lines of a scenario that carry it out. They must be possible in every incident.
     #[serde(skip)]

@@ -3,37 +3,35 @@
 //!
 //! `cargo run --release -p raftlab-engine --features examples --example system`
 
-#[allow(dead_code, reason = "the tests use the rest")]
-#[path = "../tests/protocols/mod.rs"]
-mod protocols;
+mod election;
 
-use protocols::raft::{RaftActor, Role, State, raft};
+use election::{Server, State};
 use raftlab_engine::{Action, Error, Mode, Property, Reads, System, explore};
 use stateright::Expectation;
-use stateright::actor::{ActorModel, ActorModelAction, Id, Network};
+use stateright::actor::{ActorModel, ActorModelAction, Id};
 
-/// Raft with a limited number of timeouts.
+/// An election with a limited number of timeouts.
 struct Bounded {
-    model: ActorModel<RaftActor>,
+    model: ActorModel<Server>,
     timeouts: u32,
 }
 
 impl System for Bounded {
-    type Actor = RaftActor;
+    type Actor = Server;
     type Config = ();
     type History = ();
 
-    fn model(&self) -> &ActorModel<RaftActor> {
+    fn model(&self) -> &ActorModel<Server> {
         &self.model
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
         // Reads two servers: evaluated once for each pair of server states, not for each state of the system.
         let one_leader = |(_, a): (Id, &State), (_, b): (Id, &State)| {
-            a.term != b.term || a.role != Role::Leader || b.role != Role::Leader
+            a.term != b.term || !a.is_leader() || !b.is_leader()
         };
         // Reads one server: evaluated once for each server state.
-        let elected = |_: Id, server: &State| server.role == Role::Leader;
+        let elected = |_: Id, server: &State| server.is_leader();
 
         vec![
             Property {
@@ -63,7 +61,7 @@ impl System for Bounded {
 }
 
 fn main() -> Result<(), Error> {
-    let model = raft(3, Network::new_unordered_nonduplicating([])).max_crashes(0);
+    let model = election::cluster();
     let bounded = Bounded { model, timeouts: 2 };
     let report = explore(&bounded)
         .interchangeable(0..3)

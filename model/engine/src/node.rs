@@ -16,7 +16,7 @@
 //! | modules | purpose |
 //! |---|---|
 //! | `actor`, `terms` | a node as an actor that the engine can search |
-//! | `raft`, `raft_properties`, `rules`, `reads`, `recovery`, `purpose` | what must hold of a Raft |
+//! | `raft`, `raft_properties`, `rules`, `reads`, `recovery`, `purpose`, `situations` | what must hold of a Raft, and what should happen |
 //! | `execution` | nodes that run together, one given step after another |
 //! | `audit`, `walks`, `archive`, `swarm` | random executions |
 //! | `counterexample`, `regression` | what becomes of a violation |
@@ -33,6 +33,7 @@ mod reads;
 mod recovery;
 mod regression;
 mod rules;
+pub mod situations;
 mod swarm;
 mod terms;
 mod walks;

@@ -38,6 +38,7 @@ pub(super) fn node(args: &NodeArgs, context: &Context) -> Result<u8, Failure> {
             summary.conclude()
         }
         Some(crash) if crash.is_crash() => {
+            context.print(WriteOut::Table, &fit(&(lines.join("\n") + "\n")));
             return Err(Failure::data(crash.describe()));
         }
         Some(gravest) => {

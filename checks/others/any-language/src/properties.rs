@@ -1,7 +1,7 @@
-//! All properties in the order of their gravity, and the witnesses.
+//! All properties in the order of their gravity.
 
 use raftlab_engine::PANIC;
-use raftlab_engine::raft::{self, RaftState, Role};
+use raftlab_engine::raft;
 
 /// All properties, the gravest first. A crash of the program is last, because it often follows from a violation.
 pub const GRAVEST_FIRST: [&str; 30] = [
@@ -74,27 +74,6 @@ pub const NEED_PROGRESS: [&str; 6] = [
     raft::NEXT_ABOVE_MATCH,
 ];
 
-/// A condition on the states of a server before and after a step.
-type OfStep = fn(&RaftState, &RaftState) -> bool;
-
-/// The witness that two logs have different entries at some index.
-pub const CONFLICT: &str = "two logs conflict";
-/// The witness that a server restarts, and that this changes its view.
-pub const RESTART: &str = "a restart changes a server";
-
-/// Witnesses that one step of one server reaches.
-pub const STEP_WITNESSES: [(&str, OfStep); 3] = [
-    ("a follower commits an entry", follower_commits),
-    ("a leader inherits an entry", leader_inherits),
-    ("a conflicting entry is replaced", RaftState::conflicts_with),
-];
-
-/// Returns the names of all witnesses: situations without which a whole class of bugs cannot show.
-pub fn witnesses() -> Vec<&'static str> {
-    let of_steps = STEP_WITNESSES.map(|(name, _)| name);
-    [CONFLICT, RESTART].into_iter().chain(of_steps).collect()
-}
-
 /// Returns the properties whose names contain one of the `texts`, in upper or lower case.
 pub fn named(texts: &[String]) -> Vec<&'static str> {
     let is_named = |name: &&str| {
@@ -103,13 +82,4 @@ pub fn named(texts: &[String]) -> Vec<&'static str> {
     };
     let properties = GRAVEST_FIRST.into_iter().filter(|name| *name != PANIC);
     properties.filter(is_named).collect()
-}
-
-fn follower_commits(before: &RaftState, after: &RaftState) -> bool {
-    after.role == Role::Follower && after.commit > before.commit
-}
-
-fn leader_inherits(_: &RaftState, after: &RaftState) -> bool {
-    let mut terms = after.log.iter().map(|entry| entry.term);
-    after.role == Role::Leader && terms.any(|term| (1..after.term).contains(&term))
 }

@@ -3,13 +3,11 @@
 use std::sync::Arc;
 
 use raftlab_engine::raft::{Raft, RaftState};
-use raftlab_engine::{Node, NodeState, Nodes, Property, Reads};
-use stateright::Expectation;
-use stateright::actor::Id;
+use raftlab_engine::{Node, Nodes};
 
 use crate::process::Fault;
 use crate::program::{Program, Transition};
-use crate::properties::{self, CONFLICT, STEP_WITNESSES};
+use crate::properties;
 use crate::protocol::{Input, Message, Request, View};
 
 pub type Cluster = Nodes<Remote>;
@@ -55,8 +53,7 @@ impl Setup {
         let cluster = Nodes::new(program.servers, start)
             .raft()
             .network(program.options.network)
-            .audit_executions(program.options.audit)
-            .revise_properties(|properties| properties.extend(witnesses()));
+            .audit_executions(program.options.audit);
         skipped.into_iter().fold(cluster, Nodes::skip)
     }
 
@@ -64,26 +61,6 @@ impl Setup {
     pub fn unlimited_cluster(self) -> Cluster {
         self.cluster().restarts(u32::MAX).reads(u32::MAX)
     }
-}
-
-/// Returns the witnesses in the form that the engine takes. It has its own one for restarts.
-fn witnesses() -> Vec<Property<Cluster>> {
-    type State = NodeState<Remote>;
-    let witness = |name, reads| Property {
-        expectation: Expectation::Sometimes,
-        name,
-        reads,
-    };
-
-    let conflict = |(_, server): (Id, &State), (_, other): (Id, &State)| {
-        server.raft().conflicts_with(other.raft())
-    };
-    let mut witnesses = vec![witness(CONFLICT, Reads::Pair(Box::new(conflict)))];
-    for (name, is_reached) in STEP_WITNESSES {
-        let holds = move |_, before: &State, after: &State| is_reached(before.raft(), after.raft());
-        witnesses.push(witness(name, Reads::Step(Box::new(holds))));
-    }
-    witnesses
 }
 
 /// Turns a fault into a silent panic, which the engine catches.

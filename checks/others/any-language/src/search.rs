@@ -7,13 +7,13 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use raftlab_common::format::grouped;
-use raftlab_engine::raft::{Finding, READ_IS_TESTED};
-use raftlab_engine::{Error, PANIC, Reductions, Report, System, Vacuity, explore};
+use raftlab_engine::raft::{Finding, READ_IS_TESTED, situations};
+use raftlab_engine::{Error, PANIC, RESTART, Reductions, Report, System, Vacuity, explore};
 
 use crate::Listener;
 use crate::findings::Findings;
 use crate::program::{Identity, Program};
-use crate::properties::{self, RESTART};
+use crate::properties;
 use crate::protocol::{HEARTBEAT, Input, PROPOSE, READ, TIMEOUT};
 use crate::remote::{Cluster, Setup};
 
@@ -86,25 +86,28 @@ impl Bounds {
 }
 
 impl Search {
-    /// Returns the witnesses that the search has not reached.
-    pub fn unreached(&self) -> Vec<&'static str> {
-        let has_idle_restarts = self.report.vacuities().contains(&Vacuity::IdleRestarts);
-        let is_reached = |witness| match witness {
-            RESTART => self.bounds.0["restart"] > 0 && !has_idle_restarts,
-            _ => self.report.discovery(witness).is_some(),
-        };
+    /// Returns whether the search has noticed the situation with this name.
+    pub fn has_reached(&self, name: &str) -> bool {
+        self.report.discovery(name).is_some()
+    }
 
-        let mut witnesses = properties::witnesses();
-        witnesses.retain(|witness| !is_reached(*witness));
-        witnesses
+    /// Returns the essential situations that the search has not reached, and the restart if it has none.
+    pub fn unreached(&self) -> Vec<&'static str> {
+        let essential = situations::ESSENTIAL.iter().map(|situation| situation.name);
+        essential
+            .chain([RESTART])
+            .filter(|name| !self.has_reached(name))
+            .collect()
     }
 
     /// Returns the reason why the search shows next to nothing, if it does: for example, no entry was committed.
     pub fn vacuity(&self) -> Option<Vacuity> {
         // The walks may reach these instead.
-        let mut optional = properties::witnesses();
-        optional.push(READ_IS_TESTED);
-        let is_optional = |vacuity: &Vacuity| matches!(vacuity, Vacuity::Unreached(name) if optional.contains(name));
+        let is_optional = |vacuity: &Vacuity| match vacuity {
+            Vacuity::IdleRestarts | Vacuity::Unreached(READ_IS_TESTED) => true,
+            Vacuity::Unreached(name) => situations::all().any(|situation| situation.name == *name),
+            _ => false,
+        };
         let mut vacuities = self.report.vacuities().into_iter();
         vacuities.find(|vacuity| !is_optional(vacuity))
     }
@@ -272,7 +275,9 @@ impl<'a> Searcher<'a> {
             skipped: self.skipped.clone(),
             is_abandoned: Box::new(move || shared.is_abandoned()),
         };
-        let cluster = bounds.apply(setup.cluster(), 0);
+        let cluster = bounds
+            .apply(setup.cluster(), 0)
+            .revise_properties(|properties| properties.extend(situations::witnesses()));
 
         // More threads would only wait for the same processes.
         let result = explore(&cluster)

@@ -5,10 +5,11 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use raftlab_common::Verdict;
 use raftlab_common::format::grouped;
+use raftlab_engine::raft::situations::{self, OF_WALKS, Situation};
 use raftlab_engine::raft::{
     DURABLE, LINEARIZABLE_READS, NEXT_ABOVE_MATCH, PROGRESS, Purpose, READ_IS_TESTED,
 };
-use raftlab_engine::{Limit, Vacuity};
+use raftlab_engine::{Limit, RESTART, Vacuity};
 use serde_json::{Value, json};
 
 use crate::Options;
@@ -73,7 +74,37 @@ impl Summary<'_> {
             ));
             lines.push(format!("seed    {}", self.options.seed));
         }
+
+        let mut unseen = self.unseen();
+        if self.walked.is_none() {
+            let needs_walks =
+                |name| name != RESTART && OF_WALKS.iter().any(|other| other.name == name);
+            unseen.retain(|situation| !needs_walks(situation.name));
+            lines.push(
+                "note    only walks tell whether batches are split or repeated, or writes lost"
+                    .into(),
+            );
+        }
+        if !unseen.is_empty() {
+            lines.push("never   these did not occur, so a bug that needs one stays hidden:".into());
+        }
+        for Situation { name, advice, .. } in unseen {
+            lines.push(format!("        - {name}: {advice}"));
+        }
         lines
+    }
+
+    /// Returns the situations that neither the search nor a walk has noticed.
+    fn unseen(&self) -> Vec<&'static Situation> {
+        let is_unseen = |Situation { name, .. }: &&Situation| {
+            let is_searched = self.search.iter().any(|search| search.has_reached(name));
+            !is_searched
+                && self
+                    .walked
+                    .iter()
+                    .all(|walked| walked.unreached.contains(name))
+        };
+        situations::all().filter(is_unseen).collect()
     }
 
     /// Returns the limits of a search. They include the inputs that the program offers, but that could never happen.
@@ -250,6 +281,9 @@ impl Summary<'_> {
                 return Some(format!("no view offers the input `{name}` of --max"));
             }
         }
+        if self.walked.is_none() && search.bounds.0["restart"] > 0 && !search.has_reached(RESTART) {
+            return Some(Vacuity::IdleRestarts.to_string());
+        }
         if let Some(vacuity) = search.vacuity() {
             return Some(format!("{vacuity}. Try other limits with --max"));
         }
@@ -264,10 +298,10 @@ impl Summary<'_> {
             ));
         }
 
-        // A whole Raft with three servers can reach every witness. If not even the walks do, a part of it does not work.
+        // A whole Raft with three servers can reach the essential situations. If not even the walks do, a part of it does not work.
         let walked = self.walked.as_ref().filter(|_| self.servers >= 3)?;
         let mut unreached = search.unreached();
-        unreached.retain(|witness| walked.unreached.contains(witness));
+        unreached.retain(|name| *name != RESTART && walked.unreached.contains(name));
         (!unreached.is_empty()).then(|| {
             format!(
                 "never reached, not even by a walk: {}. Look for the part of Raft that is missing, or raise --for",

@@ -4,15 +4,14 @@ use std::sync::Arc;
 use std::sync::mpsc::Sender;
 
 use raftlab_common::format::grouped;
-use raftlab_engine::raft::{READ_IS_TESTED, Walks};
+use raftlab_engine::catch_panic;
+use raftlab_engine::raft::{READ_IS_TESTED, Walks, situations};
 use raftlab_engine::walk::Rng;
-use raftlab_engine::{RESTART, catch_panic};
 use serde::Serialize;
 
 use crate::Listener;
 use crate::findings::Findings;
 use crate::program::Program;
-use crate::properties;
 use crate::remote::{Remote, Setup};
 
 /// Number of walks without which a check is not `VERIFIED`. The hardest bugs that we have planted take a few thousand.
@@ -31,7 +30,7 @@ pub struct Walked {
     pub servers: Vec<u64>,
     pub highest_term: u64,
     pub longest_log: u64,
-    /// Witnesses that no walk has reached.
+    /// Situations that no walk has reached.
     pub unreached: Vec<&'static str>,
 }
 
@@ -101,7 +100,7 @@ pub fn run(
 
 fn add_up(walkers: &[Walks<Remote>]) -> Walked {
     let mut total = Walked {
-        unreached: properties::witnesses(),
+        unreached: situations::all().map(|situation| situation.name).collect(),
         ..Walked::default()
     };
     for walked in walkers.iter().map(Walks::walked) {
@@ -111,10 +110,9 @@ fn add_up(walkers: &[Walks<Remote>]) -> Walked {
         total.has_tested_read |= walked.reached.contains(READ_IS_TESTED);
         total.highest_term = total.highest_term.max(walked.highest_term);
         total.longest_log = total.longest_log.max(walked.longest_log);
-        total.unreached.retain(|witness| match *witness {
-            properties::RESTART => !walked.reached.contains(RESTART),
-            _ => !walked.reached.contains(witness),
-        });
+        total
+            .unreached
+            .retain(|name| !walked.reached.contains(name));
     }
     total
 }

@@ -62,6 +62,8 @@ pub(super) struct Flight<N: Node> {
     pub delivery: Arc<Step<N>>,
     /// Length of the path when the message was sent.
     pub sent_at: usize,
+    /// Last index of the sender's log before that step, or 0 if it is no Raft.
+    pub sender_had: u64,
     /// Position among the messages of that step to the same receiver.
     pub position: usize,
     /// True if it has arrived, and could only arrive as a duplicate.
@@ -88,7 +90,7 @@ impl<'a, N: Node> Execution<'a, N> {
         };
         for (id, actor) in (1..).zip(&cluster.model.actors) {
             let (node, sent) = actor.start(id);
-            execution.send(id, &sent);
+            execution.send(id, &sent, 0);
             execution.servers.push(Server {
                 state: Arc::new(actor.first_state(&node)),
                 sent: Rc::new(sent),
@@ -176,7 +178,8 @@ impl<'a, N: Node> Execution<'a, N> {
             actor.advance(id, node, &before.state, &event)
         })?;
 
-        self.send(id, &sent);
+        let last_index = before.state.raft.as_ref().map_or(0, RaftState::last_index);
+        self.send(id, &sent, last_index);
         let is_changed = state != *before.state;
         let server = &mut self.servers[place];
         server.sent = Rc::new(sent);
@@ -281,7 +284,7 @@ impl<'a, N: Node> Execution<'a, N> {
     }
 
     /// Puts the messages of a server's step into the network.
-    fn send(&mut self, from: u64, sent: &Sent<N>) {
+    fn send(&mut self, from: u64, sent: &Sent<N>, sender_had: u64) {
         let ids = 1..=self.cluster.model.actors.len() as u64;
         for (index, (to, message)) in sent.iter().enumerate() {
             if !ids.contains(to) {
@@ -302,6 +305,7 @@ impl<'a, N: Node> Execution<'a, N> {
                 from,
                 delivery,
                 sent_at: self.path.len(),
+                sender_had,
                 position,
                 has_arrived: false,
             });

@@ -21,6 +21,7 @@ pub use super::rules::{
     ONE_VOTE, OVERLAP, READS_ARE_LISTED, STALE_IS_IGNORED, STEPS_DOWN, TERM_GROWS, TRANSFER,
     UP_TO_DATE,
 };
+pub use super::situations;
 pub use super::walks::{Walked, Walks};
 use crate::api::error::ACTORS_MAX;
 

@@ -11,6 +11,7 @@ use super::archive::Archive;
 use super::counterexample::{Finding, repeat};
 use super::execution::{Execution, Path, Step};
 use super::recovery::{self, Outcome, PROGRESS, Recovery};
+use super::situations::Observer;
 use super::swarm::Swarm;
 use super::{Node, Nodes};
 use crate::api::error::Error;
@@ -35,6 +36,7 @@ pub struct Walks<'a, N: Node> {
     findings: Vec<Finding<N>>,
     /// The first path to each `sometimes` property.
     examples: BTreeMap<&'static str, Path<N>>,
+    observer: Observer<N>,
     walked: Walked,
 }
 
@@ -54,7 +56,7 @@ pub struct Walked {
     pub highest_term: u64,
     /// Highest index of an entry.
     pub longest_log: u64,
-    /// Names of the `sometimes` properties that were reached.
+    /// Names of the `sometimes` properties that were reached, and of the situations that a verdict would otherwise name.
     pub reached: BTreeSet<&'static str>,
 }
 
@@ -75,6 +77,7 @@ impl<'a, N: Node> Walks<'a, N> {
             reported: BTreeMap::new(),
             findings: Vec::new(),
             examples: BTreeMap::new(),
+            observer: Observer::new(),
             walked: Walked::default(),
         }
     }
@@ -137,6 +140,9 @@ impl<'a, N: Node> Walks<'a, N> {
         step: &Arc<Step<N>>,
     ) -> Result<(), String> {
         let before = Arc::clone(&execution.server(step.server).state);
+        let sender_had = execution
+            .flight_of(step)
+            .map_or(0, |flight| flight.sender_had);
         self.walked.steps += 1;
         execution.take(step)?;
         for property in &execution.violated {
@@ -144,13 +150,18 @@ impl<'a, N: Node> Walks<'a, N> {
         }
 
         let server = execution.server(step.server);
+        let situations =
+            self.observer
+                .observe(&step.event, sender_had, before.raft(), server.raft());
+        self.walked.reached.extend(situations);
         if Arc::ptr_eq(&server.state, &before) {
             return Ok(());
         }
         for name in &execution.reached {
-            if self.walked.reached.insert(name) {
-                self.examples.insert(name, execution.path.clone());
-            }
+            self.walked.reached.insert(name);
+            self.examples
+                .entry(name)
+                .or_insert_with(|| execution.path.clone());
         }
         let walked = &mut self.walked;
         walked.depth = walked.depth.max(execution.path.len());

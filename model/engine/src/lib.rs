@@ -4,7 +4,7 @@
 //! # Your own code
 //!
 //! Implement [`Node`], describe the cluster with [`Nodes`], and pass it to [`explore`]. The [`tutorial`] does it step
-//! by step. [`raft`] has the properties of Raft.
+//! by step. For a Raft, [`raft::Check`] knows the properties, and chooses the bounds.
 //!
 //! # Stateright models
 //!

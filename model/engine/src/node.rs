@@ -20,10 +20,12 @@
 //! | `execution` | nodes that run together, one given step after another |
 //! | `audit`, `walks`, `archive`, `swarm` | random executions |
 //! | `counterexample`, `regression` | what becomes of a violation |
+//! | `check` | searches and walks of a Raft that need no bounds |
 
 mod actor;
 mod archive;
 mod audit;
+mod check;
 mod counterexample;
 mod execution;
 mod purpose;
@@ -33,7 +35,7 @@ mod reads;
 mod recovery;
 mod regression;
 mod rules;
-pub mod situations;
+mod situations;
 mod swarm;
 mod terms;
 mod walks;
@@ -304,7 +306,7 @@ pub enum Network {
 type OfViews<N> = fn(&[&<N as Node>::View]) -> bool;
 
 /// Condition on an input.
-type OfInput<N> = Arc<dyn Fn(&<N as Node>::Input) -> bool + Send + Sync>;
+type OfInput<N> = Arc<dyn Fn(&actor::InputOf<N>) -> bool + Send + Sync>;
 
 /// Change to the list of properties.
 type Revision<N> = Box<dyn Fn(&mut Vec<Property<Nodes<N>>>) + Send + Sync>;
@@ -326,6 +328,8 @@ pub struct Nodes<N: Node> {
     audit_executions: u64,
     /// True if a command was committed whose index is above every [floor](reads).
     has_late_command: AtomicBool,
+    /// False if no message counts as dead, whatever the nodes say.
+    drops_dead: bool,
     /// [`Raft::newer_term`].
     newer_term: fn(u64) -> Option<N::Message>,
 }
@@ -344,6 +348,8 @@ impl<N: Node> Nodes<N> {
             restarts: false,
             limits: Vec::new(),
             lifetimes: Arc::default(),
+            shown: None,
+            is_abandoned: Arc::new(|| false),
         };
         let actors: Vec<_> = (0..count).map(|_| actor.clone()).collect();
         let nodes = Nodes {
@@ -355,6 +361,7 @@ impl<N: Node> Nodes<N> {
             test: None,
             audit_executions: audit::EXECUTIONS,
             has_late_command: AtomicBool::new(false),
+            drops_dead: true,
             newer_term: |_| None,
         };
         nodes.network(Network::default())
@@ -377,15 +384,18 @@ impl<N: Node> Nodes<N> {
     /// them. If several limits apply to an input, only the first one counts. An input without an effect does not count.
     #[must_use]
     pub fn limit(
-        mut self,
+        self,
         max: u32,
         applies: impl Fn(&N::Input) -> bool + Send + Sync + 'static,
     ) -> Self {
-        let applies: OfInput<N> = Arc::new(applies);
-        self.model
-            .actors
-            .iter_mut()
-            .for_each(|actor| actor.limits.push((max, Arc::clone(&applies))));
+        self.limit_with_text(max, Arc::new(move |input| applies(&input.value)))
+    }
+
+    fn limit_with_text(mut self, max: u32, applies: OfInput<N>) -> Self {
+        let limit = (max, applies);
+        for actor in &mut self.model.actors {
+            actor.limits.push(limit.clone());
+        }
         self
     }
 
@@ -400,12 +410,14 @@ impl<N: Node> Nodes<N> {
         for actor in &mut self.model.actors {
             actor.expects_reads = max > 0;
         }
-        self.limit(max, |input| {
-            Purpose::of(&WithText::new(input)) == Some(Purpose::Read)
-        })
+        self.limit_with_text(
+            max,
+            Arc::new(|input| Purpose::of(input) == Some(Purpose::Read)),
+        )
     }
 
     /// Does not check the property or [rule](raft) with this name, for example because it is known to be violated.
+    /// With [`PANIC`](crate::PANIC), a search leaves out the steps that panic.
     #[must_use]
     pub fn skip(mut self, name: &'static str) -> Self {
         for actor in &mut self.model.actors {
@@ -679,7 +691,9 @@ impl<N: Node> System for Nodes<N> {
     }
 
     fn is_dead(&self, _: Id, state: &State<Self>, sender: Id, message: &Msg<Self>) -> bool {
-        N::is_dead(&state.view, number(sender), &message.value) || self.is_too_old(state, message)
+        self.drops_dead
+            && (N::is_dead(&state.view, number(sender), &message.value)
+                || self.is_too_old(state, message))
     }
 
     fn ignores_all(
@@ -696,7 +710,7 @@ impl<N: Node> System for Nodes<N> {
         states: &[(Id, &State<Self>)],
         messages: &[&Envelope<Msg<Self>>],
     ) -> bool {
-        self.correct_lifetimes(states, messages)
+        self.drops_dead && self.correct_lifetimes(states, messages)
     }
 
     fn needs_another_search(&self) -> bool {

@@ -88,7 +88,7 @@ fn an_incomplete_view_ends_the_exploration_with_an_error() {
     let Err(Error::View(text)) = explore(&incomplete).run() else {
         panic!("the audit found nothing")
     };
-    assert!(text.contains("100)] or []."), "{text}");
+    assert!(text.contains("100)]` or `[]`."), "{text}");
 }
 
 /// A node whose view omits its counter of ticks.
@@ -384,7 +384,7 @@ fn the_tutorial_shows_the_code_and_the_result_of_the_example() {
     let tutorial = include_str!("../TUTORIAL.md").replace('\r', "");
     let example = concat!(
         include_str!("../examples/lock.rs"),
-        include_str!("../../../checks/others/noraft/src/main.rs")
+        include_str!("automatic/adapter.rs")
     );
     let blocks = tutorial
         .split("```rust,ignore\n")

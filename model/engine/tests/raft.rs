@@ -541,3 +541,45 @@ fn lost_entries_that_name_nodes_keep_the_symmetry() {
         (Verdict::Verified, all.progress.states)
     );
 }
+
+#[test]
+fn each_situation_is_noticed_only_if_it_occurs() {
+    type Edit = fn(&mut RaftState);
+    let cases: [(&str, Edit); 7] = [
+        ("a conflicting entry is truncated", |state| {
+            state.log[1].term = 2
+        }),
+        ("a log is compacted", |state| {
+            state.log.remove(0);
+            state.snapshot = 1;
+        }),
+        ("a snapshot is installed", |state| state.snapshot = 3),
+        ("a change of members is committed", |state| {
+            state.role = Role::Leader;
+            state.commit = 2;
+        }),
+        ("a pre-vote begins", |state| state.role = Role::PreCandidate),
+        ("a transfer begins", |state| state.transfer = Some(2)),
+        ("applying lags behind committing", |state| {
+            state.applied = Some(Applied::default())
+        }),
+    ];
+    for (occurring, edit) in cases {
+        let before = follower(2, &[(1, "x"), (1, "change")], 1);
+        let mut after = before.clone();
+        edit(&mut after);
+
+        let nodes = scripted(1, &[before, after]).raft();
+        let mut walks = raft::Walks::new(&nodes, 1);
+        for _ in 0..20 {
+            walks.walk();
+        }
+        for (name, _) in cases {
+            assert_eq!(
+                walks.walked().reached.contains(name),
+                name == occurring,
+                "{occurring}: {name}"
+            );
+        }
+    }
+}

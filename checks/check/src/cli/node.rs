@@ -6,6 +6,7 @@ use clap::Args;
 use raftlab_any_language::Options;
 use raftlab_common::duration_or_seconds;
 use raftlab_engine::Network;
+use raftlab_engine::raft::Check;
 use raftlab_worlds::search::INTERRUPTED;
 
 use super::{Choices, SWITCH, one_of};
@@ -60,9 +61,9 @@ pub struct NodeArgs {
     /// The audit takes extra time, and with --max, so do the tests after the search.
     #[arg(long = "for", value_name = "TIME", value_parser = duration_or_seconds, default_value = "2m")]
     pub timeout: Duration,
-    /// After a violation, go on until no other property has been violated for this long
-    #[arg(long, value_name = "TIME", value_parser = duration_or_seconds, default_value = "15s", hide_short_help = true)]
-    pub keep_going: Duration,
+    /// After a violation, go on until no other property has been violated for this long [default: 15s, once safety is violated]
+    #[arg(long, value_name = "TIME", value_parser = duration_or_seconds, hide_short_help = true)]
+    pub keep_going: Option<Duration>,
     /// Do not check the properties whose names contain this text, such as a rule that your Raft changes on purpose
     #[arg(long, value_name = "TEXT")]
     pub skip: Vec<String>,
@@ -75,19 +76,26 @@ pub struct NodeArgs {
 }
 
 impl NodeArgs {
-    /// Returns the options of a check whose random walks have this seed.
-    pub fn options(&self, seed: u64) -> Options {
+    /// Returns the program to check.
+    pub fn options(&self) -> Options {
         Options {
             program: self.program.clone(),
+            answer_timeout: self.answer_timeout,
+        }
+    }
+
+    /// Returns the check, whose random walks have this seed.
+    pub fn check(&self, seed: u64) -> Check {
+        Check {
             servers: self.servers,
             max: self.max.clone(),
             network: self.network,
             term_order: self.term_order,
             audit: self.audit,
             timeout: self.timeout,
+            overtime: Duration::ZERO,
             keep_going: self.keep_going,
             skip: self.skip.clone(),
-            answer_timeout: self.answer_timeout,
             seed,
             interrupted: &INTERRUPTED,
         }

@@ -4,12 +4,12 @@
 //! must first get into the state before it. For that, it repeats the shortest known way there, in one batch with the new
 //! request. It skips the part of the way that it has already behind it. Its answers must be the same as the first time.
 
-use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::sync::{Arc, OnceLock};
 
 use foldhash::fast::FixedState;
 use parking_lot::Mutex;
+use raftlab_engine::raft::Identity;
 
 use crate::Options;
 use crate::process::{Fault, Process};
@@ -21,24 +21,14 @@ const BATCH_MAX: usize = 32;
 /// A map with a fast hash function. Every step of a walk is looked up in one.
 type HashMap<K, V> = std::collections::HashMap<K, V, FixedState>;
 
-/// The rule by which two servers with the same id count as being in the same state.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Identity {
-    /// Servers are in the same state if their views are equal. Searches and walks use this rule.
-    View,
-    /// Servers are in the same state if they have had the same requests. This rule does not trust the view, so it
-    /// serves to audit views and to confirm violations.
-    Past,
-}
-
 /// The user's program in a cluster of one size. Each thread that needs a server gets a process of its own.
 pub struct Program {
-    pub options: Options,
-    pub servers: u64,
+    options: Options,
+    servers: u64,
     identity: Identity,
     sessions: Vec<Mutex<Session>>,
     /// Text of the first [`Fault::Fatal`]. After it, every new step fails.
-    pub failure: OnceLock<String>,
+    pub failure: Arc<OnceLock<String>>,
 }
 
 /// The result of a request that can change a server.
@@ -86,7 +76,7 @@ impl Program {
             servers,
             identity,
             sessions: (0..servers).map(|_| Mutex::default()).collect(),
-            failure: OnceLock::new(),
+            failure: Arc::default(),
         })
     }
 
@@ -99,24 +89,6 @@ impl Program {
     /// Returns the result of a request to the server `id`, whose last step was `last`.
     pub fn step(&self, id: u64, last: &Transition, request: Request) -> Result<Transition, Fault> {
         self.transition(id, Some(last.state), request)
-    }
-
-    /// Returns the names of all inputs that a view has offered, except those of background work, which need no limit.
-    pub fn inputs(&self) -> BTreeSet<String> {
-        let mut names = BTreeSet::new();
-        for session in self.sessions.iter().map(Mutex::lock) {
-            let inputs = session.views.values().flat_map(|view| &view.inputs);
-            for input in inputs.filter(|input| !input.is_background()) {
-                names.insert(input.name().to_string());
-            }
-        }
-        names
-    }
-
-    /// Returns whether one of the views so far meets a condition.
-    pub fn has_view(&self, condition: impl Fn(&View) -> bool) -> bool {
-        let mut sessions = self.sessions.iter().map(Mutex::lock);
-        sessions.any(|session| session.views.values().any(|view| condition(view)))
     }
 
     fn transition(

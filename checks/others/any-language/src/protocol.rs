@@ -5,18 +5,9 @@ use std::fmt::{self, Debug, Formatter, Write as _};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-use raftlab_engine::raft::{Applied, Configuration, Entry, Progress, Purpose, RaftState, Role};
+use raftlab_engine::raft::{Applied, Configuration, Entry, Progress, RaftState, Role};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-
-/// Name of the input that starts an election.
-pub const TIMEOUT: &str = "timeout";
-/// Name of the input that gives a leader a new command.
-pub const PROPOSE: &str = "propose";
-/// Name of the input that makes a leader send to its followers.
-pub const HEARTBEAT: &str = "heartbeat";
-/// Name of the input that begins a read.
-pub const READ: &str = "read";
 
 /// The request for the view. It changes nothing, and ends each batch of requests.
 pub const VIEW_REQUEST: &str = "{\"op\":\"view\"}\n";
@@ -139,23 +130,6 @@ impl From<MessageFields> for Message {
             term: fields.term,
             text,
         }
-    }
-}
-
-impl Input {
-    /// Returns whether the checker knows what this input means.
-    pub fn is_usual(&self) -> bool {
-        Purpose::named(self.name()).is_some()
-    }
-
-    /// Returns whether this input finishes work that the server has begun by itself, such as a write.
-    pub fn is_background(&self) -> bool {
-        Purpose::named(self.name()).is_some_and(Purpose::is_background)
-    }
-
-    /// Returns the first word, by which inputs are limited.
-    pub fn name(&self) -> &str {
-        self.0.split_once(' ').map_or(&self.0, |(name, _)| name)
     }
 }
 

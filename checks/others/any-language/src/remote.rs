@@ -1,65 +1,84 @@
 //! The user's program as a cluster of [`Node`]s, which the engine can search and walk through.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
 
-use raftlab_engine::raft::{Raft, RaftState};
+use parking_lot::Mutex;
+use raftlab_common::Failure;
+use raftlab_engine::raft::{Check, Identity, Listener, Names, Raft, RaftState, Subject, Summary};
 use raftlab_engine::{Node, Nodes};
 
+use crate::Options;
 use crate::process::Fault;
 use crate::program::{Program, Transition};
-use crate::properties;
 use crate::protocol::{Input, Message, Request, View};
 
-pub type Cluster = Nodes<Remote>;
-
-/// The setting that all nodes of one search share.
-pub struct Setup {
-    pub program: Arc<Program>,
-    /// Properties that are not checked, because of `--skip`, or because they are known to be violated.
-    pub skipped: Vec<&'static str>,
-    /// Returns true if the search has to end. The engine cannot be interrupted while it tests its reductions, so from
-    /// then on, every step panics.
-    pub is_abandoned: Box<dyn Fn() -> bool + Send + Sync>,
+/// The user's program in clusters of all sizes.
+struct Programs {
+    options: Options,
+    /// The programs that searches and walks share, by the size of the cluster.
+    shared: Mutex<BTreeMap<u64, Arc<Program>>>,
+    /// The [`Program::failure`] of each program so far.
+    failures: Mutex<Vec<Arc<OnceLock<String>>>>,
 }
 
 /// A node after some steps.
 pub struct Remote {
-    setup: Arc<Setup>,
+    program: Arc<Program>,
     id: u64,
     last: Transition,
 }
 
-impl Setup {
-    /// Returns the setting in which all properties but those of `--skip` are checked, for as long as it takes.
-    pub fn new(program: &Arc<Program>) -> Setup {
-        Setup {
-            program: Arc::clone(program),
-            skipped: properties::named(&program.options.skip),
-            is_abandoned: Box::new(|| false),
-        }
-    }
+/// Checks a program.
+///
+/// # Errors
+///
+/// See [`Check::examine`].
+pub fn check(
+    options: Options,
+    check: &Check,
+    listener: &dyn Listener,
+) -> Result<Summary<Remote>, Failure> {
+    let programs = Programs {
+        options,
+        shared: Mutex::default(),
+        failures: Mutex::default(),
+    };
+    check.examine(&programs, listener)
+}
 
-    /// Returns a cluster with all properties and witnesses, to which the limits on reads, restarts and inputs must be added.
-    pub fn cluster(self) -> Cluster {
-        let program = Arc::clone(&self.program);
-        let skipped = self.skipped.clone();
-        let setup = Arc::new(self);
-        let start = move |id| Remote {
-            setup: Arc::clone(&setup),
-            id,
-            last: or_panic(setup.program.start(id)),
+impl Subject<Remote> for Programs {
+    fn nodes(&self, servers: u64, identity: Identity) -> Nodes<Remote> {
+        let create = || {
+            let program = Program::new(&self.options, servers, identity);
+            self.failures.lock().push(Arc::clone(&program.failure));
+            program
+        };
+        let program = match identity {
+            Identity::View => Arc::clone(self.shared.lock().entry(servers).or_insert_with(create)),
+            Identity::Past => create(),
         };
 
-        let cluster = Nodes::new(program.servers, start)
-            .raft()
-            .network(program.options.network)
-            .audit_executions(program.options.audit);
-        skipped.into_iter().fold(cluster, Nodes::skip)
+        Nodes::new(servers, move |id| Remote {
+            program: Arc::clone(&program),
+            id,
+            last: or_panic(program.start(id)),
+        })
     }
 
-    /// Returns a cluster in which everything can happen any number of times.
-    pub fn unlimited_cluster(self) -> Cluster {
-        self.cluster().restarts(u32::MAX).reads(u32::MAX)
+    fn failure(&self) -> Option<String> {
+        self.failures
+            .lock()
+            .iter()
+            .find_map(|failure| failure.get().cloned())
+    }
+
+    fn names(&self) -> Names {
+        Names {
+            timeout: "--for",
+            max: "--max",
+            skip: "--skip",
+        }
     }
 }
 
@@ -72,10 +91,7 @@ fn or_panic<T>(result: Result<T, Fault>) -> T {
 
 impl Remote {
     fn ask(&mut self, request: Request) {
-        if (self.setup.is_abandoned)() {
-            std::panic::resume_unwind(Box::new("the time is up"));
-        }
-        self.last = or_panic(self.setup.program.step(self.id, &self.last, request));
+        self.last = or_panic(self.program.step(self.id, &self.last, request));
     }
 }
 

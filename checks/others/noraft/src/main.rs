@@ -1,17 +1,18 @@
-//! The second example of the tutorial: `cargo run` explores `noraft` 0.4.0, and `cargo run --features fixed` 0.7.1.
+//! The real bug of the tutorial: `cargo run` explores `noraft` 0.4.0, and `cargo run --features fixed` 0.7.1.
 
 #[cfg(feature = "fixed")]
 use fixed as noraft;
-use noraft::{Action, Message, NodeId, Term};
-use raftlab_engine::raft::{Entry, Raft, RaftState, Role};
-use raftlab_engine::{Network, Node, Nodes, Reductions, Verdict, explore};
+use noraft::{Action, Message, NodeId};
+use raftlab_engine::raft::{Check, Entry, Raft, RaftState, Role};
+use raftlab_engine::{Node, Verdict};
 
 struct Server(noraft::Node);
 
-fn start(id: u64) -> Server {
+fn start(id: u64, ids: &[u64]) -> Server {
     let mut node = noraft::Node::start(NodeId::new(id));
     if id == 1 {
-        node.create_cluster(&[1, 2, 3].map(NodeId::new));
+        let voters: Vec<_> = ids.iter().copied().map(NodeId::new).collect();
+        node.create_cluster(&voters);
     }
     Server(node)
 }
@@ -30,11 +31,11 @@ impl Node for Server {
     }
 
     fn inputs(&self) -> Vec<&'static str> {
-        vec![if self.0.role().is_leader() {
-            "propose"
+        if self.0.role().is_leader() {
+            vec!["propose", "heartbeat"]
         } else {
-            "timeout"
-        }]
+            vec!["timeout"]
+        }
     }
 
     fn input(&mut self, input: &&'static str) {
@@ -82,26 +83,13 @@ impl Raft for Server {
     fn term(message: &Message) -> Option<u64> {
         Some(message.term().get())
     }
-
-    fn newer_term(term: u64) -> Option<Message> {
-        Some(Message::RequestVoteReply {
-            from: NodeId::new(0),
-            term: Term::new(term),
-            vote_granted: false,
-        })
-    }
 }
 
 fn main() -> Verdict {
-    let nodes = Nodes::new(3, start)
-        .limit(2, |input| *input == "timeout")
-        .limit(1, |input| *input == "propose")
-        .network(Network::Duplicating)
-        .raft();
-    explore(&nodes)
-        .reductions(Reductions {
-            all_premises: true,
-            ..Reductions::ALL
-        })
-        .check("target/explorations")
+    // By design, a follower with a longer log than its leader waits until the leader's has grown.
+    let check = Check {
+        skip: vec!["progress".into()],
+        ..Check::default()
+    };
+    check.run(start, "target/explorations")
 }

@@ -93,10 +93,13 @@ pub enum Error {
         results: [String; 2],
     },
     /// The [view](crate::Node::view) of a node is incomplete.
-    #[error(
-        "`Node::view` leaves out something that matters later, so that states would be missed: {0}"
-    )]
+    #[error("the view lacks a variable that matters: {0}")]
     View(String),
+    /// Two nodes did different things with the same events.
+    #[error(
+        "the nodes are not deterministic: with the same events, {0}. Look for a random timeout, a clock or a hash map"
+    )]
+    NotRepeated(String),
     /// [`Node::is_dead`](crate::Node::is_dead) or [`System::is_dead`](crate::System::is_dead) is wrong.
     #[error("`is_dead` returned true for a message that has an effect later: {0}")]
     NotDead(String),

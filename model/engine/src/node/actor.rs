@@ -2,17 +2,22 @@
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
+use std::collections::BTreeSet;
 use std::fmt::{self, Debug, Formatter};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
+use parking_lot::RwLock;
 use stateright::actor::{Actor, Id, Out, model_timeout};
 
+use super::purpose::Purpose;
 use super::raft::{LINEARIZABLE_READS, RaftState, Record};
 use super::reads::{FLOOR_MAX, KnownReads};
 use super::rules::Change;
 use super::terms::Lifetimes;
 use super::{Node, OfInput};
+use crate::api::report::PANIC;
 use crate::api::symmetry::Permutation;
 use crate::panics::{Print, catch};
 use crate::sort::sort_short;
@@ -299,6 +304,33 @@ pub struct Replay<N: Node> {
     pub(super) limits: Vec<(u32, OfInput<N>)>,
     /// Lifetimes of messages, which all nodes share.
     pub(super) lifetimes: Arc<Lifetimes>,
+    /// Record of what the nodes show, if one is kept.
+    pub(super) shown: Option<Arc<Shown>>,
+    /// Returns true if the search has to end. The engine cannot be interrupted while it tests its reductions, so from
+    /// then on, every step panics.
+    pub(super) is_abandoned: Arc<dyn Fn() -> bool + Send + Sync>,
+}
+
+/// The inputs that nodes have offered, and the optional fields that their views have had.
+#[derive(Default)]
+pub(super) struct Shown {
+    inputs: RwLock<BTreeSet<String>>,
+    pub votes: AtomicBool,
+    pub reads: AtomicBool,
+}
+
+impl Shown {
+    /// Returns the names of the inputs in lower case, except those of background work, which need no limit.
+    pub fn limited_inputs(&self) -> BTreeSet<String> {
+        let names = self.inputs.read();
+        let needs_limit =
+            |name: &&String| !Purpose::named(name).is_some_and(Purpose::is_background);
+        names
+            .iter()
+            .filter(needs_limit)
+            .map(|name| name.to_ascii_lowercase())
+            .collect()
+    }
 }
 
 impl<N: Node> Clone for Replay<N> {
@@ -307,6 +339,8 @@ impl<N: Node> Clone for Replay<N> {
             start: Arc::clone(&self.start),
             lifetimes: Arc::clone(&self.lifetimes),
             reads: Arc::clone(&self.reads),
+            shown: self.shown.clone(),
+            is_abandoned: Arc::clone(&self.is_abandoned),
             limits: self.limits.clone(),
             skipped: self.skipped.clone(),
             ..*self
@@ -376,14 +410,19 @@ impl<N: Node> Replay<N> {
 
     /// Returns a running node in this state.
     pub(super) fn restore(&self, id: Id, state: &NodeState<N>) -> N {
+        self.end_if_abandoned();
         self.recreate(number(id), &state.past.events())
+    }
+
+    fn end_if_abandoned(&self) {
+        if (self.is_abandoned)() {
+            std::panic::resume_unwind(Box::new("the time is up"));
+        }
     }
 
     /// Returns the index in `limits` of the first limit that applies to `input`, if any.
     pub(super) fn limit_of(&self, input: &InputOf<N>) -> Option<usize> {
-        self.limits
-            .iter()
-            .position(|(_, applies)| applies(&input.value))
+        self.limits.iter().position(|(_, applies)| applies(input))
     }
 
     /// Returns the inputs that are possible, sorted and without duplicates.
@@ -397,6 +436,14 @@ impl<N: Node> Replay<N> {
         };
 
         let mut inputs: Vec<_> = node.inputs().into_iter().map(WithText::new).collect();
+        if let Some(shown) = &self.shown {
+            for name in inputs.iter().map(WithText::first_word) {
+                if !shown.inputs.read().contains(name) {
+                    shown.inputs.write().insert(name.to_string());
+                }
+            }
+        }
+
         inputs.retain(is_allowed);
         sort_short(&mut inputs, Ord::cmp);
         inputs.dedup();
@@ -448,6 +495,7 @@ impl<N: Node> Replay<N> {
         before: &NodeState<N>,
         event: &EventOf<N>,
     ) -> (N, NodeState<N>, Sent<N>) {
+        self.end_if_abandoned();
         let (node, sent) = happen(node, event);
         let mut next = self.state_without_past(&node);
         next.past = before.past.then(PastEntry::Event(event.clone()));
@@ -456,6 +504,10 @@ impl<N: Node> Replay<N> {
         };
 
         next.record = before.record.after(old, now);
+        if let Some(shown) = &self.shown {
+            shown.votes.fetch_or(now.vote.is_some(), Relaxed);
+            shown.reads.fetch_or(!now.reads.is_empty(), Relaxed);
+        }
 
         if let Event::Input(input) | Event::Read { input, .. } = event
             && now.reads.len() > old.reads.len()
@@ -570,7 +622,15 @@ impl<N: Node> Replay<N> {
     ) {
         let _printing = Print::Once.set();
         let node = self.restore(id, state);
-        let (_, next, sent) = self.advance(number(id), node, state, event);
+        let advance = || {
+            let (_, next, sent) = self.advance(number(id), node, state, event);
+            (next, sent)
+        };
+        let (next, sent) = if self.skipped.contains(&PANIC) {
+            catch(advance).unwrap_or_else(|_| (state.as_ref().clone(), Vec::new()))
+        } else {
+            advance()
+        };
         if let (Some(before), Some(after)) = (&state.raft, &next.raft) {
             self.lifetimes.record_step(before, after);
         }

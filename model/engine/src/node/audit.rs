@@ -15,7 +15,6 @@ use super::actor::{EventOf, InputOf, Replay, Sent, actor_id, happen};
 use super::execution::{Execution, Path, Step};
 use super::{Event, Node, Nodes};
 use crate::api::error::Error;
-use crate::api::system::show;
 use crate::compile::inbox::NetworkKind;
 use crate::panics::{Print, catch};
 use crate::sort::sort_short;
@@ -35,6 +34,8 @@ const EVENTS_MAX: usize = 100;
 const INPUTS_ONE_IN: usize = 8;
 /// A message that has arrived is considered again in only one of this many steps. Otherwise, most would be duplicates.
 const DUPLICATES_ONE_IN: usize = 8;
+/// Number of characters that an error quotes of a view or a message.
+const EXCERPT_CHARS: usize = 56;
 
 /// Inputs without a visible effect, by the node's id and the hash of its view.
 type Idle<N> = HashMap<(u64, u128), BTreeSet<InputOf<N>>>;
@@ -81,7 +82,7 @@ impl<N: Node> Nodes<N> {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::View`] if it finds two such nodes, or [`Error::NotDead`].
+    /// Returns [`Error::View`] if it finds two such nodes, [`Error::NotRepeated`], or [`Error::NotDead`].
     pub fn audit(&self, executions: u64) -> Result<Audit, Error> {
         self.audit_until(executions, u64::MAX)
     }
@@ -103,6 +104,7 @@ impl<N: Node> Nodes<N> {
             let histories = run.histories;
             if !histories.is_empty() {
                 let history = &histories[random.below(histories.len())];
+                self.repeat(history)?;
                 self.repeat_idle_input(history, &idle, &mut random)?;
             }
             for history in &histories {
@@ -111,6 +113,12 @@ impl<N: Node> Nodes<N> {
             }
         }
         Ok(audit)
+    }
+
+    /// Tests that two new nodes do the same with the same events.
+    fn repeat(&self, history: &History<N>) -> Result<(), Error> {
+        let [first, second] = [(); 2].map(|()| self.outcomes(history.id, &[], &history.events));
+        difference(&first, &second).map_or(Ok(()), |how| Err(Error::NotRepeated(how)))
     }
 
     /// Adds the views of a history to `known`. If other events have led to one of these views before, tests that the
@@ -232,21 +240,18 @@ impl<N: Node> Nodes<N> {
             self.differ(id, [&first, second], &future)
         });
 
-        // Find the first outcome that differs. After a panic, one of the lists is shorter.
         let first_outcomes = self.outcomes(id, &first, &future);
         let second_outcomes = self.outcomes(id, &second, &future);
-        let position = (0..=future.len())
-            .find(|&position| first_outcomes.get(position) != second_outcomes.get(position))
-            .expect("a difference");
+        let Some(how) = difference(&first_outcomes, &second_outcomes) else {
+            return Error::NotRepeated("a difference comes and goes".into());
+        };
 
         Error::View(format!(
-            "n{id} had the view\n    {:?}\n  after these events:{}\n  and also after these:{}\n  \
-             With the next events, it does different things:{}\n  {}",
-            first_outcomes[0].view,
+            "{how}. Add the variable that decides this.\n  n{id} has the same view after:{}\n  as after:{}\n  \
+             The difference shows after:{}",
             list_events::<N>(&first),
             list_events::<N>(&second),
             list_events::<N>(&future),
-            difference(first_outcomes.get(position), second_outcomes.get(position))
         ))
     }
 }
@@ -357,6 +362,7 @@ impl<'a, N: Node> Run<'a, N> {
             let Step { server, event } = &*flight.delivery;
             let view = &self.execution.server(*server).state.view;
             if let Event::Deliver { from, message } = event
+                && self.execution.cluster.drops_dead
                 && N::is_dead(view, *from, &message.value)
             {
                 let history = &mut self.histories[usize::from(actor_id(*server))];
@@ -386,7 +392,10 @@ impl<N: Node> PartialEq for Observation<N> {
 /// Describes an event in one line.
 fn describe<M: Debug, I: Debug>(event: &Event<M, I>) -> String {
     match event {
-        Event::Deliver { from, message } => format!("receives {message:?} from n{from}"),
+        Event::Deliver { from, message } => format!(
+            "receives from n{from}: {:.EXCERPT_CHARS$}",
+            format!("{message:?}")
+        ),
         Event::Input(input) | Event::Read { input, .. } => format!("{input:?}"),
         Event::Restart => "crashes and restarts".to_string(),
     }
@@ -420,25 +429,48 @@ fn shorten<E: Clone>(events: &mut Vec<E>, holds: impl Fn(&[E]) -> bool) {
     }
 }
 
-/// Names the first difference between two outcomes of the same event.
-fn difference<N: Node>(first: Option<&Observation<N>>, second: Option<&Observation<N>>) -> String {
-    let (Some(first), Some(second)) = (first, second) else {
-        return "One of the two panics.".to_string();
+/// Names the first difference between two lists of outcomes of the same events, if there is one.
+fn difference<N: Node>(first: &[Observation<N>], second: &[Observation<N>]) -> Option<String> {
+    let Some((first, second)) = first
+        .iter()
+        .zip(second)
+        .find(|(first, second)| first != second)
+    else {
+        return (first.len() != second.len()).then(|| "a node may or may not panic".to_string());
     };
 
-    let first_fields = show::fields(&first.view).fields;
-    let second_fields = show::fields(&second.view).fields;
-    for (field, other) in first_fields.iter().zip(&second_fields) {
-        if field != other {
-            return format!("Its view then has `{field}` or `{other}`.");
-        }
-    }
+    Some(if first.view != second.view {
+        format!("a node gets {}", contrast(&first.view, &second.view))
+    } else if first.sent != second.sent {
+        format!("a node sends {}", contrast(&first.sent, &second.sent))
+    } else {
+        format!("a node offers {}", contrast(&first.inputs, &second.inputs))
+    })
+}
 
-    if first.sent != second.sent {
-        return format!("It then sends {:?} or {:?}.", first.sent, second.sent);
-    }
-    format!(
-        "Its possible inputs are then {:?} or {:?}.",
-        first.inputs, second.inputs
-    )
+/// Quotes two `Debug` texts where they first differ, from the name of that field on.
+fn contrast(first: &dyn Debug, second: &dyn Debug) -> String {
+    let texts = [first, second].map(|value| format!("{value:?}"));
+    let pairs = texts[0].chars().zip(texts[1].chars());
+    let common: String = pairs.map_while(|(a, b)| (a == b).then_some(a)).collect();
+    let up_to_name = &common[..common.rfind(": ").unwrap_or(0)];
+    let start = up_to_name
+        .trim_end_matches(|c: char| c.is_alphanumeric() || c == '_')
+        .len();
+
+    let field = &common[start..];
+    let gap = if field.len() > EXCERPT_CHARS {
+        "…"
+    } else {
+        ""
+    };
+    let [first, second] = texts.map(|text| {
+        let rest = &text[common.len()..];
+        let next_field = rest.find(": ").and_then(|colon| rest[..colon].rfind(", "));
+        // Without a name before it, the difference is a whole element, such as a message.
+        let end = next_field.filter(|_| !up_to_name.is_empty());
+        let value = &rest[..end.unwrap_or(rest.len())];
+        format!("`{field:.EXCERPT_CHARS$}{gap}{value:.EXCERPT_CHARS$}`")
+    });
+    format!("either {first} or {second}")
 }

@@ -8,6 +8,7 @@ pub use raftlab_viewer::stream::{Progress, Role};
 use serde::Deserialize;
 
 use super::Node;
+pub use super::check::{Check, Identity, Listener, Names, Subject, Summary, Violation};
 pub use super::counterexample::{Confirmed, Finding};
 pub use super::purpose::Purpose;
 pub use super::raft_properties::{
@@ -21,13 +22,12 @@ pub use super::rules::{
     ONE_VOTE, OVERLAP, READS_ARE_LISTED, STALE_IS_IGNORED, STEPS_DOWN, TERM_GROWS, TRANSFER,
     UP_TO_DATE,
 };
-pub use super::situations;
 pub use super::walks::{Walked, Walks};
 use crate::api::error::ACTORS_MAX;
 
 /// A node that runs Raft.
 ///
-/// [`Nodes::raft`](super::Nodes::raft) then checks, with the names of the Raft paper (Figure 3):
+/// [`Check`] and [`Nodes::raft`](super::Nodes::raft) then check, with the names of the Raft paper (Figure 3):
 ///
 /// - *Election Safety*: a term has at most one election with a winner.
 /// - *Log Matching*: if two logs ever have an entry with the same index and term, they are equal up to it.
@@ -73,7 +73,8 @@ pub trait Raft: Node {
     /// With this and [`Raft::term`], nodes can be searched in [term order](crate::Terms): use
     /// [`Network::Duplicating`](crate::Network::Duplicating), add no conditions of your own, and pass
     /// `Reductions { all_premises: true, ..Reductions::ALL }` to [`Exploration::reductions`](crate::Exploration::reductions).
-    /// Pre-vote breaks a premise, which ends the search with [`Error::NotOrdered`](crate::Error::NotOrdered).
+    /// Pre-vote breaks a premise, which ends that search with [`Error::NotOrdered`](crate::Error::NotOrdered). A [`Check`]
+    /// goes on without term order instead.
     fn newer_term(_term: u64) -> Option<Self::Message> {
         None
     }

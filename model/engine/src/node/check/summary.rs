@@ -1,44 +1,47 @@
 //! The verdict of a check, and the lines above it that say what was tried.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use raftlab_common::Verdict;
 use raftlab_common::format::grouped;
-use raftlab_engine::raft::situations::{self, OF_WALKS, Situation};
-use raftlab_engine::raft::{
-    DURABLE, LINEARIZABLE_READS, NEXT_ABOVE_MATCH, PROGRESS, Purpose, READ_IS_TESTED,
+
+use super::properties::{self, NEED_PROGRESS, NEED_VOTE, ONLY_IN_WALKS, SAFETY};
+use super::search::{REQUIRED, STATES_REQUIRED, Search};
+use super::walks::{WALKS_REQUIRED, Walked};
+use super::{Check, Names, Violation, violation};
+use crate::api::check::Vacuity;
+use crate::api::report::{Limit, RESTART};
+use crate::node::actor::Shown;
+use crate::node::raft::{
+    DURABLE, LINEARIZABLE_READS, NEXT_ABOVE_MATCH, PROGRESS, Purpose, READ_IS_TESTED, Raft,
 };
-use raftlab_engine::{Limit, RESTART, Vacuity};
-use serde_json::{Value, json};
+use crate::node::situations::{self, OF_WALKS, Situation};
 
-use crate::Options;
-use crate::properties::{self, NEED_PROGRESS, NEED_VOTE, ONLY_IN_WALKS, SAFETY};
-use crate::protocol::READ;
-use crate::search::{REQUIRED, Search};
-use crate::walks::{WALKS_REQUIRED, Walked};
-
-/// The searches and walks that a check has carried out.
-pub struct Summary<'a> {
-    pub(crate) options: &'a Options,
+/// The results of a [`Check`].
+pub struct Summary<N: Raft> {
+    /// The violations, the gravest first.
+    pub violations: Vec<Violation>,
     /// Number of servers in the search.
-    pub(crate) servers: u64,
-    /// The search of `--max`, or the last stage that has finished.
-    pub(crate) search: Option<Search>,
-    /// The walks, unless `--max` rules them out.
-    pub(crate) walked: Option<Walked>,
-    /// Names of the inputs that the program has offered.
-    pub(crate) offered: BTreeSet<String>,
-    /// True if the checker does not know the meaning of one of them.
-    pub(crate) has_unusual_inputs: bool,
-    /// True if a view has listed a read.
-    pub(crate) shows_reads: bool,
-    /// True if a view has had a `vote`.
-    pub(crate) shows_votes: bool,
+    pub servers: u64,
+    /// The search of [`Check::max`], or the last stage that has finished.
+    pub search: Option<Search<N>>,
+    /// The walks, unless [`Check::max`] rules them out.
+    pub walked: Option<Walked>,
+    pub(super) options: Check,
+    pub(super) names: Names,
+    /// Names of the bounds whose required stage is excused.
+    pub(super) too_large: Vec<String>,
+    /// Names of the inputs that the servers have offered.
+    pub(super) offered: BTreeSet<String>,
+    pub(super) shown: Arc<Shown>,
+    /// Text of an error that came after a violation, if any.
+    pub(super) failure: Option<String>,
 }
 
-impl Summary<'_> {
-    /// Returns the lines about the search and the walks.
+impl<N: Raft> Summary<N> {
+    /// Returns the lines about the search and the walks, and about what they leave open.
     pub fn lines(&self) -> Vec<String> {
         let mut lines = Vec::new();
         if let Some(search) = &self.search {
@@ -75,14 +78,30 @@ impl Summary<'_> {
             lines.push(format!("seed    {}", self.options.seed));
         }
 
+        lines.extend(self.unseen_lines());
+        if self.violations.is_empty() {
+            lines.extend(self.caveats());
+        } else {
+            lines.extend(
+                self.failure
+                    .iter()
+                    .map(|why| format!("note    the check has ended early: {why}")),
+            );
+            lines.extend(violation::caveats(&self.violations, self.names.skip));
+        }
+        lines
+    }
+
+    /// Returns the lines about the situations that never occurred.
+    fn unseen_lines(&self) -> Vec<String> {
+        let mut lines = Vec::new();
         let mut unseen = self.unseen();
         if self.walked.is_none() {
             let needs_walks =
                 |name| name != RESTART && OF_WALKS.iter().any(|other| other.name == name);
             unseen.retain(|situation| !needs_walks(situation.name));
             lines.push(
-                "note    only walks tell whether batches are split or repeated, or writes lost"
-                    .into(),
+                "note    only walks notice split or repeated batches, and unfinished writes".into(),
             );
         }
         if !unseen.is_empty() {
@@ -107,8 +126,8 @@ impl Summary<'_> {
         situations::all().filter(is_unseen).collect()
     }
 
-    /// Returns the limits of a search. They include the inputs that the program offers, but that could never happen.
-    fn limits(&self, search: &Search) -> String {
+    /// Returns the limits of a search. They include the inputs that the servers offer, but that could never happen.
+    fn limits(&self, search: &Search<N>) -> String {
         let mut limits = search.bounds.0.clone();
         for name in &self.offered {
             limits.entry(name.clone()).or_insert(0);
@@ -121,7 +140,8 @@ impl Summary<'_> {
     }
 
     /// Returns lines about a check without a violation: why its search may not have ended, or what its verdict leaves out.
-    pub fn caveats(&self) -> Vec<String> {
+    fn caveats(&self) -> Vec<String> {
+        let Names { max, skip, .. } = self.names;
         let Some(Search { report, .. }) = &self.search else {
             return Vec::new();
         };
@@ -136,7 +156,7 @@ impl Summary<'_> {
             without_data.extend(NEED_PROGRESS);
         }
         let misses_reads = without_data.remove(LINEARIZABLE_READS) && self.has_reads();
-        if !self.shows_votes {
+        if !self.shown.votes.load(Relaxed) {
             without_data.extend(NEED_VOTE);
         }
         if self
@@ -146,14 +166,18 @@ impl Summary<'_> {
         {
             without_data.insert(PROGRESS);
         }
-        if self.has_unusual_inputs {
+        if self
+            .offered
+            .iter()
+            .any(|name| Purpose::named(name).is_none())
+        {
             without_data.extend([DURABLE, PROGRESS]);
         }
         without_data.retain(|name| !skipped.contains(name));
 
         let in_walks = match self.walked {
             Some(_) => "checked only by the walks",
-            None => "not checked with --max",
+            None => &format!("not checked with {max}"),
         };
         let mut only_in_walks = ONLY_IN_WALKS.to_vec();
         if misses_reads && (self.walked.is_none() || self.walks_have_tested_read()) {
@@ -163,7 +187,7 @@ impl Summary<'_> {
 
         let mut lines = Vec::new();
         for (why, names) in [
-            ("not checked, because of --skip", skipped),
+            (format!("not checked, because of {skip}").as_str(), skipped),
             (
                 "not checked, for lack of data",
                 Vec::from_iter(without_data),
@@ -180,14 +204,21 @@ impl Summary<'_> {
         lines
     }
 
-    /// Returns the verdict of a check without a violation, and the sentences that explain it.
+    /// Returns the verdict, and the sentences that explain it.
     pub fn conclude(&self) -> (Verdict, Vec<String>) {
+        if !self.violations.is_empty() {
+            return (
+                Verdict::Violated,
+                self.violations.iter().map(Violation::describe).collect(),
+            );
+        }
+
         let only = |verdict, why: &str| (verdict, vec![why.to_string()]);
         if self.options.interrupted.load(Relaxed) {
             return only(Verdict::Incomplete, "no violation before the interrupt");
         }
         let Some(search) = self.finished() else {
-            return only(Verdict::Incomplete, self.why_unfinished());
+            return only(Verdict::Incomplete, &self.why_unfinished());
         };
         if let Some(why) = self.why_too_little(search) {
             return only(Verdict::Incomplete, &why);
@@ -204,8 +235,19 @@ impl Summary<'_> {
         let skipped = properties::named(&self.options.skip);
         if !skipped.is_empty() {
             sentences.push(format!(
-                "except perhaps for those of --skip: {}",
+                "except perhaps for those of {}: {}",
+                self.names.skip,
                 skipped.join("; ")
+            ));
+        }
+        for name in self
+            .too_large
+            .iter()
+            .filter(|name| search.bounds.is_too_low(name))
+        {
+            let states = grouped(STATES_REQUIRED);
+            sentences.push(format!(
+                "one more {name} gives over {states} states, and was not exhausted"
             ));
         }
         let unreached = search.unreached();
@@ -224,32 +266,37 @@ impl Summary<'_> {
         (Verdict::Verified, sentences)
     }
 
-    fn finished(&self) -> Option<&Search> {
+    fn finished(&self) -> Option<&Search<N>> {
         self.search
             .as_ref()
             .filter(|search| search.report.is_complete())
     }
 
-    fn why_unfinished(&self) -> &'static str {
+    fn why_unfinished(&self) -> String {
+        let Names { timeout, max, .. } = self.names;
         let limit = self.search.as_ref().and_then(|search| search.report.limit);
         if self.walked.is_some() {
-            "no violation, but not even the smallest search has finished. Keep counters and message ids out of views \
-             and messages (see checks/others/any-language/README.md), or raise --for"
+            format!(
+                "no violation, but not even the smallest search has finished. Keep counters and message ids out of views \
+             and messages, or raise {timeout}"
+            )
         } else if limit == Some(Limit::Interrupt) {
-            "no violation before the time was up. Lower --max, or raise --for"
+            format!("no violation before the time was up. Lower {max}, or raise {timeout}")
         } else {
-            "no violation before the memory was full. Lower --max"
+            format!("no violation before the memory was full. Lower {max}")
         }
     }
 
     /// Returns the work that stages and walks have left undone, if any. `VERIFIED` must not mean less on a slow or busy
     /// machine, so it needs a fixed amount of work.
-    fn why_too_little(&self, search: &Search) -> Option<String> {
+    fn why_too_little(&self, search: &Search<N>) -> Option<String> {
         let walked = self.walked.as_ref()?;
+        let timeout = self.names.timeout;
         let mut missing = Vec::new();
 
         let mut required = REQUIRED.to_vec();
         required.retain(|(name, _)| *name == "restart" || self.offered.contains(*name));
+        required.retain(|(name, _)| self.too_large.iter().all(|other| other != name));
         if required
             .iter()
             .any(|(name, _)| search.bounds.is_too_low(name))
@@ -266,35 +313,45 @@ impl Summary<'_> {
 
         (!missing.is_empty()).then(|| {
             format!(
-                "no violation, but the time was up before the least that a verdict needs: {}. Raise --for",
+                "no violation, but the time was up before the least that a verdict needs: {}. Raise {timeout}",
                 missing.join(", and ")
             )
         })
     }
 
     /// Returns the reason why a finished search shows less than it should, if it does.
-    fn why_vacuous(&self, search: &Search) -> Option<String> {
-        // A limit for an input that the program never offers is probably a typo.
-        for (name, max) in &self.options.max {
+    fn why_vacuous(&self, search: &Search<N>) -> Option<String> {
+        let Names { timeout, max, skip } = self.names;
+
+        // A limit for an input that no server offers is probably a typo.
+        for (name, count) in &self.options.max {
             let is_background = Purpose::named(name).is_some_and(Purpose::is_background);
-            if name != "restart" && !is_background && *max > 0 && !self.offered.contains(name) {
-                return Some(format!("no view offers the input `{name}` of --max"));
+            if name != "restart"
+                && !is_background
+                && *count > 0
+                && !self.offered.contains(&name.to_ascii_lowercase())
+            {
+                return Some(format!("no view offers the input `{name}` of {max}"));
             }
         }
         if self.walked.is_none() && search.bounds.0["restart"] > 0 && !search.has_reached(RESTART) {
             return Some(Vacuity::IdleRestarts.to_string());
         }
         if let Some(vacuity) = search.vacuity() {
-            return Some(format!("{vacuity}. Try other limits with --max"));
+            return Some(format!(
+                "{vacuity}. Offer `timeout`, `propose` and `heartbeat`, or try other limits with {max}"
+            ));
         }
 
         let skipped = properties::named(&self.options.skip);
         if SAFETY.iter().all(|name| skipped.contains(name)) {
-            return Some("--skip leaves out all safety properties. Skip fewer".to_string());
+            return Some(format!(
+                "{skip} leaves out all safety properties. Skip fewer"
+            ));
         }
         if !skipped.contains(&LINEARIZABLE_READS) && self.has_untested_reads(search) {
             return Some(format!(
-                "never reached: {READ_IS_TESTED}. List the answers in the view's `reads`, or try other limits with --max"
+                "never reached: {READ_IS_TESTED}. List the answers in the view's `reads`, or try other limits with {max}"
             ));
         }
 
@@ -304,14 +361,14 @@ impl Summary<'_> {
         unreached.retain(|name| *name != RESTART && walked.unreached.contains(name));
         (!unreached.is_empty()).then(|| {
             format!(
-                "never reached, not even by a walk: {}. Look for the part of Raft that is missing, or raise --for",
+                "never reached, not even by a walk: {}. Look for the part of Raft that is missing, or raise {timeout}",
                 unreached.join("; ")
             )
         })
     }
 
     fn has_reads(&self) -> bool {
-        self.shows_reads || self.offered.contains(READ)
+        self.shown.reads.load(Relaxed) || self.offered.contains("read")
     }
 
     fn walks_have_tested_read(&self) -> bool {
@@ -321,7 +378,7 @@ impl Summary<'_> {
     }
 
     /// Returns whether reads were allowed, but none could have been found stale.
-    fn has_untested_reads(&self, search: &Search) -> bool {
+    fn has_untested_reads(&self, search: &Search<N>) -> bool {
         let report = &search.report;
         if self.walked.is_none() {
             return report
@@ -330,22 +387,5 @@ impl Summary<'_> {
         }
         let is_tested = report.discovery(READ_IS_TESTED).is_some() || self.walks_have_tested_read();
         self.has_reads() && !is_tested
-    }
-
-    /// Returns the searches and walks for `report.json`.
-    pub fn json(&self) -> Value {
-        let mut json = json!({"schema": "raftlab-node/1", "walks": self.walked});
-        if self.walked.is_some() {
-            json["seed"] = json!(self.options.seed);
-        }
-        if let Some(search) = &self.search {
-            json["servers"] = json!(self.servers);
-            json["bounds"] = json!(search.bounds.0);
-            json["finished"] = json!(search.report.is_complete());
-            json["states"] = json!(search.report.progress.states);
-            json["reductions"] = json!(search.report.reductions);
-            json["unreached"] = json!(search.unreached());
-        }
-        json
     }
 }

@@ -5,48 +5,51 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use raftlab_engine::PANIC;
-use raftlab_engine::raft::Finding;
 
-use crate::properties::GRAVEST_FIRST;
-use crate::remote::Remote;
-use crate::{Listener, Options};
+use super::properties::{GRAVEST_FIRST, HARMS};
+use super::{Check, Listener};
+use crate::api::report::PANIC;
+use crate::node::raft::{Finding, Raft};
+
+/// Default time for which a check that has found harm goes on after each new violation.
+const KEEP_GOING: Duration = Duration::from_secs(15);
 
 /// An execution that violates a property, and the size of its cluster.
-pub struct Found {
-    pub finding: Finding<Remote>,
+pub struct Found<N: Raft> {
+    pub finding: Finding<N>,
     pub servers: u64,
 }
 
 /// The shortest known violation of each property. Searches and walks share this.
-pub struct Findings {
+pub struct Findings<N: Raft> {
     began: Instant,
-    timeout: Duration,
-    keep_going: Duration,
+    /// Time from the beginning to the latest end.
+    pub timeout: Mutex<Duration>,
+    keep_going: Option<Duration>,
     interrupted: &'static AtomicBool,
-    /// Time from the beginning to the end. A violation brings the end forward.
+    /// Time from the beginning to the end that violations have set.
     allowed: Mutex<Duration>,
-    list: Mutex<Vec<Found>>,
+    list: Mutex<Vec<Found<N>>>,
     /// Text of the error that has ended the check, if any.
     pub failure: OnceLock<String>,
 }
 
-impl Findings {
+impl<N: Raft> Findings<N> {
     /// Starts the clock.
-    pub fn new(options: &Options) -> Findings {
+    pub fn new(options: &Check) -> Findings<N> {
         Findings {
             began: Instant::now(),
-            timeout: options.timeout,
+            timeout: Mutex::new(options.timeout),
             keep_going: options.keep_going,
             interrupted: options.interrupted,
-            allowed: Mutex::new(options.timeout),
+            allowed: Mutex::new(Duration::MAX),
             list: Mutex::default(),
             failure: OnceLock::new(),
         }
     }
 
     /// Adds a finding, unless a shorter one of its property is known. The first one of a property is announced at once.
-    pub fn add(&self, finding: Finding<Remote>, servers: u64, listener: &dyn Listener) {
+    pub fn add(&self, finding: Finding<N>, servers: u64, listener: &dyn Listener) {
         let property = finding.property;
         let found = Found { finding, servers };
         let mut list = self.list.lock();
@@ -62,7 +65,13 @@ impl Findings {
         list.push(found);
 
         let elapsed = self.elapsed();
-        *self.allowed.lock() = self.timeout.min(elapsed.saturating_add(self.keep_going));
+        let has_harm = list
+            .iter()
+            .any(|known| HARMS.contains(&known.finding.property));
+        if let Some(more) = self.keep_going.or(has_harm.then_some(KEEP_GOING)) {
+            *self.allowed.lock() = elapsed.saturating_add(more);
+        }
+
         let what = match property {
             PANIC => "a crash".to_string(),
             _ => format!("a violation of “{property}”"),
@@ -77,7 +86,7 @@ impl Findings {
     }
 
     /// Removes all findings, and returns them, the gravest first.
-    pub fn take_gravest_first(&self) -> Vec<Found> {
+    pub fn take_gravest_first(&self) -> Vec<Found<N>> {
         let mut list = std::mem::take(&mut *self.list.lock());
         list.sort_by_key(|found| {
             let mut names = GRAVEST_FIRST.into_iter();
@@ -95,7 +104,10 @@ impl Findings {
         if self.failure.get().is_some() || self.interrupted.load(Relaxed) {
             return Duration::ZERO;
         }
-        self.allowed.lock().saturating_sub(self.elapsed())
+        let timeout = *self.timeout.lock();
+        timeout
+            .min(*self.allowed.lock())
+            .saturating_sub(self.elapsed())
     }
 
     pub fn is_over(&self) -> bool {

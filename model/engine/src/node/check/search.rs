@@ -7,23 +7,33 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use raftlab_common::format::grouped;
-use raftlab_engine::raft::{Finding, READ_IS_TESTED, situations};
-use raftlab_engine::{Error, PANIC, RESTART, Reductions, Report, System, Vacuity, explore};
 
-use crate::Listener;
-use crate::findings::Findings;
-use crate::program::{Identity, Program};
-use crate::properties;
-use crate::protocol::{HEARTBEAT, Input, PROPOSE, READ, TIMEOUT};
-use crate::remote::{Cluster, Setup};
+use super::findings::Findings;
+use super::{Identity, Run};
+use crate::actors::explore;
+use crate::api::check::Vacuity;
+use crate::api::error::Error;
+use crate::api::reductions::Reductions;
+use crate::api::report::{Limit, RESTART, Report};
+use crate::api::system::System;
+use crate::node::raft::{Finding, Purpose, READ_IS_TESTED, Raft};
+use crate::node::{Nodes, situations};
+use crate::panics::{catch_panic, panic_message};
+
+const TIMEOUT: &str = "timeout";
+const PROPOSE: &str = "propose";
+const HEARTBEAT: &str = "heartbeat";
 
 /// Extra time in which an interrupted stage may end by itself, so that it can still report which fields keep growing.
 const GRACE: Duration = Duration::from_millis(500);
 /// A stage may take this fraction of the remaining time, so that other bounds can be raised if it does not finish.
 const STAGE_SHARE: u32 = 3;
-/// The least bounds that the stages must finish for `VERIFIED`, as far as the program offers these inputs. They allow a
+/// The least bounds that the stages must finish for `VERIFIED`, as far as the servers offer these inputs. They allow a
 /// server to lead twice, and to hear from its first term in its second.
 pub const REQUIRED: [(&str, u32); 4] = [(HEARTBEAT, 1), (PROPOSE, 1), ("restart", 1), (TIMEOUT, 2)];
+/// Number of states after which a [`REQUIRED`] stage is excused. Many real libraries have far more within these bounds.
+/// Unlike a time, this number is the same on every machine.
+pub const STATES_REQUIRED: u64 = 1_000_000;
 /// Highest value of a bound in the stages. A bound that can rise further adds little, and takes time from the walks.
 const BOUND_MAX: u32 = 4;
 /// Limit in the audit before the stages, for all inputs but `timeout` and `propose` together.
@@ -34,28 +44,36 @@ const AUDIT_LIMIT: u32 = 2;
 pub struct Bounds(pub BTreeMap<String, u32>);
 
 /// The result of a search.
-pub struct Search {
+pub struct Search<N: Raft> {
     pub bounds: Bounds,
-    pub report: Report<Cluster>,
+    pub report: Report<Nodes<N>>,
     pub duration: Duration,
 }
 
 /// Runs the searches of one check.
-pub struct Searcher<'a> {
-    program: &'a Arc<Program>,
-    findings: &'a Arc<Findings>,
-    listener: &'a dyn Listener,
-    /// Properties of `--skip`, and those that a search has violated. Those that only a walk has violated are still
-    /// checked, because a search may find a shorter path.
+pub(super) struct Searcher<'a, N: Raft> {
+    run: &'a Run<'a, N>,
+    findings: &'a Arc<Findings<N>>,
+    /// Properties that a search has violated. Those that only a walk has violated are still checked, because a search may
+    /// find a shorter path.
     skipped: Vec<&'static str>,
-    term_order: bool,
+    /// Reductions of which no premise has failed.
+    reductions: Reductions,
+    drops_dead: bool,
+    /// Number of states at which the next search ends.
+    states_max: u64,
+    /// Names of the bounds whose [`REQUIRED`] stage has more than [`STATES_REQUIRED`] states.
+    pub too_large: Vec<String>,
 }
 
 impl Bounds {
-    /// Returns the bounds of `--max`, with the usual limits for the names that it leaves out.
+    /// Returns the bounds of `max`, with the usual limits for the names that it leaves out.
     pub fn with(max: &[(String, u32)]) -> Bounds {
         let mut bounds = Bounds::of([(TIMEOUT, 3), (PROPOSE, 1), ("restart", 0)]);
-        bounds.0.extend(max.iter().cloned());
+        bounds.0.extend(
+            max.iter()
+                .map(|(name, max)| (name.to_ascii_lowercase(), *max)),
+        );
         bounds
     }
 
@@ -71,21 +89,27 @@ impl Bounds {
     }
 
     /// Limits a cluster to these bounds. All inputs that they do not name share the limit `others`.
-    fn apply(&self, cluster: Cluster, others: u32) -> Cluster {
-        let reads = self.0.get(READ).copied().unwrap_or(others);
+    fn apply<N: Raft>(&self, cluster: Nodes<N>, others: u32) -> Nodes<N> {
+        let reads = self.0.get("read").copied().unwrap_or(others);
         let mut cluster = cluster.restarts(self.0["restart"]).reads(reads);
         for (name, max) in self.0.clone() {
-            cluster = cluster.limit(max, move |input| input.name() == name);
+            cluster = cluster.limit_with_text(
+                max,
+                Arc::new(move |input| input.first_word().eq_ignore_ascii_case(&name)),
+            );
         }
 
         // Work that a server has begun by itself comes to an end without a limit.
         cluster
-            .limit(u32::MAX, Input::is_background)
+            .limit_with_text(
+                u32::MAX,
+                Arc::new(|input| Purpose::of(input).is_some_and(Purpose::is_background)),
+            )
             .limit(others, |_| true)
     }
 }
 
-impl Search {
+impl<N: Raft> Search<N> {
     /// Returns whether the search has noticed the situation with this name.
     pub fn has_reached(&self, name: &str) -> bool {
         self.report.discovery(name).is_some()
@@ -114,40 +138,45 @@ impl Search {
 }
 
 /// Tests in random executions that servers with equal views behave alike. All searches and walks rely on that.
-pub fn audit(program: &Program) -> Result<(), String> {
-    let options = &program.options;
-    let distrusted = Program::new(options, program.servers, Identity::Past);
-    let cluster = Setup::new(&distrusted).cluster();
+pub(super) fn audit<N: Raft>(run: &Run<N>) -> Result<(), String> {
+    let options = run.options;
+    let mut cluster = run.cluster(run.servers, Identity::Past);
+    cluster.drops_dead = false;
     let cluster = if options.max.is_empty() {
         Bounds::of([(TIMEOUT, 3), (PROPOSE, 2), ("restart", 1)]).apply(cluster, AUDIT_LIMIT)
     } else {
         Bounds::with(&options.max).apply(cluster, 0)
     };
 
-    // A server that cannot start makes the audit panic. That fault is fatal, so the program has recorded it.
-    let result = raftlab_engine::catch_panic(|| System::audit(&cluster));
-    if let Some(why) = distrusted.failure.get() {
-        return Err(why.clone());
+    let result = catch_panic(|| System::audit(&cluster));
+    if let Some(why) = run.subject.failure() {
+        return Err(why);
     }
-    let result = result.map_err(|panic| raftlab_engine::panic_message(&*panic))?;
-    result.map_err(explain)
+    let result =
+        result.map_err(|panic| format!("a server cannot start: {}", panic_message(&*panic)))?;
+    result.map_err(|error| explain(&error))
 }
 
-impl<'a> Searcher<'a> {
-    /// Creates a searcher that runs `program`, adds its results to `findings`, and tells `listener` of its progress.
-    pub fn new(
-        program: &'a Arc<Program>,
-        findings: &'a Arc<Findings>,
-        listener: &'a dyn Listener,
-    ) -> Searcher<'a> {
-        // Testing the premises of term order takes many steps of the process, which only a large search makes up for.
-        let options = &program.options;
+impl<'a, N: Raft> Searcher<'a, N> {
+    /// Creates a searcher that adds its results to `findings`.
+    pub fn new(run: &'a Run<'a, N>, findings: &'a Arc<Findings<N>>) -> Searcher<'a, N> {
+        // Testing the premises of term order takes many steps, which only a large search makes up for.
+        let term_order = run
+            .options
+            .term_order
+            .unwrap_or(!run.options.max.is_empty());
         Searcher {
-            program,
+            run,
             findings,
-            listener,
-            skipped: properties::named(&options.skip),
-            term_order: options.term_order.unwrap_or(!options.max.is_empty()),
+            skipped: Vec::new(),
+            reductions: Reductions {
+                term_order,
+                all_premises: term_order,
+                ..Reductions::ALL
+            },
+            drops_dead: true,
+            states_max: u64::MAX,
+            too_large: Vec::new(),
         }
     }
 
@@ -155,24 +184,29 @@ impl<'a> Searcher<'a> {
     /// that has finished, which includes all earlier ones. If none has, returns the first.
     ///
     /// On a busy machine, the work that a verdict needs comes first. So the stages beyond the [`REQUIRED`] ones wait for
-    /// a message from `has_enough_walks`.
-    pub fn stages(&mut self, has_enough_walks: &Receiver<()>) -> Option<Search> {
+    /// a message from `has_enough_walks`. Only that work may take overtime.
+    pub fn stages(&mut self, has_enough_walks: &Receiver<()>) -> Option<Search<N>> {
         let first = Bounds::of([(TIMEOUT, 1), (PROPOSE, 1), ("restart", 0)]);
         let mut finished = self.exhaust(first, Some(Duration::MAX))?;
         if !finished.report.is_complete() {
             return Some(finished);
         }
 
+        let options = self.run.options;
+        *self.findings.timeout.lock() = options.timeout.saturating_add(options.overtime);
         let mut names = self.names_to_raise(&finished);
         let mut has_enough_walks = Some(has_enough_walks);
         while let Some(name) = names.pop_front() {
-            let is_missing = |name: &String| finished.bounds.is_too_low(name);
-            let is_optional = !is_missing(&name) && !names.iter().any(is_missing);
+            let is_missing =
+                |name: &String| finished.bounds.is_too_low(name) && !self.too_large.contains(name);
+            let is_required = is_missing(&name);
+            let is_optional = !is_required && !names.iter().any(is_missing);
             if let Some(walks) = has_enough_walks.take_if(|_| is_optional) {
                 // An error means that the walks have ended.
                 let _ = walks.recv();
+                *self.findings.timeout.lock() = options.timeout;
             }
-            if self.findings.is_over() || self.skipped.contains(&PANIC) {
+            if self.findings.is_over() {
                 break;
             }
 
@@ -183,25 +217,33 @@ impl<'a> Searcher<'a> {
                 continue;
             }
 
-            let takes_all_time = names.is_empty() || finished.bounds.is_too_low(&name);
+            let takes_all_time = names.is_empty() || is_required;
             let share = if takes_all_time { 1 } else { STAGE_SHARE };
-            let stage = self.exhaust(bounds, Some(self.findings.remaining() / share));
-            if let Some(stage) = stage.filter(|stage| stage.report.is_complete()) {
-                finished = stage;
-                names.push_back(name);
+            self.states_max = if is_required {
+                STATES_REQUIRED
+            } else {
+                u64::MAX
+            };
+            match self.exhaust(bounds, Some(self.findings.remaining() / share)) {
+                Some(stage) if stage.report.is_complete() => finished = stage,
+                Some(stage) if is_required && stage.report.limit == Some(Limit::States) => {
+                    self.too_large.push(name.clone())
+                }
+                _ => continue,
             }
+            names.push_back(name);
         }
         Some(finished)
     }
 
     /// Returns the names of all bounds, in the order in which they are raised after the `first` stage.
-    fn names_to_raise(&self, first: &Search) -> VecDeque<String> {
-        let mut offered = self.program.inputs();
+    fn names_to_raise(&self, first: &Search<N>) -> VecDeque<String> {
+        let mut offered = self.run.shown.limited_inputs();
         offered.insert("restart".to_string());
         let usual = [HEARTBEAT, TIMEOUT, "restart", PROPOSE].map(|name| offered.take(name));
         let usual = usual.into_iter().flatten();
 
-        // If the first stage has committed nothing, the program needs its other inputs for that.
+        // If the first stage has committed nothing, the servers need their other inputs for that.
         if first.vacuity().is_some() {
             offered.into_iter().chain(usual).collect()
         } else {
@@ -211,7 +253,7 @@ impl<'a> Searcher<'a> {
 
     /// Searches the bounds, and after each violation searches them again without that property. A stage has a `time` of
     /// its own. Returns the last search, or `None` if it was abandoned or has failed.
-    pub fn exhaust(&mut self, bounds: Bounds, time: Option<Duration>) -> Option<Search> {
+    pub fn exhaust(&mut self, bounds: Bounds, time: Option<Duration>) -> Option<Search<N>> {
         let began = Instant::now();
         loop {
             let time = time.map(|time| time.saturating_sub(began.elapsed()));
@@ -220,12 +262,10 @@ impl<'a> Searcher<'a> {
                 self.skipped.push(violation.property);
                 let finding = Finding::of(violation);
                 self.findings
-                    .add(finding, self.program.servers, self.listener);
+                    .add(finding, self.run.servers, self.run.listener);
             }
 
-            // No search gets past a crash of the program.
-            let goes_on = report.violations().next().is_some() && !self.skipped.contains(&PANIC);
-            if !goes_on || self.findings.is_over() {
+            if report.violations().next().is_none() || self.findings.is_over() {
                 return Some(Search {
                     bounds,
                     report,
@@ -235,25 +275,38 @@ impl<'a> Searcher<'a> {
         }
     }
 
-    /// Searches in term order if that is wanted and the program meets all premises, and otherwise without it.
-    fn search(&mut self, bounds: &Bounds, time: Option<Duration>) -> Option<Report<Cluster>> {
-        match self.explore(bounds, time)? {
-            Ok(report) => Some(report),
-            Err(Error::NotOrdered(why) | Error::Unconfirmed(why) | Error::Panicked(why))
-                if self.term_order =>
+    /// Searches the bounds. If a premise of a reduction fails, drops that reduction, and searches again.
+    fn search(&mut self, bounds: &Bounds, time: Option<Duration>) -> Option<Report<Nodes<N>>> {
+        let error = match self.explore(bounds, time)? {
+            Ok(report) => return Some(report),
+            Err(error) => error,
+        };
+
+        let dropped = match error {
+            Error::NotOrdered(_) | Error::Unconfirmed(_) | Error::Panicked(_)
+                if self.reductions.term_order =>
             {
-                let summary = why.split(['\n', '(']).next().unwrap_or_default().trim_end();
-                self.listener.note(&format!(
-                    "note    searching again without term order (see checks/others/any-language/README.md): {summary}"
-                ));
-                self.term_order = false;
-                self.search(bounds, time)
+                self.reductions.term_order = false;
+                self.reductions.all_premises = false;
+                "term order"
             }
-            Err(error) => {
-                self.findings.fail(explain(error));
-                None
+            Error::Unconfirmed(_) | Error::Panicked(_) if self.reductions.replies_at_once => {
+                self.reductions.replies_at_once = false;
+                "replies at once"
             }
-        }
+            Error::NotDead(_) | Error::Unconfirmed(_) if self.drops_dead => {
+                self.drops_dead = false;
+                "dropping dead messages"
+            }
+            _ => {
+                self.findings.fail(explain(&error));
+                return None;
+            }
+        };
+        self.run.listener.note(&format!(
+            "note    searching again without {dropped}, whose premise fails"
+        ));
+        self.search(bounds, time)
     }
 
     /// Runs the engine once. Returns `None` if its result does not count, because steps were made to panic.
@@ -261,7 +314,7 @@ impl<'a> Searcher<'a> {
         &self,
         bounds: &Bounds,
         time: Option<Duration>,
-    ) -> Option<Result<Report<Cluster>, Error>> {
+    ) -> Option<Result<Report<Nodes<N>>, Error>> {
         let timer = Arc::new(Timer {
             findings: Arc::clone(self.findings),
             began: Instant::now(),
@@ -269,37 +322,36 @@ impl<'a> Searcher<'a> {
             expired_at: OnceLock::new(),
             interrupt: AtomicBool::new(false),
         });
-        let shared = Arc::clone(&timer);
-        let setup = Setup {
-            program: Arc::clone(self.program),
-            skipped: self.skipped.clone(),
-            is_abandoned: Box::new(move || shared.is_abandoned()),
-        };
-        let cluster = bounds
-            .apply(setup.cluster(), 0)
+        let cluster = self.run.cluster(self.run.servers, Identity::View);
+        let mut cluster = bounds
+            .apply(cluster, 0)
             .revise_properties(|properties| properties.extend(situations::witnesses()));
+        cluster.drops_dead = self.drops_dead;
+        for actor in &mut cluster.model.actors {
+            let timer = Arc::clone(&timer);
+            actor.is_abandoned = Arc::new(move || timer.is_abandoned());
+            actor.skipped.extend(&self.skipped);
+        }
 
-        // More threads would only wait for the same processes.
+        // Walks and other tests run at the same time, and more threads would only wait for servers in other processes.
         let result = explore(&cluster)
             .threads(1)
-            .reductions(Reductions {
-                term_order: self.term_order,
-                all_premises: self.term_order,
-                ..Reductions::ALL
-            })
+            .reductions(self.reductions)
+            .max_states(self.states_max)
             .interrupt(&timer.interrupt)
             .on_progress(|now| {
                 timer.poll();
                 // During the stages, the walks show the progress.
                 if time.is_none() {
-                    self.listener
+                    self.run
+                        .listener
                         .progress(&|| format!("{} states", grouped(now.states)));
                 }
             })
             .run();
 
-        if let Some(why) = self.program.failure.get() {
-            self.findings.fail(why.clone());
+        if let Some(why) = self.run.subject.failure() {
+            self.findings.fail(why);
             return None;
         }
         (!timer.is_abandoned()).then_some(result)
@@ -307,8 +359,8 @@ impl<'a> Searcher<'a> {
 }
 
 /// Ends one search when its time is up.
-struct Timer {
-    findings: Arc<Findings>,
+struct Timer<N: Raft> {
+    findings: Arc<Findings<N>>,
     began: Instant,
     /// Time that the search may take, if it is a stage.
     stage_time: Option<Duration>,
@@ -316,7 +368,7 @@ struct Timer {
     interrupt: AtomicBool,
 }
 
-impl Timer {
+impl<N: Raft> Timer<N> {
     /// Interrupts the search if its time is up.
     fn poll(&self) {
         let is_late = self
@@ -336,9 +388,12 @@ impl Timer {
     }
 }
 
-fn explain(error: Error) -> String {
-    match error {
-        Error::View(example) => format!("the view lacks a variable that matters: {example}"),
-        other => other.to_string(),
-    }
+/// Returns the text of an error. Some quote whole views, so long lines are cut off.
+fn explain(error: &Error) -> String {
+    let lines: Vec<_> = error
+        .to_string()
+        .lines()
+        .map(|line| format!("{line:.320}"))
+        .collect();
+    lines.join("\n")
 }

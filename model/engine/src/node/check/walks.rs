@@ -1,18 +1,17 @@
-//! The engine's guided random walks, on clusters of several sizes, until the time is up.
+//! Guided random walks, on clusters of several sizes, until the time is up.
 
-use std::sync::Arc;
 use std::sync::mpsc::Sender;
 
 use raftlab_common::format::grouped;
-use raftlab_engine::catch_panic;
-use raftlab_engine::raft::{READ_IS_TESTED, Walks, situations};
-use raftlab_engine::walk::Rng;
 use serde::Serialize;
 
-use crate::Listener;
-use crate::findings::Findings;
-use crate::program::Program;
-use crate::remote::{Remote, Setup};
+use super::findings::Findings;
+use super::properties::HARMS;
+use super::{CLUSTERS, Identity, Run};
+use crate::node::raft::{READ_IS_TESTED, Raft, Walks};
+use crate::node::situations;
+use crate::panics::{catch_panic, panic_message};
+use crate::walk::Rng;
 
 /// Number of walks without which a check is not `VERIFIED`. The hardest bugs that we have planted take a few thousand.
 pub const WALKS_REQUIRED: u64 = 10_000;
@@ -34,48 +33,58 @@ pub struct Walked {
     pub unreached: Vec<&'static str>,
 }
 
-/// Takes walks until the time is up. `programs` has the program for each size of cluster, and its share of the walks.
-/// `enough` gets a message when the walks suffice for a verdict: after [`WALKS_REQUIRED`] of them, or after a violation.
-pub fn run(
-    programs: &[(Arc<Program>, usize)],
-    seed: u64,
-    enough: Sender<()>,
-    findings: &Findings,
-    listener: &dyn Listener,
-) -> Walked {
-    let cluster_of = |(program, _): &(Arc<Program>, usize)| Setup::new(program).unlimited_cluster();
-    let clusters: Vec<_> = programs.iter().map(cluster_of).collect();
-    let failure = || {
-        programs
-            .iter()
-            .find_map(|(program, _)| program.failure.get())
+/// Takes walks until the time is up.
+/// `enough` gets a message when the walks suffice for a verdict: after [`WALKS_REQUIRED`] of them, or after harm.
+pub(super) fn take<N: Raft>(run: &Run<N>, findings: &Findings<N>, enough: Sender<()>) -> Walked {
+    let Run {
+        options,
+        subject,
+        listener,
+        ..
+    } = *run;
+    let seed = options.seed;
+    let (sizes, shares): (Vec<_>, Vec<_>) = match options.servers {
+        Some(servers) => (vec![servers], vec![1]),
+        None => CLUSTERS.into_iter().unzip(),
     };
+    let clusters: Vec<_> = sizes
+        .iter()
+        .map(|size| run.unlimited_cluster(*size, Identity::View))
+        .collect();
 
-    // A server that cannot start makes this panic. That fault is fatal, so its program has recorded it.
     let start = || -> Vec<_> {
         clusters
             .iter()
             .map(|cluster| Walks::new(cluster, seed))
             .collect()
     };
-    let mut walkers = catch_panic(start).unwrap_or_default();
+    let mut walkers = catch_panic(start).unwrap_or_else(|panic| {
+        findings.fail(format!(
+            "a larger cluster cannot start: {}",
+            panic_message(&*panic)
+        ));
+        Vec::new()
+    });
 
     let mut rng = Rng::for_walk(seed, 1);
     let mut count = 0;
-    while !findings.is_over() && failure().is_none() {
-        let shares = programs.iter().map(|(_, share)| *share);
-        let chosen = rng.weighted_index(shares).expect("a cluster");
+    while !findings.is_over() && subject.failure().is_none() {
+        let chosen = rng
+            .weighted_index(shares.iter().copied())
+            .expect("a cluster");
         let found = walkers[chosen].walk();
         count += 1;
-        if failure().is_some() {
+        if subject.failure().is_some() {
             break;
         }
 
-        let is_enough = count == WALKS_REQUIRED || !found.is_empty();
+        let has_harm = found
+            .iter()
+            .any(|finding| HARMS.contains(&finding.property));
         for finding in found {
-            findings.add(finding, programs[chosen].0.servers, listener);
+            findings.add(finding, sizes[chosen], listener);
         }
-        if is_enough {
+        if has_harm || count == WALKS_REQUIRED {
             let _ = enough.send(());
         }
         listener.progress(&|| {
@@ -85,20 +94,17 @@ pub fn run(
         });
     }
 
-    if let Some(why) = failure() {
-        findings.fail(why.clone());
+    if let Some(why) = subject.failure() {
+        findings.fail(why);
     }
     drop(enough);
     Walked {
-        servers: programs
-            .iter()
-            .map(|(program, _)| program.servers)
-            .collect(),
+        servers: sizes,
         ..add_up(&walkers)
     }
 }
 
-fn add_up(walkers: &[Walks<Remote>]) -> Walked {
+fn add_up<N: Raft>(walkers: &[Walks<N>]) -> Walked {
     let mut total = Walked {
         unreached: situations::all().map(|situation| situation.name).collect(),
         ..Walked::default()

@@ -1,9 +1,9 @@
 //! All properties in the order of their gravity.
 
-use raftlab_engine::PANIC;
-use raftlab_engine::raft;
+use crate::api::report::PANIC;
+use crate::node::raft;
 
-/// All properties, the gravest first. A crash of the program is last, because it often follows from a violation.
+/// All properties, the gravest first. A panic is last, because it often follows from a violation.
 pub const GRAVEST_FIRST: [&str; 30] = [
     raft::STATE_MACHINE_SAFETY,
     raft::LEADER_COMPLETENESS,
@@ -37,15 +37,13 @@ pub const GRAVEST_FIRST: [&str; 30] = [
     PANIC,
 ];
 
-/// Properties whose violation is itself a harm. The others are rules, which a safe Raft may replace with its own.
-pub const GUARANTEES: [&str; 7] = [
+/// Properties whose violation harms safety. Most others are rules, which a safe Raft may replace with its own.
+pub const HARMS: [&str; 5] = [
     raft::STATE_MACHINE_SAFETY,
     raft::LEADER_COMPLETENESS,
     raft::LINEARIZABLE_READS,
     raft::LOG_MATCHING,
     raft::ELECTION_SAFETY,
-    raft::PROGRESS,
-    PANIC,
 ];
 /// The safety properties of the paper. A check that skips all of them shows nothing.
 pub const SAFETY: [&str; 4] = [

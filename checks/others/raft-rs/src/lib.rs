@@ -31,6 +31,8 @@ pub struct Settings {
     pub has_slow_disk: bool,
     /// True if a committed entry is applied only with [`Input::Apply`].
     pub has_slow_machine: bool,
+    /// True if a leader takes its `Ready` only with [`Input::Sync`], so that several events share one.
+    pub is_busy: bool,
     /// True if the server does more than the documentation asks, to avoid the defects that `README.md` lists. They would hide
     /// others.
     pub is_careful: bool,
@@ -65,12 +67,14 @@ pub enum Edit {
     Leave,
 }
 
-/// A report of the transport about a follower.
+/// A report about a follower.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum News {
     SnapshotSent(u64),
     SnapshotFailed(u64),
     Unreachable(u64),
+    /// The follower itself asks for a snapshot.
+    SnapshotWanted,
 }
 
 /// A client's read.
@@ -126,6 +130,14 @@ impl Server {
         settings.config.id = id;
         settings.config.heartbeat_tick = 1;
         settings.config.max_election_tick = settings.config.election_tick + 1;
+
+        // By default, a message has one entry, and no search fills the window. Two servers differ, so that every run has all cases.
+        match id {
+            2 => settings.config.max_size_per_msg = raft::NO_LIMIT,
+            3 => settings.config.max_inflight_msgs = 1,
+            _ => {}
+        }
+        settings.config.batch_append = settings.is_busy && !settings.is_careful;
         Server::run(settings, disk, Clients::default())
     }
 
@@ -176,7 +188,7 @@ impl Server {
 
     /// Returns the inputs that only a leader has.
     fn inputs_of_leader(&self) -> Vec<Input> {
-        let mut inputs = vec![Input::Heartbeat, Input::Propose];
+        let mut inputs = vec![Input::Heartbeat];
         inputs.extend(self.edits().into_iter().map(Input::Change));
 
         let followers = self.raw.raft.prs().iter();
@@ -308,7 +320,13 @@ impl Node for Server {
     /// The library refuses some messages, such as replies from servers that it does not know.
     fn deliver(&mut self, _from: u64, message: Message) {
         let campaigns = message.get_msg_type() == MessageType::MsgTimeoutNow;
-        if !campaigns || self.may_campaign() {
+        if campaigns && !self.may_campaign() {
+            return;
+        }
+
+        let wanted = self.raw.raft.pending_request_snapshot;
+        let is_too_old = (1..wanted).contains(&message.get_snapshot().get_metadata().index);
+        if !(is_too_old && self.settings.is_careful) {
             let _ = self.raw.step(message);
         }
     }
@@ -316,15 +334,25 @@ impl Node for Server {
     fn inputs(&self) -> Vec<Input> {
         let raft = &self.raw.raft;
         let can_compact = self.raw.store().machine.index > self.disk.snapshot.index;
+        // One follower that forwards commands is enough, and each multiplies the states.
+        let forwards = raft.id == 3 && raft.leader_id > 0;
         let possible = [
+            (Input::Propose, self.is_leader() || forwards),
             (Input::Read, raft.leader_id > 0),
+            (
+                Input::Report(News::SnapshotWanted),
+                raft.leader_id > 0 && !self.is_leader(),
+            ),
             (Input::Timeout, !self.is_leader() && self.may_campaign()),
             (
                 Input::Expire,
                 raft.check_quorum || raft.lead_transferee.is_some(),
             ),
             (Input::Compact, can_compact && self.unsynced.is_empty()),
-            (Input::Sync, !self.unsynced.is_empty()),
+            (
+                Input::Sync,
+                !self.unsynced.is_empty() || self.raw.has_ready(),
+            ),
             (Input::Apply, self.can_apply()),
         ];
 
@@ -345,7 +373,7 @@ impl Node for Server {
             Input::Timeout => _ = raw.campaign(),
             Input::Heartbeat => raw.ping(),
             Input::Propose => {
-                let command = format!("x{}", self.clients.commands);
+                let command = format!("x{}.{}", raw.raft.id, self.clients.commands);
                 let is_accepted = raw.propose(Vec::new(), command.into()).is_ok();
                 self.clients.commands += u8::from(is_accepted);
             }
@@ -376,15 +404,18 @@ impl Node for Server {
                 raw.report_snapshot(id, SnapshotStatus::Failure)
             }
             Input::Report(News::Unreachable(id)) => raw.report_unreachable(id),
+            Input::Report(News::SnapshotWanted) => _ = raw.request_snapshot(),
+            Input::Sync if raw.has_ready() => self.handle_ready(),
             Input::Sync => self.sync(),
             Input::Apply => self.apply(),
         }
     }
 
-    /// Handles every `Ready`, and applies committed entries unless the state machine is slow.
+    /// Handles every `Ready` unless the leader is busy, and applies committed entries unless the state machine is slow.
     fn take_messages(&mut self) -> Vec<(u64, Message)> {
         loop {
-            if self.raw.has_ready() {
+            let is_in_office = self.is_leader() && self.disk.state.term == self.raw.raft.term;
+            if self.raw.has_ready() && !(is_in_office && self.settings.is_busy) {
                 self.handle_ready();
             } else if self.can_apply() && !self.settings.has_slow_machine {
                 self.apply();

@@ -80,6 +80,11 @@ fn findings() -> Vec<Check> {
     let two = Check { settings: cluster(&[1, 2], &[]), ..three.clone() };
     vec![
         Check {
+            name: "batched-append", settings: Settings { is_busy: true, ..cluster(&[1, 2], &[]) }, network: Network::Ordered,
+            skipped: &[NEXT_ABOVE_MATCH], elections: 1, commands: 1, heartbeats: 2, reports: 1, ..two.clone()
+        },
+        Check { name: "late-snapshot", elections: 1, commands: 1, reports: 2, skipped: &[NEXT_ABOVE_MATCH], ..two.clone() },
+        Check {
             name: "same-term-twice", settings: with_slow_disk(cluster(&[1], &[2])), commands: 2, restarts: 1,
             skipped: &[ELECTION_SAFETY, LOG_MATCHING, MATCH_IS_TRUE, NEXT_ABOVE_MATCH], ..three.clone()
         },
@@ -129,7 +134,7 @@ fn samples() -> Vec<Check> {
         reads: ANY, simple_changes: ANY, joint_changes: ANY, transfers: ANY, compactions: ANY, reports: ANY, expiries: ANY,
         ..Check::default()
     };
-    let slow = Settings { has_slow_machine: true, ..with_slow_disk(with_config(false, false)) };
+    let slow = Settings { has_slow_machine: true, is_busy: true, ..with_slow_disk(with_config(false, false)) };
     vec![
         Check { name: "together", settings: careful(with_config(false, false)), ..all.clone() },
         Check { name: "together-with-pre-vote", settings: careful(with_config(true, true)), ..all.clone() },

@@ -85,7 +85,11 @@ impl Storage for Store {
     }
 
     /// Returns the present state, and not the last snapshot: a new member refuses one whose configuration lacks it.
-    fn snapshot(&self, _: u64, _: u64) -> Result<Snapshot> {
+    fn snapshot(&self, least_index: u64, _: u64) -> Result<Snapshot> {
+        if self.machine.index < least_index {
+            return Err(Error::Store(StorageError::SnapshotTemporarilyUnavailable));
+        }
+
         let mut snapshot = Snapshot::default();
         snapshot.set_metadata(self.machine.clone());
         Ok(snapshot)

@@ -62,7 +62,12 @@ fn raft_state(server: &Server) -> RaftState {
         vote: known(raft.vote),
         leader: known(raft.leader_id),
         snapshot: store.log.snapshot.index,
-        log: store.log.entries.iter().map(checked_entry).collect(),
+        log: raft
+            .raft_log
+            .all_entries()
+            .iter()
+            .map(checked_entry)
+            .collect(),
         commit: raft.raft_log.committed,
         progress: followers
             .map(|(id, peer)| (*id, checked::Progress::new(peer.matched, peer.next_idx)))
@@ -83,17 +88,24 @@ fn library_text(server: &Server) -> String {
     let votes = BTreeMap::from_iter(raft.prs().votes());
     let lease_has_ended = raft.leader_id > 0 && raft.election_elapsed > 0;
     let mut text = format!("{votes:?} {lease_has_ended} {}", raft.raft_log.persisted);
+    let _ = write!(text, " {}", raft.pending_request_snapshot);
     if !server.is_leader() {
         return text;
     }
 
-    let _ = write!(text, " {}", raft.pending_conf_index);
+    let _ = write!(text, " {} {:?}", raft.pending_conf_index, raft.read_states);
+    let _ = write!(text, " {}", server.raw.has_ready());
+    for message in &raft.msgs {
+        let _ = write!(text, " {}:{}", message.to, message_text(message));
+    }
     for (id, peer) in BTreeMap::from_iter(raft.prs().iter()) {
         let replication = (
             peer.state,
             peer.paused,
             peer.recent_active,
             peer.pending_snapshot,
+            peer.pending_request_snapshot,
+            peer.ins.full(),
         );
         let _ = write!(text, " {id}:{replication:?}");
     }
@@ -127,7 +139,7 @@ pub(crate) fn message_text(message: &Message) -> String {
     let kind = message.get_msg_type();
     let is_forwarded = matches!(
         kind,
-        MessageType::MsgReadIndex | MessageType::MsgTransferLeader
+        MessageType::MsgPropose | MessageType::MsgReadIndex | MessageType::MsgTransferLeader
     );
     let numbers = [
         ("from", if is_forwarded { message.from } else { 0 }),
@@ -138,6 +150,7 @@ pub(crate) fn message_text(message: &Message) -> String {
         ("commit_term", message.commit_term),
         ("reject", message.reject.into()),
         ("reject_hint", message.reject_hint),
+        ("request_snapshot", message.request_snapshot),
     ];
 
     let mut text = format!("{kind:?}");

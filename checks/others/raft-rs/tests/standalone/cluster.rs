@@ -20,7 +20,8 @@ struct Server {
     /// True if the disk finishes no more writes.
     is_stalled: bool,
     applied: Vec<String>,
-    read_indexes: Vec<u64>,
+    /// The commands that each answered read has seen.
+    answers: Vec<Vec<String>>,
 }
 
 impl Cluster {
@@ -45,7 +46,7 @@ impl Cluster {
             node: RawNode::new(&Config::new(id), storage, &logger).unwrap(),
             is_stalled: false,
             applied: Vec::new(),
-            read_indexes: Vec::new(),
+            answers: Vec::new(),
         };
         self.servers.insert(id, server);
     }
@@ -71,6 +72,12 @@ impl Cluster {
         assert_eq!(self.role(id), StateRole::Leader);
     }
 
+    /// Proposes a command, and delivers all messages between these servers.
+    pub fn write(&mut self, leader: u64, command: &str, connected: &[u64]) {
+        self.input(leader, |node| node.propose(vec![], command.into()));
+        self.deliver_among(connected);
+    }
+
     pub fn change(&mut self, leader: u64, change_type: ConfChangeType, node_id: u64) {
         let change = ConfChange {
             change_type,
@@ -92,10 +99,15 @@ impl Cluster {
 
     /// Delivers the oldest message of this type to this server.
     pub fn deliver(&mut self, kind: MessageType, to: u64) {
+        let message = self.take(kind, to);
+        self.input(to, |node| node.step(message));
+    }
+
+    /// Takes the oldest message of this type to this server out of the network.
+    pub fn take(&mut self, kind: MessageType, to: u64) -> Message {
         let is_wanted = |message: &Message| message.msg_type == kind && message.to == to;
         let position = self.in_flight.iter().position(is_wanted).unwrap();
-        let message = self.in_flight.remove(position);
-        self.input(to, |node| node.step(message));
+        self.in_flight.remove(position)
     }
 
     pub fn take_all(&mut self) -> Vec<Message> {
@@ -120,8 +132,8 @@ impl Cluster {
         &self.servers[&id].applied
     }
 
-    pub fn read_indexes(&self, id: u64) -> &[u64] {
-        &self.servers[&id].read_indexes
+    pub fn answers(&self, id: u64) -> &[Vec<String>] {
+        &self.servers[&id].answers
     }
 }
 
@@ -130,9 +142,10 @@ impl Server {
     fn handle_ready(&mut self) -> Vec<Message> {
         let mut ready = self.node.ready();
         let mut messages = ready.take_messages();
-        let read_states = ready.take_read_states();
-        self.read_indexes
-            .extend(read_states.iter().map(|read| read.index));
+        for read in ready.take_read_states() {
+            assert!(read.index <= self.node.raft.raft_log.applied);
+            self.answers.push(self.applied.clone());
+        }
 
         let store = self.node.store().clone();
         if !ready.snapshot().is_empty() {

@@ -2,11 +2,112 @@
 
 mod cluster;
 
-use raft::StateRole;
 use raft::prelude::ConfChangeType::{AddLearnerNode, RemoveNode};
 use raft::prelude::MessageType::*;
+use raft::{SnapshotStatus, StateRole};
 
 use cluster::Cluster;
+
+#[test]
+fn a_batch_loses_a_committed_write() {
+    let mut cluster = Cluster::new(&[1, 2, 3], &[]);
+    cluster.input(1, |node| node.set_batch_append(true));
+    cluster.elect(1, &[1, 2, 3]);
+
+    // Both followers store entry 2. The connection to server 2 breaks, and loses its answer.
+    cluster.input(1, |node| node.propose(vec![], b"x".to_vec()));
+    cluster.deliver(MsgAppend, 3);
+    let answer = cluster.take(MsgAppendResponse, 1);
+    cluster.deliver(MsgAppend, 2);
+    cluster.lose_all();
+
+    // Three events share a `Ready`. Entry 2 is added to an empty message whose previous index is 2.
+    cluster.input(1, |node| {
+        node.step(answer).unwrap();
+        node.report_unreachable(2);
+        node.propose(vec![], b"lost".to_vec()).unwrap();
+    });
+
+    // Server 2 acknowledges entry 3, which it has never seen. Then the leader is cut off.
+    cluster.deliver(MsgAppend, 2);
+    cluster.deliver(MsgAppendResponse, 1);
+    cluster.elect(2, &[2, 3]);
+    cluster.write(2, "y", &[2, 3]);
+
+    assert_eq!(cluster.applied(1), ["x", "lost"]);
+    assert_eq!(cluster.applied(2), ["x", "y"]);
+    assert_eq!(cluster.applied(3), ["x", "y"]);
+}
+
+#[test]
+fn a_batch_loses_a_committed_write_after_a_rejection() {
+    let mut cluster = Cluster::new(&[1, 2, 3], &[]);
+    cluster.input(1, |node| node.set_batch_append(true));
+    cluster.elect(1, &[1, 2, 3]);
+
+    // The news that entry 2 is committed overtakes the entry, so server 2 rejects it.
+    cluster.input(1, |node| node.propose(vec![], b"x".to_vec()));
+    let entry = cluster.take(MsgAppend, 2);
+    cluster.deliver(MsgAppend, 3);
+    cluster.deliver(MsgAppendResponse, 1);
+    cluster.input(1, |node| node.ping());
+    cluster.deliver(MsgHeartbeat, 2);
+    cluster.deliver(MsgAppend, 2);
+    cluster.input(2, |node| node.step(entry));
+
+    let heartbeat_answer = cluster.take(MsgHeartbeatResponse, 1);
+    let rejection = cluster.take(MsgAppendResponse, 1);
+    cluster.input(1, |node| {
+        node.step(heartbeat_answer).unwrap();
+        node.step(rejection).unwrap();
+        node.propose(vec![], b"lost".to_vec()).unwrap();
+    });
+
+    cluster.deliver(MsgAppend, 2);
+    cluster.deliver(MsgAppendResponse, 1);
+    cluster.deliver(MsgAppendResponse, 1);
+    cluster.elect(2, &[2, 3]);
+    cluster.write(2, "y", &[2, 3]);
+
+    assert_eq!(cluster.applied(1), ["x", "lost"]);
+    assert_eq!(cluster.applied(2), ["x", "y"]);
+}
+
+#[test]
+fn a_late_snapshot_erases_a_committed_write() {
+    let mut cluster = Cluster::new(&[1, 2, 3], &[]);
+    cluster.elect(1, &[1, 2, 3]);
+
+    // A snapshot is so slow that the transport gives it up, and the leader sends another. Then the first arrives.
+    cluster.input(2, |node| node.request_snapshot().unwrap());
+    cluster.deliver(MsgAppendResponse, 1);
+    let first = cluster.take(MsgSnapshot, 2);
+    cluster.write(1, "x", &[1, 3]);
+    cluster.input(1, |node| node.report_snapshot(2, SnapshotStatus::Failure));
+    cluster.input(1, |node| node.ping());
+    cluster.deliver(MsgHeartbeat, 2);
+    cluster.deliver(MsgAppendResponse, 1);
+    let late = cluster.take(MsgSnapshot, 2);
+    cluster.input(2, |node| node.step(first));
+    cluster.input(1, |node| node.report_snapshot(2, SnapshotStatus::Finish));
+    cluster.input(1, |node| node.ping());
+    cluster.deliver_among(&[1, 2, 3]);
+
+    // The leader commits a write with server 2, and is cut off.
+    cluster.input(1, |node| node.propose(vec![], b"lost".to_vec()));
+    cluster.deliver(MsgAppend, 2);
+    cluster.deliver(MsgAppendResponse, 1);
+
+    // Server 2 takes the old snapshot for the answer to a new request.
+    cluster.input(2, |node| node.request_snapshot().unwrap());
+    cluster.input(2, |node| node.step(late));
+    cluster.elect(2, &[2, 3]);
+    cluster.write(2, "y", &[2, 3]);
+
+    assert_eq!(cluster.applied(1), ["x", "lost"]);
+    assert_eq!(cluster.applied(2), ["x", "y"]);
+    assert_eq!(cluster.applied(3), ["x", "y"]);
+}
 
 #[test]
 fn a_sole_voter_and_its_learner_apply_different_commands() {
@@ -32,6 +133,7 @@ fn a_sole_voter_and_its_learner_apply_different_commands() {
 fn a_duplicated_request_confirms_a_later_read() {
     let mut cluster = Cluster::new(&[1, 2, 3], &[]);
     cluster.elect(1, &[1, 2, 3]);
+    cluster.write(1, "old", &[1, 2, 3]);
 
     // A follower reads. The network keeps copies of two of the messages.
     cluster.input(2, |node| node.read_index(b"early".to_vec()));
@@ -41,14 +143,13 @@ fn a_duplicated_request_confirms_a_later_read() {
 
     // Server 1 is cut off, and the others commit a command.
     cluster.elect(2, &[2, 3]);
-    cluster.input(2, |node| node.propose(vec![], b"x".to_vec()));
-    cluster.deliver_among(&[2, 3]);
-    assert_eq!(cluster.applied(2), ["x"]);
+    cluster.write(2, "new", &[2, 3]);
+    assert_eq!(cluster.applied(2), ["old", "new"]);
 
     cluster.input(1, |node| node.read_index(b"late".to_vec()));
     cluster.input(1, |node| node.step(request));
     cluster.input(1, |node| node.step(confirmation));
-    assert_eq!(cluster.read_indexes(1), [1], "the command has index 3");
+    assert_eq!(cluster.answers(1), [["old"]]);
 }
 
 #[test]
@@ -56,15 +157,16 @@ fn a_removed_leader_answers_a_read_by_itself() {
     for change in [RemoveNode, AddLearnerNode] {
         let mut cluster = Cluster::new(&[1, 2], &[]);
         cluster.elect(1, &[1, 2]);
+        cluster.write(1, "old", &[1, 2]);
         cluster.change(1, change, 1);
         cluster.deliver_among(&[1, 2]);
 
         cluster.elect(2, &[2]);
-        cluster.input(2, |node| node.propose(vec![], b"x".to_vec()));
-        assert_eq!(cluster.applied(2), ["x"]);
+        cluster.write(2, "new", &[2]);
+        assert_eq!(cluster.applied(2), ["old", "new"]);
 
         cluster.input(1, |node| node.read_index(b"late".to_vec()));
-        assert_eq!(cluster.read_indexes(1), [2], "the command has index 4");
+        assert_eq!(cluster.answers(1), [["old"]]);
     }
 }
 

@@ -19,6 +19,8 @@ enum Flaw {
     Batch(usize),
     NoRestart,
     NoReads,
+    /// Only server 1 knows of the cluster at first. The others do not campaign before they have an entry.
+    OneFounder,
     HidesVotes,
     ShowsTimer,
     CallsAllDead,
@@ -52,7 +54,10 @@ impl Node for Flawed {
             (self.1, *input) != (Flaw::HarmBehindOthers, "heartbeat"),
             "no heartbeats"
         );
-        self.0.input(input);
+        let is_blank = self.0.peer.config.id > 1 && self.0.peer.disk.log.is_empty();
+        if !(is_blank && self.1 == Flaw::OneFounder) {
+            self.0.input(input);
+        }
     }
 
     fn inputs(&self) -> Vec<&'static str> {
@@ -164,6 +169,7 @@ fn walks_notice_what_an_adapter_hides() {
     let cases = [
         (Flaw::Batch(usize::MAX), vec!["a batch is split", again]),
         (Flaw::Batch(1), vec!["a message brings several entries"]),
+        (Flaw::OneFounder, vec![]),
         (Flaw::NoRestart, vec![RESTART]),
         (Flaw::NoReads, vec!["a read is answered"]),
     ];
@@ -179,7 +185,7 @@ fn walks_notice_what_an_adapter_hides() {
             .network(network)
             .restarts(2);
         let mut walks = Walks::new(&nodes, 1);
-        for _ in 0..150 {
+        for _ in 0..400 {
             assert!(walks.walk().is_empty());
         }
 
@@ -197,12 +203,7 @@ fn reductions_whose_premises_fail_are_dropped_and_features_are_optional() {
         .examine(&Flaw::CallsAllDead, &notes)
         .expect("a verdict");
     assert_eq!(summary.conclude().0, Verdict::Verified);
-    assert!(
-        summary
-            .lines()
-            .concat()
-            .contains("a log is compacted: offer `compact`")
-    );
+    assert!(summary.lines().concat().contains("- a log is compacted"));
 
     let notes = notes.0.into_inner().expect("no panic");
     assert!(

@@ -101,7 +101,8 @@ fn the_fixed_example_is_verified_in_term_order_despite_debug_output() {
         &[
             "838 states",
             "in term order",
-            "never reached within these bounds: a conflicting entry is truncated; a restart",
+            "never reached within these bounds: a follower commits an entry; a conflicting",
+            "- a snapshot is installed",
         ],
     );
 }

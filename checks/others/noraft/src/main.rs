@@ -86,10 +86,5 @@ impl Raft for Server {
 }
 
 fn main() -> Verdict {
-    // By design, a follower with a longer log than its leader waits until the leader's has grown.
-    let check = Check {
-        skip: vec!["progress".into()],
-        ..Check::default()
-    };
-    check.run(start, "target/explorations")
+    Check::default().run(start, "target/explorations")
 }

@@ -135,7 +135,12 @@ impl<'a, 'b, N: Node> Recovery<'a, 'b, N> {
         if is_deposed {
             self.give(id, Purpose::Heartbeat)?;
         } else {
+            // A server that ignores its timer may not have been told of the cluster yet, by one that is now cut off.
+            let steps = self.execution.path.len();
+            let is_blank = self.execution.server(id).raft().last_index() == 0;
+            let is_partial = self.connected.len() < self.execution.servers.len();
             self.give(id, Purpose::Timeout)?;
+            self.is_in_doubt |= is_blank && is_partial && self.execution.path.len() == steps;
         }
         Ok(())
     }

@@ -108,7 +108,11 @@ impl<N: Raft> Summary<N> {
             lines.push("never   these did not occur, so a bug that needs one stays hidden:".into());
         }
         for Situation { name, advice, .. } in unseen {
-            lines.push(format!("        - {name}: {advice}"));
+            // Within given bounds, the cause is rarely the adapter.
+            lines.push(match self.walked {
+                Some(_) => format!("        - {name}: {advice}"),
+                None => format!("        - {name}"),
+            });
         }
         lines
     }

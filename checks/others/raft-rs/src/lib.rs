@@ -25,6 +25,8 @@ pub struct Settings {
     pub voters: Vec<u64>,
     /// Learners at the start.
     pub learners: Vec<u64>,
+    /// Returns true for the inputs that the server leaves out, so that a check can focus on the others.
+    pub omits: Option<fn(&Input) -> bool>,
     /// The library's own settings.
     pub config: Config,
     /// True if a write reaches the disk only with [`Input::Sync`].
@@ -362,6 +364,9 @@ impl Node for Server {
         }
         if self.is_leader() {
             inputs.extend(self.inputs_of_leader());
+        }
+        if let Some(omits) = self.settings.omits {
+            inputs.retain(|input| !omits(input));
         }
         inputs
     }

@@ -1,41 +1,12 @@
 //! Explores TiKV's Raft library: `cargo run -- NAME`.
 
 use std::env;
+use std::time::Duration;
 
 use explore_raft_rs::{Edit, Input, Server, Settings};
 use raft::Config;
-use raftlab_engine::raft::{ELECTION_SAFETY, LOG_MATCHING, MATCH_IS_TRUE, NEXT_ABOVE_MATCH};
-use raftlab_engine::{Network, Nodes, Verdict, explore};
-
-/// Seed of all random walks. Of the seeds 1 to 25, it gives `duplicated-read` the shortest trace.
-const SEED: u64 = 3;
-/// A limit that no execution reaches.
-const ANY: u32 = u32::MAX;
-
-/// A cluster, and how often each event can happen in one execution.
-#[derive(Clone, Default)]
-struct Check {
-    name: &'static str,
-    settings: Settings,
-    network: Network,
-    /// Number of random walks. Without them, the search is exhaustive.
-    walks: Option<u64>,
-    /// Properties that are known to be violated.
-    skipped: &'static [&'static str],
-    /// If given, the search ends at this depth, and not at the first violation.
-    depth: Option<u32>,
-    elections: u32,
-    commands: u32,
-    heartbeats: u32,
-    restarts: u32,
-    reads: u32,
-    simple_changes: u32,
-    joint_changes: u32,
-    transfers: u32,
-    compactions: u32,
-    reports: u32,
-    expiries: u32,
-}
+use raftlab_engine::raft::Check;
+use raftlab_engine::{Network, Verdict};
 
 /// Returns the settings of a cluster of three servers, which has these voters and learners at the start.
 fn cluster(voters: &[u64], learners: &[u64]) -> Settings {
@@ -47,152 +18,109 @@ fn cluster(voters: &[u64], learners: &[u64]) -> Settings {
     }
 }
 
-fn careful(settings: Settings) -> Settings {
-    Settings {
-        is_careful: true,
-        ..settings
-    }
-}
-
-fn with_slow_disk(settings: Settings) -> Settings {
-    Settings {
-        has_slow_disk: true,
-        ..settings
-    }
-}
-
-fn with_config(pre_vote: bool, check_quorum: bool) -> Settings {
-    let config = Config {
-        pre_vote,
-        check_quorum,
-        ..Config::default()
-    };
-    Settings {
-        config,
-        ..cluster(&[1, 2, 3], &[])
-    }
-}
-
-/// Returns the checks that find the defects in `README.md`.
-#[rustfmt::skip]
-fn findings() -> Vec<Check> {
-    let three = Check { settings: cluster(&[1, 2, 3], &[]), elections: 2, ..Check::default() };
-    let two = Check { settings: cluster(&[1, 2], &[]), ..three.clone() };
-    vec![
-        Check {
-            name: "batched-append", settings: Settings { is_busy: true, ..cluster(&[1, 2], &[]) }, network: Network::Ordered,
-            skipped: &[NEXT_ABOVE_MATCH], elections: 1, commands: 1, heartbeats: 2, reports: 1, ..two.clone()
-        },
-        Check { name: "late-snapshot", elections: 1, commands: 1, reports: 2, skipped: &[NEXT_ABOVE_MATCH], ..two.clone() },
-        Check {
-            name: "same-term-twice", settings: with_slow_disk(cluster(&[1], &[2])), commands: 2, restarts: 1,
-            skipped: &[ELECTION_SAFETY, LOG_MATCHING, MATCH_IS_TRUE, NEXT_ABOVE_MATCH], ..three.clone()
-        },
-        Check {
-            name: "removed-leader-reads", settings: Settings { servers: 2, ..cluster(&[1, 2], &[]) }, depth: Some(12),
-            commands: 1, reads: 1, simple_changes: 1, ..two.clone()
-        },
-        Check {
-            name: "duplicated-read", network: Network::Duplicating, walks: Some(100_000), skipped: &[NEXT_ABOVE_MATCH],
-            elections: ANY, commands: ANY, heartbeats: ANY, reads: ANY, ..three.clone()
-        },
-        Check { name: "removed-leader-panics", elections: 1, commands: 1, simple_changes: 1, ..two.clone() },
-        Check {
-            name: "sole-voter-panics", settings: with_slow_disk(cluster(&[1, 2], &[])), elections: 3, simple_changes: 1, ..two
-        },
-        Check {
-            name: "snapshot-panics", settings: with_slow_disk(cluster(&[1, 2, 3], &[])), heartbeats: 1, compactions: 1,
-            ..three.clone()
-        },
-        Check { name: "next-index", commands: 1, ..three },
-    ]
-}
-
-/// Returns the checks that exhaust one feature each.
-#[rustfmt::skip]
-fn features() -> Vec<Check> {
-    let one = Check { settings: cluster(&[1, 2, 3], &[]), elections: 1, skipped: &[NEXT_ABOVE_MATCH], ..Check::default() };
-    let two = Check { elections: 2, ..one.clone() };
-    vec![
-        Check { name: "elections", restarts: 1, ..two.clone() },
-        Check { name: "pre-vote", settings: with_config(true, false), ..two.clone() },
-        Check { name: "check-quorum", settings: with_config(false, true), heartbeats: 1, expiries: 2, ..one.clone() },
-        Check { name: "reads", commands: 1, reads: 1, ..one.clone() },
-        Check { name: "learners", settings: careful(cluster(&[1, 2], &[3])), simple_changes: 1, ..two.clone() },
-        Check { name: "joint", settings: careful(cluster(&[1, 2], &[])), joint_changes: 1, ..two.clone() },
-        Check { name: "transfers", transfers: 2, ..one.clone() },
-        Check { name: "snapshots", commands: 1, compactions: 1, reports: 1, ..one.clone() },
-        Check { name: "slow-disks", settings: with_slow_disk(cluster(&[1, 2, 3], &[])), restarts: 1, ..one },
-    ]
-}
-
-/// Returns the checks that sample all features together.
-#[rustfmt::skip]
-fn samples() -> Vec<Check> {
-    let all = Check {
-        walks: Some(30_000), skipped: &[NEXT_ABOVE_MATCH], elections: ANY, commands: ANY, heartbeats: ANY, restarts: ANY,
-        reads: ANY, simple_changes: ANY, joint_changes: ANY, transfers: ANY, compactions: ANY, reports: ANY, expiries: ANY,
+/// Returns the check that chooses its own bounds. The defect `next-index` would show in most, and only wastes bandwidth.
+fn automatic() -> Check {
+    Check {
+        network: Network::Unordered,
+        skip: vec!["nextIndex".into()],
         ..Check::default()
-    };
-    let slow = Settings { has_slow_machine: true, is_busy: true, ..with_slow_disk(with_config(false, false)) };
-    vec![
-        Check { name: "together", settings: careful(with_config(false, false)), ..all.clone() },
-        Check { name: "together-with-pre-vote", settings: careful(with_config(true, true)), ..all.clone() },
-        Check { name: "together-with-a-spare", settings: careful(Settings { servers: 4, ..with_config(false, false) }), ..all.clone() },
-        Check { name: "together-and-slow", settings: careful(slow), ..all },
-    ]
+    }
 }
 
-fn run(check: Check) -> Verdict {
-    let settings = check.settings;
-    let is_joint = |edit| matches!(edit, Edit::Replace(..) | Edit::Swap(..) | Edit::Leave);
-    let mut nodes = Nodes::new(settings.servers, move |id| Server::start(id, &settings))
-        .raft()
-        .network(check.network)
-        .restarts(check.restarts)
-        .reads(check.reads)
-        .limit(check.elections, |input| matches!(input, Input::Timeout))
-        .limit(check.commands, |input| matches!(input, Input::Propose))
-        .limit(check.heartbeats, |input| matches!(input, Input::Heartbeat))
-        .limit(
-            check.joint_changes,
-            move |input| matches!(input, Input::Change(edit) if is_joint(*edit)),
-        )
-        .limit(check.simple_changes, |input| {
-            matches!(input, Input::Change(_))
-        })
-        .limit(check.transfers, |input| matches!(input, Input::Transfer(_)))
-        .limit(check.compactions, |input| matches!(input, Input::Compact))
-        .limit(check.reports, |input| matches!(input, Input::Report(_)))
-        .limit(check.expiries, |input| matches!(input, Input::Expire));
-    for name in check.skipped {
-        nodes = nodes.skip(name);
+/// Returns a search within bounds such as `timeout=2 read=1`, which ends at the first violation.
+fn within(bounds: &str) -> Check {
+    let mut max = vec![("propose".to_string(), 0)];
+    for bound in bounds.split(' ') {
+        let (name, count) = bound.split_once('=').expect("a name and a count");
+        max.push((name.to_string(), count.parse().expect("a count")));
     }
+    Check {
+        max,
+        timeout: Duration::MAX,
+        keep_going: Some(Duration::ZERO),
+        ..automatic()
+    }
+}
 
-    let mut exploration = explore(&nodes);
-    if let Some(count) = check.walks {
-        exploration = exploration.random_walks(count, SEED);
-    }
-    if let Some(depth) = check.depth {
-        exploration = exploration.keep_going().max_depth(depth);
-    }
-    exploration.check(format!("target/explorations/{}", check.name))
+fn is_joint_change(input: &Input) -> bool {
+    matches!(
+        input,
+        Input::Change(Edit::Replace(..) | Edit::Swap(..) | Edit::Leave)
+    )
+}
+
+fn is_simple_change(input: &Input) -> bool {
+    matches!(input, Input::Change(_)) && !is_joint_change(input)
+}
+
+fn is_maintenance(input: &Input) -> bool {
+    matches!(
+        input,
+        Input::Change(_) | Input::Transfer(_) | Input::Compact | Input::Report(_)
+    )
+}
+
+/// Returns the checks of `README.md`.
+#[rustfmt::skip]
+fn checks() -> Vec<(&'static str, Settings, Check)> {
+    let two = || cluster(&[1, 2], &[]);
+    let three = || cluster(&[1, 2, 3], &[]);
+    let careful = |settings| Settings { is_careful: true, ..settings };
+    let slow = |settings| Settings { has_slow_disk: true, ..settings };
+    let busy = |settings| Settings { is_busy: true, ..settings };
+    let simple = |settings| Settings { omits: Some(is_joint_change), ..settings };
+    let with = |pre_vote, check_quorum| Settings { config: Config { pre_vote, check_quorum, ..Config::default() }, ..three() };
+    let until_harm = |bounds| Check { keep_going: None, ..within(bounds) };
+
+    vec![
+        // The defects.
+        ("batched-append", busy(two()), Check { network: Network::Ordered, ..within("timeout=1 propose=1 heartbeat=2 report=1") }),
+        ("late-snapshot", two(), within("timeout=1 propose=1 report=2")),
+        (
+            "same-term-twice", slow(cluster(&[1], &[2])),
+            Check { skip: vec!["Election Safety".into(), "match".into()], ..within("timeout=2 propose=2 restart=1") },
+        ),
+        ("removed-leader-reads", Settings { servers: 2, ..simple(two()) }, until_harm("timeout=2 propose=1 read=1 change=1")),
+        (
+            "duplicated-read", Settings { omits: Some(is_maintenance), ..three() },
+            Check { network: Network::Duplicating, timeout: Duration::from_secs(1800), ..automatic() },
+        ),
+        ("removed-leader-panics", simple(two()), within("timeout=1 propose=1 change=1")),
+        ("sole-voter-panics", slow(simple(two())), within("timeout=3 change=1")),
+        ("snapshot-panics", slow(three()), within("timeout=2 heartbeat=1 compact=1")),
+        ("next-index", three(), Check { skip: Vec::new(), ..within("timeout=2 propose=1") }),
+        // One feature each.
+        ("elections", three(), within("timeout=2 restart=1")),
+        ("pre-vote", with(true, false), within("timeout=2")),
+        ("check-quorum", with(false, true), within("timeout=1 heartbeat=1 expire=2")),
+        ("reads", three(), within("timeout=1 propose=1 read=1")),
+        ("learners", careful(simple(cluster(&[1, 2], &[3]))), within("timeout=2 change=1")),
+        ("joint", Settings { omits: Some(is_simple_change), ..careful(two()) }, within("timeout=2 change=1")),
+        ("transfers", three(), within("timeout=1 transfer=2")),
+        ("snapshots", three(), within("timeout=1 propose=1 compact=1 report=1")),
+        ("slow-disks", slow(three()), within("timeout=1 restart=1")),
+        // All features together.
+        ("together", careful(three()), automatic()),
+        ("together-with-pre-vote", careful(with(true, true)), automatic()),
+        ("together-with-a-spare", Settings { servers: 4, ..careful(three()) }, automatic()),
+        ("together-and-slow", Settings { has_slow_machine: true, ..careful(busy(slow(three()))) }, automatic()),
+    ]
 }
 
 fn main() -> Verdict {
     let wanted = env::args().nth(1);
-    let checks = [findings(), features(), samples()].concat();
-    let names: Vec<_> = checks.iter().map(|check| check.name).collect();
-
     let mut verdicts = Vec::new();
-    for check in checks {
-        if wanted.as_deref().is_none_or(|name| name == check.name) {
-            println!("\n== {}", check.name);
-            verdicts.push(run(check));
+    for (name, settings, mut check) in checks() {
+        if wanted.as_deref().is_none_or(|wanted| wanted == name) {
+            println!("\n== {name}");
+            check.servers = Some(settings.servers);
+            let directory = format!("target/explorations/{name}");
+            verdicts.push(check.run(move |id, _| Server::start(id, &settings), directory));
         }
     }
 
     let Some(worst) = verdicts.into_iter().reduce(Verdict::worse) else {
+        let names: Vec<_> = checks().iter().map(|(name, ..)| *name).collect();
         println!(
             "There is no check with this name. There are: {}",
             names.join(", ")

@@ -18,10 +18,13 @@ expect() {
 echo "etcd's library"
 cp -r etcd-raft "$out/source"
 (cd "$out/source" && go build -mod=mod -o ../etcd . && go test -mod=mod ./standalone)
-expect 'Election Safety” is violated in step 13' --network bag --max timeout=2,propose=0,restart=1 -- "$out/etcd" -async
-expect 'reads” is violated in step 12' --servers 2 --network bag --max timeout=2,change=1,read=1 -- "$out/etcd"
-expect ' 44,392 states.*VERIFIED' --network bag --max timeout=2,propose=0,restart=1 -- "$out/etcd"
-expect ' 107,900 states.*VERIFIED' --network bag --max timeout=2,propose=0,change=1 -- "$out/etcd" -careful -spare 1
+etcd=(--term-order off -- "$out/etcd" -uniform)
+pair=(--servers 2 --network ordered)
+expect 'Election Safety” is violated in step 11' --network ordered --max timeout=2,propose=0,restart=1 "${etcd[@]}" -async 1
+expect 'in step 22, the program ended' "${pair[@]}" --max timeout=1,propose=0,change=2,compact=1 "${etcd[@]}" -async 2 -spare 1
+expect 'reads” is violated in step 12' "${pair[@]}" --max timeout=2,change=1,read=1 "${etcd[@]}"
+expect 'reads” is violated in step 9' --servers 1 --network bag --max timeout=2,restart=1,read=1 "${etcd[@]}" -lazy
+expect 'VERIFIED' --network ordered --max timeout=2,propose=0,restart=1 "${etcd[@]}"
 
 echo 'PySyncObj'
 python3 -m pip install --quiet --target "$out/python" pysyncobj==0.3.17

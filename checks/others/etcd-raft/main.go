@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"math"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -22,16 +21,6 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-var (
-	preVote     = flag.Bool("pre-vote", false, "set PreVote")
-	checkQuorum = flag.Bool("check-quorum", false, "set CheckQuorum")
-	async       = flag.Bool("async", false, "set AsyncStorageWrites")
-	careful     = flag.Bool("careful", false, "avoid the defects that README.md lists, which would hide others")
-	spare       = flag.Int("spare", 0, "number of servers that are not members at the start")
-	window      = flag.Int("window", 256, "MaxInflightMsgs")
-	without     = flag.String("without", "", "inputs that are never offered, such as change,read")
-)
-
 const electionTicks = 10
 
 type object = map[string]any
@@ -39,12 +28,15 @@ type object = map[string]any
 // server is one node. Its MemoryStorage is its disk.
 type server struct {
 	*raft.MemoryStorage
+	settings
 	raw   *raft.RawNode
 	id    uint64
 	nodes []uint64
 	// The state machine, and its last snapshot. Commands have no effect here, so a state is only the last applied entry,
 	// the configuration, and as its data the ids that were removed.
 	machine, saved *pb.Snapshot
+	// A new commit index that is written, but not synced. A crash loses it.
+	unsynced *pb.HardState
 	// Work for the two storage threads, oldest first.
 	writes, applies []*pb.Message
 	// The number of commands and the reads of this server's clients, who outlive a crash.
@@ -86,7 +78,8 @@ func (s *server) answer(line []byte) object {
 	switch request.Op {
 	case "start":
 		*s = server{MemoryStorage: raft.NewMemoryStorage(), id: request.ID, nodes: request.Nodes, outbox: s.outbox}
-		s.saved = snapshot{Members: &pb.ConfState{Voters: s.nodes[:len(s.nodes)-*spare]}}.decode()
+		s.settings = settingsOf(s.id, len(s.nodes))
+		s.saved = snapshot{Members: &pb.ConfState{Voters: s.nodes[:len(s.nodes)-s.spare]}}.decode()
 		s.restart()
 	case "restart":
 		s.restart()
@@ -98,7 +91,7 @@ func (s *server) answer(line []byte) object {
 	case "view":
 		return s.view()
 	}
-	for s.raw.HasReady() {
+	for s.raw.HasReady() && (s.async || !s.lazy) {
 		s.handle(s.raw.Ready())
 	}
 	s.answerReads()
@@ -107,12 +100,12 @@ func (s *server) answer(line []byte) object {
 
 // restart starts from the snapshot. The library then returns all later committed entries again.
 func (s *server) restart() {
-	s.machine, s.writes, s.applies = s.saved, nil, nil
-	// Without MaxSizePerMsg, a message has at most one entry, as if entries were large.
+	s.machine = s.saved
+	s.unsynced, s.writes, s.applies = nil, nil, nil
 	s.raw = must(raft.NewRawNode(&raft.Config{
-		ID: s.id, Storage: s, ElectionTick: electionTicks, HeartbeatTick: 1, MaxInflightMsgs: *window,
-		PreVote: *preVote, CheckQuorum: *checkQuorum, AsyncStorageWrites: *async, StepDownOnRemoval: *careful,
-		MaxCommittedSizePerReady: math.MaxUint32, Logger: &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
+		ID: s.id, Storage: s, ElectionTick: electionTicks, HeartbeatTick: 1, MaxInflightMsgs: s.window,
+		PreVote: s.preVote, CheckQuorum: s.checkQuorum, AsyncStorageWrites: s.async, StepDownOnRemoval: s.stepDown,
+		MaxSizePerMsg: s.batchSize, Logger: &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
 	}))
 }
 
@@ -139,9 +132,9 @@ func (s *server) inputs() []string {
 
 	offer(!isLeader, "timeout")
 	offer(status.Lead != raft.None, "read")
-	offer(*checkQuorum || status.LeadTransferee != raft.None, "expire")
+	offer(s.checkQuorum || status.LeadTransferee != raft.None, "expire")
 	offer(s.applied() > s.saved.Metadata.GetIndex() && len(s.writes) == 0, "compact")
-	offer(len(s.writes) > 0, "sync")
+	offer(len(s.writes) > 0 || s.raw.HasReady(), "sync")
 	offer(len(s.applies) > 0, "apply")
 	if !isLeader {
 		return inputs
@@ -223,12 +216,18 @@ func (s *server) input(input string) {
 	case "report":
 		s.report(words[1], id)
 	case "compact":
+		s.flush()
 		s.saved = s.machine
 		check(s.Compact(s.applied()))
 	case "sync":
+		if !s.async {
+			s.handle(s.raw.Ready())
+			return
+		}
 		m := s.writes[0]
 		s.writes = s.writes[1:]
 		s.write(&pb.HardState{Term: m.Term, Vote: m.Vote, Commit: m.Commit}, m.Entries, m.Snapshot)
+		s.flush()
 		s.route(m.Responses)
 	case "apply":
 		m := s.applies[0]
@@ -257,16 +256,15 @@ func (s *server) handle(ready raft.Ready) {
 			read.Awaits = &state.Index
 		}
 	}
-	if *async {
+	if s.async {
 		s.route(ready.Messages)
-		// A careful candidate waits for its disk before its requests leave.
-		for *careful && len(s.writes) > 0 && s.raw.BasicStatus().RaftState == raft.StateCandidate {
-			s.input("sync")
-		}
 		return
 	}
 
 	s.write(ready.HardState, ready.Entries, ready.Snapshot)
+	if !s.lazy || ready.MustSync || !raft.IsEmptySnap(ready.Snapshot) {
+		s.flush()
+	}
 	s.route(ready.Messages)
 	s.apply(ready.CommittedEntries)
 	s.raw.Advance(ready)
@@ -294,7 +292,14 @@ func (s *server) write(state *pb.HardState, entries []*pb.Entry, snapshot *pb.Sn
 	}
 	check(s.Append(entries))
 	if !raft.IsEmptyHardState(state) {
-		check(s.SetHardState(state))
+		s.unsynced = state
+	}
+}
+
+func (s *server) flush() {
+	if s.unsynced != nil {
+		check(s.SetHardState(s.unsynced))
+		s.unsynced = nil
 	}
 }
 

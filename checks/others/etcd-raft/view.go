@@ -51,7 +51,7 @@ func (s *server) view() object {
 		s.raw.WithProgress(func(id uint64, _ raft.ProgressType, peer tracker.Progress) {
 			progress[id] = object{"matched": peer.Match, "next": peer.Next}
 			// The text has all other fields, also private ones.
-			peers = append(peers, fmt.Sprint(peer, inFlight(members.Progress[id].Inflights)))
+			peers = append(peers, fmt.Sprint(peer, s.inFlight(members.Progress[id].Inflights)))
 		})
 	}
 	for _, read := range s.reads {
@@ -77,10 +77,10 @@ func (s *server) view() object {
 }
 
 // inFlight returns the last index of each message in a window. A large window is never full, so it does not matter.
-func inFlight(messages *tracker.Inflights) (indexes []uint64) {
+func (s *server) inFlight(messages *tracker.Inflights) (indexes []uint64) {
 	ring, first := field(messages, "buffer"), *private[int](messages, "start")
-	for i := 0; i < messages.Count() && *window < 16; i++ {
-		indexes = append(indexes, ring.Index((first+i)%*window).FieldByName("index").Uint())
+	for i := 0; i < messages.Count() && s.window < largeWindow; i++ {
+		indexes = append(indexes, ring.Index((first+i)%s.window).FieldByName("index").Uint())
 	}
 	return indexes
 }
@@ -119,6 +119,10 @@ func (s *server) privateState() []any {
 		*private[uint64](s.raw, "raft", "pendingConfIndex"),
 		*private[uint64](s.raw, "raft", "raftLog", "unstable", "offset"),
 		encodeAll(*private[[]*pb.Message](s.raw, "raft", "pendingReadIndexMessages")),
+		encodeAll(*private[[]*pb.Message](s.raw, "raft", "msgs")),
+		encodeAll(*private[[]*pb.Message](s.raw, "raft", "msgsAfterAppend")),
+		*private[[]raft.ReadState](s.raw, "raft", "readStates"),
+		*private[*raft.SoftState](s.raw, "prevSoftSt"),
 		fmt.Sprint(reads.FieldByName("acks"), reads.FieldByName("confirmedReads")),
 	}
 	for _, read := range reads.FieldByName("unconfirmedReads").Seq2() {
@@ -134,7 +138,7 @@ func (s *server) application() []any {
 	return []any{
 		disk.GetTerm(), disk.GetVote(), disk.GetCommit(), encode(&pb.Message{Entries: s.stored()}, 0).Entries,
 		encodeSnapshot(s.saved), encodeSnapshot(s.machine), encodeAll(s.writes), encodeAll(s.applies),
-		s.commands, s.reads,
+		s.unsynced.GetCommit(), s.commands, s.reads,
 	}
 }
 

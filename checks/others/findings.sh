@@ -45,7 +45,8 @@ fi
 cc -o "$out/standalone" libraft/standalone.c -l:libraft.a
 "$out/standalone"
 cc -O2 -o "$out/libraft" libraft/server.c -l:libraft.a -ljansson
-libraft=(--skip later --skip next -- "$out/libraft")
-expect 'Machine Safety” is violated in step 13' --servers 2 --network ordered --max timeout=2,propose=2,change=1 "${libraft[@]}"
+libraft=(--term-order off --skip later --skip next -- "$out/libraft" --uniform)
+expect 'Machine Safety” is violated in step 8' "${pair[@]}" --max timeout=1,change=1,heartbeat=1 "${libraft[@]}"
+expect 'Machine Safety” is violated in step 8' "${pair[@]}" --max timeout=1,propose=0,change=2 "${libraft[@]}"
+expect 'Election Safety” is violated in step 8' "${pair[@]}" --max timeout=2,propose=0,change=1 "${libraft[@]}"
 expect 'in step 14, the program ended' --max timeout=1,heartbeat=1,compact=1 "${libraft[@]}"
-expect 'decreases” is violated in step 19' --servers 2 --max timeout=1,propose=3,heartbeat=2 "${libraft[@]}"

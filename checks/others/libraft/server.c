@@ -11,6 +11,9 @@
 /* Times in milliseconds. Any number of heartbeats fits into an election timeout. */
 enum { HEARTBEAT = 10, ELECTION = 1000000 };
 
+/* Calls the clients' callbacks. It is not in raft.h, but the library's own raft_io calls it in every turn of its loop. */
+void LegacyFireCompletedRequests(struct raft *raft);
+
 /* The library's private struct raft_progress. */
 struct progress {
     unsigned short state, catch_up, features, capacity;
@@ -34,10 +37,35 @@ struct job {
     struct job *next;
 };
 
-static struct {
-    int pre_vote, has_slow_disk, spare, window;
+/* The window, and the trail that a snapshot leaves, are numbers of entries. */
+struct settings {
+    int is_uniform, pre_vote, has_slow_disk;
+    unsigned spare, window, trailing;
     const char *without;
-} flags = {.window = 32, .without = ""};
+};
+
+static struct settings flags = {.window = 32, .trailing = 1, .without = ""};
+static struct settings settings;
+
+/* Returns the settings of a server. They differ from server to server, so that one search covers them all. */
+static struct settings settings_of(raft_id id, raft_id servers) {
+    struct settings chosen = flags;
+    if (flags.is_uniform) return chosen;
+
+    if (id == 2) {
+        chosen.window = 1;
+        chosen.trailing = 2;
+    } else if (id == 3) {
+        chosen.window = 2;
+        chosen.has_slow_disk = true;
+    }
+
+    if (servers == 5) {
+        chosen.pre_vote = true;
+        chosen.spare = flags.spare ?: 2;
+    }
+    return chosen;
+}
 
 /* What outlives a crash: the disk, and the clients. */
 static struct {
@@ -58,6 +86,7 @@ static struct {
     json_t *written; /* The disk as it will be after all writes. */
     struct job *writes, *others;
     const char *commands; /* The state machine: all commands so far. */
+    json_t *barriers;     /* The index that each unanswered read waits for. */
     json_t *outbox;
 } s;
 
@@ -137,10 +166,12 @@ static int io_truncate(struct raft_io *io, raft_index index) {
     return 0;
 }
 
-/* With `trailing` 0, the snapshot comes from a leader, and replaces the whole log. Otherwise, `trailing` is 1. */
+/* With `trailing` 0, the snapshot comes from a leader, and replaces the whole log. */
 static int io_snapshot_put(struct raft_io *io, unsigned trailing, struct raft_io_snapshot_put *request,
                            const struct raft_snapshot *snapshot, raft_io_snapshot_put_cb done) {
-    s.written = disk_with(encode_snapshot(snapshot), snapshot->index + 1 - trailing, trailing == 0 ? 0 : ULLONG_MAX);
+    raft_index first = number(s.written, "first");
+    if (snapshot->index >= first + trailing) first = snapshot->index + 1 - trailing;
+    s.written = disk_with(encode_snapshot(snapshot), first, trailing == 0 ? 0 : ULLONG_MAX);
     enqueue(&s.writes, (struct job){SAVE, request, .saved = done, .disk = s.written});
     return 0;
 }
@@ -165,7 +196,7 @@ static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *buffers[], uns
 static int fsm_restore(struct raft_fsm *fsm, struct raft_buffer *buffer) { return s.commands = buffer->base, 0; }
 
 static void restart(void) {
-    s = (typeof(s)){.written = lasting.disk, .commands = "", .outbox = s.outbox};
+    s = (typeof(s)){.written = lasting.disk, .commands = "", .barriers = json_object(), .outbox = s.outbox};
     s.io = (struct raft_io){.version = 2, .capacity = CAPACITY, .init = io_init, .load = io_load, .start = io_start,
                             .set_term = io_set_term, .set_vote = io_set_vote, .send = io_send, .append = io_append,
                             .truncate = io_truncate, .snapshot_put = io_snapshot_put, .snapshot_get = io_snapshot_get,
@@ -177,19 +208,20 @@ static void restart(void) {
     raft_set_heartbeat_timeout(&s.raft, HEARTBEAT);
     raft_set_install_snapshot_timeout(&s.raft, ELECTION);
     raft_set_max_catch_up_round_duration(&s.raft, ELECTION - 1);
-    raft_set_snapshot_trailing(&s.raft, 1);
-    raft_set_max_inflight_entries(&s.raft, flags.window);
-    raft_set_pre_vote(&s.raft, flags.pre_vote);
+    raft_set_snapshot_trailing(&s.raft, settings.trailing);
+    raft_set_max_inflight_entries(&s.raft, settings.window);
+    raft_set_pre_vote(&s.raft, settings.pre_vote);
     if (raft_start(&s.raft) != 0) abort();
 }
 
 /* A founder starts with what raft_bootstrap writes: term 1, and the configuration as the first entry. */
 static void start(raft_id id, raft_id servers) {
+    settings = settings_of(id, servers);
     lasting = (typeof(lasting)){.id = id, .servers = servers, .reads = json_array()};
     lasting.disk = json_pack("{sn si s[]}", "snapshot", "first", 1, "entries");
-    if (id <= servers - flags.spare) {
+    if (id <= servers - settings.spare) {
         const char *members = "change";
-        for (raft_id founder = 1; founder <= servers - flags.spare; founder++) {
+        for (raft_id founder = 1; founder <= servers - settings.spare; founder++) {
             members = format("%s %lluv", members, founder);
         }
         json_array_append_new(get(lasting.disk, "entries"), json_pack("[is]", 1, members));
@@ -200,6 +232,7 @@ static void start(raft_id id, raft_id servers) {
 
 /* The library has no reads of its own. A client reads the state machine once a barrier is applied. */
 static void answer_read(struct raft_barrier *request, int status) {
+    json_object_del(s.barriers, format("%zu", (size_t)request->data));
     if (status == 0) json_array_set_new(lasting.reads, (size_t)request->data, json_integer(raft_last_applied(&s.raft)));
 }
 
@@ -232,7 +265,9 @@ static void input(const char *text) {
     } else if (strcmp(text, "read") == 0) {
         struct raft_barrier *request = NEW(struct raft_barrier);
         request->data = (void *)json_array_size(lasting.reads);
-        if (raft_barrier(raft, request, answer_read) == 0) json_array_append(lasting.reads, json_null());
+        if (raft_barrier(raft, request, answer_read) != 0) return;
+        json_array_append(lasting.reads, json_null());
+        json_object_set_new(s.barriers, format("%zu", (size_t)request->data), json_integer(request->index));
     } else if (strncmp(text, "transfer", 8) == 0) {
         raft_transfer(raft, NEW(struct raft_transfer), id, NULL);
     } else if (strncmp(text, "change add", 10) == 0) {
@@ -268,6 +303,7 @@ static json_t *inputs(json_t *voters) {
         offer(inputs, can_change, "change", format(" remove %llu", id));
         offer(inputs, can_change && role != RAFT_VOTER, "change", format(" to voter %llu", id));
         offer(inputs, can_change && role != RAFT_STANDBY, "change", format(" to standby %llu", id));
+        offer(inputs, can_change && role != RAFT_SPARE, "change", format(" to passive spare %llu", id));
     }
     return inputs;
 }
@@ -303,6 +339,14 @@ static const char *role_state(json_t *progress, unsigned voters) {
     return text;
 }
 
+/* Returns what a snapshot would record, or NULL if the library's configuration is ahead of the state machine. */
+static json_t *applied(void) {
+    raft_index index = raft_last_applied(&s.raft);
+    if (s.raft.configuration_committed_index > index) return NULL;
+    const char *state = format("%s%s", s.commands, encode_members(&s.raft.configuration_committed));
+    return json_pack("{sI ss}", "index", index, "state", state);
+}
+
 static json_t *view(void) {
     struct raft *r = &s.raft;
     const char *role = raft_state_name(r->state), *address;
@@ -315,18 +359,18 @@ static json_t *view(void) {
     for (struct job *job = s.writes; job != NULL; job = job->next) {
         json_array_append_new(writes, json_pack("[iO]", job->kind, job->disk));
     }
-    json_t *library = json_pack("[s s s I I I I b b]", of_role, encode_members(&r->configuration),
+    json_t *library = json_pack("[s s s I I I I b b O]", of_role, encode_members(&r->configuration),
                                 encode_members(&r->configuration_committed), r->configuration_committed_index,
                                 r->configuration_uncommitted_index, r->last_stored,
                                 r->legacy.change == NULL ? -1 : r->legacy.change->catch_up_id, r->snapshot.installing,
-                                r->transfer != NULL);
+                                r->transfer != NULL, s.barriers);
 
-    return json_pack("{ss sI sI sI sI sO sI so s{sO so} sI s{sI ss} sO so so s[O O o i]}",
+    return json_pack("{ss sI sI sI sI sO sI so s{sO so} sI so* sO so so s[O O o i]}",
                      "role", role, "term", r->current_term, "vote", r->voted_for, "leader", leader,
                      "snapshot", number(s.written, "first") - 1,
                      "log", get(s.written, "entries"), "commit", r->commit_index, "progress", progress,
                      "configuration", "voters", voters, "learners", ids_with_role(&r->configuration, RAFT_STANDBY),
-                     "transfer", raft_transferee(r), "applied", "index", raft_last_applied(r), "state", s.commands,
+                     "transfer", raft_transferee(r), "applied", applied(),
                      "reads", lasting.reads, "inputs", inputs(voters), "library", library,
                      "application", lasting.disk, get(s.written, "snapshot"), writes, lasting.commands);
 }
@@ -354,20 +398,22 @@ static json_t *answer(json_t *request) {
         s.receive(&s.io, message);
     }
 
-    while (s.others != NULL || (s.writes != NULL && !flags.has_slow_disk)) finish(s.others != NULL ? &s.others : &s.writes);
+    while (s.others != NULL || (s.writes != NULL && !settings.has_slow_disk)) {
+        finish(s.others != NULL ? &s.others : &s.writes);
+    }
+    LegacyFireCompletedRequests(&s.raft);
     return json_pack("{so}", "send", s.outbox);
 }
 
 int main(int count, char *arguments[]) {
-    struct option options[] = {{"pre-vote", no_argument, &flags.pre_vote, 1},
+    struct option options[] = {{"uniform", no_argument, &flags.is_uniform, 1},
+                               {"pre-vote", no_argument, &flags.pre_vote, 1},
                                {"slow-disk", no_argument, &flags.has_slow_disk, 1},
                                {"spare", required_argument, NULL, 's'},
-                               {"window", required_argument, NULL, 'n'},
                                {"without", required_argument, NULL, 'w'},
                                {0}};
     for (int option; (option = getopt_long(count, arguments, "", options, NULL)) != -1;) {
         if (option == 's') flags.spare = atoi(optarg);
-        if (option == 'n') flags.window = atoi(optarg);
         if (option == 'w') flags.without = optarg;
         if (option == '?') return 2;
     }

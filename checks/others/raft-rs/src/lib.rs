@@ -322,13 +322,7 @@ impl Node for Server {
     /// The library refuses some messages, such as replies from servers that it does not know.
     fn deliver(&mut self, _from: u64, message: Message) {
         let campaigns = message.get_msg_type() == MessageType::MsgTimeoutNow;
-        if campaigns && !self.may_campaign() {
-            return;
-        }
-
-        let wanted = self.raw.raft.pending_request_snapshot;
-        let is_too_old = (1..wanted).contains(&message.get_snapshot().get_metadata().index);
-        if !(is_too_old && self.settings.is_careful) {
+        if !campaigns || self.may_campaign() {
             let _ = self.raw.step(message);
         }
     }
@@ -343,7 +337,7 @@ impl Node for Server {
             (Input::Read, raft.leader_id > 0),
             (
                 Input::Report(News::SnapshotWanted),
-                raft.leader_id > 0 && !self.is_leader(),
+                raft.leader_id > 0 && !self.is_leader() && !self.settings.is_careful,
             ),
             (Input::Timeout, !self.is_leader() && self.may_campaign()),
             (

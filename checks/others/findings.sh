@@ -29,13 +29,14 @@ expect 'VERIFIED' --network ordered --max timeout=2,propose=0,restart=1 "${etcd[
 echo 'PySyncObj'
 python3 -m pip install --quiet --target "$out/python" pysyncobj==0.3.17
 export PYTHONPATH=$out/python
-python3 pysyncobj/standalone.py
-pysyncobj=(python3 pysyncobj/server.py)
-expect 'Machine Safety” is violated in step 20' --network ordered --max timeout=2,heartbeat=2,compact=1 -- "${pysyncobj[@]}"
-expect 'Completeness” is violated in step 14' --network ordered --max timeout=2,propose=0,heartbeat=1,change=2,restart=1 \
-    -- "${pysyncobj[@]}" --careful
-expect 'Completeness” is violated in step 10' --network ordered --skip 'one change' --max timeout=2,propose=0,change=2 \
-    -- "${pysyncobj[@]}"
+python3 -B pysyncobj/standalone.py
+pysyncobj=(--network ordered --skip nextIndex -- python3 pysyncobj/server.py)
+expect 'Machine Safety” is violated in step 20' --max timeout=2,heartbeat=2,compact=1 "${pysyncobj[@]}" \
+    --without timeout@3,propose@1,propose@3,heartbeat@1,compact@1,compact@3
+expect 'matchIndex” is violated in step 16' --servers 2 --max timeout=1,propose=2,heartbeat=2 "${pysyncobj[@]}"
+expect 'matchIndex” is violated in step 15' --servers 2 --max timeout=1,propose=2,heartbeat=2,compact=1,restart=1 "${pysyncobj[@]}"
+expect 'Completeness” is violated in step 14' --max timeout=2,propose=0,heartbeat=1,change=2,restart=1 "${pysyncobj[@]}" --careful
+expect 'Completeness” is violated in step 10' --skip 'one change' --max timeout=2,propose=0,change=2 "${pysyncobj[@]}"
 
 echo 'libraft'
 if ! pkg-config --exact-version 0.22.1 raft; then

@@ -3,8 +3,9 @@ reads and writes.
 
 The library runs as published. Its transport, its clock and its two files are replaced by objects in memory.
 
-The servers differ, so that every run has all cases. Server 2 can handle further messages before it applies an entry. Server 3
-sends each command at once, as Patroni's do, and its commitIndex reaches the disk late.
+The servers differ, so that every run has all cases. The commands of server 1 are larger than a message, and its compactions take
+two steps. Server 2 can handle further messages before it applies an entry. Server 3 forwards commands as a follower, and
+its commitIndex reaches the disk late.
 """
 import argparse
 import contextlib
@@ -34,8 +35,9 @@ REFUSALS = (FAIL_REASON.DISCARDED, FAIL_REASON.NOT_LEADER)
 parser = argparse.ArgumentParser()
 parser.add_argument("--careful", action="store_true", help="await each change of the members, as the documentation asks")
 parser.add_argument("--spare", type=int, help="number of servers that are not members at the start (default: one of four)")
-parser.add_argument("--large", type=int, default=MESSAGE_SIZE, help="size of a large command, in bytes")
-parser.add_argument("--without", default="", help="inputs that are never offered, such as change,compact")
+parser.add_argument("--large", type=int, default=MESSAGE_SIZE, help="size of the commands of server 1, in bytes")
+parser.add_argument("--unbatched", action="store_true", help="send each command at once, as Patroni does")
+parser.add_argument("--without", default="", help="inputs that are never offered, such as change,compact or timeout@3 for one server")
 FLAGS = parser.parse_args()
 
 
@@ -45,6 +47,10 @@ class Store(SyncObj):
     def __init__(self, *args, **kwargs):
         super().__init__(*args, **kwargs)
         self.commands = []
+
+    def __dir__(self):
+        """Spares the library a slow search for replicated methods at each start."""
+        return ["add", "add_v0"]
 
     @replicated
     def add(self, command):
@@ -71,6 +77,18 @@ class Journal(MemoryJournal):
         self.saved_commit = self.commit
 
 
+class Clock:
+    """Stands still, except that a single reading can be a second late."""
+
+    is_late = False
+
+    @classmethod
+    def read(cls):
+        seconds = 2 if cls.is_late else 1
+        cls.is_late = False
+        return seconds
+
+
 class Links(Transport):
     """Like the library's TCP transport, this is connected to the members that the server knows, and to no others."""
 
@@ -89,6 +107,10 @@ class Links(Transport):
         if message.get("transmission", "start") == "start":
             self.outbox.append((node.id, []))
         self.outbox[-1][1].append(message)
+
+        # While it writes a dump, a leader repeats an empty piece until its time for sending is over.
+        if "serialized" in message and message["serialized"] is None:
+            Clock.is_late = True
         return True
 
 
@@ -126,7 +148,7 @@ def unpack(message):
 
 
 def padded(text):
-    return text.ljust(FLAGS.large if text.startswith("large") else COMMAND_SIZE)
+    return text.ljust(FLAGS.large if text.startswith("x1.") else COMMAND_SIZE)
 
 
 @functools.cache
@@ -193,10 +215,11 @@ class Client:
             self.server.refused.append(self.command)
 
 
-# Time stands still, and a dump is JSON: gzip would add the time of day, and pickle the order of a set.
-syncobj.monotonicTime = lambda: 1
+# A dump is JSON: gzip would add the time of day, and pickle the order of a set.
 serializer.gzip = SimpleNamespace(GzipFile=lambda fileobj, mode: contextlib.nullcontext(fileobj))
 serializer.pickle = SimpleNamespace(dump=write_dump, load=read_dump, to_bytes=str.encode)
+
+syncobj.monotonicTime = Clock.read
 syncobj.createPoller = lambda _: SimpleNamespace(poll=lambda _: None)
 syncobj.PIPE_NOTIFIER_ENABLED = False
 logging.disable()
@@ -223,7 +246,7 @@ class Server:
         self.links = Links()
         peers = [Node(member) for member in self.founders if member != self.me]
         conf = SyncObjConf(
-            autoTick=False, dynamicMembershipChange=True, appendEntriesUseBatch=self.me != 3,
+            autoTick=False, dynamicMembershipChange=True, appendEntriesUseBatch=not FLAGS.unbatched,
             appendEntriesBatchSizeBytes=MESSAGE_SIZE, logCompactionBatchSize=PIECE_SIZE,
         )
         self.store = Store(Node(self.me), peers, conf, nodeClass=Node, transport=self.links)
@@ -261,8 +284,8 @@ class Server:
 
     def tick(self):
         self.store.doTick()
-        # A sole voter needs a second tick to commit what the first has appended. A compaction ends only in the next step.
-        if not self.is_compacting():
+        # A sole voter needs a second tick to commit what the first has appended. That tick also ends a compaction.
+        if not (self.me == 1 and self.is_compacting()):
             self.store.doTick()
         if self.me != 3:
             self.journal.onOneSecondTimer()
@@ -275,8 +298,8 @@ class Server:
         inputs = ["compact"] if len(self.journal) > 2 else []
         if self.can_apply() or self.is_compacting():
             inputs.append("apply")
-        if self.store._getLeader():
-            inputs += ["propose", "propose large"]
+        if self.store._isLeader() or self.me == 3 and self.store._getLeader():
+            inputs.append("propose")
         if self.store._isLeader():
             inputs += ["heartbeat", "expire"]
             peers = [member for member in self.nodes if Node(member) in self.store.otherNodes]
@@ -286,7 +309,9 @@ class Server:
                 inputs += [f"change {'rem' if member in peers else 'add'} {member}" for member in others]
         elif self.has_joined:
             inputs.append("timeout")
-        return [text for text in inputs if text.split()[0] not in FLAGS.without.split(",")]
+
+        omitted = [name.removesuffix(f"@{self.me}") for name in FLAGS.without.split(",")]
+        return [text for text in inputs if text.split()[0] not in omitted]
 
     def input(self, text):
         match text.split():
@@ -296,8 +321,8 @@ class Server:
                 self.store._SyncObj__newAppendEntriesTime = 0
             case ["expire"]:
                 self.private("lastResponseTime").update(dict.fromkeys(self.store.otherNodes, float("-inf")))
-            case ["propose", *size]:
-                command = f"{'large' if size else 'x'}{self.me}.{self.proposed}"
+            case ["propose"]:
+                command = f"x{self.me}.{self.proposed}"
                 self.store.add(padded(command), callback=Client(command, self))
                 self.proposed += 1
             case ["compact"]:
@@ -366,8 +391,9 @@ for line in sys.stdin:
         case "input":
             server.input(request["input"])
 
-    lags = server.me == 2 and request["op"] == "deliver" and server.can_apply()
-    if not lags:
+    # The library handles all messages that have arrived before it ticks again. The input `apply` is that tick.
+    lags = server.is_compacting() or server.me == 2 and server.can_apply()
+    if not (lags and request["op"] == "deliver"):
         server.tick()
     print(json.dumps({"send": [[receiver, pack(pieces)] for receiver, pieces in server.links.outbox]}))
     server.links.outbox.clear()

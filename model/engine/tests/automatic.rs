@@ -119,7 +119,7 @@ impl Subject<Flawed> for Flaw {
     fn nodes(&self, servers: u64, _: Identity) -> Nodes<Flawed> {
         let flaw = *self;
         Nodes::new(servers, move |id| {
-            flaw.start(id, &Vec::from_iter(1..=servers))
+            flaw.start(id, &(1..=servers).collect::<Vec<_>>())
         })
     }
 

@@ -547,7 +547,7 @@ fn each_situation_is_noticed_only_if_it_occurs() {
     type Edit = fn(&mut RaftState);
     let cases: [(&str, Edit); 7] = [
         ("a conflicting entry is truncated", |state| {
-            state.log[1].term = 2
+            state.log[1].term = 2;
         }),
         ("a log is compacted", |state| {
             state.log.remove(0);
@@ -561,7 +561,7 @@ fn each_situation_is_noticed_only_if_it_occurs() {
         ("a pre-vote begins", |state| state.role = Role::PreCandidate),
         ("a transfer begins", |state| state.transfer = Some(2)),
         ("applying lags behind committing", |state| {
-            state.applied = Some(Applied::default())
+            state.applied = Some(Applied::default());
         }),
     ];
     for (occurring, edit) in cases {

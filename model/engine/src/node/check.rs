@@ -144,6 +144,10 @@ impl Check {
     ///
     /// If `skip` names no property, or if the servers fail before a violation is confirmed: for example, they cannot be
     /// started, their views are incomplete, or they are not deterministic.
+    ///
+    /// # Panics
+    ///
+    /// If `listener` panics.
     pub fn examine<N: Raft>(
         &self,
         subject: &dyn Subject<N>,

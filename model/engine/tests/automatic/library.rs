@@ -132,7 +132,7 @@ impl Peer {
 
         match body {
             Body::PreVote { .. } | Body::Append { .. } if term < self.disk.term => {
-                self.send(from, Body::Refused)
+                self.send(from, Body::Refused);
             }
             _ if term < self.disk.term => {}
             Body::PreVote { last } if last >= self.last() => self.send(from, Body::PreVoted),

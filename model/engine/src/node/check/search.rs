@@ -227,7 +227,7 @@ impl<'a, N: Raft> Searcher<'a, N> {
             match self.exhaust(bounds, Some(self.findings.remaining() / share)) {
                 Some(stage) if stage.report.is_complete() => finished = stage,
                 Some(stage) if is_required && stage.report.limit == Some(Limit::States) => {
-                    self.too_large.push(name.clone())
+                    self.too_large.push(name.clone());
                 }
                 _ => continue,
             }

@@ -469,7 +469,8 @@ fn restart_keeps_promises<N: Node>(step: &Change, previous: &Server<N>) -> bool 
     let keeps_vote =
         before.term < after.term || (before.term, before.vote) == (after.term, after.vote);
     // A leader may send an entry while it still writes it (§10.2.1 of the dissertation).
+    // A sole voter may win a new term as it starts, and so have a longer log.
     let keeps_log = before.role == Role::Leader
-        || before.last_index() == after.last_index() && !before.conflicts_with(after);
+        || before.last_index() <= after.last_index() && !before.conflicts_with(after);
     keeps_vote && keeps_log
 }

@@ -9,7 +9,7 @@ use std::time::Instant;
 use raftlab_common::Verdict;
 
 use super::properties::GRAVEST_FIRST;
-use super::{Check, Identity, Listener, Names, Subject};
+use super::{Check, Identity, Listener, Names, Subject, Summary};
 use crate::api::check::file_name;
 use crate::node::Nodes;
 use crate::node::raft::Raft;
@@ -28,12 +28,15 @@ impl Check {
     ///
     /// # Panics
     ///
-    /// Panics unless the verdict is `VERIFIED`.
+    /// Panics unless the check [passes](Summary::passes).
     #[track_caller]
     pub fn verify<N: Raft>(&self, start: impl Fn(u64, &[u64]) -> N + Send + Sync + 'static) {
         let test = file_name(std::thread::current().name().unwrap_or("raft"));
-        let verdict = self.run(start, Path::new("target/explorations").join(test));
-        assert!(verdict == Verdict::Verified, "the verdict is {verdict}");
+        let directory = Path::new("target/explorations").join(test);
+        match self.report(&Native(Arc::new(start)), &directory) {
+            Ok(summary) => assert!(summary.passes(), "the verdict is {}", summary.conclude().0),
+            Err(error) => panic!("the verdict is {}", report_error(&*error)),
+        }
     }
 
     /// Checks a Raft, prints the result, and writes a page for each violation to `directory`. `start` gets the id of a
@@ -43,18 +46,17 @@ impl Check {
         start: impl Fn(u64, &[u64]) -> N + Send + Sync + 'static,
         directory: impl AsRef<Path>,
     ) -> Verdict {
-        let result = self.report(&Native(Arc::new(start)), directory.as_ref());
-        result.unwrap_or_else(|error| {
-            Stdout.note(&format!("ERROR   {error}"));
-            Verdict::Error
-        })
+        match self.report(&Native(Arc::new(start)), directory.as_ref()) {
+            Ok(summary) => summary.conclude().0,
+            Err(error) => report_error(&*error),
+        }
     }
 
     fn report<N: Raft>(
         &self,
         subject: &dyn Subject<N>,
         directory: &Path,
-    ) -> Result<Verdict, Box<dyn Error>> {
+    ) -> Result<Summary<N>, Box<dyn Error>> {
         let page_of = |property| directory.join(file_name(property) + ".html");
         for property in GRAVEST_FIRST {
             let _ = fs::remove_file(page_of(property));
@@ -83,15 +85,21 @@ impl Check {
 
         let (verdict, sentences) = summary.conclude();
         Stdout.note(&format!("\n{}", summary.lines().join("\n")));
-        if verdict == Verdict::Incomplete || began.elapsed() > self.timeout.saturating_mul(2) {
+        let lacked_time = verdict == Verdict::Incomplete && !summary.passes();
+        if lacked_time || began.elapsed() > self.timeout.saturating_mul(2) {
             Stdout.note(OPTIMIZE);
         }
         Stdout.note(&format!(
             "VERDICT {verdict}  {}",
             sentences.join("\n        ")
         ));
-        Ok(verdict)
+        Ok(summary)
     }
+}
+
+fn report_error(error: &dyn Error) -> Verdict {
+    Stdout.note(&format!("ERROR   {error}"));
+    Verdict::Error
 }
 
 impl<N: Raft, F: Fn(u64, &[u64]) -> N + Send + Sync + 'static> Subject<N> for Native<F> {

@@ -31,9 +31,11 @@ const STAGE_SHARE: u32 = 3;
 /// The least bounds that the stages must finish for `VERIFIED`, as far as the servers offer these inputs. They allow a
 /// server to lead twice, and to hear from its first term in its second.
 pub const REQUIRED: [(&str, u32); 4] = [(HEARTBEAT, 1), (PROPOSE, 1), ("restart", 1), (TIMEOUT, 2)];
-/// Number of states after which a [`REQUIRED`] stage is excused. Many real libraries have far more within these bounds.
-/// Unlike a time, this number is the same on every machine.
-pub const STATES_REQUIRED: u64 = 1_000_000;
+/// Number of states that a required stage may have, for each second of the check's time. Many real libraries have far more within the
+/// [`REQUIRED`] bounds, and the walks then make better use of the time. This number is the same on every machine.
+const STATES_PER_SECOND: u64 = 25_000;
+/// Least number of states that a required stage may have.
+const STATES_MIN: u64 = 1_000_000;
 /// Highest value of a bound in the stages. A bound that can rise further adds little, and takes time from the walks.
 const BOUND_MAX: u32 = 4;
 /// Limit in the audit before the stages, for all inputs but `timeout` and `propose` together.
@@ -62,8 +64,8 @@ pub(super) struct Searcher<'a, N: Raft> {
     drops_dead: bool,
     /// Number of states at which the next search ends.
     states_max: u64,
-    /// Names of the bounds whose [`REQUIRED`] stage has more than [`STATES_REQUIRED`] states.
-    pub too_large: Vec<String>,
+    /// The [`REQUIRED`] stage that has ended the stages, because it has too many states.
+    pub too_large: Option<Search<N>>,
 }
 
 impl Bounds {
@@ -176,7 +178,7 @@ impl<'a, N: Raft> Searcher<'a, N> {
             },
             drops_dead: true,
             states_max: u64::MAX,
-            too_large: Vec::new(),
+            too_large: None,
         }
     }
 
@@ -186,25 +188,26 @@ impl<'a, N: Raft> Searcher<'a, N> {
     /// On a busy machine, the work that a verdict needs comes first. So the stages beyond the [`REQUIRED`] ones wait for
     /// a message from `has_enough_walks`. Only that work may take overtime.
     pub fn stages(&mut self, has_enough_walks: &Receiver<()>) -> Option<Search<N>> {
+        let options = self.run.options;
+        let states = STATES_PER_SECOND.saturating_mul(options.timeout.as_secs());
+        self.states_max = states.max(STATES_MIN);
+
         let first = Bounds::of([(TIMEOUT, 1), (PROPOSE, 1), ("restart", 0)]);
         let mut finished = self.exhaust(first, Some(Duration::MAX))?;
         if !finished.report.is_complete() {
             return Some(finished);
         }
 
-        let options = self.run.options;
         *self.findings.timeout.lock() = options.timeout.saturating_add(options.overtime);
         let mut names = self.names_to_raise(&finished);
         let mut has_enough_walks = Some(has_enough_walks);
         while let Some(name) = names.pop_front() {
-            let is_missing =
-                |name: &String| finished.bounds.is_too_low(name) && !self.too_large.contains(name);
+            let is_missing = |name: &String| finished.bounds.is_too_low(name);
             let is_required = is_missing(&name);
             let is_optional = !is_required && !names.iter().any(is_missing);
             if let Some(walks) = has_enough_walks.take_if(|_| is_optional) {
-                // An error means that the walks have ended.
-                let _ = walks.recv();
-                *self.findings.timeout.lock() = options.timeout;
+                self.end_overtime(walks);
+                self.states_max = u64::MAX;
             }
             if self.findings.is_over() {
                 break;
@@ -219,28 +222,35 @@ impl<'a, N: Raft> Searcher<'a, N> {
 
             let takes_all_time = names.is_empty() || is_required;
             let share = if takes_all_time { 1 } else { STAGE_SHARE };
-            self.states_max = if is_required {
-                STATES_REQUIRED
-            } else {
-                u64::MAX
-            };
             match self.exhaust(bounds, Some(self.findings.remaining() / share)) {
                 Some(stage) if stage.report.is_complete() => finished = stage,
                 Some(stage) if is_required && stage.report.limit == Some(Limit::States) => {
-                    self.too_large.push(name.clone());
+                    self.too_large = Some(stage);
+                    break;
                 }
                 _ => continue,
             }
             names.push_back(name);
         }
+
+        if let Some(walks) = has_enough_walks {
+            self.end_overtime(walks);
+        }
         Some(finished)
+    }
+
+    /// Waits until there are enough walks, and then lets the check end at its usual time.
+    fn end_overtime(&self, has_enough_walks: &Receiver<()>) {
+        // An error means that the walks have ended.
+        let _ = has_enough_walks.recv();
+        *self.findings.timeout.lock() = self.run.options.timeout;
     }
 
     /// Returns the names of all bounds, in the order in which they are raised after the `first` stage.
     fn names_to_raise(&self, first: &Search<N>) -> VecDeque<String> {
         let mut offered = self.run.shown.limited_inputs();
         offered.insert("restart".to_string());
-        let usual = [HEARTBEAT, TIMEOUT, "restart", PROPOSE].map(|name| offered.take(name));
+        let usual = [HEARTBEAT, "restart", TIMEOUT, PROPOSE].map(|name| offered.take(name));
         let usual = usual.into_iter().flatten();
 
         // If the first stage has committed nothing, the servers need their other inputs for that.

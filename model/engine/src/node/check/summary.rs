@@ -8,7 +8,7 @@ use raftlab_common::Verdict;
 use raftlab_common::format::grouped;
 
 use super::properties::{self, NEED_PROGRESS, NEED_VOTE, ONLY_IN_WALKS, SAFETY};
-use super::search::{REQUIRED, STATES_REQUIRED, Search};
+use super::search::{REQUIRED, Search};
 use super::walks::{WALKS_REQUIRED, Walked};
 use super::{Check, Names, Violation, violation};
 use crate::api::check::Vacuity;
@@ -31,8 +31,8 @@ pub struct Summary<N: Raft> {
     pub walked: Option<Walked>,
     pub(super) options: Check,
     pub(super) names: Names,
-    /// Names of the bounds whose required stage is excused.
-    pub(super) too_large: Vec<String>,
+    /// The required stage that has too many states to be finished, if any.
+    pub(super) too_large: Option<Search<N>>,
     /// Names of the inputs that the servers have offered.
     pub(super) offered: BTreeSet<String>,
     pub(super) shown: Arc<Shown>,
@@ -208,16 +208,14 @@ impl<N: Raft> Summary<N> {
         lines
     }
 
-    /// Returns the verdict, and the sentences that explain it.
-    pub fn conclude(&self) -> (Verdict, Vec<String>) {
+    /// Returns the finished search of a check that passes. Otherwise, returns the verdict and its reasons.
+    fn evidence(&self) -> Result<&Search<N>, (Verdict, Vec<String>)> {
         if !self.violations.is_empty() {
-            return (
-                Verdict::Violated,
-                self.violations.iter().map(Violation::describe).collect(),
-            );
+            let sentences = self.violations.iter().map(Violation::describe);
+            return Err((Verdict::Violated, sentences.collect()));
         }
 
-        let only = |verdict, why: &str| (verdict, vec![why.to_string()]);
+        let only = |verdict, why: &str| Err((verdict, vec![why.to_string()]));
         if self.options.interrupted.load(Relaxed) {
             return only(Verdict::Incomplete, "no violation before the interrupt");
         }
@@ -230,6 +228,15 @@ impl<N: Raft> Summary<N> {
         if let Some(why) = self.why_vacuous(search) {
             return only(Verdict::Vacuous, &why);
         }
+        Ok(search)
+    }
+
+    /// Returns the verdict, and the sentences that explain it.
+    pub fn conclude(&self) -> (Verdict, Vec<String>) {
+        let search = match self.evidence() {
+            Ok(search) => search,
+            Err(conclusion) => return conclusion,
+        };
 
         let limits = self.limits(search);
         let mut sentences = vec![format!(
@@ -242,16 +249,6 @@ impl<N: Raft> Summary<N> {
                 "except perhaps for those of {}: {}",
                 self.names.skip,
                 skipped.join("; ")
-            ));
-        }
-        for name in self
-            .too_large
-            .iter()
-            .filter(|name| search.bounds.is_too_low(name))
-        {
-            let states = grouped(STATES_REQUIRED);
-            sentences.push(format!(
-                "one more {name} gives over {states} states, and was not exhausted"
             ));
         }
         let unreached = search.unreached();
@@ -267,7 +264,22 @@ impl<N: Raft> Summary<N> {
                 grouped(walked.walks)
             ));
         }
-        (Verdict::Verified, sentences)
+
+        let Some(stage) = &self.too_large else {
+            return (Verdict::Verified, sentences);
+        };
+        let states = grouped(stage.report.progress.states);
+        let why = format!(
+            "no violation, but VERIFIED needs larger bounds, whose search was given up after {states} states"
+        );
+        sentences.insert(0, why);
+        (Verdict::Incomplete, sentences)
+    }
+
+    /// Returns whether the check has done all its required work, and found nothing. Then the verdict is `VERIFIED`, or it is
+    /// `INCOMPLETE` only because the servers have too many states.
+    pub fn passes(&self) -> bool {
+        self.evidence().is_ok()
     }
 
     fn finished(&self) -> Option<&Search<N>> {
@@ -300,11 +312,8 @@ impl<N: Raft> Summary<N> {
 
         let mut required = REQUIRED.to_vec();
         required.retain(|(name, _)| *name == "restart" || self.offered.contains(*name));
-        required.retain(|(name, _)| self.too_large.iter().all(|other| other != name));
-        if required
-            .iter()
-            .any(|(name, _)| search.bounds.is_too_low(name))
-        {
+        let is_too_low = |(name, _): &(&str, u32)| search.bounds.is_too_low(name);
+        if required.iter().any(is_too_low) && self.too_large.is_none() {
             let limits: Vec<_> = required
                 .iter()
                 .map(|(name, max)| format!("{name}={max}"))
@@ -341,7 +350,9 @@ impl<N: Raft> Summary<N> {
         if self.walked.is_none() && search.bounds.0["restart"] > 0 && !search.has_reached(RESTART) {
             return Some(Vacuity::IdleRestarts.to_string());
         }
-        if let Some(vacuity) = search.vacuity() {
+        // Stages that were given up may have ended before the first commit. The walks are then judged instead, below.
+        let rests_on_walks = self.too_large.is_some() && self.servers >= 3;
+        if let Some(vacuity) = search.vacuity().filter(|_| !rests_on_walks) {
             return Some(format!(
                 "{vacuity}. Offer `timeout`, `propose` and `heartbeat`, or try other limits with {max}"
             ));

@@ -6,16 +6,19 @@
 //!
 //! Executions are kept apart by the features that they have used, such as reads and transfers. Most walks go on from one
 //! with few uses: a bug seldom needs more than two, and each further one multiplies the states.
+//!
+//! Other walks go on after a rare kind of step, such as one that moves nextIndex back. That stands in for the coverage of the
+//! code, which a fuzzer would measure.
 
 use std::collections::{BTreeSet, HashMap};
 use std::hash::{BuildHasher, Hash};
 
 use foldhash::quality::FixedState;
 
-use super::execution::{Execution, Server};
+use super::execution::{Execution, Server, Step};
 use super::purpose::Purpose;
-use super::raft::{Entry, Role};
-use super::{Node, reads};
+use super::raft::{Entry, Progress, RaftState, Role};
+use super::{Event, Node, reads};
 use crate::walk::Rng;
 
 /// Share of the walks that start with 0, 1, 2 and more different entries in the logs. There are far more states with many
@@ -23,6 +26,8 @@ use crate::walk::Rng;
 const WEIGHTS_BY_ENTRIES: [usize; 8] = [1, 2, 6, 12, 10, 4, 2, 1];
 /// Share of the walks that start after features were used 0, 1, 2, 3 and more times.
 const WEIGHTS_BY_FEATURES: [usize; 5] = [3, 6, 8, 3, 2];
+/// One in this many walks starts after a rare kind of step.
+const BY_STEP_ONE_IN: usize = 2;
 /// Number of steps beyond which an execution is not kept.
 const STEPS_MAX: usize = 150;
 /// Number of terms without an entry beyond which an execution is not kept. Such terms add little, but make all later
@@ -33,8 +38,11 @@ const ITEMS_DRAWN: usize = 6;
 /// One in this many executions replaces a shorter one with the same abstract state, because it has other messages in flight.
 const REPLACE_ONE_IN: usize = 16;
 
-/// Executions by the number of times that they have used a feature, and then by these features.
+/// The executions from which walks go on.
 pub(super) struct Archive<'a, N: Node> {
+    /// Executions by the [`effect`] of their last step, and then by its [`circumstances`].
+    by_step: Pool<Pool<Execution<'a, N>>>,
+    /// Executions by the number of times that they have used a feature, and then by these features.
     by_features: [Pool<Shelf<'a, N>>; WEIGHTS_BY_FEATURES.len()],
 }
 
@@ -62,6 +70,7 @@ struct Abstract {
 impl<N: Node> Default for Archive<'_, N> {
     fn default() -> Self {
         Archive {
+            by_step: Pool::default(),
             by_features: Default::default(),
         }
     }
@@ -97,8 +106,30 @@ impl<'a, N: Node> Archive<'a, N> {
         }
     }
 
+    /// Keeps an execution if its last step, which has found its server in the state `before`, is of a new kind, or if it is
+    /// a shorter way to such a step.
+    pub fn offer_step(&mut self, execution: &Execution<'a, N>, before: &RaftState) {
+        let path = &execution.path;
+        let Some(step) = path.last().filter(|_| path.len() <= STEPS_MAX) else {
+            return;
+        };
+
+        let server = execution.server(step.server);
+        let alike = self
+            .by_step
+            .get_or_insert(effect(step, before, server), Pool::default);
+        let kept = alike.get_or_insert(circumstances(step.server, server), || execution.clone());
+        if path.len() < kept.path.len() {
+            kept.clone_from(execution);
+        }
+    }
+
     /// Returns an execution to go on from. The archive must not be empty.
     pub fn pick(&mut self, rng: &mut Rng) -> Execution<'a, N> {
+        if !self.by_step.items.is_empty() && rng.below(BY_STEP_ONE_IN) == 0 {
+            return self.by_step.pick(rng).pick(rng).clone();
+        }
+
         let by_entries = pick_level(&mut self.by_features, WEIGHTS_BY_FEATURES, rng).pick(rng);
         let level = pick_level(by_entries, WEIGHTS_BY_ENTRIES, rng);
         level.pick(rng).pick(rng).pick(rng).clone()
@@ -173,9 +204,7 @@ impl Abstract {
                 raft.commit,
                 progress,
             );
-            let purposes = server.state.inputs.iter().filter_map(Purpose::of);
-            let unfinished: Vec<_> = purposes.filter(|purpose| purpose.is_background()).collect();
-            let abstracted = (log, rest, situation, unfinished);
+            let abstracted = (log, rest, situation, unfinished_work(server));
             state.servers = state.servers.wrapping_add(hash(abstracted));
         }
         state
@@ -199,6 +228,65 @@ fn features<N: Node>(id: u64, server: &Server<N>) -> impl Hash {
         has_answered,
         lacks_for_read,
     )
+}
+
+/// Returns a hash of what a step has done: which variables it has raised or lowered, and which types of messages it has sent.
+fn effect<N: Node>(step: &Step<N>, before: &RaftState, server: &Server<N>) -> u64 {
+    let name = match &step.event {
+        Event::Deliver { message, .. } => message.first_word(),
+        Event::Input(input) | Event::Read { input, .. } => input.first_word(),
+        Event::Restart => "",
+    };
+
+    let after = server.raft();
+    let of_log = [
+        after.snapshot.cmp(&before.snapshot),
+        after.commit.cmp(&before.commit),
+        after.last_index().cmp(&before.last_index()),
+    ];
+    let mut of_followers = BTreeSet::new();
+    for (id, new) in &after.progress {
+        if let Some(old) = before.progress.get(id).filter(|old| *old != new) {
+            of_followers.insert((new.matched.cmp(&old.matched), new.next.cmp(&old.next)));
+        }
+    }
+
+    // Several messages to one receiver are a series, such as the pieces of a snapshot.
+    let mut sent = BTreeSet::new();
+    for (receiver, message) in server.sent.iter() {
+        let series = server.sent.iter().filter(|(other, _)| other == receiver);
+        sent.insert((message.first_word(), series.count().min(3)));
+    }
+
+    let facts = [
+        after.role == Role::Leader,
+        after.term < before.term,
+        after.conflicts_with(before),
+        after.configuration == before.configuration,
+    ];
+    hash((name, facts, of_log, of_followers, sent))
+}
+
+/// Returns a hash of what a server has left unfinished, and of its [`features`].
+fn circumstances<N: Node>(id: u64, server: &Server<N>) -> u64 {
+    let raft = server.raft();
+    let distance = |index: u64| raft.last_index().saturating_sub(index).min(2);
+    let of_follower = |known: &Progress| (distance(known.matched), known.matched < raft.snapshot);
+    let followers: BTreeSet<_> = raft.progress.values().map(of_follower).collect();
+
+    let log = (distance(raft.commit), raft.uncommitted_changes());
+    hash((
+        raft.role,
+        log,
+        followers,
+        unfinished_work(server),
+        features(id, server),
+    ))
+}
+
+fn unfinished_work<N: Node>(server: &Server<N>) -> Vec<Purpose> {
+    let purposes = server.state.inputs.iter().filter_map(Purpose::of);
+    purposes.filter(|purpose| purpose.is_background()).collect()
 }
 
 fn highest_term<N: Node>(execution: &Execution<N>) -> u64 {

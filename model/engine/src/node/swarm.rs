@@ -16,6 +16,12 @@ const PARTITION_STEPS: usize = 24;
 /// Weights of which a walk draws one for delivering a recent message. It is mostly high, because otherwise elections would
 /// rarely succeed. If it is low, a leader often sends again before the answers have arrived.
 const RECENT_WEIGHTS: [usize; 4] = [128, 128, 128, 12];
+/// Highest number of steps for which a message counts as recent.
+const RECENT_STEPS_MAX: usize = 32;
+/// One in this many walks has a slow server.
+const SLOW_ONE_IN: usize = 3;
+/// Weight of delivering the oldest recent message of a slow server.
+const SLOW_WEIGHT: usize = 8;
 /// Weights of which a walk draws one for each name of an input.
 const INPUT_WEIGHTS: [usize; 3] = [1, 3, 9];
 /// Limits of which a walk draws one for each name of an input.
@@ -23,7 +29,7 @@ const INPUT_LIMITS: [usize; 5] = [0, 1, 1, 2, 4];
 /// Weights of which a walk draws one for the disk of each server, and one for its state machine. Most are fast.
 const BACKGROUND_WEIGHTS: [usize; 6] = [256, 256, 256, 256, 8, 0];
 /// One in this many walks may use a given feature.
-const FEATURE_ONE_IN: u64 = 4;
+const FEATURE_ONE_IN: u64 = 2;
 
 /// Steps, each with its weight.
 type Candidates<N> = Vec<(Arc<Step<N>>, usize)>;
@@ -39,6 +45,8 @@ pub(super) struct Swarm<N: Node> {
     /// True if recent messages arrive in the order in which they were sent.
     keeps_order: bool,
     recent_weight: usize,
+    /// A server that falls behind with its messages, but loses none. Its inputs then come between them.
+    slow: Option<u64>,
     /// Weight of delivering a message that is late, or a duplicate.
     late_weight: usize,
     /// True if the only late messages are duplicates. They tell no server of a term that it has missed.
@@ -64,9 +72,10 @@ impl<N: Node> Swarm<N> {
         } else {
             &[0, 0, 2, 16]
         };
-        Swarm {
+        let mut swarm = Swarm {
             connected: partition(start.servers.len(), rng),
-            recent_steps: rng.one_of(&[4, 8, 32]),
+            slow: None,
+            recent_steps: rng.one_of(&[4, 8, RECENT_STEPS_MAX]),
             recent_from: rng.one_of(&[0, start.path.len() + 1]),
             keeps_order: rng.one_of(&[false, true]),
             recent_weight: rng.one_of(&RECENT_WEIGHTS),
@@ -77,7 +86,14 @@ impl<N: Node> Swarm<N> {
             input_seed: rng.below(1 << 30),
             taken: Vec::new(),
             previous: None,
+        };
+        if rng.below(SLOW_ONE_IN) == 0 {
+            swarm.slow = Some(rng.one_of(&swarm.connected));
+            swarm.recent_steps = RECENT_STEPS_MAX;
+            swarm.recent_from = 0;
+            swarm.keeps_order = true;
         }
+        swarm
     }
 
     /// Returns a random step of a connected server, or `None` if no step has a weight.
@@ -129,6 +145,11 @@ impl<N: Node> Swarm<N> {
         let mut add = |flight: &Flight<N>, weight| {
             candidates.push((Arc::clone(&flight.delivery), weight));
         };
+        let is_queued = |flight: &&Flight<N>| self.slow == Some(flight.delivery.server);
+        let (queued, recent): (Vec<_>, Vec<_>) = recent.into_iter().partition(is_queued);
+        if let Some(oldest) = queued.first() {
+            add(oldest, SLOW_WEIGHT);
+        }
         match recent.first() {
             Some(oldest) if self.keeps_order => add(oldest, self.recent_weight),
             Some(_) => add(rng.one_of(&recent), self.recent_weight),
@@ -162,7 +183,11 @@ impl<N: Node> Swarm<N> {
         }
 
         let weight = pick_by_hash(&INPUT_WEIGHTS, (self.input_seed, name, "weight"));
-        let limit = pick_by_hash(&INPUT_LIMITS, (self.input_seed, name, "limit"));
+        let mut limit = pick_by_hash(&INPUT_LIMITS, (self.input_seed, name, "limit"));
+        if purpose == Some(Purpose::Heartbeat) {
+            // Some leaders send entries only with a heartbeat.
+            limit *= 2;
+        }
 
         let taken = self.taken.iter().filter(|other| other.first_word() == name);
         if taken.count() < limit { weight } else { 0 }

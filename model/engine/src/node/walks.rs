@@ -144,7 +144,9 @@ impl<'a, N: Node> Walks<'a, N> {
             .flight_of(step)
             .map_or(0, |flight| flight.sender_had);
         self.walked.steps += 1;
-        execution.take(step)?;
+        if execution.take(step)? {
+            self.archive.offer_step(execution, before.raft());
+        }
         for property in &execution.violated {
             self.report(execution, property, &[]);
         }

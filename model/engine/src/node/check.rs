@@ -15,7 +15,7 @@ mod summary;
 mod violation;
 mod walks;
 
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
@@ -26,6 +26,7 @@ use self::search::{Bounds, Searcher};
 pub use self::summary::Summary;
 pub use self::violation::Violation;
 use super::actor::Shown;
+use super::counterexample::SHRINK_FULLY;
 use super::raft::Raft;
 use super::{Network, Nodes};
 
@@ -189,7 +190,17 @@ impl Check {
 
         // An error may well follow from a violation, so it does not hide one.
         let mut violations = Vec::new();
-        for found in findings.take_gravest_first() {
+        for mut found in findings.take_gravest_first() {
+            // Most readers study only the gravest.
+            let may_shrink = subject.failure().is_none() && !self.interrupted.load(Relaxed);
+            if violations.is_empty()
+                && !found.finding.is_shortest
+                && self.max.is_empty()
+                && may_shrink
+            {
+                let cluster = run.unlimited_cluster(found.servers, Identity::View);
+                found.finding = found.finding.shrink(&cluster, SHRINK_FULLY);
+            }
             match violation::confirm(&found, &run) {
                 Ok(violation) => violations.push(violation),
                 Err(why) => findings.fail(subject.failure().unwrap_or(why)),

@@ -10,8 +10,10 @@ use crate::api::report::{Discovery, PANIC};
 use crate::platform::Instant;
 use crate::walk::{self, Outcome, Walk, Walkable};
 
-/// Time after which the shrinking of one path stops.
-const SHRINK_TIME_MAX: Duration = Duration::from_secs(3);
+/// Time for shrinking a path while the walks go on, and may well find a shorter one.
+pub(super) const SHRINK_BRIEFLY: Duration = Duration::from_secs(1);
+/// Time for shrinking a path that is shown.
+pub(super) const SHRINK_FULLY: Duration = Duration::from_secs(8);
 /// Number of steps that are shown of a recovery that stalls. The rest only repeats them.
 const STALLED_STEPS_SHOWN: usize = 24;
 
@@ -50,23 +52,31 @@ impl<N: Node> Finding<N> {
         self.path.len()
     }
 
-    /// Removes the steps that the violation does not need.
-    pub(super) fn shrink(self, cluster: &Nodes<N>) -> Finding<N> {
+    /// Removes the steps that the violation does not need, as far as `time` allows.
+    pub(super) fn shrink(&self, cluster: &Nodes<N>, time: Duration) -> Finding<N> {
         let outcome = match self.property {
             PANIC => Outcome::Panic(String::new()),
             _ => Outcome::Findings(1),
         };
-        let goal = Goal {
+        let mut goal = Goal {
             start: Execution::start(cluster),
-            finding: &self,
+            finding: self,
+            last_fault: None,
         };
-        let whole = Walk {
+        let mut whole = Walk {
             actions: self.path.iter().cloned().map(Similar).collect(),
             outcome,
         };
+        if self.property == PROGRESS {
+            let earliest = walk::replay(&goal, &goal.start, 0, &whole.actions);
+            if earliest.outcome == whole.outcome {
+                whole = earliest;
+            }
+            goal.last_fault = whole.actions.last().cloned();
+        }
 
         let began = Instant::now();
-        let has_time = || began.elapsed() < SHRINK_TIME_MAX;
+        let has_time = || began.elapsed() < time;
         let shrunk = walk::shrink(&goal, &goal.start, 0, whole, has_time);
 
         let mut execution = goal.start;
@@ -74,8 +84,11 @@ impl<N: Node> Finding<N> {
             // Only the last step can panic, and it is in the path nevertheless.
             let _ = execution.take(&similar.resolve(&execution));
         }
-        let path = execution.path;
-        Finding { path, ..self }
+        Finding {
+            path: execution.path,
+            stalled: self.stalled.clone(),
+            ..*self
+        }
     }
 
     /// Repeats the steps in a cluster. Returns `None` if they do not violate the property there.
@@ -189,6 +202,8 @@ impl<N: Node> Clone for Similar<N> {
 struct Goal<'a, N: Node> {
     start: Execution<'a, N>,
     finding: &'a Finding<N>,
+    /// The step that causes a stall, once it is known. A recovery is too slow to be tried after every other step.
+    last_fault: Option<Similar<N>>,
 }
 
 impl<'a, N: Node> Walkable for Goal<'a, N> {
@@ -213,7 +228,11 @@ impl<'a, N: Node> Walkable for Goal<'a, N> {
 
     fn judge(&self, _: &Self::State, after: &Self::State, _: u64) -> u64 {
         let is_violated = match self.finding.property {
-            PROGRESS => stall(after, &self.finding.stalled).is_some(),
+            PROGRESS => {
+                let last = after.path.last().cloned().map(Similar);
+                let may_stall = self.last_fault.is_none() || self.last_fault == last;
+                may_stall && stall(after, &self.finding.stalled).is_some()
+            }
             property => after.violated.contains(&property),
         };
         is_violated.into()

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::archive::Archive;
-use super::counterexample::{Finding, repeat};
+use super::counterexample::{Finding, SHRINK_BRIEFLY, SHRINK_FULLY, repeat};
 use super::execution::{Execution, Path, Step};
 use super::recovery::{self, Outcome, PROGRESS, Recovery};
 use super::situations::Observer;
@@ -108,7 +108,9 @@ impl<'a, N: Node> Walks<'a, N> {
         }
 
         let is_skipped = self.cluster.actor().skipped.contains(&PROGRESS);
-        let is_open = !is_skipped && !self.reported.contains_key(PROGRESS);
+        let shortest_stall = self.reported.get(PROGRESS);
+        let is_open =
+            !is_skipped && shortest_stall.is_none_or(|steps| execution.path.len() < *steps);
         if self.rng.below(RECOVERY_ONE_IN) == 0 && is_open {
             let connected = recovery::participants(execution, &swarm.connected);
             self.recover(execution, &connected)?;
@@ -189,7 +191,8 @@ impl<'a, N: Node> Walks<'a, N> {
             stalled: stalled.to_vec(),
             is_shortest: false,
         };
-        self.findings.push(finding.shrink(self.cluster));
+        self.findings
+            .push(finding.shrink(self.cluster, SHRINK_BRIEFLY));
     }
 }
 
@@ -219,7 +222,7 @@ impl<N: Node> Guide<Nodes<N>> for Guided<'_, N> {
         let cluster = self.walks.cluster;
         let mut discoveries = Vec::new();
         for (name, finding) in &self.shortest {
-            let Some(confirmed) = finding.confirm(cluster) else {
+            let Some(confirmed) = finding.shrink(cluster, SHRINK_FULLY).confirm(cluster) else {
                 return Err(Error::Unconfirmed(format!(
                     "`{name}` was not violated again"
                 )));

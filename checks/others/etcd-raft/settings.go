@@ -41,7 +41,7 @@ func settingsOf(id uint64, servers int) settings {
 		return chosen
 	}
 
-	// Slow disks multiply the states. So they are left to the larger clusters, which only the walks use.
+	// Slow disks multiply the states. So they are left to sizes other than three, which only the walks use.
 	switch id {
 	case 1:
 		chosen.lazy = chosen.lazy || servers > 4
@@ -49,6 +49,7 @@ func settingsOf(id uint64, servers int) settings {
 		chosen.batchSize = oneEntry
 		chosen.window = 2
 		chosen.stepDown = true
+		chosen.async = chosen.async || servers == 2
 	case 3:
 		chosen.batchSize = twoCommands
 		chosen.window = 1

@@ -125,6 +125,7 @@ impl Subject<Flawed> for Flaw {
 
     fn names(&self) -> Names {
         Names {
+            servers: "servers",
             timeout: "timeout",
             max: "max",
             skip: "skip",

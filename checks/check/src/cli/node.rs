@@ -38,7 +38,7 @@ pub struct NodeArgs {
     /// Program that runs a node, and its arguments
     #[arg(last = true, required = true)]
     pub program: Vec<String>,
-    /// Number of servers [default: 3, and also 4 and 5 in random walks]
+    /// Number of servers [default: 3, and also 2, 4 and 5 in random walks]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=15))]
     pub servers: Option<u64>,
     /// Search exactly these bounds, such as restart=1,heartbeat=2, and take no random walks

@@ -75,6 +75,7 @@ impl Subject<Remote> for Programs {
 
     fn names(&self) -> Names {
         Names {
+            servers: "--servers",
             timeout: "--for",
             max: "--max",
             skip: "--skip",

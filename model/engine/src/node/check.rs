@@ -32,14 +32,11 @@ use super::{Network, Nodes};
 
 /// Default number of servers.
 const SERVERS: u64 = 3;
-/// Default sizes of the clusters in walks, and their shares. Three servers hide some mistakes in counting: their number is
-/// odd, and a single answer makes a majority.
-const CLUSTERS: [(u64, usize); 3] = [(SERVERS, 36), (4, 1), (5, 3)];
 
 /// The automatic check of a [`Raft`]: `Check::default().verify(start)`. The [tutorial](crate::tutorial) explains it.
 #[derive(Clone, Debug)]
 pub struct Check {
-    /// Number of servers. By default, searches have three, and walks also four and five.
+    /// Number of servers. By default, searches have three, and walks also two, four and five.
     pub servers: Option<u64>,
     /// Maximum count of each input, for a single search. If this is empty, the bounds grow in stages, and random walks
     /// run at the same time.
@@ -92,6 +89,8 @@ pub enum Identity {
 /// The user's names for the settings of a [`Check`], such as flags.
 #[derive(Clone, Copy)]
 pub struct Names {
+    /// Name of [`Check::servers`].
+    pub servers: &'static str,
     /// Name of [`Check::timeout`].
     pub timeout: &'static str,
     /// Name of [`Check::max`].
@@ -177,7 +176,7 @@ impl Check {
         let findings = Arc::new(Findings::new(self));
         let mut searcher = Searcher::new(&run, &findings);
         let (search, walked) = if self.max.is_empty() {
-            // The walks have a thread of their own, so that neither they nor the stages can starve the other.
+            // The walks have threads of their own, so that neither they nor the stages can starve the other.
             let (enough, has_enough_walks) = mpsc::channel();
             std::thread::scope(|scope| {
                 let walker = scope.spawn(|| walks::take(&run, &findings, enough));

@@ -111,6 +111,7 @@ impl<N: Raft, F: Fn(u64, &[u64]) -> N + Send + Sync + 'static> Subject<N> for Na
 
     fn names(&self) -> Names {
         Names {
+            servers: "`Check::servers`",
             timeout: "`Check::timeout`",
             max: "`Check::max`",
             skip: "`Check::skip`",

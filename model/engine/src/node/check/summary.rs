@@ -9,7 +9,7 @@ use raftlab_common::format::grouped;
 
 use super::properties::{self, NEED_PROGRESS, NEED_VOTE, ONLY_IN_WALKS, SAFETY};
 use super::search::{REQUIRED, Search};
-use super::walks::{WALKS_REQUIRED, Walked};
+use super::walks::{OTHER_WALKS_REQUIRED, WALKS_REQUIRED, Walked};
 use super::{Check, Names, Violation, violation};
 use crate::api::check::Vacuity;
 use crate::api::report::{Limit, RESTART};
@@ -320,8 +320,13 @@ impl<N: Raft> Summary<N> {
                 .collect();
             missing.push(format!("a stage with {}", limits.join(" ")));
         }
-        if walked.walks < WALKS_REQUIRED {
-            missing.push(format!("{} random walks", grouped(WALKS_REQUIRED)));
+        if !walked.are_enough {
+            missing.push(format!(
+                "{} random walks with {} servers on one thread, and {} on the other",
+                grouped(WALKS_REQUIRED),
+                self.servers,
+                grouped(OTHER_WALKS_REQUIRED)
+            ));
         }
 
         (!missing.is_empty()).then(|| {
@@ -334,7 +339,9 @@ impl<N: Raft> Summary<N> {
 
     /// Returns the reason why a finished search shows less than it should, if it does.
     fn why_vacuous(&self, search: &Search<N>) -> Option<String> {
-        let Names { timeout, max, skip } = self.names;
+        let Names {
+            timeout, max, skip, ..
+        } = self.names;
 
         // A limit for an input that no server offers is probably a typo.
         for (name, count) in &self.options.max {

@@ -42,12 +42,13 @@ pub(crate) enum Call {
     Timer,
     Random,
     Representative,
+    Outbox,
     /// The property with this index.
     Property(usize),
 }
 
 /// Names of the calls before the properties, in the order of their codes, from 1.
-const NAMES: [&str; 8] = [
+const NAMES: [&str; 9] = [
     "`actions`",
     "`next_state`",
     "`within_boundary`",
@@ -56,6 +57,7 @@ const NAMES: [&str; 8] = [
     "the handler of a timer or input (`on_timeout`, `Node::input`)",
     "the handler of a random choice (`on_random`)",
     "`representative`",
+    "`Node::take_messages`",
 ];
 
 /// The threads of one exploration.
@@ -83,6 +85,7 @@ impl Call {
             Call::Timer => 6,
             Call::Random => 7,
             Call::Representative => 8,
+            Call::Outbox => 9,
             Call::Property(index) => (1 + NAMES.len() + index) as u64,
         }
     }

@@ -24,6 +24,7 @@ enum Flaw {
     HidesVotes,
     ShowsTimer,
     CallsAllDead,
+    LeaderHangs,
     /// Every leader breaks a harmless rule, and a heartbeat panics. Behind both, a read is stale.
     HarmBehindOthers,
 }
@@ -67,6 +68,10 @@ impl Node for Flawed {
     }
 
     fn take_messages(&mut self) -> Vec<(u64, Message)> {
+        if self.1 == Flaw::LeaderHangs && self.0.peer.is_leader() {
+            std::thread::sleep(Duration::from_secs(100));
+            std::process::exit(1);
+        }
         self.0.take_messages()
     }
 
@@ -259,4 +264,24 @@ fn a_wrong_view_gets_a_short_error() {
         println!("{text}");
         assert!(text.contains(phrase) && text.len() < 600);
     }
+}
+
+/// The watchdog ends the process, so this test runs itself in another one.
+#[test]
+fn a_server_that_hangs_ends_the_test() {
+    if std::env::var_os("HANG").is_some() {
+        let check = Check {
+            timeout: Duration::ZERO,
+            ..Check::default()
+        };
+        check.verify(|id, ids| Flaw::LeaderHangs.start(id, ids));
+        return;
+    }
+
+    let mut itself = std::process::Command::new(std::env::current_exe().expect("a path"));
+    itself
+        .env("HANG", "1")
+        .arg("a_server_that_hangs_ends_the_test");
+    let stderr = itself.output().expect("a process").stderr;
+    assert!(String::from_utf8_lossy(&stderr).contains("`Node::take_messages` does not return"));
 }

@@ -73,6 +73,10 @@ impl Subject<Remote> for Programs {
             .find_map(|failure| failure.get().cloned())
     }
 
+    fn notices_hangs(&self) -> bool {
+        true
+    }
+
     fn names(&self) -> Names {
         Names {
             servers: "--servers",

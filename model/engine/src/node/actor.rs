@@ -363,7 +363,7 @@ pub(super) fn actor_id(number: u64) -> Id {
 
 /// Returns the messages that a node has sent since the last call.
 fn take_messages<N: Node>(node: &mut N) -> Sent<N> {
-    node.take_messages()
+    during(Call::Outbox, || node.take_messages())
         .into_iter()
         .map(|(to, value)| (to, message::<N>(value)))
         .collect()

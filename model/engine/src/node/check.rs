@@ -29,6 +29,7 @@ use super::actor::Shown;
 use super::counterexample::SHRINK_FULLY;
 use super::raft::Raft;
 use super::{Network, Nodes};
+use crate::watchdog::Watchdog;
 
 /// Default number of servers.
 const SERVERS: u64 = 3;
@@ -70,6 +71,11 @@ pub trait Subject<N: Raft>: Sync {
     /// Returns the text of an error after which the servers only panic, if there was one.
     fn failure(&self) -> Option<String> {
         None
+    }
+
+    /// Returns whether the subject itself deals with a server that hangs. Otherwise, that ends this process, once the time is up.
+    fn notices_hangs(&self) -> bool {
+        false
     }
 
     /// Returns the names that messages give to the settings.
@@ -116,6 +122,7 @@ struct Run<'a, N: Raft> {
     /// Number of servers in searches.
     servers: u64,
     shown: Arc<Shown>,
+    watchdog: Watchdog,
 }
 
 impl Default for Check {
@@ -170,37 +177,49 @@ impl Check {
             listener,
             servers: self.servers.unwrap_or(SERVERS),
             shown: Arc::default(),
+            watchdog: Watchdog::default(),
         };
-        search::audit(&run).map_err(Failure::data)?;
+        let timeout = (!subject.notices_hangs()).then_some(self.timeout);
+        run.watchdog.guard(timeout, &[], || run.carry_out())
+    }
+}
 
-        let findings = Arc::new(Findings::new(self));
-        let mut searcher = Searcher::new(&run, &findings);
-        let (search, walked) = if self.max.is_empty() {
+impl<N: Raft> Run<'_, N> {
+    /// Audits the views, searches and walks, and confirms what was found.
+    fn carry_out(&self) -> Result<Summary<N>, Failure> {
+        let Run {
+            options, subject, ..
+        } = *self;
+        search::audit(self).map_err(Failure::data)?;
+
+        let findings = Arc::new(Findings::new(options));
+        let mut searcher = Searcher::new(self, &findings);
+        let (search, walked) = if options.max.is_empty() {
             // The walks have threads of their own, so that neither they nor the stages can starve the other.
             let (enough, has_enough_walks) = mpsc::channel();
             std::thread::scope(|scope| {
-                let walker = scope.spawn(|| walks::take(&run, &findings, enough));
+                let walker = scope.spawn(|| walks::take(self, &findings, enough));
                 let search = searcher.stages(&has_enough_walks);
                 (search, Some(walker.join().expect("walks do not panic")))
             })
         } else {
-            (searcher.exhaust(Bounds::with(&self.max), None), None)
+            (searcher.exhaust(Bounds::with(&options.max), None), None)
         };
 
         // An error may well follow from a violation, so it does not hide one.
         let mut violations = Vec::new();
         for mut found in findings.take_gravest_first() {
             // Most readers study only the gravest.
-            let may_shrink = subject.failure().is_none() && !self.interrupted.load(Relaxed);
+            let may_shrink = subject.failure().is_none() && !options.interrupted.load(Relaxed);
             if violations.is_empty()
                 && !found.finding.is_shortest
-                && self.max.is_empty()
+                && options.max.is_empty()
                 && may_shrink
             {
-                let cluster = run.unlimited_cluster(found.servers, Identity::View);
+                let cluster = self.unlimited_cluster(found.servers, Identity::View);
                 found.finding = found.finding.shrink(&cluster, SHRINK_FULLY);
             }
-            match violation::confirm(&found, &run) {
+            match violation::confirm(&found, self) {
                 Ok(violation) => violations.push(violation),
                 Err(why) => findings.fail(subject.failure().unwrap_or(why)),
             }
@@ -208,22 +227,20 @@ impl Check {
         match findings.failure.get().cloned() {
             Some(why) if violations.is_empty() => Err(Failure::data(why)),
             failure => Ok(Summary {
-                options: self.clone(),
-                names,
-                servers: run.servers,
+                options: options.clone(),
+                names: subject.names(),
+                servers: self.servers,
                 search,
                 too_large: searcher.too_large,
                 walked,
-                offered: run.shown.limited_inputs(),
-                shown: Arc::clone(&run.shown),
+                offered: self.shown.limited_inputs(),
+                shown: Arc::clone(&self.shown),
                 violations,
                 failure,
             }),
         }
     }
-}
 
-impl<N: Raft> Run<'_, N> {
     /// Returns a cluster with all properties, to which the limits on reads, restarts and inputs must be added.
     fn cluster(&self, servers: u64, identity: Identity) -> Nodes<N> {
         let nodes = self.subject.nodes(servers, identity);

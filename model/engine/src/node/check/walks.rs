@@ -104,6 +104,7 @@ impl<N: Raft> Walker<'_, N> {
             seed,
             ..
         } = *self;
+        run.watchdog.add_thread();
         let cluster_of = |(size, _): &(u64, usize)| run.unlimited_cluster(*size, Identity::View);
         let clusters: Vec<_> = sizes.iter().map(cluster_of).collect();
 

@@ -319,6 +319,13 @@ fn the_steps_work_behind_proxies() {
 
     start(&mut shell, 3);
     let refusal = shell.expect_refusal("data-n3");
+
+    // The client follows no redirect here, so the steps must also name the servers that n3 has not heard.
+    shell.run("rm data/n3/addresses.json");
+    start(&mut shell, 3);
+    let removal = &commands_in(&shell.expect_refusal("data-n3"))[0];
+    assert_eq!(removal.matches("127.0.0.1:").count(), 2, "{removal}");
+
     shell.paste("replacement", &commands_in(&refusal));
     cluster.expect_data(&data);
 }

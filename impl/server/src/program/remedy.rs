@@ -189,37 +189,24 @@ impl Remedies {
         }
     }
 
-    /// Returns the address on which the server at `theirs` listens for clients, if it is set up like this one.
+    /// Returns the address on which the server at `theirs` listens behind its proxy, if it is set up like this one.
     fn listen_http_like_ours(&self, theirs: &Address) -> Option<SocketAddr> {
         let ours = self.listen_http?;
-        let Some(advertised) = &theirs.http else {
-            // The other server advertises no client address. If it is on another machine and this server listens on
-            // loopback, assume that it does the same: a loopback address is not advertised to other machines.
-            return (!theirs.peer.is_loopback() && ours.ip().is_loopback()).then_some(ours);
-        };
-
-        if let Some(our_proxy) = &self.address.http
-            && self.is_behind_proxy()
-        {
-            let is_on_our_host =
-                theirs.peer.clone().with_port(self.address.peer.port()) == self.address.peer;
-            if !is_on_our_host {
-                return Some(ours);
-            }
-            // The two servers share a machine, so they cannot listen on the same port. Assume that their ports differ
-            // by as much as the ports of their proxies do.
-            let port = ours
-                .port()
-                .wrapping_add(advertised.port())
-                .wrapping_sub(our_proxy.port());
-            return Some(SocketAddr::new(ours.ip(), port));
+        let is_on_our_host =
+            theirs.peer.clone().with_port(self.address.peer.port()) == self.address.peer;
+        if !is_on_our_host {
+            return Some(ours);
         }
 
-        // Without a proxy, the advertised address is where the server listens, unless it listens on all interfaces.
-        let on_their_interface = advertised
-            .socket_addr()
-            .filter(|_| !ours.ip().is_unspecified());
-        Some(on_their_interface.unwrap_or(SocketAddr::new(ours.ip(), advertised.port())))
+        // The two servers share a machine, so they cannot listen on the same port. Assume that their ports differ by as
+        // much as those of their proxies do, or, if the other server has not been heard, those for their peers.
+        let proxies = theirs.http.as_ref().zip(self.address.http.as_ref());
+        let (their_other, our_other) = proxies.unwrap_or((&theirs.peer, &self.address.peer));
+        let distance = their_other.port().wrapping_sub(our_other.port());
+        Some(SocketAddr::new(
+            ours.ip(),
+            ours.port().wrapping_add(distance),
+        ))
     }
 
     /// Returns the client addresses of `others` that `raftlab client` can use. Behind proxies, these are their own ports.

@@ -145,6 +145,33 @@ static void a_demoted_leader_refuses_to_campaign(void) {
     }
 }
 
+static bool is_rejection(const struct job *job) {
+    const struct raft_message *message = &job->message;
+    return job->kind == MESSAGE && message->type == RAFT_APPEND_ENTRIES_RESULT && message->append_entries_result.rejected > 0;
+}
+
+static void a_late_rejection_stops_the_replication(void) {
+    start_with_leader(3, 0);
+
+    /* Server 3 is down. Server 2 misses an entry, and catches up, while its first rejection is delayed. */
+    submit(1, 'x', "1");
+    should_delay = is_rejection;
+    heartbeats(1, "12");
+
+    /* It misses another, and rejects a heartbeat. The leader's probe is lost, and then the old rejection arrives. */
+    submit(1, 'y', "1");
+    struct job late = delayed;
+    should_delay = is_rejection;
+    tick(1, HEARTBEAT);
+    run("12");
+    finish(&delayed);
+    run("1");
+    finish(&late);
+
+    submit(1, 'a', "12");
+    for (int i = 0; i < 100; i++) heartbeats(1, "12");
+}
+
 static bool is_save_at_3(const struct job *job) { return job->kind == SAVE && job->server == 3; }
 
 static void a_snapshot_arrives_while_one_is_taken(void) {
@@ -216,6 +243,7 @@ int main(void) {
     missing += RUN(a_refusal_counts_as_an_acknowledgement) != LOST_WRITE;
     missing += RUN(a_promoted_server_refuses_to_vote) != NO_COMMIT;
     missing += RUN(a_demoted_leader_refuses_to_campaign) != NO_COMMIT;
+    missing += RUN(a_late_rejection_stops_the_replication) != NO_COMMIT;
     missing += RUN(a_snapshot_arrives_while_one_is_taken) != CRASH;
     missing += RUN(a_follower_appends_entries_from_before_its_snapshot) != CRASH;
     return missing;

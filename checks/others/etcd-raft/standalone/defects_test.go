@@ -133,6 +133,28 @@ func TestASoleVoterAnswersAReadBeforeItHasCommitted(t *testing.T) {
 	})
 }
 
+func TestNoServerCanLeadAfterADemotion(t *testing.T) {
+	withAndWithoutPreVote(t, raft.Config{}, func(t *testing.T, config raft.Config) {
+		c := newCluster(config, 1, 2)
+		both := among(1, 2)
+		c.campaign(1, both)
+
+		// The leader demotes itself. Server 2 misses the commit of that entry, and the next entry.
+		c.change(1, pb.ConfChangeAddLearnerNode, 1, func(m *pb.Message) bool { return m.GetCommit() < 3 })
+		c.propose(1, "a", among(1))
+		c[1].restart()
+
+		// Server 2 still asks for the vote of server 1, which has the longer log, but may not campaign.
+		for range 10 {
+			c.campaign(2, both)
+			c.campaign(1, both)
+		}
+		if c[2].BasicStatus().Lead != raft.None {
+			t.Fatal("no harm: there is a leader")
+		}
+	})
+}
+
 func withAndWithoutPreVote(t *testing.T, config raft.Config, test func(*testing.T, raft.Config)) {
 	t.Run("plain", func(t *testing.T) { test(t, config) })
 	config.PreVote = true

@@ -36,8 +36,8 @@ use crate::api::error::ACTORS_MAX;
 ///   applied the same entries have the same state.
 /// - *linearizable reads*: a [read](super::Nodes::reads) sees every command that was committed before it began.
 /// - *the logs match up to matchIndex*: a follower has the entries that its leader counts for it.
-/// - *nextIndex above matchIndex*: a leader does not send again what it knows a follower to have. A violation wastes
-///   bandwidth, and is safe.
+/// - *nextIndex above matchIndex*: a leader does not send again what it knows a follower to have. A violation is
+///   safe, but wastes bandwidth, and can stall a follower.
 ///
 /// Each step of each server must also follow the rules that the constants of this module name, such as [`ONE_VOTE`]. A
 /// violation of one usually shows the cause of a bug, long before it does harm. Only [random walks](Walks) check

@@ -253,6 +253,32 @@ fn a_violation_fails_the_test_and_leaves_a_page() {
     );
 }
 
+/// Returns the result of a check that has no time for a search, and this much for its walks.
+fn without_search(overtime: Duration) -> Summary<Flawed> {
+    let check = Check {
+        timeout: Duration::ZERO,
+        overtime,
+        audit: 1,
+        ..Check::default()
+    };
+    let summary = check
+        .examine(&Flaw::Batch(1), &Notes::default())
+        .expect("a verdict");
+    assert_eq!(summary.conclude().0, Verdict::Incomplete);
+    summary
+}
+
+#[test]
+fn a_test_fails_without_the_required_walks() {
+    assert!(!without_search(Duration::ZERO).passes());
+}
+
+#[test]
+#[ignore = "takes a minute"]
+fn a_test_passes_with_the_required_walks_alone() {
+    assert!(without_search(Duration::MAX).passes());
+}
+
 #[test]
 fn a_wrong_view_gets_a_short_error() {
     for (flaw, phrase) in [

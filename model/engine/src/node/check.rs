@@ -50,7 +50,7 @@ pub struct Check {
     pub audit: u64,
     /// Time for searches and walks. By default, it is two minutes.
     pub timeout: Duration,
-    /// Further time that a slow machine gets for the least work that `VERIFIED` needs. By default, it is eight minutes.
+    /// Further time that a slow machine gets for the least number of walks. By default, it is eight minutes.
     pub overtime: Duration,
     /// Time for which the check goes on after each new violation. By default, it is 15 seconds, but only once safety is
     /// violated: a broken rule, a stall or a panic does not shorten the check.
@@ -200,6 +200,7 @@ impl<N: Raft> Run<'_, N> {
             std::thread::scope(|scope| {
                 let walker = scope.spawn(|| walks::take(self, &findings, enough));
                 let search = searcher.stages(&has_enough_walks);
+                searcher.end_overtime(&has_enough_walks);
                 (search, Some(walker.join().expect("walks do not panic")))
             })
         } else {

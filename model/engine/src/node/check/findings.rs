@@ -37,9 +37,15 @@ pub struct Findings<N: Raft> {
 impl<N: Raft> Findings<N> {
     /// Starts the clock.
     pub fn new(options: &Check) -> Findings<N> {
+        let has_walks = options.max.is_empty();
+        let overtime = if has_walks {
+            options.overtime
+        } else {
+            Duration::ZERO
+        };
         Findings {
             began: Instant::now(),
-            timeout: Mutex::new(options.timeout),
+            timeout: Mutex::new(options.timeout.saturating_add(overtime)),
             keep_going: options.keep_going,
             interrupted: options.interrupted,
             allowed: Mutex::new(Duration::MAX),

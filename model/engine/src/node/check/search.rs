@@ -186,19 +186,18 @@ impl<'a, N: Raft> Searcher<'a, N> {
     /// that has finished, which includes all earlier ones. If none has, returns the first.
     ///
     /// On a busy machine, the work that a verdict needs comes first. So the stages beyond the [`REQUIRED`] ones wait for
-    /// a message from `has_enough_walks`. Only that work may take overtime.
+    /// `has_enough_walks`.
     pub fn stages(&mut self, has_enough_walks: &Receiver<()>) -> Option<Search<N>> {
         let options = self.run.options;
         let states = STATES_PER_SECOND.saturating_mul(options.timeout.as_secs());
         self.states_max = states.max(STATES_MIN);
 
         let first = Bounds::of([(TIMEOUT, 1), (PROPOSE, 1), ("restart", 0)]);
-        let mut finished = self.exhaust(first, Some(Duration::MAX))?;
+        let mut finished = self.exhaust(first, Some(options.timeout))?;
         if !finished.report.is_complete() {
             return Some(finished);
         }
 
-        *self.findings.timeout.lock() = options.timeout.saturating_add(options.overtime);
         let mut names = self.names_to_raise(&finished);
         let mut has_enough_walks = Some(has_enough_walks);
         while let Some(name) = names.pop_front() {
@@ -209,7 +208,9 @@ impl<'a, N: Raft> Searcher<'a, N> {
                 self.end_overtime(walks);
                 self.states_max = u64::MAX;
             }
-            if self.findings.is_over() {
+            let regular = options.timeout.saturating_sub(self.findings.elapsed());
+            let remaining = self.findings.remaining().min(regular);
+            if remaining.is_zero() {
                 break;
             }
 
@@ -222,7 +223,7 @@ impl<'a, N: Raft> Searcher<'a, N> {
 
             let takes_all_time = names.is_empty() || is_required;
             let share = if takes_all_time { 1 } else { STAGE_SHARE };
-            match self.exhaust(bounds, Some(self.findings.remaining() / share)) {
+            match self.exhaust(bounds, Some(remaining / share)) {
                 Some(stage) if stage.report.is_complete() => finished = stage,
                 Some(stage) if is_required && stage.report.limit == Some(Limit::States) => {
                     self.too_large = Some(stage);
@@ -232,15 +233,11 @@ impl<'a, N: Raft> Searcher<'a, N> {
             }
             names.push_back(name);
         }
-
-        if let Some(walks) = has_enough_walks {
-            self.end_overtime(walks);
-        }
         Some(finished)
     }
 
     /// Waits until there are enough walks, and then lets the check end at its usual time.
-    fn end_overtime(&self, has_enough_walks: &Receiver<()>) {
+    pub fn end_overtime(&self, has_enough_walks: &Receiver<()>) {
         // An error means that the walks have ended.
         let _ = has_enough_walks.recv();
         *self.findings.timeout.lock() = self.run.options.timeout;

@@ -17,7 +17,7 @@ use crate::node::actor::Shown;
 use crate::node::raft::{
     DURABLE, LINEARIZABLE_READS, NEXT_ABOVE_MATCH, PROGRESS, Purpose, READ_IS_TESTED, Raft,
 };
-use crate::node::situations::{self, OF_WALKS, Situation};
+use crate::node::situations::{self, ESSENTIAL, OF_WALKS, Situation};
 
 /// The results of a [`Check`].
 pub struct Summary<N: Raft> {
@@ -146,15 +146,18 @@ impl<N: Raft> Summary<N> {
     /// Returns lines about a check without a violation: why its search may not have ended, or what its verdict leaves out.
     fn caveats(&self) -> Vec<String> {
         let Names { max, skip, .. } = self.names;
-        let Some(Search { report, .. }) = &self.search else {
-            return Vec::new();
-        };
-        if !report.is_complete() {
-            let growing = report.growing.iter();
-            return growing.map(|field| format!("note    {field}")).collect();
-        }
-
         let skipped = properties::named(&self.options.skip);
+        let mut lines = Vec::new();
+        if !skipped.is_empty() {
+            let names = skipped.join("; ");
+            lines.push(format!("note    not checked, because of {skip}: {names}"));
+        }
+        let Some(Search { report, .. }) = self.finished() else {
+            let growing = self.search.iter().flat_map(|search| &search.report.growing);
+            lines.extend(growing.map(|field| format!("note    {field}")));
+            return lines;
+        };
+
         let mut without_data: BTreeSet<_> = report.unchecked.iter().copied().collect();
         if without_data.contains(NEXT_ABOVE_MATCH) {
             without_data.extend(NEED_PROGRESS);
@@ -189,9 +192,7 @@ impl<N: Raft> Summary<N> {
         }
         only_in_walks.retain(|name| !skipped.contains(name) && !without_data.contains(name));
 
-        let mut lines = Vec::new();
         for (why, names) in [
-            (format!("not checked, because of {skip}").as_str(), skipped),
             (
                 "not checked, for lack of data",
                 Vec::from_iter(without_data),
@@ -208,16 +209,19 @@ impl<N: Raft> Summary<N> {
         lines
     }
 
-    /// Returns the finished search of a check that passes. Otherwise, returns the verdict and its reasons.
-    fn evidence(&self) -> Result<&Search<N>, (Verdict, Vec<String>)> {
+    /// Returns the verdict, and the sentences that explain it.
+    pub fn conclude(&self) -> (Verdict, Vec<String>) {
         if !self.violations.is_empty() {
             let sentences = self.violations.iter().map(Violation::describe);
-            return Err((Verdict::Violated, sentences.collect()));
+            return (Verdict::Violated, sentences.collect());
         }
 
-        let only = |verdict, why: &str| Err((verdict, vec![why.to_string()]));
+        let only = |verdict, why: &str| (verdict, vec![why.to_string()]);
         if self.options.interrupted.load(Relaxed) {
             return only(Verdict::Incomplete, "no violation before the interrupt");
+        }
+        if let Some(why) = self.why_vacuous().filter(|_| self.is_well_sampled()) {
+            return only(Verdict::Vacuous, &why);
         }
         let Some(search) = self.finished() else {
             return only(Verdict::Incomplete, &self.why_unfinished());
@@ -225,19 +229,21 @@ impl<N: Raft> Summary<N> {
         if let Some(why) = self.why_too_little(search) {
             return only(Verdict::Incomplete, &why);
         }
-        if let Some(why) = self.why_vacuous(search) {
-            return only(Verdict::Vacuous, &why);
+        if let Some(stage) = &self.too_large {
+            let states = grouped(stage.report.progress.states);
+            let why = format!(
+                "no violation, but VERIFIED needs larger bounds, whose search was given up after {states} states"
+            );
+            return only(Verdict::Incomplete, &why);
         }
-        Ok(search)
+        match self.why_search_is_vacuous(search).or(self.why_vacuous()) {
+            Some(why) => only(Verdict::Vacuous, &why),
+            None => (Verdict::Verified, self.describe_success(search)),
+        }
     }
 
-    /// Returns the verdict, and the sentences that explain it.
-    pub fn conclude(&self) -> (Verdict, Vec<String>) {
-        let search = match self.evidence() {
-            Ok(search) => search,
-            Err(conclusion) => return conclusion,
-        };
-
+    /// Returns the sentences of `VERIFIED`.
+    fn describe_success(&self, search: &Search<N>) -> Vec<String> {
         let limits = self.limits(search);
         let mut sentences = vec![format!(
             "no execution of {} servers within {limits} violates a property",
@@ -264,22 +270,21 @@ impl<N: Raft> Summary<N> {
                 grouped(walked.walks)
             ));
         }
-
-        let Some(stage) = &self.too_large else {
-            return (Verdict::Verified, sentences);
-        };
-        let states = grouped(stage.report.progress.states);
-        let why = format!(
-            "no violation, but VERIFIED needs larger bounds, whose search was given up after {states} states"
-        );
-        sentences.insert(0, why);
-        (Verdict::Incomplete, sentences)
+        sentences
     }
 
-    /// Returns whether the check has done all its required work, and found nothing. Then the verdict is `VERIFIED`, or it is
-    /// `INCOMPLETE` only because the servers have too many states.
+    /// Returns whether a test should pass. Most real libraries have too many states for `VERIFIED`, so it is enough that the
+    /// required walks have reached all essential situations, and that nothing was found.
     pub fn passes(&self) -> bool {
-        self.evidence().is_ok()
+        match self.conclude() {
+            (Verdict::Incomplete, _) => self.is_well_sampled(),
+            (verdict, _) => verdict == Verdict::Verified,
+        }
+    }
+
+    fn is_well_sampled(&self) -> bool {
+        let has_enough_walks = self.walked.iter().any(|walked| walked.are_enough);
+        has_enough_walks && self.servers >= 3 && !self.options.interrupted.load(Relaxed)
     }
 
     fn finished(&self) -> Option<&Search<N>> {
@@ -338,10 +343,8 @@ impl<N: Raft> Summary<N> {
     }
 
     /// Returns the reason why a finished search shows less than it should, if it does.
-    fn why_vacuous(&self, search: &Search<N>) -> Option<String> {
-        let Names {
-            timeout, max, skip, ..
-        } = self.names;
+    fn why_search_is_vacuous(&self, search: &Search<N>) -> Option<String> {
+        let max = self.names.max;
 
         // A limit for an input that no server offers is probably a typo.
         for (name, count) in &self.options.max {
@@ -357,31 +360,33 @@ impl<N: Raft> Summary<N> {
         if self.walked.is_none() && search.bounds.0["restart"] > 0 && !search.has_reached(RESTART) {
             return Some(Vacuity::IdleRestarts.to_string());
         }
-        // Stages that were given up may have ended before the first commit. The walks are then judged instead, below.
-        let rests_on_walks = self.too_large.is_some() && self.servers >= 3;
-        if let Some(vacuity) = search.vacuity().filter(|_| !rests_on_walks) {
-            return Some(format!(
-                "{vacuity}. Offer `timeout`, `propose` and `heartbeat`, or try other limits with {max}"
-            ));
-        }
+        let vacuity = search.vacuity()?;
+        Some(format!(
+            "{vacuity}. Offer `timeout`, `propose` and `heartbeat`, or try other limits with {max}"
+        ))
+    }
 
+    /// Returns the reason why the search and the walks together show less than they should, if they do.
+    fn why_vacuous(&self) -> Option<String> {
+        let Names {
+            timeout, max, skip, ..
+        } = self.names;
         let skipped = properties::named(&self.options.skip);
         if SAFETY.iter().all(|name| skipped.contains(name)) {
             return Some(format!(
                 "{skip} leaves out all safety properties. Skip fewer"
             ));
         }
-        if !skipped.contains(&LINEARIZABLE_READS) && self.has_untested_reads(search) {
+        if !skipped.contains(&LINEARIZABLE_READS) && self.has_untested_reads() {
             return Some(format!(
                 "never reached: {READ_IS_TESTED}. List the answers in the view's `reads`, or try other limits with {max}"
             ));
         }
 
         // A whole Raft with three servers can reach the essential situations. If not even the walks do, a part of it does not work.
-        let walked = self.walked.as_ref().filter(|_| self.servers >= 3)?;
-        let mut unreached = search.unreached();
-        unreached.retain(|name| *name != RESTART && walked.unreached.contains(name));
-        (!unreached.is_empty()).then(|| {
+        let mut unreached: Vec<_> = self.unseen().iter().map(|unseen| unseen.name).collect();
+        unreached.retain(|name| ESSENTIAL.iter().any(|essential| essential.name == *name));
+        (self.is_well_sampled() && !unreached.is_empty()).then(|| {
             format!(
                 "never reached, not even by a walk: {}. Look for the part of Raft that is missing, or raise {timeout}",
                 unreached.join("; ")
@@ -400,14 +405,14 @@ impl<N: Raft> Summary<N> {
     }
 
     /// Returns whether reads were allowed, but none could have been found stale.
-    fn has_untested_reads(&self, search: &Search<N>) -> bool {
-        let report = &search.report;
+    fn has_untested_reads(&self) -> bool {
+        let mut searches = self.search.iter();
         if self.walked.is_none() {
-            return report
-                .vacuities()
-                .contains(&Vacuity::Unreached(READ_IS_TESTED));
+            let untested = Vacuity::Unreached(READ_IS_TESTED);
+            return searches.any(|search| search.report.vacuities().contains(&untested));
         }
-        let is_tested = report.discovery(READ_IS_TESTED).is_some() || self.walks_have_tested_read();
+        let is_tested = searches.any(|search| search.has_reached(READ_IS_TESTED))
+            || self.walks_have_tested_read();
         self.has_reads() && !is_tested
     }
 }

@@ -2,6 +2,7 @@
 
 mod adapter;
 mod library;
+mod sole_voter;
 
 use std::sync::Mutex;
 use std::time::Duration;

@@ -503,7 +503,14 @@ impl<N: Node> Replay<N> {
             return (node, next, sent);
         };
 
-        next.record = before.record.after(old, now);
+        let public = before.record.public.as_deref();
+        next.record = match (public, event) {
+            (Some(public), Event::Restart) => public.after(&RaftState::default(), now),
+            _ => before.record.after(old, now),
+        };
+        let is_private = sent.is_empty() && self.is_only_in_memory(id, old, &next);
+        next.record.public = is_private.then(|| public.unwrap_or(&before.record).clone().into());
+
         if let Some(shown) = &self.shown {
             shown.votes.fetch_or(now.vote.is_some(), Relaxed);
             shown.reads.fetch_or(!now.reads.is_empty(), Relaxed);
@@ -530,6 +537,22 @@ impl<N: Node> Replay<N> {
         (node, next, sent)
     }
 
+    /// Returns whether a step of a sole voter has reached neither its disk nor its clients. Such a server wins and commits without
+    /// any message, and may do so in memory, as long as it holds back the results.
+    fn is_only_in_memory(&self, id: u64, old: &RaftState, next: &NodeState<N>) -> bool {
+        let now = next.raft();
+        let is_sole_voter = match &now.configuration {
+            Some(members) => members.all_voters().eq([id]),
+            None => self.count == 1,
+        };
+        let is_sync = |input| Purpose::of(input) == Some(Purpose::Sync);
+        let has_answered = now.reads.iter().flatten().ne(old.reads.iter().flatten());
+        is_sole_voter
+            && next.inputs.iter().any(is_sync)
+            && now.applied == old.applied
+            && !has_answered
+    }
+
     /// Returns the events of a node in this state that stateright models as timers: all but deliveries.
     fn timers(&self, state: &NodeState<N>) -> Vec<EventOf<N>> {
         let mut timers = Vec::new();
@@ -553,19 +576,16 @@ impl<N: Node> Replay<N> {
 
     /// Returns the record of node `id` after `past`.
     fn record(&self, id: u64, past: &Past<N>) -> Record {
-        let Some(raft) = self.raft else {
+        if self.raft.is_none() {
             return Record::default();
-        };
+        }
 
         let (mut node, _) = self.start(id);
-        let mut now = raft(&node.view());
-        let mut record = Record::first(&now);
+        let mut state = self.first_state(&node);
         for event in past.events() {
-            (node, _) = happen(node, &event);
-            let before = std::mem::replace(&mut now, raft(&node.view()));
-            record = record.after(&before, &now);
+            (node, state, _) = self.advance(id, node, &state, &event);
         }
-        record
+        state.record
     }
 
     /// Returns whether a restart in this state changes the node's view, sends a message, or panics.

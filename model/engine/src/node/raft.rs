@@ -46,8 +46,8 @@ use crate::api::error::ACTORS_MAX;
 ///
 /// [`Nodes::skip`](super::Nodes::skip) leaves out a rule that your Raft changes on purpose.
 ///
-/// Each node is compared with the others, and with its own past, which it may have forgotten in a restart. So a sole
-/// voter that leads before its term is on disk can win that term twice: report it as a candidate until then.
+/// Each node is compared with the others, and with its own past, which it may have forgotten in a restart. Only a sole
+/// voter that offers [`Purpose::Sync`] may lose a term or a commit, if it has neither sent nor applied anything since.
 ///
 /// A property is *not checked* if [`RaftState`] never has the data for it, such as [`RaftState::progress`].
 ///
@@ -171,6 +171,8 @@ pub(super) struct Record {
     pub(super) committed_in: u64,
     /// Entries that the node has truncated or lost.
     pub(super) discarded: BTreeSet<Placed<String>>,
+    /// The record before the last steps, if nobody else can know of these. A crash then undoes them.
+    pub(super) public: Option<Box<Record>>,
 }
 
 /// An entry, and its place in a log.

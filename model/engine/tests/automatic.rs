@@ -26,6 +26,8 @@ enum Flaw {
     ShowsTimer,
     CallsAllDead,
     LeaderHangs,
+    /// The confirmation of any read counts for the latest.
+    MixesUpReads,
     /// Every leader breaks a harmless rule, and a heartbeat panics. Behind both, a read is stale.
     HarmBehindOthers,
 }
@@ -47,7 +49,10 @@ impl Node for Flawed {
     type Input = &'static str;
     type View = (RaftState, String, Flaw);
 
-    fn deliver(&mut self, from: u64, message: Message) {
+    fn deliver(&mut self, from: u64, mut message: Message) {
+        if let (Flaw::MixesUpReads, Body::Confirmed { read }) = (self.1, &mut message.body) {
+            *read = *self.0.peer.confirmations.keys().last().unwrap_or(read);
+        }
         self.0.deliver(from, message);
     }
 
@@ -201,6 +206,18 @@ fn walks_notice_what_an_adapter_hides() {
             assert_eq!(is_reached, !hidden.contains(name), "{flaw:?}: {name}");
         }
     }
+}
+
+#[test]
+fn an_old_reply_must_not_confirm_a_read() {
+    // With one election, no read can be stale.
+    let nodes = Flaw::MixesUpReads.nodes(3, Identity::View).raft();
+    let nodes = nodes
+        .limit(1, |input| *input == "timeout")
+        .skip(raft::PROGRESS);
+    let mut walks = Walks::new(&nodes, 1);
+    let finding = (0..2000).find_map(|_| walks.walk().pop());
+    assert_eq!(finding.expect("a violation").property, raft::READ_QUORUM);
 }
 
 #[test]

@@ -4,6 +4,7 @@
 //! and counterexamples are shrunk, confirmed and written as tests by repeating them here.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -12,7 +13,7 @@ use stateright::actor::{ActorModelAction, Envelope, LossyNetwork};
 
 use super::actor::{EventOf, Sent, actor_id, number};
 use super::purpose::Purpose;
-use super::raft::RaftState;
+use super::raft::{RaftState, Role};
 use super::rules::{Change, RULES};
 use super::{Event, Node, NodeState, Nodes, reads};
 use crate::api::report::RESTART;
@@ -52,8 +53,19 @@ pub(super) struct Server<N: Node> {
     pub state: Arc<NodeState<N>>,
     /// Messages of its last step.
     pub sent: Rc<Sent<N>>,
+    /// Reads that it has begun as the leader of its present configuration, by their position, and not answered before its last step.
+    pub reads: BTreeMap<usize, OpenRead>,
     /// The node itself. It cannot be copied, so the copy of a server restores it from the past when it is needed.
     running: RefCell<Option<N>>,
+}
+
+/// A read at a leader.
+#[derive(Clone)]
+pub(super) struct OpenRead {
+    /// Length of the path when the read began.
+    began_at: usize,
+    /// Servers whose messages from after that time have arrived.
+    pub heard: Vec<u64>,
 }
 
 /// A message that can arrive.
@@ -94,6 +106,7 @@ impl<'a, N: Node> Execution<'a, N> {
             execution.servers.push(Server {
                 state: Arc::new(actor.first_state(&node)),
                 sent: Rc::new(sent),
+                reads: BTreeMap::new(),
                 running: RefCell::new(Some(node)),
             });
         }
@@ -186,6 +199,7 @@ impl<'a, N: Node> Execution<'a, N> {
         server.running = RefCell::new(Some(node));
         if is_changed {
             server.state = Arc::new(state);
+            server.update_reads(&before, self.path.len());
             self.judge(step, &before);
         }
 
@@ -317,6 +331,12 @@ impl<'a, N: Node> Execution<'a, N> {
         let Some(position) = self.position_of(step) else {
             return;
         };
+        let Flight { from, sent_at, .. } = self.flights[position];
+        let reads = &mut self.servers[usize::from(actor_id(step.server))].reads;
+        for read in reads.values_mut().filter(|read| read.began_at < sent_at) {
+            read.heard.push(from);
+        }
+
         if self.network() == NetworkKind::Set {
             self.flights[position].has_arrived = true;
             return;
@@ -406,6 +426,27 @@ impl<N: Node> Server<N> {
     pub fn raft(&self) -> &RaftState {
         self.state.raft()
     }
+
+    /// Updates [`Server::reads`] after a step, with which the path has this length.
+    fn update_reads(&mut self, before: &Server<N>, length: usize) {
+        let (Some(old), Some(now)) = (&before.state.raft, &self.state.raft) else {
+            return;
+        };
+        if now.role != Role::Leader || now.configuration != old.configuration {
+            self.reads.clear();
+            return;
+        }
+
+        self.reads
+            .retain(|position, _| old.reads.get(*position) == Some(&None));
+        for position in old.reads.len()..now.reads.len() {
+            let read = OpenRead {
+                began_at: length,
+                heard: Vec::new(),
+            };
+            self.reads.insert(position, read);
+        }
+    }
 }
 
 impl<N: Node> Step<N> {
@@ -461,6 +502,7 @@ impl<N: Node> Clone for Server<N> {
         Server {
             state: Arc::clone(&self.state),
             sent: Rc::clone(&self.sent),
+            reads: self.reads.clone(),
             running: RefCell::new(None),
         }
     }

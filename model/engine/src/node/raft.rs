@@ -19,8 +19,8 @@ pub use super::recovery::PROGRESS;
 pub use super::rules::{
     APPEND_ONLY, APPLIES_COMMITTED, COMMIT_GROWS, COMMIT_IN_LOG, COMMIT_OWN_TERM, COMMIT_QUORUM,
     DURABLE, ELECTION_QUORUM, LEARNER, MATCH_GROWS, MATCH_STARTS, NO_SECOND_VOTE, ONE_CHANGE,
-    ONE_VOTE, OVERLAP, READS_ARE_LISTED, STALE_IS_IGNORED, STEPS_DOWN, TERM_GROWS, TRANSFER,
-    UP_TO_DATE,
+    ONE_VOTE, OVERLAP, READ_QUORUM, READS_ARE_LISTED, STALE_IS_IGNORED, STEPS_DOWN, TERM_GROWS,
+    TRANSFER, UP_TO_DATE,
 };
 pub use super::walks::{Walked, Walks};
 use crate::api::error::ACTORS_MAX;
@@ -41,7 +41,7 @@ use crate::api::error::ACTORS_MAX;
 ///
 /// Each step of each server must also follow the rules that the constants of this module name, such as [`ONE_VOTE`]. A
 /// violation of one usually shows the cause of a bug, long before it does harm. Only [random walks](Walks) check
-/// [`ELECTION_QUORUM`], [`UP_TO_DATE`], [`NO_SECOND_VOTE`], [`DURABLE`] and [`PROGRESS`], and they need inputs with a
+/// [`ELECTION_QUORUM`], [`READ_QUORUM`], [`UP_TO_DATE`], [`NO_SECOND_VOTE`], [`DURABLE`] and [`PROGRESS`], and they need inputs with a
 /// known [`Purpose`].
 ///
 /// [`Nodes::skip`](super::Nodes::skip) leaves out a rule that your Raft changes on purpose.

@@ -25,6 +25,8 @@ pub const COMMIT_QUORUM: &str = "a commit needs a majority";
 pub const COMMIT_OWN_TERM: &str = "a commit needs an entry of the leader's term";
 /// Name of the rule that a new leader has heard from a majority that has voted for it.
 pub const ELECTION_QUORUM: &str = "an election needs a majority";
+/// Name of the rule that a leader answers a read only after it has heard that no other was elected (§6.4 of the dissertation).
+pub const READ_QUORUM: &str = "a read needs news from a majority";
 /// Name of the election restriction (§5.4.1).
 pub const UP_TO_DATE: &str = "a vote needs an up-to-date log";
 /// Name of the rule that a server which has voted gives no vote to another candidate of that term.
@@ -161,6 +163,9 @@ impl<'a> Change<'a> {
         let mut broken = Vec::new();
         if !election_has_majority(self, execution) {
             broken.push(ELECTION_QUORUM);
+        }
+        if !read_has_majority(self, execution.server(self.id)) {
+            broken.push(READ_QUORUM);
         }
         if !vote_is_for_up_to_date_log(self, execution) {
             broken.push(UP_TO_DATE);
@@ -406,6 +411,18 @@ fn election_has_majority<N: Node>(step: &Change, execution: &Execution<N>) -> bo
     };
     let quorum = step.quorum();
     quorum.is_none_or(|quorum| quorum.has_majority(may_have_voted))
+}
+
+/// The voters that have been silent since a read began must be too few to have elected another leader.
+fn read_has_majority<N: Node>(step: &Change, server: &Server<N>) -> bool {
+    server.reads.iter().all(|(position, read)| {
+        let is_answered = matches!(step.after.reads.get(*position), Some(Some(_)));
+        let is_silent = |id: u64| id != step.id && !read.heard.contains(&id);
+        !is_answered
+            || step
+                .quorum()
+                .is_none_or(|quorum| !quorum.has_majority(is_silent))
+    })
 }
 
 fn has_restarted<N: Node>(execution: &Execution<N>, id: u64) -> bool {

@@ -4,7 +4,7 @@ use crate::api::report::PANIC;
 use crate::node::raft;
 
 /// All properties, the gravest first. A panic is last, because it often follows from a violation.
-pub const GRAVEST_FIRST: [&str; 30] = [
+pub const GRAVEST_FIRST: [&str; 31] = [
     raft::STATE_MACHINE_SAFETY,
     raft::LEADER_COMPLETENESS,
     raft::LINEARIZABLE_READS,
@@ -17,6 +17,7 @@ pub const GRAVEST_FIRST: [&str; 30] = [
     raft::COMMIT_QUORUM,
     raft::COMMIT_OWN_TERM,
     raft::ELECTION_QUORUM,
+    raft::READ_QUORUM,
     raft::UP_TO_DATE,
     raft::NO_SECOND_VOTE,
     raft::ONE_VOTE,

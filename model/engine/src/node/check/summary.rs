@@ -15,7 +15,8 @@ use crate::api::check::Vacuity;
 use crate::api::report::{Limit, RESTART};
 use crate::node::actor::Shown;
 use crate::node::raft::{
-    DURABLE, LINEARIZABLE_READS, NEXT_ABOVE_MATCH, PROGRESS, Purpose, READ_IS_TESTED, Raft,
+    DURABLE, LINEARIZABLE_READS, NEXT_ABOVE_MATCH, PROGRESS, Purpose, READ_IS_TESTED, READ_QUORUM,
+    Raft,
 };
 use crate::node::situations::{self, ESSENTIAL, OF_WALKS, Situation};
 
@@ -163,6 +164,9 @@ impl<N: Raft> Summary<N> {
             without_data.extend(NEED_PROGRESS);
         }
         let misses_reads = without_data.remove(LINEARIZABLE_READS) && self.has_reads();
+        if self.has_reads() && without_data.contains(NEXT_ABOVE_MATCH) {
+            without_data.insert(READ_QUORUM);
+        }
         if !self.shown.votes.load(Relaxed) {
             without_data.extend(NEED_VOTE);
         }
@@ -187,6 +191,7 @@ impl<N: Raft> Summary<N> {
             None => &format!("not checked with {max}"),
         };
         let mut only_in_walks = ONLY_IN_WALKS.to_vec();
+        only_in_walks.extend(self.has_reads().then_some(READ_QUORUM));
         if misses_reads && (self.walked.is_none() || self.walks_have_tested_read()) {
             only_in_walks.insert(0, LINEARIZABLE_READS);
         }

@@ -812,7 +812,10 @@ impl<N: Node> System for Nodes<N> {
 
     fn show(&self, state: &State<Self>) -> ServerState {
         match &state.raft {
-            Some(raft) => raft.show(),
+            Some(raft) => ServerState {
+                executed: state.answered_reads().map(reads::describe).collect(),
+                ..raft.show()
+            },
             None => show::fields(&state.view),
         }
     }

@@ -250,7 +250,8 @@ fn a_search_finds_the_harm_behind_a_rule_and_a_panic() {
 
     let trace = summary.violations[0].trace();
     assert!(
-        trace.contains("log [1@1], commit 1, a read at 0"),
+        trace.contains("log [1@1], commit 1, a read at 0 that began after 1 was committed")
+            && trace.contains("matchIndex 1, nextIndex 0"),
         "{trace}"
     );
 }

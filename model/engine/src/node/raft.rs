@@ -247,7 +247,6 @@ impl RaftState {
         let entries = (self.snapshot + 1..).zip(&self.log);
         let progress = self.progress.iter().filter(|_| self.role == Role::Leader);
         let members = self.configuration.clone().unwrap_or_default();
-        let answers = self.reads.iter().flatten();
 
         ServerState {
             role: self.role,
@@ -261,7 +260,6 @@ impl RaftState {
             commit: self.commit,
             snapshot: (self.snapshot > 0).then_some(self.snapshot),
             applied: self.applied.as_ref().map_or(0, |applied| applied.index),
-            executed: answers.map(|index| format!("a read at {index}")).collect(),
             members: self.configuration.as_ref().map(Configuration::to_string),
             voters: members.all_voters().map(|id| name(&id)).collect(),
             learners: members.learners.iter().map(name).collect(),

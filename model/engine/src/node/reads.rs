@@ -86,6 +86,15 @@ pub(super) fn floor(index: u64) -> u32 {
     u32::try_from(index).map_or(FLOOR_MAX, |index| index.min(FLOOR_MAX))
 }
 
+/// Returns the text for one of the [answered reads](NodeState::answered_reads).
+pub(super) fn describe((floor, answer): (u64, u64)) -> String {
+    if answer < floor {
+        format!("a read at {answer} that began after {floor} was committed")
+    } else {
+        format!("a read at {answer}")
+    }
+}
+
 impl<N: Node> NodeState<N> {
     /// Returns the reads that the server has answered: the floor of each, and the index at which it was answered.
     pub(super) fn answered_reads(&self) -> impl Iterator<Item = (u64, u64)> {

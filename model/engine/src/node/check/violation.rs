@@ -1,12 +1,14 @@
 //! A violation that new servers have repeated.
 
+use std::collections::BTreeMap;
+
 use raftlab_viewer::stream::{ServerState, Stream};
 
 use super::findings::Found;
 use super::properties::HARMS;
 use super::{Identity, Run};
 use crate::api::report::PANIC;
-use crate::node::raft::{PROGRESS, Raft, STEPS_DOWN};
+use crate::node::raft::{PROGRESS, Progress, Raft, STEPS_DOWN};
 use crate::panics::catch_panic;
 
 /// Note for a violation of [`STEPS_DOWN`], which knows its exceptions by the type of a message.
@@ -32,6 +34,9 @@ pub(super) fn confirm<N: Raft>(found: &Found<N>, run: &Run<N>) -> Result<Violati
     let property = finding.property;
     let cluster = run.unlimited_cluster(*servers, Identity::Past);
     let repeat = || {
+        // The first repetition learns which inputs begin a read, so that the second can say what each must see.
+        finding.confirm(&cluster)?;
+        cluster.actor().reads.adopt();
         let repeated = finding.confirm(&cluster)?;
         Some(Violation {
             property,
@@ -64,6 +69,9 @@ pub(super) fn caveats(violations: &[Violation], skip: &str) -> Vec<String> {
              purpose, give {skip} a part of its name"
         ));
     }
+    if HARMS.iter().any(is_violated) {
+        notes.push("note    one bug can hide others, so check again after your fix".into());
+    }
     if is_violated(&STEPS_DOWN) {
         notes.push(format!("note    {NAMES_OF_VOTES}"));
     }
@@ -71,13 +79,22 @@ pub(super) fn caveats(violations: &[Violation], skip: &str) -> Vec<String> {
 }
 
 impl Violation {
-    /// Returns the steps, each with the new state of its server, in several lines.
+    /// Returns the steps, each with what it has changed in its server, in several lines.
     pub fn trace(&self) -> String {
         let mut lines = Vec::new();
+        let mut shown = BTreeMap::new();
         for event in &self.stream.events {
             lines.push(format!("{:4}  {}", event.at, event.label));
             for (name, state) in &event.after {
-                lines.push(format!("        {name}: {}", describe(state)));
+                let mut now = vec![format!("        {name}: {}", describe(state))];
+                for (other, known) in state.progress.iter().filter(|(other, _)| *other != name) {
+                    let Progress { matched, next, .. } = known;
+                    now.push(format!(
+                        "            for {other}: matchIndex {matched}, nextIndex {next}"
+                    ));
+                }
+                let before = shown.insert(name, now.clone()).unwrap_or_default();
+                lines.extend(now.into_iter().filter(|line| !before.contains(line)));
             }
         }
         lines.join("\n")
@@ -115,6 +132,7 @@ fn describe(state: &ServerState) -> String {
     facts.extend(state.snapshot.map(|index| format!("snapshot {index}")));
     facts.push(format!("log [{}]", log.join(" ")));
     facts.push(format!("commit {}", state.commit));
+    facts.extend((state.applied > 0).then(|| format!("applied {}", state.applied)));
     facts.extend(state.members.clone());
     facts.extend(state.executed.iter().cloned());
     facts.join(", ")

@@ -1,7 +1,7 @@
 //! The test of liveness: once the faults end, any majority must elect a leader and commit a new entry.
 //!
 //! The schedule is as kind as it can be. Old messages are lost, new ones arrive in order, and disks are fast. A leader sends
-//! heartbeats, and only while there is none do the servers time out, one at a time. So a Raft that stalls here is not just
+//! heartbeats, and only servers that hear none time out, one at a time. So a Raft that stalls here is not just
 //! unlucky.
 
 use std::cmp::Reverse;
@@ -167,8 +167,33 @@ impl<'a, 'b, N: Node> Recovery<'a, 'b, N> {
                 }
             }
             self.give(id, Purpose::Expire)?;
+            self.wake_unaware_members()?;
         }
         Ok(())
+    }
+
+    /// Fires the timers of the members that several heartbeats have not made followers of the leader's term.
+    fn wake_unaware_members(&mut self) -> Result<(), String> {
+        for id in self.connected.clone() {
+            let Some(leader) = self.leader().filter(|leader| *leader != id) else {
+                continue;
+            };
+            let state = self.execution.server(id).raft();
+            let term = self.execution.server(leader).raft().term;
+            if self.is_member(id) && (state.role, state.term) != (Role::Follower, term) {
+                self.give(id, Purpose::Expire)?;
+                self.give(id, Purpose::Timeout)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether there is a leader, and its configuration has this server.
+    fn is_member(&self, id: u64) -> bool {
+        self.leader().is_some_and(|leader| {
+            let configuration = self.execution.server(leader).raft().configuration.as_ref();
+            configuration.is_none_or(|members| members.contains(id))
+        })
     }
 
     /// Gives a server an input, and takes the steps that follow from it. Returns false if the server does not offer it.
@@ -234,13 +259,11 @@ impl<'a, 'b, N: Node> Recovery<'a, 'b, N> {
         let (Some(leader), Some((_, index))) = (self.leader(), self.goal) else {
             return false;
         };
-        let configuration = self.execution.server(leader).raft().configuration.as_ref();
 
         let mut servers = self.connected.iter().zip(self.states());
         servers.all(|(id, state)| {
-            let is_member = configuration.is_none_or(|members| members.contains(*id));
             let follows = *id == leader || state.role == Role::Follower;
-            !is_member || follows && state.commit >= index
+            !self.is_member(*id) || follows && state.commit >= index
         })
     }
 

@@ -44,7 +44,16 @@ func (s *server) view() object {
 	status := s.raw.BasicStatus()
 	members := private[tracker.ProgressTracker](s.raw, "raft", "trk")
 	configuration := members.ConfState()
-	snapshotIndex, entries := s.log()
+	snapshotIndex, log := s.log()
+
+	// Equal entries can differ in size, because a field can be empty or absent. That moves the end of a batch.
+	entries, sizes := [][]any{}, []int{}
+	for _, entry := range log {
+		entries = append(entries, []any{entry.GetTerm(), text(entry)})
+		if s.batchSize == twoCommands {
+			sizes = append(sizes, proto.Size(entry))
+		}
+	}
 
 	progress, peers, answers := map[uint64]any{}, []string{}, []*uint64{}
 	if status.RaftState == raft.StateLeader {
@@ -67,7 +76,7 @@ func (s *server) view() object {
 			"outgoing": append([]uint64{}, configuration.VotersOutgoing...),
 			"learners": append([]uint64{}, configuration.Learners...),
 		},
-		"library": []any{members.Votes, peers, s.privateState()}, "application": s.application(),
+		"library": []any{members.Votes, peers, sizes, s.privateState()}, "application": s.application(),
 	}
 	// The library uses the configuration of a snapshot before the state machine has it.
 	if s.applied() >= snapshotIndex {
@@ -86,23 +95,20 @@ func (s *server) inFlight(messages *tracker.Inflights) (indexes []uint64) {
 }
 
 // log returns the index of the snapshot and the entries after it, with those that are not on disk yet.
-func (s *server) log() (uint64, [][]any) {
+func (s *server) log() (uint64, []*pb.Entry) {
 	index, all := s.saved.Metadata.GetIndex(), s.stored()
 	if newer := *private[*pb.Snapshot](s.raw, "raft", "raftLog", "unstable", "snapshot"); newer != nil {
 		index, all = newer.Metadata.GetIndex(), nil
 	}
 
-	entries := [][]any{}
+	var entries []*pb.Entry
 	offset := *private[uint64](s.raw, "raft", "raftLog", "unstable", "offset")
 	for _, entry := range all {
 		if entry.GetIndex() < offset {
-			entries = append(entries, []any{entry.GetTerm(), text(entry)})
+			entries = append(entries, entry)
 		}
 	}
-	for _, entry := range *private[[]*pb.Entry](s.raw, "raft", "raftLog", "unstable", "entries") {
-		entries = append(entries, []any{entry.GetTerm(), text(entry)})
-	}
-	return index, entries
+	return index, append(entries, *private[[]*pb.Entry](s.raw, "raft", "raftLog", "unstable", "entries")...)
 }
 
 func (s *server) stored() []*pb.Entry {

@@ -23,8 +23,8 @@ const ROUNDS: u64 = 30;
 const ROUNDS_PER_ENTRY: u64 = 2;
 /// Number of steps after which the next round begins, even if the servers still answer each other.
 const STEPS_MAX: usize = 200;
-/// In one of this many rounds, a leader hears from its transport, and its timer expires. That ends the wait for a snapshot
-/// or a transfer that cannot succeed.
+/// In one of this many rounds, a leader that gets nowhere hears from its transport, and its timer expires. That ends the
+/// wait for a snapshot or a transfer that cannot succeed.
 const TIMERS_EVERY: u64 = 5;
 
 /// The end of a [`Recovery`].
@@ -147,6 +147,7 @@ impl<'a, 'b, N: Node> Recovery<'a, 'b, N> {
 
     /// Takes a round with this leader.
     fn replicate(&mut self, id: u64, round: u64) -> Result<(), String> {
+        let before: Vec<_> = self.states().cloned().collect();
         let leader = self.execution.server(id).raft();
         let known_goal = self.goal.filter(|(term, _)| *term == leader.term);
         let (term, index) = known_goal.unwrap_or((leader.term, leader.last_index() + 1));
@@ -160,7 +161,10 @@ impl<'a, 'b, N: Node> Recovery<'a, 'b, N> {
         if still_leads && !self.give(id, Purpose::Heartbeat)? {
             self.is_in_doubt = true;
         }
-        if round.is_multiple_of(TIMERS_EVERY) && !self.has_recovered() {
+
+        // The timer may end the leader's term, and with it a long repair. Servers that go round in circles get it once.
+        let is_stuck = self.states().eq(&before) || round == ROUNDS / 2;
+        if is_stuck && round.is_multiple_of(TIMERS_EVERY) && !self.has_recovered() {
             for report in self.all_offered(id, Purpose::Report) {
                 if self.execution.offers(&report) {
                     self.take_one(&report)?;

@@ -290,10 +290,6 @@ impl Configuration {
         self.learners.contains(&id) && self.all_voters().all(|voter| voter != id)
     }
 
-    pub(super) fn has_only_voters(&self, ids: impl Iterator<Item = u64>) -> bool {
-        self.outgoing.is_empty() && self.voters.iter().copied().eq(ids)
-    }
-
     /// Returns whether the servers that agree are a majority of the voters, and of the outgoing ones, if there are any.
     pub(super) fn has_majority(&self, agrees: impl Fn(u64) -> bool) -> bool {
         let is_majority = |voters: &BTreeSet<u64>| {

@@ -32,7 +32,8 @@ const TIMERS_EVERY: u64 = 5;
 pub(super) enum Outcome {
     Recovered,
     Stalled,
-    /// The servers do not offer the inputs that a recovery needs, or may need others, whose meaning is not known.
+    /// The servers do not offer the inputs that a recovery needs, or may need others, whose meaning is not known. Or a change
+    /// of the members has left them without a majority.
     Unknown,
 }
 
@@ -56,21 +57,27 @@ pub(super) struct Recovery<'a, 'b, N: Node> {
     is_in_doubt: bool,
 }
 
-/// Returns the servers that take part in a recovery, if the faults end among the `connected` ones. If these are no
-/// majority, or if configurations differ from the cluster, it takes all servers to be sure of a majority of each.
+/// Returns the servers that take part in a recovery, if the faults end among the `connected` ones. If these are not a
+/// majority of every server's configuration, it takes all servers.
 pub(super) fn participants<N: Node>(execution: &Execution<N>, connected: &[u64]) -> Vec<u64> {
-    let is_plain = |id: u64| {
-        let raft = execution.server(id).raft();
-        let configuration = raft.configuration.as_ref();
-        let all_vote = configuration.is_none_or(|members| members.has_only_voters(execution.ids()));
-        all_vote && !raft.log.iter().any(Entry::is_change)
-    };
-
-    let is_majority = connected.len() > execution.servers.len() / 2;
-    if is_majority && execution.ids().all(is_plain) {
+    if execution
+        .ids()
+        .all(|id| suffice_for(id, execution, connected))
+    {
         connected.to_vec()
     } else {
         execution.ids().collect()
+    }
+}
+
+/// Returns whether the `connected` servers are known to be a majority of the configuration of server `id`.
+fn suffice_for<N: Node>(id: u64, execution: &Execution<N>, connected: &[u64]) -> bool {
+    let raft = execution.server(id).raft();
+    let servers = execution.servers.len();
+    match &raft.configuration {
+        _ if connected.len() == servers => true,
+        Some(members) => members.has_majority(|voter| connected.contains(&voter)),
+        None => connected.len() > servers / 2 && !raft.log.iter().any(Entry::is_change),
     }
 }
 
@@ -247,6 +254,7 @@ impl<'a, 'b, N: Node> Recovery<'a, 'b, N> {
         let server = self.execution.server(from);
         let mut inputs = server.state.inputs.iter();
         self.is_in_doubt |= inputs.any(|input| Purpose::of(input).is_none());
+        self.is_in_doubt |= !suffice_for(from, self.execution, &self.connected);
 
         for (to, message) in server.sent.iter() {
             if self.connected.contains(to) {

@@ -10,10 +10,11 @@ use std::sync::Arc;
 use super::archive::Archive;
 use super::counterexample::{Finding, SHRINK_BRIEFLY, SHRINK_FULLY, repeat};
 use super::execution::{Execution, Path, Step};
+use super::purpose::Purpose;
 use super::recovery::{self, Outcome, PROGRESS, Recovery};
 use super::situations::Observer;
 use super::swarm::Swarm;
-use super::{Node, Nodes};
+use super::{Event, Node, Nodes};
 use crate::api::error::Error;
 use crate::api::guide::{Guide, Tally};
 use crate::api::report::{Discovery, PANIC};
@@ -21,6 +22,8 @@ use crate::walk::Rng;
 
 /// Number of steps that a walk tries.
 const STEPS_PER_WALK: usize = 32;
+/// Number of steps of a disk or a state machine that count as one. Otherwise, they would take up most of a walk.
+const BACKGROUND_PER_STEP: usize = 8;
 /// One in this many walks ends with a test of liveness.
 const RECOVERY_ONE_IN: usize = 12;
 
@@ -100,11 +103,20 @@ impl<'a, N: Node> Walks<'a, N> {
     /// Adds random steps to an execution, and sometimes a recovery. Returns the message of a panic as an error.
     fn extend(&mut self, execution: &mut Execution<'a, N>) -> Result<(), String> {
         let mut swarm = Swarm::random(execution, &mut self.rng);
-        for _ in 0..STEPS_PER_WALK {
+        let mut budget = STEPS_PER_WALK * BACKGROUND_PER_STEP;
+        while budget > 0 {
             let Some(step) = swarm.choose(execution, &mut self.rng) else {
                 break;
             };
             self.take(execution, &step)?;
+
+            let is_background = matches!(&step.event, Event::Input(input) if Purpose::of(input).is_some_and(Purpose::is_background));
+            let cost = if is_background {
+                1
+            } else {
+                BACKGROUND_PER_STEP
+            };
+            budget = budget.saturating_sub(cost);
         }
 
         let is_skipped = self.cluster.actor().skipped.contains(&PROGRESS);

@@ -31,7 +31,7 @@ pub struct Settings {
     pub config: Config,
     /// True if a write reaches the disk only with [`Input::Sync`].
     pub has_slow_disk: bool,
-    /// True if a committed entry is applied only with [`Input::Apply`].
+    /// True if a committed entry is applied only with [`Input::Apply`], and if the cache of entries is cold at first.
     pub has_slow_machine: bool,
     /// True if a leader takes its `Ready` only with [`Input::Sync`], so that several events share one.
     pub is_busy: bool,
@@ -77,6 +77,8 @@ pub enum News {
     Unreachable(u64),
     /// The follower itself asks for a snapshot.
     SnapshotWanted,
+    /// The entries that it needs have been read from the disk.
+    Fetched,
 }
 
 /// A client's read.
@@ -148,6 +150,8 @@ impl Server {
         let store = Store {
             log: disk.clone(),
             machine: disk.snapshot.clone(),
+            is_slow: settings.has_slow_machine,
+            fetches: Default::default(),
         };
         let config = Config {
             applied: disk.snapshot.index,
@@ -350,6 +354,10 @@ impl Node for Server {
                 !self.unsynced.is_empty() || self.raw.has_ready(),
             ),
             (Input::Apply, self.can_apply()),
+            (
+                Input::Report(News::Fetched),
+                !self.raw.store().fetches.borrow().is_empty(),
+            ),
         ];
 
         let mut inputs = Vec::new();
@@ -404,6 +412,12 @@ impl Node for Server {
             }
             Input::Report(News::Unreachable(id)) => raw.report_unreachable(id),
             Input::Report(News::SnapshotWanted) => _ = raw.request_snapshot(),
+            Input::Report(News::Fetched) => {
+                raw.mut_store().is_slow = false;
+                for context in raw.store().fetches.take() {
+                    raw.on_entries_fetched(context);
+                }
+            }
             Input::Sync if raw.has_ready() => self.handle_ready(),
             Input::Sync => self.sync(),
             Input::Apply => self.apply(),

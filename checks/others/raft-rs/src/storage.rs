@@ -1,5 +1,7 @@
 //! A server's log, in memory and on disk, and its state machine.
 
+use std::cell::RefCell;
+
 use raft::prelude::*;
 use raft::{Error, GetEntriesContext, Result, StorageError};
 
@@ -17,6 +19,10 @@ pub struct Store {
     pub log: Log,
     /// The state machine. Commands have no effect here, so it is only the last applied entry and the configuration.
     pub machine: SnapshotMetadata,
+    /// True if applied entries must first be fetched from the disk, where the library allows that.
+    pub is_slow: bool,
+    /// The library's requests that wait for such entries.
+    pub fetches: RefCell<Vec<GetEntriesContext>>,
 }
 
 impl Log {
@@ -53,11 +59,16 @@ impl Storage for Store {
         low: u64,
         high: u64,
         max_size: impl Into<Option<u64>>,
-        _: GetEntriesContext,
+        context: GetEntriesContext,
     ) -> Result<Vec<Entry>> {
         if low <= self.log.snapshot.index {
             return Err(Error::Store(StorageError::Compacted));
         }
+        if self.is_slow && low <= self.machine.index && context.can_async() {
+            self.fetches.borrow_mut().push(context);
+            return Err(Error::Store(StorageError::LogTemporarilyUnavailable));
+        }
+
         let mut entries = self.log.entries.clone();
         entries.retain(|entry| (low..high).contains(&entry.index));
         raft::util::limit_size(&mut entries, max_size.into());

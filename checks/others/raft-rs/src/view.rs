@@ -125,6 +125,8 @@ fn application_text(server: &Server) -> String {
         server.unapplied.len(),
         log_text(&server.disk)
     );
+    let store = server.raw.store();
+    let _ = write!(text, " {} {:?}", store.is_slow, store.fetches);
     for write in &server.unsynced {
         let _ = write!(text, "; {}", log_text(&write.log));
         for message in &write.messages {

@@ -332,9 +332,10 @@ static const char *role_state(json_t *progress, unsigned voters) {
         json_object_set_new(progress, format("%llu", r->configuration.servers[i].id),
                             json_pack("{sI sI}", "matched", p->matched, "next", p->next));
         bool has_contact = p->last_recv != ULLONG_MAX && p->last_recv >= r->election_timer_start;
+        bool is_snapshot_overdue = p->snapshot_index > 0 && age(p->snapshot_sent) > 1;
 
-        text = format("%s; %d %d %d %d %d %llu", text, p->state, p->catch_up, age(p->last_send) == 0, has_contact,
-                      age(p->last_recv), p->snapshot_index);
+        text = format("%s; %d %d %d %d %d %llu %d", text, p->state, p->catch_up, age(p->last_send) == 0, has_contact,
+                      age(p->last_recv), p->snapshot_index, is_snapshot_overdue);
     }
     return text;
 }

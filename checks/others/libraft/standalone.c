@@ -145,6 +145,25 @@ static void a_demoted_leader_refuses_to_campaign(void) {
     }
 }
 
+static void a_refused_pre_vote_hides_the_term(void) {
+    start_with_leader(3, 0);
+    for (raft_id id = 1; id <= 3; id++) raft_set_pre_vote(raft(id), true);
+
+    /* Server 2 gets an entry that server 3 lacks. Then it misses two elections, after which the leader sends nothing. */
+    submit(1, 'x', "12");
+    for (int i = 0; i < 2; i++) {
+        elect(1, "13");
+        run("");
+    }
+
+    /* Server 1 is down. Server 2 has the longer log, and server 3 the later term. */
+    for (int i = 0; i < 10; i++) {
+        raft_id id = 2 + i % 2;
+        elect(id, "23");
+        commit(id, 'a', "23");
+    }
+}
+
 static bool is_rejection(const struct job *job) {
     const struct raft_message *message = &job->message;
     return job->kind == MESSAGE && message->type == RAFT_APPEND_ENTRIES_RESULT && message->append_entries_result.rejected > 0;
@@ -243,6 +262,7 @@ int main(void) {
     missing += RUN(a_refusal_counts_as_an_acknowledgement) != LOST_WRITE;
     missing += RUN(a_promoted_server_refuses_to_vote) != NO_COMMIT;
     missing += RUN(a_demoted_leader_refuses_to_campaign) != NO_COMMIT;
+    missing += RUN(a_refused_pre_vote_hides_the_term) != NO_COMMIT;
     missing += RUN(a_late_rejection_stops_the_replication) != NO_COMMIT;
     missing += RUN(a_snapshot_arrives_while_one_is_taken) != CRASH;
     missing += RUN(a_follower_appends_entries_from_before_its_snapshot) != CRASH;

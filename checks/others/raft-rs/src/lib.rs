@@ -179,7 +179,7 @@ impl Server {
         let store = self.raw.store();
         let is_risky = store.machine.index < store.log.snapshot.index
             || raft.prs().is_singleton() && !self.unsynced.is_empty();
-        raft.promotable() && !(is_risky && self.settings.is_careful)
+        !(is_risky && self.settings.is_careful)
     }
 
     /// Returns the configuration that the library uses. It lists the ids in an order that depends on earlier changes.
@@ -257,9 +257,15 @@ impl Server {
         // The library sees the write at once, but a crash loses it until it is synced.
         let writes = ready.must_sync() || ready.hs().is_some();
         self.raw.mut_store().log.write(&ready);
+        let earlier = self.unsynced.back().map_or(&self.disk, |write| &write.log);
+        let durable = if writes {
+            &self.raw.store().log
+        } else {
+            earlier
+        };
         self.unsynced.push_back(Write {
             number: ready.number(),
-            log: self.raw.store().log.clone(),
+            log: durable.clone(),
             messages: ready.take_persisted_messages(),
         });
         self.raw.advance_append_async(ready);
@@ -343,7 +349,10 @@ impl Node for Server {
                 Input::Report(News::SnapshotWanted),
                 raft.leader_id > 0 && !self.is_leader() && !self.settings.is_careful,
             ),
-            (Input::Timeout, !self.is_leader() && self.may_campaign()),
+            (
+                Input::Timeout,
+                !self.is_leader() && raft.promotable() && self.may_campaign(),
+            ),
             (
                 Input::Expire,
                 raft.check_quorum || raft.lead_transferee.is_some(),

@@ -71,6 +71,8 @@ fn checks() -> Vec<(&'static str, Settings, Check)> {
     let simple = |settings| Settings { omits: Some(is_joint_change), ..settings };
     let with = |pre_vote, check_quorum| Settings { config: Config { pre_vote, check_quorum, ..Config::default() }, ..three() };
     let until_harm = |bounds| Check { keep_going: None, ..within(bounds) };
+    // Without `check_quorum`, a server with a later term can stay cut off: see `README.md`.
+    let only_safety = || Check { skip: vec!["nextIndex".into(), "progress".into()], ..automatic() };
 
     vec![
         // The defects.
@@ -100,10 +102,10 @@ fn checks() -> Vec<(&'static str, Settings, Check)> {
         ("snapshots", three(), within("timeout=1 propose=1 compact=1 report=1")),
         ("slow-disks", slow(three()), within("timeout=1 restart=1")),
         // All features together.
-        ("together", careful(three()), automatic()),
+        ("together", careful(three()), only_safety()),
         ("together-with-pre-vote", careful(with(true, true)), automatic()),
-        ("together-with-a-spare", Settings { servers: 4, ..careful(three()) }, automatic()),
-        ("together-and-slow", Settings { has_slow_machine: true, ..careful(busy(slow(three()))) }, automatic()),
+        ("together-with-a-spare", Settings { servers: 4, ..careful(three()) }, only_safety()),
+        ("together-and-slow", Settings { has_slow_machine: true, ..careful(busy(slow(three()))) }, only_safety()),
     ]
 }
 

@@ -34,6 +34,7 @@ pysyncobj=(--network ordered --skip nextIndex -- python3 pysyncobj/server.py)
 expect 'Machine Safety” is violated in step 20' --max timeout=2,heartbeat=2,compact=1 "${pysyncobj[@]}" \
     --without timeout@3,propose@1,propose@3,heartbeat@1,compact@1,compact@3
 expect 'matchIndex” is violated in step 16' --servers 2 --max timeout=1,propose=2,heartbeat=2 "${pysyncobj[@]}"
+expect 'matchIndex” is violated' --seed 1 --skip progress "${pysyncobj[@]}" --without change,compact
 expect 'matchIndex” is violated in step 15' --servers 2 --max timeout=1,propose=2,heartbeat=2,compact=1,restart=1 "${pysyncobj[@]}"
 expect 'Completeness” is violated in step 14' --max timeout=2,propose=0,heartbeat=1,change=2,restart=1 "${pysyncobj[@]}" --careful
 expect 'Completeness” is violated in step 10' --skip 'one change' --max timeout=2,propose=0,change=2 "${pysyncobj[@]}"
@@ -46,7 +47,8 @@ fi
 cc -o "$out/standalone" libraft/standalone.c -l:libraft.a
 "$out/standalone"
 cc -O2 -o "$out/libraft" libraft/server.c -l:libraft.a -ljansson
-libraft=(--term-order off --skip later --skip next -- "$out/libraft" --uniform)
+expect 'changes the voters” is violated' --term-order off --max timeout=1,propose=0,change=1 -- "$out/libraft" --uniform
+libraft=(--term-order off --skip later --skip next --skip voters -- "$out/libraft" --uniform)
 expect 'Machine Safety” is violated in step 8' "${pair[@]}" --max timeout=1,change=1,heartbeat=1 "${libraft[@]}"
 expect 'Machine Safety” is violated in step 8' "${pair[@]}" --max timeout=1,propose=0,change=2 "${libraft[@]}"
 expect 'Election Safety” is violated in step 8' "${pair[@]}" --max timeout=2,propose=0,change=1 "${libraft[@]}"

@@ -234,8 +234,8 @@ fn a_commit_needs_a_majority_of_the_voters_of_both_configurations() {
 
 #[test]
 fn a_leader_changes_its_configuration_in_steps_that_overlap() {
-    let old = with_members(leader(1, &[], 0), [&[1, 2, 3], &[], &[]]);
-    let changed = |members| with_members(leader(1, &[(1, "change")], 0), members);
+    let old = with_members(leader(1, &[(1, "")], 1), [&[1, 2, 3], &[], &[]]);
+    let changed = |members| with_members(leader(1, &[(1, ""), (1, "change")], 1), members);
     assert_violates(&[old.clone(), changed([&[1, 2, 3, 4], &[], &[]])], &[]);
     assert_violates(&[old.clone(), changed([&[1, 4, 5], &[1, 2, 3], &[]])], &[]);
     assert_violates(&[old, changed([&[1, 2, 4], &[], &[]])], &[raft::OVERLAP]);
@@ -244,6 +244,19 @@ fn a_leader_changes_its_configuration_in_steps_that_overlap() {
     let second_change = |commit| [leader(1, &log[..1], commit), leader(1, &log, commit)];
     assert_violates(&second_change(1), &[]);
     assert_violates(&second_change(0), &[raft::ONE_CHANGE]);
+}
+
+#[test]
+fn a_new_leader_commits_before_it_changes_the_voters_in_one_step() {
+    let log = [(1, ""), (2, "change")];
+    let old = with_members(leader(2, &log[..1], 1), [&[1, 2, 3], &[], &[]]);
+    let change_to = |members| [old.clone(), with_members(leader(2, &log, 1), members)];
+    assert_violates(
+        &change_to([&[1, 2], &[], &[]]),
+        &[raft::CHANGE_AFTER_COMMIT],
+    );
+    assert_violates(&change_to([&[1, 2], &[1, 2, 3], &[]]), &[]);
+    assert_violates(&change_to([&[1, 2, 3], &[], &[4]]), &[]);
 }
 
 #[test]

@@ -41,6 +41,8 @@ pub const STALE_IS_IGNORED: &str = "stale messages change nothing";
 pub const STEPS_DOWN: &str = "a later term makes a server a follower";
 /// Name of the rule that a leader begins no change of the configuration before the last one is committed.
 pub const ONE_CHANGE: &str = "one change at a time";
+/// Name of the rule that a leader commits an entry of its term before it changes the voters in a single step.
+pub const CHANGE_AFTER_COMMIT: &str = "a new leader commits before it changes the voters";
 /// Name of the rule that every majority of a leader's new configuration meets every majority of the old one.
 pub const OVERLAP: &str = "successive configurations overlap";
 /// Name of the rule that a server which knows that it is a learner does not campaign.
@@ -86,7 +88,7 @@ struct Delivery<'a> {
 type Rule = fn(&Change) -> bool;
 
 /// The rules that read only the server that takes the step.
-const LOCAL: [(&str, Rule); 17] = [
+const LOCAL: [(&str, Rule); 18] = [
     (APPEND_ONLY, leader_only_appends),
     (COMMIT_IN_LOG, commit_is_in_log),
     (COMMIT_QUORUM, commit_has_majority),
@@ -95,6 +97,7 @@ const LOCAL: [(&str, Rule); 17] = [
     (STALE_IS_IGNORED, stale_message_is_ignored),
     (STEPS_DOWN, steps_down),
     (ONE_CHANGE, changes_one_at_a_time),
+    (CHANGE_AFTER_COMMIT, commits_before_change),
     (OVERLAP, configurations_overlap),
     (LEARNER, learner_does_not_campaign),
     (TRANSFER, transfer_takes_no_command),
@@ -321,6 +324,24 @@ fn changes_one_at_a_time(step: &Change) -> bool {
     let after = step.after;
     let appends_change = step.appended().any(|index| after.has_change_at(index));
     !appends_change || after.uncommitted_changes() <= 1
+}
+
+/// Tests the rule that Ongaro added in 2015 (<https://groups.google.com/g/raft-dev/c/t4xj6dJTP6E>). A joint configuration does
+/// not need it, nor does one that counts only once it is applied, nor a sole voter.
+fn commits_before_change(step: &Change) -> bool {
+    let Change { before, after, .. } = step;
+    let (Some(old), Some(new)) = (&before.configuration, &after.configuration) else {
+        return true;
+    };
+    let is_single_step =
+        old.voters != new.voters && old.voters.len() > 1 && new.outgoing.is_empty();
+    let appends_change = step.appended().any(|index| after.has_change_at(index));
+    if !is_single_step || !appends_change {
+        return true;
+    }
+
+    let committed = after.entry(after.commit);
+    after.commit > 0 && committed.is_none_or(|entry| entry.term == after.term)
 }
 
 /// Tests a leader that goes over to the configuration of one entry. Several entries at once may lead anywhere.

@@ -4,7 +4,7 @@ use crate::api::report::PANIC;
 use crate::node::raft;
 
 /// All properties, the gravest first. A panic is last, because it often follows from a violation.
-pub const GRAVEST_FIRST: [&str; 31] = [
+pub const GRAVEST_FIRST: [&str; 32] = [
     raft::STATE_MACHINE_SAFETY,
     raft::LEADER_COMPLETENESS,
     raft::LINEARIZABLE_READS,
@@ -25,6 +25,7 @@ pub const GRAVEST_FIRST: [&str; 31] = [
     raft::STALE_IS_IGNORED,
     raft::STEPS_DOWN,
     raft::ONE_CHANGE,
+    raft::CHANGE_AFTER_COMMIT,
     raft::OVERLAP,
     raft::LEARNER,
     raft::PROGRESS,

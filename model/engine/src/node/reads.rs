@@ -77,7 +77,9 @@ impl KnownReads {
 
 /// Returns the index of the last command that a server with this record has considered committed, or 0.
 pub(super) fn last_command(record: &Record) -> u64 {
-    let commands = record.committed().filter(|(_, entry)| entry.is_command());
+    // No client can know of a commit that a crash may still undo.
+    let public = record.public.as_deref().unwrap_or(record);
+    let commands = public.committed().filter(|(_, entry)| entry.is_command());
     commands.last().map_or(0, |(index, _)| index)
 }
 

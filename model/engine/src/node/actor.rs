@@ -547,10 +547,9 @@ impl<N: Node> Replay<N> {
         };
         let is_sync = |input| Purpose::of(input) == Some(Purpose::Sync);
         let has_answered = now.reads.iter().flatten().ne(old.reads.iter().flatten());
-        is_sole_voter
-            && next.inputs.iter().any(is_sync)
-            && now.applied == old.applied
-            && !has_answered
+        // Without `applied`, a commit must count as confirmed.
+        let has_applied_nothing = now.applied.is_some() && now.applied == old.applied;
+        is_sole_voter && next.inputs.iter().any(is_sync) && has_applied_nothing && !has_answered
     }
 
     /// Returns the events of a node in this state that stateright models as timers: all but deliveries.

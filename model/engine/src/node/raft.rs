@@ -47,7 +47,8 @@ use crate::api::error::ACTORS_MAX;
 /// [`Nodes::skip`](super::Nodes::skip) leaves out a rule that your Raft changes on purpose.
 ///
 /// Each node is compared with the others, and with its own past, which it may have forgotten in a restart. Only a sole
-/// voter that offers [`Purpose::Sync`] may lose a term or a commit, if it has neither sent nor applied anything since.
+/// voter that offers [`Purpose::Sync`] may lose a term or a commit, if it has sent nothing since, and
+/// [`RaftState::applied`] shows that it has applied nothing.
 ///
 /// A property is *not checked* if [`RaftState`] never has the data for it, such as [`RaftState::progress`].
 ///

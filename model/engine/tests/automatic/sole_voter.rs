@@ -11,6 +11,7 @@ struct SoleVoter {
     commands: u8,
     /// True if it applies a command before the disk has it.
     is_hasty: bool,
+    shows_applied: bool,
 }
 
 impl Node for SoleVoter {
@@ -68,7 +69,7 @@ impl Raft for SoleVoter {
             &view.disk
         };
         RaftState {
-            applied: Some(Applied {
+            applied: view.shows_applied.then(|| Applied {
                 index: source.commit,
                 state: format!("{:?}", source.log),
             }),
@@ -81,9 +82,14 @@ impl Raft for SoleVoter {
 fn a_crash_may_undo_only_what_nobody_has_seen() {
     let mut check = super::small(&[("timeout", 2), ("propose", 2), ("restart", 1)]);
     check.servers = Some(1);
-    for (is_hasty, verdict) in [(false, Verdict::Verified), (true, Verdict::Violated)] {
+    for (is_hasty, shows_applied, verdict) in [
+        (false, true, Verdict::Verified),
+        (true, true, Verdict::Violated),
+        (true, false, Verdict::Violated),
+    ] {
         let start = move |_, _: &[u64]| SoleVoter {
             is_hasty,
+            shows_applied,
             ..SoleVoter::default()
         };
         assert_eq!(check.run(start, "target/explorations/sole-voter"), verdict);

@@ -289,7 +289,9 @@ fn without_search(overtime: Duration) -> Summary<Flawed> {
 
 #[test]
 fn a_test_fails_without_the_required_walks() {
-    assert!(!without_search(Duration::ZERO).passes());
+    let summary = without_search(Duration::ZERO);
+    assert!(!summary.passes());
+    assert!(summary.lines().concat().contains("for lack of data"));
 }
 
 #[test]

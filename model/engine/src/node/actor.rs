@@ -12,7 +12,7 @@ use parking_lot::RwLock;
 use stateright::actor::{Actor, Id, Out, model_timeout};
 
 use super::purpose::Purpose;
-use super::raft::{LINEARIZABLE_READS, RaftState, Record};
+use super::raft::{LINEARIZABLE_READS, RaftState, Record, Role};
 use super::reads::{FLOOR_MAX, KnownReads};
 use super::rules::Change;
 use super::terms::Lifetimes;
@@ -316,6 +316,7 @@ pub struct Replay<N: Node> {
 pub(super) struct Shown {
     inputs: RwLock<BTreeSet<String>>,
     pub votes: AtomicBool,
+    pub progress: AtomicBool,
     pub reads: AtomicBool,
 }
 
@@ -512,6 +513,10 @@ impl<N: Node> Replay<N> {
         next.record.public = is_private.then(|| public.unwrap_or(&before.record).clone().into());
 
         if let Some(shown) = &self.shown {
+            shown.progress.fetch_or(
+                now.role == Role::Leader && !now.progress.is_empty(),
+                Relaxed,
+            );
             shown.votes.fetch_or(now.vote.is_some(), Relaxed);
             shown.reads.fetch_or(!now.reads.is_empty(), Relaxed);
         }

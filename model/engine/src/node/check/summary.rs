@@ -153,14 +153,21 @@ impl<N: Raft> Summary<N> {
             let names = skipped.join("; ");
             lines.push(format!("note    not checked, because of {skip}: {names}"));
         }
-        let Some(Search { report, .. }) = self.finished() else {
+        let report = self.finished().map(|search| &search.report);
+        if report.is_none() {
             let growing = self.search.iter().flat_map(|search| &search.report.growing);
             lines.extend(growing.map(|field| format!("note    {field}")));
-            return lines;
-        };
+            if self.walked.is_none() {
+                return lines;
+            }
+        }
 
-        let mut without_data: BTreeSet<_> = report.unchecked.iter().copied().collect();
-        if without_data.contains(NEXT_ABOVE_MATCH) {
+        let mut without_data: BTreeSet<_> = report
+            .iter()
+            .flat_map(|report| &report.unchecked)
+            .copied()
+            .collect();
+        if !self.shown.progress.load(Relaxed) {
             without_data.extend(NEED_PROGRESS);
         }
         let misses_reads = without_data.remove(LINEARIZABLE_READS) && self.has_reads();
@@ -208,7 +215,7 @@ impl<N: Raft> Summary<N> {
                 lines.push(format!("note    {why}: {}", names.join("; ")));
             }
         }
-        for assumption in &report.assumptions {
+        for assumption in report.iter().flat_map(|report| &report.assumptions) {
             lines.push(format!("assumes {assumption}"));
         }
         lines

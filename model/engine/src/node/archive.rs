@@ -38,7 +38,7 @@ const ITEMS_DRAWN: usize = 6;
 /// One in this many executions replaces a shorter one with the same abstract state, because it has other messages in flight.
 const REPLACE_ONE_IN: usize = 16;
 
-/// The executions from which walks go on.
+/// The executions from which walks start.
 pub(super) struct Archive<'a, N: Node> {
     /// Executions by the [`effect`] of their last step, and then by its [`circumstances`].
     by_step: Pool<Pool<Execution<'a, N>>>,

@@ -10,7 +10,7 @@ use crate::api::report::{Discovery, PANIC};
 use crate::platform::Instant;
 use crate::walk::{self, Outcome, Walk, Walkable};
 
-/// Time for shrinking a path while the walks go on, and may well find a shorter one.
+/// Time for shrinking a path during the walks. It is short, because a later walk may find a better path.
 pub(super) const SHRINK_BRIEFLY: Duration = Duration::from_secs(1);
 /// Time for shrinking a path that is shown.
 pub(super) const SHRINK_FULLY: Duration = Duration::from_secs(8);

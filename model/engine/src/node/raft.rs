@@ -172,7 +172,7 @@ pub(super) struct Record {
     pub(super) committed_in: u64,
     /// Entries that the node has truncated or lost.
     pub(super) discarded: BTreeSet<Placed<String>>,
-    /// The record before the last steps, if nobody else can know of these. A crash then undoes them.
+    /// The record to which a crash returns, if the latest steps exist only in the memory of a sole voter.
     pub(super) public: Option<Box<Record>>,
 }
 

@@ -169,7 +169,7 @@ impl<'a, 'b, N: Node> Recovery<'a, 'b, N> {
             self.is_in_doubt = true;
         }
 
-        // The timer may end the leader's term, and with it a long repair. Servers that go round in circles get it once.
+        // The timer may end the leader's term, and with it a long repair. It also fires once halfway, in case the states change in a cycle.
         let is_stuck = self.states().eq(&before) || round == ROUNDS / 2;
         if is_stuck && round.is_multiple_of(TIMERS_EVERY) && !self.has_recovered() {
             for report in self.all_offered(id, Purpose::Report) {

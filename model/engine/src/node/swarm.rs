@@ -87,6 +87,7 @@ impl<N: Node> Swarm<N> {
             taken: Vec::new(),
             previous: None,
         };
+
         if rng.below(SLOW_ONE_IN) == 0 {
             swarm.slow = Some(rng.one_of(&swarm.connected));
             swarm.recent_steps = RECENT_STEPS_MAX;

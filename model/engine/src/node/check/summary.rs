@@ -261,6 +261,7 @@ impl<N: Raft> Summary<N> {
             "no execution of {} servers within {limits} violates a property",
             self.servers
         )];
+
         let skipped = properties::named(&self.options.skip);
         if !skipped.is_empty() {
             sentences.push(format!(
@@ -269,6 +270,7 @@ impl<N: Raft> Summary<N> {
                 skipped.join("; ")
             ));
         }
+
         let unreached = search.unreached();
         if !unreached.is_empty() {
             sentences.push(format!(

@@ -158,12 +158,6 @@ pub fn main() -> Result<u8, Failure> {
     }
 }
 
-/// Returns a number with its noun: `1 file`, or `2 files`.
-fn counted(count: impl std::fmt::Display, noun: &str) -> String {
-    let ending = if count.to_string() == "1" { "" } else { "s" };
-    format!("{count} {noun}{ending}")
-}
-
 /// Returns a random seed that is short enough to type.
 pub(crate) fn random_seed() -> u64 {
     RandomState::new().hash_one(()) >> 32

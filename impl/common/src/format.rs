@@ -16,6 +16,12 @@ pub fn grouped(number: u64) -> String {
     text
 }
 
+/// Formats a number with its noun: `1 file`, or `2 files`.
+pub fn counted(count: impl std::fmt::Display, noun: &str) -> String {
+    let ending = if count.to_string() == "1" { "" } else { "s" };
+    format!("{count} {noun}{ending}")
+}
+
 /// Formats a size in bytes as `412 MiB`.
 pub fn size(bytes: u64) -> String {
     if bytes >= 10 << 30 {

@@ -4,6 +4,7 @@ use std::io::IsTerminal;
 use std::path::Path;
 
 use raftlab_any_language::Remote;
+use raftlab_common::format::counted;
 use raftlab_common::{Failure, Verdict};
 use raftlab_engine::raft::{Listener, Summary, Violation};
 use raftlab_terminal::WriteOut;
@@ -80,9 +81,9 @@ fn show(violation: &Violation, page: &Path, context: &Context) {
     let description = violation.describe();
     let headline = description.lines().next().unwrap_or_default();
     let steps = fit(&format!("{mark} {headline}\n\n{}", violation.trace()));
-    let servers = violation.stream.servers.len();
+    let servers = counted(violation.stream.servers.len(), "server");
     let text = format!(
-        "{steps}\n\ncluster {servers} servers\npage    {}\n\n",
+        "{steps}\n\ncluster {servers}\npage    {}\n\n",
         page.display()
     );
     context.print(WriteOut::Table, &text);

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
+use raftlab_common::format::counted;
 use raftlab_common::{Failure, exit};
 use raftlab_core::ServerId;
 use raftlab_replica::chaos::FaultCount;
@@ -21,7 +22,6 @@ use raftlab_scenario::{Command, Fault, Member, Time};
 use raftlab_terminal::console::{Console, fit};
 use raftlab_terminal::{Common, WriteOut};
 
-use super::counted;
 use super::run::Variant;
 use super::settings::Settings;
 use super::start::{self, BackendKind, RunOptions, Start};

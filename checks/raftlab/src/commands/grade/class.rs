@@ -10,6 +10,7 @@ use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use fs_err as fs;
+use raftlab_common::format::counted;
 use raftlab_common::untrusted::printable;
 use raftlab_common::{Failure, Verdict, exit, os};
 use raftlab_course::hand_in::checklist::{Gap, TaskItem};
@@ -22,7 +23,7 @@ use rayon::prelude::*;
 use serde::Serialize;
 
 use super::one::{LIMITS, Outcome, Score, describe_choice, lines, list_gaps, one_line};
-use crate::commands::{assignment, counted};
+use crate::commands::assignment;
 
 /// Levels of subfolders that are searched. Learning platforms often make one for each learner.
 const DEPTH_MAX: usize = 8;

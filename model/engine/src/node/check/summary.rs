@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use raftlab_common::Verdict;
-use raftlab_common::format::grouped;
+use raftlab_common::format::{counted, grouped};
 
 use super::properties::{self, NEED_PROGRESS, NEED_VOTE, ONLY_IN_WALKS, SAFETY};
 use super::search::{REQUIRED, Search};
@@ -47,8 +47,8 @@ impl<N: Raft> Summary<N> {
         let mut lines = Vec::new();
         if let Some(search) = &self.search {
             lines.push(format!(
-                "bounds  {} servers · {}",
-                self.servers,
+                "bounds  {} · {}",
+                counted(self.servers, "server"),
                 self.limits(search)
             ));
 
@@ -67,10 +67,10 @@ impl<N: Raft> Summary<N> {
         if let Some(walked) = &self.walked {
             let sizes: Vec<_> = walked.servers.iter().map(u64::to_string).collect();
             lines.push(format!(
-                "walks   {} random walks · {} steps · {} servers",
+                "walks   {} random walks · {} steps · {}",
                 grouped(walked.walks),
                 grouped(walked.steps),
-                sizes.join(", ")
+                counted(sizes.join(", "), "server")
             ));
             lines.push(format!(
                 "        all inputs and restarts, up to term {} and logs of {} entries",
@@ -258,8 +258,8 @@ impl<N: Raft> Summary<N> {
     fn describe_success(&self, search: &Search<N>) -> Vec<String> {
         let limits = self.limits(search);
         let mut sentences = vec![format!(
-            "no execution of {} servers within {limits} violates a property",
-            self.servers
+            "no execution of {} within {limits} violates a property",
+            counted(self.servers, "server")
         )];
 
         let skipped = properties::named(&self.options.skip);
@@ -341,9 +341,9 @@ impl<N: Raft> Summary<N> {
         }
         if !walked.are_enough {
             missing.push(format!(
-                "{} random walks with {} servers on one thread, and {} on the other",
+                "{} random walks with {} on one thread, and {} on the other",
                 grouped(WALKS_REQUIRED),
-                self.servers,
+                counted(self.servers, "server"),
                 grouped(OTHER_WALKS_REQUIRED)
             ));
         }

@@ -78,6 +78,14 @@ impl Cluster {
         self.deliver_among(connected);
     }
 
+    /// Advances the clocks of these servers, and delivers all messages between them.
+    pub fn tick(&mut self, connected: &[u64]) {
+        for &id in connected {
+            self.input(id, RawNode::tick);
+        }
+        self.deliver_among(connected);
+    }
+
     pub fn change(&mut self, leader: u64, change_type: ConfChangeType, node_id: u64) {
         let change = ConfChange {
             change_type,

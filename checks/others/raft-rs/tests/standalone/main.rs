@@ -242,3 +242,43 @@ fn a_late_rejection_sets_next_index_to_match_index() {
         assert_eq!((progress.matched, progress.next_idx), (2, 2));
     });
 }
+
+#[test]
+fn a_learner_with_a_later_term_never_catches_up() {
+    let mut cluster = Cluster::new(&[1, 2, 3], &[]);
+    cluster.elect(1, &[1, 2, 3]);
+    for (change, id) in [(RemoveNode, 3), (AddLearnerNode, 2)] {
+        cluster.change(1, change, id);
+        cluster.deliver_among(&[1, 2]);
+    }
+
+    // Server 3 has missed both changes. Before it is shut down, it asks server 2 for a vote.
+    cluster.input(3, |node| node.campaign());
+    cluster.deliver_among(&[2, 3]);
+    cluster.write(1, "x", &[1, 2]);
+    for _ in 0..1000 {
+        cluster.tick(&[1, 2]);
+    }
+
+    assert_eq!(cluster.applied(1), ["x"]);
+    assert!(cluster.applied(2).is_empty());
+}
+
+#[test]
+fn a_request_for_a_snapshot_stalls_a_majority() {
+    let mut cluster = Cluster::new(&[1, 2, 3], &[]);
+    cluster.elect(1, &[1, 2, 3]);
+
+    // Server 3 is down. Server 2 stores an entry, and its answer is lost.
+    cluster.input(1, |node| node.propose(vec![], b"x".to_vec()));
+    cluster.deliver(MsgAppend, 2);
+    cluster.lose_all();
+    cluster.input(2, |node| node.request_snapshot());
+    for _ in 0..1000 {
+        // `MemStorage` would make up a snapshot with an entry that is not applied yet.
+        cluster.input(1, |node| node.store().wl().trigger_snap_unavailable());
+        cluster.tick(&[1, 2]);
+    }
+
+    assert!(cluster.applied(1).is_empty());
+}

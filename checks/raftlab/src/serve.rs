@@ -35,6 +35,9 @@ use crate::live::directory::is_run;
 /// Default directory of the runs.
 const RUNS: &str = "runs";
 
+/// Default address. A browser keeps the learner's work separately for each address.
+const ADDRESS: &str = "127.0.0.1:8000";
+
 /// Maximum duration of a request, after it has got its turn.
 const DURATION_MAX: Duration = Duration::from_secs(90);
 
@@ -55,7 +58,7 @@ pub struct ServeArgs {
     #[arg(default_value = RUNS)]
     pub dir: PathBuf,
     /// Address or port to listen on
-    #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:8000", value_parser = address)]
+    #[arg(long, value_name = "ADDRESS", default_value = ADDRESS, value_parser = address)]
     pub addr: SocketAddr,
     /// Additional host names under which browsers may reach the page
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
@@ -121,9 +124,15 @@ pub fn serve(args: &ServeArgs, console: &Console) -> Result<u8, Failure> {
     Ok(raftlab_common::exit::OK)
 }
 
-/// Serves the course on a free port until Ctrl-C, and opens it at an address that ends in `fragment`.
+/// Serves the course until Ctrl-C, and opens it at an address that ends in `fragment`.
 pub(crate) fn course_at(fragment: &str, console: &Console) -> Result<u8, Failure> {
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+    let listener = TcpListener::bind(ADDRESS).or_else(|_| {
+        console.note(&format!(
+            "note    {ADDRESS} is in use, so this page starts without your earlier work. If `raftlab serve` \
+             runs there, open http://{ADDRESS}/{fragment} instead"
+        ));
+        TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
+    })?;
     let url = format!("http://{}/{fragment}", listener.local_addr()?);
     console.print(&format!("open    {url}\n"));
     console.note("Press Ctrl-C to stop");

@@ -205,5 +205,7 @@ fn pages_of_other_sites_are_refused() {
 fn a_drill_opens_the_course_at_its_incident() {
     let server = WebLab::start_with(&["drill", "7", "--quiet"]);
     assert_eq!(server.path, "#incident=7");
+    // The learner's work is at the port of `serve`, so a drill takes another only if that is in use.
+    assert!(TcpStream::connect("127.0.0.1:8000").is_ok());
     assert_eq!(receive(send(server.port, "GET /", OWN, "")).0, 200);
 }

@@ -113,7 +113,7 @@ function highestValue(curves) {
 }
 
 /** Returns the SVG path of a curve, as steps: each value applies to the time before its point. */
-function stepPath(points, axis, yOf) {
+export function stepPath(points, axis, yOf) {
   let path = "";
   let isPenDown = false;
   for (const { x, value } of pixelColumns(withStart(points), axis)) {
@@ -133,13 +133,16 @@ function withStart(points) {
   return [[2 * firstTime - secondTime, firstValue], ...points];
 }
 
-/** Merges the points that fall on the same pixel into the highest of them. Gaps (`null`) stay. */
+/**
+ * Merges the points that fall on the same pixel into the highest of them. Gaps (`null`) stay, and so
+ * does the first point of a pixel, because its value applies to earlier pixels, too.
+ */
 function pixelColumns(points, axis) {
   const columns = [];
   for (const [time, value] of points) {
     const x = Math.round(axis.x(time));
     const previous = columns.at(-1);
-    if (previous?.x === x && previous.value !== null && value !== null) {
+    if (columns.at(-2)?.x === x && previous.value !== null && value !== null) {
       previous.value = Math.max(previous.value, value);
     } else {
       columns.push({ x, value });

@@ -18,8 +18,8 @@ const ICONS = {
     "M3.600 1.600L8 6l4.400-4.400 2 2L10 8l4.400 4.400-2 2L8 10l-4.400 4.400-2-2L6 8 1.600 3.600z",
 };
 
-/** A canvas that is never shown, and only measures text. */
-const ruler = document.createElement("canvas").getContext("2d");
+/** A canvas that is never shown, and only measures text. Tests in Node.js have none. */
+const ruler = globalThis.document?.createElement("canvas").getContext("2d");
 
 /**
  * Creates an HTML element. Attributes named `on…` are event listeners. Attributes and children that

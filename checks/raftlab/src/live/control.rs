@@ -101,7 +101,7 @@ impl Ended {
                 exit: report.verdict.verdict.exit(),
                 verdict: report.verdict.verdict,
                 message: report.verdict.summary(),
-                results: closing_words(report),
+                results: closing_words(report, dir),
                 report: dir.join(PAGE),
             },
             Err(Failure { exit, message }) => Ended {
@@ -121,14 +121,16 @@ impl Ended {
 }
 
 /// Returns the summary of a run, and how to hand it in. A violation can be the aim of a task: a stale read.
-fn closing_words(report: &Report) -> Vec<String> {
+fn closing_words(report: &Report, dir: &Path) -> Vec<String> {
     let mut sentences = report.closing_summary();
     if matches!(
         report.verdict.verdict,
         Verdict::Verified | Verdict::Violated
     ) {
-        let command = "raftlab assignment hand-in.html --import runs/latest";
-        sentences.push(format!("To hand it in, run `{command}`."));
+        let here = std::env::current_dir().unwrap_or_default();
+        let run = os::quoted(&dir.strip_prefix(here).unwrap_or(dir).to_string_lossy());
+        sentences.push("To add the run to a hand-in that you have saved:".into());
+        sentences.push(format!("`raftlab assignment hand-in.html --import {run}`"));
     }
     sentences
 }

@@ -97,13 +97,11 @@ fn a_long_run_by_hand_counts_for_the_tasks_that_it_solves() {
     let end = all_output(&lab.run(&["down"]));
     lab.child.wait().expect("the run ends");
 
-    // Follow the printed advice.
+    // Follow the printed advice, after another run has become the latest.
     let mut lines = end.lines();
-    let import = lines.find_map(|line| {
-        line.strip_prefix("To hand it in, run `raftlab ")?
-            .strip_suffix("`.")
-    });
+    let import = lines.find_map(|line| line.strip_prefix("`raftlab ")?.strip_suffix('`'));
     let home = lab.dir.parent().expect("a parent directory");
+    expect(home, "run election", 0);
     let text = expect(home, &format!("{} --name Ada", import.expect(&end)), 0);
     for (task, counts) in [
         ("consistency", true),

@@ -217,6 +217,7 @@ class LivePage {
     this.#viewer.seek(this.#viewer.length);
     for (const tool of this.#tools.children) tool.toggleAttribute("disabled", true);
 
+    this.#lab.screen.showTitle({ summary: ["A run of real processes, which has ended."] });
     const isVerified = verdict === "VERIFIED";
     const sentences = isVerified ? results : [...results, `${verdict}: ${message}`];
     find("#lesson").classList.toggle("solved", isVerified);

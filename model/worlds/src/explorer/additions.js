@@ -5,19 +5,34 @@
 const fetchFromRoot = window.fetch;
 window.fetch = (path, options) => fetchFromRoot(`.${path}`, options);
 
+/** Repeats the top of the diagram, with the names of the servers, in a strip that does not scroll. */
+function pinNames(frame) {
+  const diagram = frame.querySelector("svg");
+  if (!diagram || frame.querySelector(".names")) return;
+
+  const strip = document.createElement("div");
+  strip.className = "names";
+  strip.ariaHidden = true;
+  strip.append(diagram.cloneNode(true));
+  frame.append(strip);
+}
+
 document.addEventListener("DOMContentLoaded", () => {
   const world = document.querySelector(".world");
   document.querySelector("header").after(world);
   document.querySelector(".main-flex-right").append(document.querySelector(".legend"));
   document.documentElement.lang = "en";
 
+  const frame = document.querySelector(".hscroll");
+  new MutationObserver(() => pinNames(frame)).observe(frame, { childList: true });
+
   // The diagram and the next steps get places of their own in the grid.
   const nextSteps = document.createElement("section");
   nextSteps.append(...document.querySelectorAll(".path-list ~ *"));
-  document.querySelector("main").prepend(document.querySelector(".hscroll"), nextSteps);
+  document.querySelector("main").prepend(frame, nextSteps);
 
   // Let keys scroll the diagram, and give the path the same numbers as the diagram.
-  document.querySelector(".hscroll").tabIndex = 0;
+  frame.tabIndex = 0;
   document.querySelector(".path-list").start = -1;
 
   if (!location.hash) location.replace(`#/steps${world.dataset.start}`);

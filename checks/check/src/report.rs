@@ -470,7 +470,7 @@ fn counterexample(violation: &Violation) -> String {
         effects.retain(|effect| step.highlights().all(|told| told != *effect));
         last_step.extend(effects.iter().map(|effect| format!("        {effect}\n")));
     }
-    let suspects = gallery::suspects(execution).filter(|_| !property.is_liveness());
+    let suspects = gallery::suspects(execution, property);
     last_step.extend(places(&suspects.unwrap_or_default()).map(|line| line + "\n"));
     format!("\n{picture}\n{}", fit(&last_step.concat()))
 }

@@ -449,7 +449,7 @@ impl Raft {
 impl fmt::Display for Raft {
     /// Prints the state in one line: `n1@2 L 1 [1@1 2@2:x=1] disk=2 n2=1/3 n3=0/2`.
     ///
-    /// Here n1 leads term 2 with commitIndex 1. Its entry 2 holds the command `a1`, and is on its disk. For n2, it has
+    /// Here n1 leads term 2 with commitIndex 1. Its entry 2 holds the command `x=1`, and is on its disk. For n2, it has
     /// matchIndex 1 and nextIndex 3.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}@{} ", self.id(), self.term)?;

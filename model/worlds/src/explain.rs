@@ -346,6 +346,7 @@ fn describe_tick(id: ServerId, tick: Tick) -> (Kind, String) {
             Kind::Timeout,
             format!("{id} tells its followers of a commit"),
         ),
+
         Tick::Store => (
             Kind::Disk,
             format!("the disk of {id} stores a chunk of a snapshot"),
@@ -364,6 +365,7 @@ fn describe_tick(id: ServerId, tick: Tick) -> (Kind, String) {
             Kind::Timeout,
             format!("{id} abandons the leadership transfer"),
         ),
+
         Tick::Transfer(to) if to == id => (
             Kind::Client,
             format!("an operator asks {id} to stay leader"),

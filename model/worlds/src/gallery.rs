@@ -40,7 +40,7 @@ use raftlab_viewer::stream::{Detail, Stream};
 use crate::execution::Execution;
 use crate::search::counted;
 use crate::trace::{Trace, TraceError, columns};
-pub use code::{Code, code, suspects, suspects_of_input};
+pub use code::{Code, code, suspects, suspects_of_input, suspects_of_property};
 pub use experiment::{Experiment, first_violated};
 pub use index::index;
 pub use searched::{End, Searched};

@@ -3,7 +3,7 @@
 use raftlab_common::format::grouped;
 use raftlab_core::Apply;
 use raftlab_terminal::console::{Console, fit};
-use raftlab_worlds::gallery::suspects_of_input;
+use raftlab_worlds::gallery::{suspects_of_input, suspects_of_property};
 use raftlab_worlds::one_server::bursts::BurstViolation;
 use raftlab_worlds::one_server::{
     Broken, Ending, Event, ServerCheck, ServerResult, StepDetails, StepsViolation,
@@ -36,7 +36,11 @@ pub(crate) fn text(result: &ServerResult, console: &Console) -> String {
     let mut lines = match &result.ending {
         Ending::Steps(violation) => steps(violation),
         Ending::Burst(violation) => burst(violation),
-        Ending::Case(case, _) => vec![format!("case    {case}")],
+        Ending::Case(case, broken) => {
+            let mut lines = vec![format!("case    {case}")];
+            lines.extend(super::places(&suspects_of_property(broken.name)));
+            lines
+        }
         Ending::Passed | Ending::Stopped | Ending::Endless(_) | Ending::Missed(_) => {
             vec![format!(
                 "{mark} {:62} {:>14}",
@@ -135,16 +139,15 @@ fn steps(violation: &StepsViolation) -> Vec<String> {
             .map(|effect| format!("        {effect}")),
     );
 
-    if let [earlier @ .., (Event::Input(input), is)] = &violation.steps[..]
-        && let Some(broken) = violation.broken.first()
-    {
-        let was = earlier.last().map_or(is, |(_, raft)| raft);
-        lines.extend(super::places(&suspects_of_input(
-            broken.name,
-            was,
-            input,
-            is,
-        )));
+    if let Some(broken) = violation.broken.first() {
+        let suspects = match &violation.steps[..] {
+            [earlier @ .., (Event::Input(input), is)] => {
+                let was = earlier.last().map_or(is, |(_, raft)| raft);
+                suspects_of_input(broken.name, was, input, is)
+            }
+            _ => suspects_of_property(broken.name),
+        };
+        lines.extend(super::places(&suspects));
     }
     lines
 }

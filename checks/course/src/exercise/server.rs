@@ -35,6 +35,7 @@ pub fn answer(case: &Case) -> (Answer, Vec<Decision>) {
                 decisions,
             )
         }
+
         Matter::Append {
             term,
             log,
@@ -50,6 +51,7 @@ pub fn answer(case: &Case) -> (Answer, Vec<Decision>) {
                 decisions,
             )
         }
+
         Matter::Commit { commit, matched } => {
             let mut server = Server::leader(matched.len() as u64 + 1, case, *commit);
             for (follower, index) in zip(2.., matched) {

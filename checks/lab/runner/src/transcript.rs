@@ -90,6 +90,7 @@ impl Narrator {
             }
             Fact::Step(step) if *step > 0 => ("", format!("» {}", self.commands.get(*step)?)),
             Fact::Checked(checked) => ("", checked.to_string()),
+
             Fact::Change(change) => {
                 if change.begins_cluster() {
                     self.configurations.clear();
@@ -102,6 +103,7 @@ impl Narrator {
                 return Some((subject, format!("{mark} {change}")));
             }
             Fact::Event(line) => (line.event.server.as_str(), self.event(&line.event)?),
+
             Fact::Load => {
                 self.seconds = 0;
                 return None;
@@ -115,6 +117,7 @@ impl Narrator {
                 ("clients", second.to_string())
             }
             Fact::Measured(_, sample) => ("clients", sample.to_string()),
+
             Fact::Note(note) | Fact::Limit(note) => ("", note.clone()),
             Fact::ImpossibleReply(message)
             | Fact::FalseStatus(message)

@@ -49,11 +49,15 @@ fn require_if(applies: bool, is_done: bool, duty: &'static str) -> Neglected {
 fn after_timeout(before: &Raft, timer: Timer, step: &CoreStep) -> Neglected {
     let raft = step.raft;
     match timer {
-        Timer::Election => require_if(
-            should_campaign(before) && !before.runs(Timer::LeaderContact),
-            asks_all_voters(step),
-            "ask all voters when its election timer fires",
-        ),
+        Timer::Election => {
+            let is_for_new_term =
+                raft.term() > before.term() || matches!(raft.role(), Role::PreCandidate { .. });
+            require_if(
+                should_campaign(before) && !before.runs(Timer::LeaderContact),
+                is_for_new_term && asks_all_voters(step),
+                "ask all voters for a new term when its election timer fires",
+            )
+        }
         Timer::Heartbeat => {
             let reaches_all = raft.peers().all(|peer| step.replicates_to(peer));
             let lacks_heartbeat = require(reaches_all, "send a heartbeat to each follower");

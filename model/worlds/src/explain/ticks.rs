@@ -198,5 +198,13 @@ fn of_quorum(was: &Raft, is: &Raft) -> Option<Reason> {
     } else {
         "steps down"
     };
-    (is.is_leader() == tally.is_majority()).then(|| cite!("D 6.2", "{id} {outcome}", because = "it is in contact with {heard} of {voters} voters, itself included, and needs {needed}"))
+    if is.is_leader() != tally.is_majority() {
+        return None;
+    }
+    Some(cite!(
+        "D 6.2",
+        "{id} {outcome}",
+        because =
+            "it is in contact with {heard} of {voters} voters, itself included, and needs {needed}"
+    ))
 }

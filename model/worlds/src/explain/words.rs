@@ -85,6 +85,7 @@ fn cause(
         Grounds::Terms { theirs, own, .. } => {
             format!("the message is from term {theirs}, and {server} was already in term {own}")
         }
+
         Grounds::EarlierVote { chosen, term, .. } if chosen == server => {
             format!("it has voted for itself in term {term}")
         }
@@ -95,6 +96,7 @@ fn cause(
         Grounds::Leader { leader, .. } => format!("it still hears from the leader {leader}"),
         Grounds::LastEntries { ends } => compared_ends(ends),
         Grounds::Entries { theirs, own } => compared_entries(theirs, own),
+
         Grounds::Votes { tally, .. } => format!("it has {} votes of this term", share(tally)),
         Grounds::Copies {
             tally,
@@ -107,6 +109,7 @@ fn cause(
         Grounds::Copies { tally, .. } => {
             format!("it counts {} servers with that entry", share(tally))
         }
+
         Grounds::Retry { follower, .. } => format!("{follower} has rejected a request"),
         Grounds::Lease => "it relies on its lease".into(),
         Grounds::Change { to, .. } => match subject {

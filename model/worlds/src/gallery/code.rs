@@ -1,7 +1,7 @@
 //! The lines of the core that uphold its rules.
 
-use raftlab_core::{AppendResult, Body, Input, Raft, Rule};
-use raftlab_model::{Event, NO_PANIC, Tick};
+use raftlab_core::{AppendResult, Body, Input, Raft, Role, Rule};
+use raftlab_model::{Event, NO_PANIC, Property, Tick};
 use serde::Serialize;
 
 use crate::execution::{Execution, server};
@@ -17,7 +17,7 @@ macro_rules! source {
 }
 
 /// Files of the core in which rules are upheld.
-const SOURCES: [(&str, &str); 12] = [
+const SOURCES: &[(&str, &str)] = &[
     source!("election.rs"),
     source!("reconfigure.rs"),
     source!("replication.rs"),
@@ -28,6 +28,7 @@ const SOURCES: [(&str, &str); 12] = [
     source!("raft.rs"),
     source!("flow.rs"),
     source!("transfer.rs"),
+    source!("quorum.rs"),
     source!("driver.rs"),
     source!("driver/compaction.rs"),
 ];
@@ -75,7 +76,15 @@ pub fn code(rule: Rule) -> Option<Code> {
 
 /// Returns the places to look at for a violation with all rules on. They belong to the first step with a decision against
 /// Raft's rules, or else to the last step. A panic has none, because it names its own place.
-pub fn suspects(execution: &Execution) -> Option<Vec<Code>> {
+///
+/// Liveness fails long after the last step, so its places are the rules that the same property is known to depend on.
+pub fn suspects(execution: &Execution, property: &Property) -> Option<Vec<Code>> {
+    if property.is_liveness() {
+        let related = super::all().filter(|entry| entry.property == property.name);
+        let rules = related.filter_map(|entry| Rule::named(entry.name));
+        return Some(rules.filter_map(code).collect());
+    }
+
     let steps = &execution.steps;
     let faulty = steps.iter().position(|step| {
         step.reasons
@@ -92,19 +101,48 @@ pub fn suspects(execution: &Execution) -> Option<Vec<Code>> {
 
     let was = server(execution.before(index), *id).raft();
     let obligation = violation.and_then(|violation| violation.obligation);
-    Some(places(obligation, was, event, is.raft()))
+    Some(places(
+        obligation.unwrap_or(property.name),
+        was,
+        event,
+        is.raft(),
+    ))
 }
 
 /// Does the same as [`suspects`] for a step of one server, which has broken the property or proof obligation `broken`.
 pub fn suspects_of_input(broken: &str, was: &Raft, input: &Input, is: &Raft) -> Vec<Code> {
     match input {
         Input::Reconfigure(_) => Vec::from_iter(function("reconfigure")),
-        _ => places(Some(broken), was, &Event::from(input), is),
+        _ => places(broken, was, &Event::from(input), is),
     }
 }
 
-/// Returns the line of the rule with the name of a `broken` obligation, and the functions that handle a step.
-fn places(broken: Option<&str>, was: &Raft, event: &Event, is: &Raft) -> Vec<Code> {
+/// Returns the functions that are responsible for a property whose violation does not depend on the last step.
+pub fn suspects_of_property(broken: &str) -> Vec<Code> {
+    let names: &[&str] = match broken {
+        "persistent state is on disk" => &["step", "write_log", "recover"],
+        "a leader finishes its work" => &[
+            "persisted",
+            "accepted",
+            "advance_commit",
+            "quorum_value",
+            "fill_window",
+        ],
+        "each follower catches up" => {
+            &["rejected", "append_if_matching", "accepted", "send_entries"]
+        }
+        _ => &[],
+    };
+    names.iter().copied().filter_map(function).collect()
+}
+
+/// Returns the line of the rule with the name `broken`, if there is one, and the functions that handle a step.
+fn places(broken: &str, was: &Raft, event: &Event, is: &Raft) -> Vec<Code> {
+    let responsible = suspects_of_property(broken);
+    if !responsible.is_empty() {
+        return responsible;
+    }
+
     let message = match event {
         Event::Deliver { message, .. } => Some(message),
         _ => None,
@@ -112,19 +150,31 @@ fn places(broken: Option<&str>, was: &Raft, event: &Event, is: &Raft) -> Vec<Cod
     let has_newer_term = message.is_some_and(|message| message.term > was.term());
     let is_stale = message.is_some_and(|message| message.term < was.term());
     let has_won = is.is_leader() && !was.is_leader();
+    let has_majority = matches!(is.role(), Role::Candidate { votes } if 2 * votes.len() > is.membership().voters().len());
     let has_new_log = is.log() != was.log();
     let has_committed = is.commit() != was.commit();
 
     let consequences: [(bool, &[&str]); 9] = [
-        (is_stale, &["receive"]),
+        (is_stale, &["receive", "reject_stale_request"]),
         (has_newer_term, &["observe_term", "enter_term"]),
-        (has_won, &["has_won", "is_majority", "become_leader"]),
-        (has_newer_term && was.is_leader(), &["become_follower"]),
+        (
+            has_won || has_majority,
+            &["has_won", "is_majority", "majority", "become_leader"],
+        ),
+        (
+            has_newer_term && !matches!(was.role(), Role::Follower { .. }),
+            &["become_follower"],
+        ),
         (has_new_log && is.is_leader(), &["append", "send_entries"]),
         (has_new_log && !is.is_leader(), &["matches", "write_log"]),
         (
             has_committed && is.is_leader(),
-            &["advance_commit", "quorum_index", "match_index"],
+            &[
+                "advance_commit",
+                "quorum_index",
+                "quorum_value",
+                "match_index",
+            ],
         ),
         (has_committed && !is.is_leader(), &["follow_commit"]),
         (has_committed, &["commit_to"]),
@@ -139,8 +189,7 @@ fn places(broken: Option<&str>, was: &Raft, event: &Event, is: &Raft) -> Vec<Cod
         .chain(involved)
         .copied()
         .filter_map(function);
-    broken
-        .and_then(Rule::named)
+    Rule::named(broken)
         .and_then(code)
         .into_iter()
         .chain(functions)
@@ -172,6 +221,7 @@ fn handlers(event: &Event) -> &'static [&'static str] {
             Body::TimeoutNow => &["handle_timeout_now"],
             Body::NewerTerm => &["observe_term"],
         },
+
         Event::Tick(Tick::Election) => &["election_timeout", "start_election"],
         Event::Tick(Tick::Heartbeat) => &["heartbeat_timeout", "send_heartbeats"],
         Event::Tick(Tick::Retry | Tick::RetryOne(_)) => &["retry_timeout"],

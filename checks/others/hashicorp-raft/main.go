@@ -690,7 +690,7 @@ func describe(entry *raft.Log) (kind, value string) {
 	case raft.LogConfiguration:
 		return "configuration", membersText(entry)
 	case raft.LogBarrier:
-		return "routine", "barrier"
+		return "bookkeeping", "barrier"
 	default:
 		return "no-op", "no-op"
 	}

@@ -6,6 +6,7 @@
 //! The JavaScript in `viewer/` runs without a build step. To embed the viewer in a page of your own, include [`STYLE`] and
 //! the [`import_map`], and import `mount` from `#viewer/main.js`.
 
+pub mod annotate;
 pub mod decision;
 pub mod draw;
 pub mod overview;
@@ -58,7 +59,6 @@ const MODULES: &[Module] = &[
     ("#viewer/lanes.js", include_str!("viewer/lanes.js")),
     ("#viewer/legend.js", include_str!("viewer/legend.js")),
     ("#viewer/main.js", include_str!("viewer/main.js")),
-    ("#viewer/members.js", include_str!("viewer/members.js")),
     ("#viewer/network.js", include_str!("viewer/network.js")),
     ("#viewer/numbers.js", include_str!("viewer/numbers.js")),
     ("#viewer/periods.js", include_str!("viewer/periods.js")),

@@ -139,6 +139,9 @@ pub struct Event {
     /// Time for which the election timer ran, if it fires in this event. In [`Stream::unit`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout: Option<u64>,
+    /// True if the event restarts the election timer of its server.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub restarts_timer: bool,
     /// Periods at any server that have ended or have been renewed since the event before.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub periods: Vec<Period>,
@@ -167,6 +170,17 @@ pub struct Event {
     /// True if the decision, or the lack of one, is known from the server's own code.
     #[serde(skip)]
     pub is_explained: bool,
+}
+
+impl Event {
+    /// Returns the message that this event delivers, if one of the `senders` has sent it.
+    pub(crate) fn message<'a>(&self, senders: &'a [Event]) -> Option<&'a Message> {
+        let id = self.delivered?;
+        senders
+            .iter()
+            .flat_map(|sender| &sender.sent)
+            .rfind(|message| message.id == id)
+    }
 }
 
 /// Something that takes time at a server. Durations are in microseconds.
@@ -360,7 +374,7 @@ pub struct ServerState {
     pub commit: u64,
     /// Index of the last entry that was applied since the process started.
     pub applied: u64,
-    /// Commands that the state machine executed, with their indexes: `a1 at 2`. Only in models with client retries.
+    /// Commands that the state machine executed, with their indexes: `x=1 at 2`. Only in models with client retries.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub executed: Vec<String>,
     /// State that would survive a crash.
@@ -377,6 +391,9 @@ pub struct ServerState {
     /// Configuration inside the snapshot, in the notation of `members`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub snapshot_members: Option<String>,
+    /// Last write to each key inside the snapshot. Empty if that is unknown.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub snapshot_data: Vec<String>,
     /// Configuration that the server uses: `{n1 n2 | n3}` has two voters and a learner.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub members: Option<String>,
@@ -486,6 +503,25 @@ pub struct LogEntry {
     pub value: String,
     /// True if the entry is on this server's disk.
     pub durable: bool,
+    /// For a configuration: its difference from the one before it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub change: Option<Box<MemberChange>>,
+}
+
+/// The difference between two configurations.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub struct MemberChange {
+    /// The change in a few words, such as "promote n4".
+    pub text: String,
+    /// Its effect, such as "3 → 4 voters".
+    pub detail: String,
+    /// New members.
+    pub added: Vec<String>,
+    /// Former members.
+    pub removed: Vec<String>,
+    /// The voters before and after the change, if they differ and are known.
+    pub voters: Option<(Vec<String>, Vec<String>)>,
 }
 
 /// Kind of a [`LogEntry`].
@@ -502,8 +538,10 @@ pub enum EntryKind {
     Session,
     /// A command that the viewer names.
     Command,
-    /// A command that is not worth naming: one of the many writes of a load, or the servers' own bookkeeping.
+    /// One of the many writes of a load, which is not worth naming.
     Routine,
+    /// The servers' own business, such as the address of a new member.
+    Bookkeeping,
 }
 
 impl LogEntry {

@@ -62,7 +62,7 @@ impl Execution {
         if let Some(property) = property {
             self.add_violation(&mut stream, property);
         }
-        stream.with_decisions()
+        stream.annotated()
     }
 
     /// Returns the event of step `index`, without its messages.
@@ -262,6 +262,7 @@ pub fn recent_state(
             kind,
             value,
             durable,
+            change: None,
         }
     };
 

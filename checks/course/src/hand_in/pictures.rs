@@ -150,8 +150,7 @@ pub(super) fn content(observed: &Observed, entry: &LogEntry) -> String {
     match entry.kind {
         EntryKind::NoOp => "no-op".into(),
         EntryKind::Command => entry.value.clone(),
-        // The bookkeeping for a new member has only a name, such as `address-of-n4`. The lab calls it “setup”, too.
-        EntryKind::Routine if !entry.value.contains('=') => "setup".into(),
+        EntryKind::Bookkeeping => "setup".into(),
         EntryKind::Session | EntryKind::Routine => "other".into(),
         EntryKind::Configuration => {
             let mut steps = Growth::of(observed).steps.into_iter();

@@ -22,11 +22,12 @@ const FOLLOWER = {
 
 /** Returns a timeline in which n1 appends each configuration in one step, and commits it in the next. */
 function timelineOf(...configurations) {
-  const entries = configurations.map((value, position) => ({
+  const entries = configurations.map(([value, change], position) => ({
     index: position + 1,
     term: 1,
     kind: "configuration",
     value,
+    change: { added: [], removed: [], ...change },
   }));
   const states = entries.flatMap(({ index, value }) =>
     [index - 1, index].map((commit) => ({
@@ -49,31 +50,18 @@ function timelineOf(...configurations) {
   );
 }
 
-function changesIn(timeline) {
-  const { log } = timeline.statesAt(timeline.last).n1;
-  return log.map(({ change }) => `${change.text}: ${change.detail}`);
-}
-
 function menuOf(state, slide) {
   return serverChoices("n2", { state, requests: {}, faults: [] }, new Introduced(slide));
 }
 
 const labelsOf = (choices) => choices.map(({ label }) => label);
 
-test("a configuration reads as the change that it makes", () => {
-  const timeline = timelineOf("{n1 n2 n3 | n4}", "{n1 n2 n3 n4}", "{n1 n3 n4}", "{n1 n3 n4 n5 n6}");
-  assert.deepEqual(changesIn(timeline), [
-    "add n4: learner",
-    "promote n4: 3 → 4 voters",
-    "remove n2: 4 → 3 voters",
-    "add n5 n6: 3 → 5 voters",
-  ]);
-  assert.deepEqual(changesIn(timelineOf("add learner n4")), ["add n4: learner"]);
+test("a configuration reads as its voters and learners", () => {
   assert.equal(membersText("{n1 n2 | n3}"), "voters n1 n2, learner n3");
 });
 
 test("a server is removed from the commit of its removal until it is added again", () => {
-  const timeline = timelineOf("{n1 n3}", "{n1 n2 n3}");
+  const timeline = timelineOf(["{n1 n3}", { removed: ["n2"] }], ["{n1 n2 n3}", { added: ["n2"] }]);
   const roles = [1, 2, 4].map((moment) => roleName(timeline.statesAt(moment).n2, "n2"));
   assert.deepEqual(roles, ["Follower", "Removed", "Follower"]);
 });

@@ -44,7 +44,7 @@ pub(super) fn of_actors<S: System + ?Sized>(system: &S, path: &[Action<S>]) -> S
     for (position, action) in (1..).zip(path) {
         stream.events.push(replay.step(position, action));
     }
-    stream.with_decisions()
+    stream.annotated()
 }
 
 /// A path that is being replayed.

@@ -359,6 +359,7 @@ impl Entry {
             kind,
             value: value.to_string(),
             durable: true,
+            change: None,
         }
     }
 }

@@ -5,25 +5,10 @@ use std::collections::BTreeMap;
 
 use super::{Cell, Decision, Grounds, Subject, Tally};
 use crate::stream::{
-    EntryKind, Event, Kind, LogEntry, Message, Request, Role, ServerState, Status, Stream,
+    EntryKind, Event, Kind, LogEntry, Message, Request, Role, ServerState, Status,
 };
 
 type States = BTreeMap<String, ServerState>;
-
-impl Stream {
-    /// Gives each event the decision that [`of_event`] finds.
-    #[must_use]
-    pub fn with_decisions(mut self) -> Stream {
-        let mut states = self.initial.clone();
-        for position in 0..self.events.len() {
-            let (earlier, rest) = self.events.split_at_mut(position);
-            let event = &mut rest[0];
-            event.decision = of_event(earlier, &states, event);
-            states.extend(event.after.clone());
-        }
-        self
-    }
-}
 
 /// Returns the decision to show for an event, which follows the `earlier` ones and finds the servers in `states`.
 pub fn of_event(earlier: &[Event], states: &States, event: &Event) -> Option<Decision> {
@@ -59,7 +44,7 @@ pub fn of_event(earlier: &[Event], states: &States, event: &Event) -> Option<Dec
     };
     let (subject, grounds) = step
         .conflict()
-        .or_else(|| step.newer_term(delivered(earlier, event)?))
+        .or_else(|| step.newer_term(event.message(earlier)?))
         .or_else(|| step.commit())
         .or_else(|| step.election(event))
         .or_else(|| step.snapshot())?;
@@ -99,7 +84,7 @@ pub fn of_stale_read(reader: &String, states: &States) -> Option<Decision> {
 /// Adds to a count of votes the logs that the last voter has compared, if they differ.
 fn with_compared_logs(mut decision: Decision, earlier: &[Event], event: &Event) -> Decision {
     if let Grounds::Votes { ends: compared, .. } = &mut decision.grounds
-        && let Some(reply) = delivered(earlier, event)
+        && let Some(reply) = event.message(earlier)
         && let Some(vote) = decisions(earlier)
             .rfind(|vote| vote.server == reply.from && vote.subject == Subject::Vote)
         && let Grounds::LastEntries { ends } = &vote.grounds
@@ -142,7 +127,7 @@ fn of_answer(request: &Request, earlier: &[Event], states: &States) -> Option<De
     } else if arrival.sent.iter().all(|message| message.is_heartbeat) {
         let replies: Vec<_> = later
             .iter()
-            .filter_map(|event| delivered(later, event))
+            .filter_map(|event| event.message(later))
             .collect();
         let confirms = |voter: &String| {
             voter == server
@@ -284,15 +269,6 @@ impl Step<'_> {
 
 fn decisions(events: &[Event]) -> impl DoubleEndedIterator<Item = &Decision> {
     events.iter().filter_map(|event| event.decision.as_ref())
-}
-
-/// Returns the message that `event` delivers, if one of the `senders` has sent it.
-fn delivered<'a>(senders: &'a [Event], event: &Event) -> Option<&'a Message> {
-    let id = event.delivered?;
-    senders
-        .iter()
-        .flat_map(|sender| &sender.sent)
-        .rfind(|message| message.id == id)
 }
 
 fn newest_leader(states: &States) -> Option<(&String, &ServerState)> {

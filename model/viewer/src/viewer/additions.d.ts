@@ -19,20 +19,4 @@ declare module "#viewer/stream.js" {
     /** True once the removal of the server is committed. */
     isRemoved?: boolean;
   }
-
-  interface LogEntry {
-    change?: MemberChange;
-  }
-
-  /** The difference between a configuration and the one before it. */
-  export interface MemberChange {
-    /** The change in a few words, such as "promote n4". */
-    text: string;
-    /** Its effect, such as "3 → 4 voters". */
-    detail: string;
-    added: string[];
-    removed: string[];
-    /** The voters before and after it, if they differ and are known. */
-    voters?: { before: string[]; after: string[] };
-  }
 }

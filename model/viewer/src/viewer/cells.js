@@ -23,8 +23,8 @@ const DIGIT_WIDTH = 1.3;
  * It is drawn as a narrow bar, so that writes and changes of the members stand out.
  * @param {LogEntry} entry
  */
-export function isBookkeeping({ kind, value }) {
-  return kind === "session" || (kind === "routine" && !/=|^delete/.test(value));
+export function isBookkeeping({ kind }) {
+  return kind === "session" || kind === "bookkeeping";
 }
 
 /**
@@ -39,11 +39,7 @@ export function entryLabel({ kind, value, change }) {
     if (value.length <= SHORT_COMMAND) return { lines: [value], style: "command" };
     return { lines: value.replace("=", "=\n").split("\n"), style: "other" };
   }
-
-  // The keys of a measurement mean nothing to the reader.
-  if (value.startsWith("measure/")) return { lines: ["write"], style: "other" };
-  // The value that a load writes is of no interest, so only its key is shown.
-  return { lines: [value.replace(/=.*/, "")], style: "other" };
+  return { lines: [kind === "routine" ? "write" : value], style: "other" };
 }
 
 /**
@@ -83,11 +79,8 @@ function emWidth(text, size, weight) {
   return (size * textWidth(text, 100, weight)) / 100;
 }
 
-/**
- * @param {ServerState} state
- * @param {string[] | null} data The writes that make up the snapshot's data, if they are known.
- */
-export function snapshotBox({ snapshot, snapshot_members: members }, data) {
+/** @param {ServerState} state */
+export function snapshotBox({ snapshot, snapshot_members: members, snapshot_data: data }) {
   const writes = data?.length > SNAPSHOT_WRITES_MAX ? `${data.length} keys` : data?.join(" ");
   const parts = [
     html("span", {}, `snapshot 1–${snapshot}`),

@@ -230,7 +230,7 @@ export class Grid {
     if (snapshotColumns > 0) {
       const style = `grid-column: span ${snapshotColumns}`;
       const markers = progressMarkers(leader, name, state.snapshot);
-      const box = snapshotBox(state, this.#timeline.dataUpTo(state.snapshot));
+      const box = snapshotBox(state);
       cells.push(html("div", { role: "cell", style }, box, markers));
     }
 

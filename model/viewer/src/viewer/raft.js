@@ -28,7 +28,7 @@ export function parseMembers(configuration) {
   const [voters, learners = []] = configuration
     .split("|")
     .map((part) => part.match(/[^{}\s]+/g) ?? []);
-  return { voters, learners, all: [...voters, ...learners] };
+  return { voters, learners };
 }
 
 /** @param {LogEntry[]} log */

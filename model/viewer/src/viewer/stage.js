@@ -238,8 +238,9 @@ export class Stage {
     const voters = leader?.state.log.at(-1)?.change?.voters;
     if (!voters || !this.#introduced.has("quorum")) return;
 
-    const old = majorityAvoiding(voters.before, voters.after);
-    const next = majorityAvoiding(voters.after.toReversed(), old);
+    const [before, after] = voters;
+    const old = majorityAvoiding(before, after);
+    const next = majorityAvoiding(after.toReversed(), old);
     if (![...old, ...next].every((name) => this.#positions.has(name))) return;
 
     const shared = old.filter((name) => next.includes(name));

@@ -38,7 +38,7 @@ theirs: Cell,
 own: Cell,
 order: number, }
 
-export type EntryKind = "no-op" | "configuration" | "session" | "command" | "routine";
+export type EntryKind = "no-op" | "configuration" | "session" | "command" | "routine" | "bookkeeping";
 
 export type Failure = "no-answer" | "not-leader" | "down";
 
@@ -62,7 +62,15 @@ index: number,
 term: number,
 kind: EntryKind,
 value: string,
-durable: boolean, }
+durable: boolean,
+change?: MemberChange | null, }
+
+export interface MemberChange {
+text: string,
+detail: string,
+added: Array<string>,
+removed: Array<string>,
+voters: [Array<string>, Array<string>] | null, }
 
 export interface Message {
 id: number,
@@ -119,6 +127,7 @@ unsynced: Array<string>,
 broken: string | null,
 snapshot: number | null,
 snapshot_members: string | null,
+snapshot_data: Array<string>,
 members: string | null,
 voters: Array<string>,
 learners: Array<string>,
@@ -161,6 +170,7 @@ sent?: Array<Message>,
 delivered?: number | null,
 dropped?: number | null,
 timeout?: number | null,
+restarts_timer?: boolean,
 periods?: Array<Period>,
 request?: Request | null,
 after?: { [key in string]: ServerState },

@@ -9,7 +9,6 @@
 /** @import { States, Stream, StreamEvent } from "#viewer/stream.js" */
 import { changeText, changedWrite } from "#viewer/changes.js";
 import { Film } from "#viewer/film.js";
-import { MemberChanges } from "#viewer/members.js";
 import { Network } from "#viewer/network.js";
 import { lastWhere } from "#viewer/numbers.js";
 import { deletedEntries, lastIndex, quorum } from "#viewer/raft.js";
@@ -38,9 +37,8 @@ export class Timeline {
 
   /** For each moment and term, the highest index that any server has known to be committed. */
   #committed = [];
-  #memberChanges = new MemberChanges();
-  /** The first entry that was seen committed at each index. */
-  #history = new Map();
+  /** The configuration entries of all logs by index and term, oldest first. */
+  #configurations = new Map();
   /** The times of all commits, cached for a number of events. */
   #commits = { eventCount: -1, times: [] };
 
@@ -94,25 +92,19 @@ export class Timeline {
     this.states = [this.stream.initial];
     this.requests = new Map();
     this.deletions = [];
-    this.#history = new Map();
+    this.#configurations = new Map();
     this.network = new Network(this);
     this.timers = new ElectionTimers(this);
     this.#committed = [withCommits({}, this.stream.initial)];
-
-    this.#memberChanges = new MemberChanges();
-    for (const state of Object.values(this.stream.initial)) this.#memberChanges.annotate(state);
+    for (const state of Object.values(this.stream.initial)) this.#recordConfigurations(state);
   }
 
   /** @param {StreamEvent} event */
   #add(event) {
     const states = { ...this.states[this.last] };
     for (const [name, state] of Object.entries(event.after ?? {})) {
-      this.#memberChanges.annotate(state, states[name]);
+      this.#recordConfigurations(state);
       states[name] = this.#withLastWrite(name, state);
-      for (const entry of state.log) {
-        const isNew = entry.index <= state.commit && !this.#history.has(entry.index);
-        if (isNew) this.#history.set(entry.index, entry);
-      }
     }
     this.states.push(states);
     this.#committed.push(withCommits(this.#committed[this.last], event.after));
@@ -136,6 +128,12 @@ export class Timeline {
       (entry) => isLeftOut(entry) && writeText(entry) && this.isCommitted(entry, this.last),
     );
     return write ? { ...state, log: [{ ...write, durable: true }, ...state.log] } : state;
+  }
+
+  #recordConfigurations({ log }) {
+    for (const entry of log) {
+      if (entry.change) this.#configurations.set(`${entry.index} ${entry.term}`, entry);
+    }
   }
 
   /** Records that a client sends a request, or gets its answer. */
@@ -254,7 +252,13 @@ export class Timeline {
       if (states[name].status !== "down") states[name] = { ...states[name], status: "paused" };
     }
 
-    const removed = this.#memberChanges.removedServers((entry) => this.isCommitted(entry, moment));
+    const removed = new Set();
+    for (const entry of this.#configurations.values()) {
+      if (!this.isCommitted(entry, moment)) continue;
+      for (const name of entry.change.removed) removed.add(name);
+      for (const name of entry.change.added) removed.delete(name);
+    }
+
     for (const name of this.servers.filter((server) => removed.has(server))) {
       // With a rule disabled, a committed removal can be lost, and the server votes again.
       if (this.votersAt(moment).includes(name)) continue;
@@ -327,30 +331,6 @@ export class Timeline {
   /** Returns whether any server has known by this moment that a log entry is committed. */
   isCommitted({ index, term }, moment) {
     return index <= (this.#committed[moment][term] ?? 0);
-  }
-
-  /**
-   * Returns the last write to each key up to an index, which is the data of a snapshot. Returns
-   * `null` if the stream does not tell.
-   */
-  dataUpTo(last) {
-    // In a log, a compare-and-swap looks like a write, even if it has failed.
-    const isConditional = (request) => request.is_write && !request.command;
-    if ([...this.requests.values()].some(isConditional)) return null;
-
-    const writes = new Map();
-    for (let index = 1; index <= last; index++) {
-      const entry = this.#history.get(index);
-      if (!entry) return null;
-
-      const deletedKey = /^delete-([^=]*)$/.exec(entry.value)?.[1];
-      if (deletedKey) {
-        writes.delete(deletedKey);
-      } else if (writeText(entry)) {
-        writes.set(entry.value.split("=")[0], writeText(entry));
-      }
-    }
-    return [...writes.values()];
   }
 
   /** Returns the deletion that a server is about to make, or has made since the last request. */

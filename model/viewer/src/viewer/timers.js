@@ -1,8 +1,6 @@
-// Election timers. A stream only says when one fires, so the rest is inferred from the events that
-// restart a timer.
+// Election timers. A stream says when one restarts or fires, but not how long it would have run.
 
 /** @import { Timeline } from "#viewer/timeline.js" */
-import { hasGrantedVote } from "#viewer/raft.js";
 
 /** Election timeout that is assumed until a real one has been observed, in microseconds. */
 const DEFAULT_TIMEOUT_US = 1.5e6;
@@ -30,14 +28,7 @@ export class ElectionTimers {
 
     if (event.timeout !== undefined) {
       restarts.push({ at: event.at, fired: { from: event.at - event.timeout, to: event.at } });
-      return;
-    }
-
-    const { before, after } = timeline.change(moment);
-    const message = timeline.delivered(moment);
-    const isFromLeader =
-      ["AppendEntries", "InstallSnapshot"].includes(message?.kind) && message.term >= before.term;
-    if (isFromLeader || hasGrantedVote(event.server, before, after) || event.kind === "restart") {
+    } else if (event.restarts_timer) {
       restarts.push({ at: event.at });
     }
   }

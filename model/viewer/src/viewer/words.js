@@ -83,6 +83,7 @@ export function contentText({ kind, value, change }) {
     session: " (registers the client)",
     configuration: ` (${change?.text})`,
     routine: "",
+    bookkeeping: "",
   };
   return texts[kind] ?? ` (${value})`;
 }

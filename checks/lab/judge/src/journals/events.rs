@@ -756,7 +756,8 @@ pub fn describe_command(command: &Command) -> (EntryKind, String) {
     match kv::Command::decode(command) {
         Ok(open @ kv::Command::Open) => (EntryKind::Session, command_text(&open)),
         Ok(decoded) if is_named(command) => (EntryKind::Command, command_text(&decoded)),
-        Ok(decoded) => (EntryKind::Routine, command_text(&decoded)),
+        Ok(write @ kv::Command::Execute { .. }) => (EntryKind::Routine, command_text(&write)),
+        Ok(decoded) => (EntryKind::Bookkeeping, command_text(&decoded)),
         Err(_) => (EntryKind::Command, command.to_string()),
     }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
 
 use raftlab_judge::journals::{Follower, Options, ReplayFinding};
-use raftlab_viewer::decision;
+use raftlab_viewer::annotate::Annotator;
 use raftlab_viewer::stream::{self, Event, Fault, ServerState, Stream, Unit};
 
 use super::replay::options_without_keys;
@@ -41,6 +41,7 @@ pub struct LiveStory {
     initial: BTreeMap<String, ServerState>,
     /// States of the servers after `events`.
     states: BTreeMap<String, ServerState>,
+    annotator: Annotator,
     crashed: Crashed,
     faults: Vec<Fault>,
 }
@@ -59,6 +60,7 @@ impl LiveStory {
             dropped: 0,
             initial: BTreeMap::new(),
             states: BTreeMap::new(),
+            annotator: Annotator::default(),
             crashed: Crashed::default(),
             faults: Vec::new(),
         }
@@ -140,7 +142,8 @@ impl LiveStory {
         if let Some(last) = self.events.back() {
             event.at = event.at.max(last.at);
         }
-        event.decision = decision::of_event(self.events.make_contiguous(), &self.states, &event);
+        self.annotator
+            .annotate(self.events.make_contiguous(), &self.states, &mut event);
         self.crashed.mark(&mut event, &mut self.states);
         self.events.push_back(event);
 

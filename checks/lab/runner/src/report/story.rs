@@ -73,7 +73,7 @@ impl Report {
             crashed.mark(event, &mut states);
         }
 
-        let mut stream = stream.with_decisions();
+        let mut stream = stream.annotated();
 
         // Keep the page small, unless the replay was asked for all events.
         let wants_all = self

@@ -67,7 +67,7 @@ pub fn page(finding: &Finding) -> Option<String> {
         ..Stream::default()
     };
     Some(raftlab_viewer::page_within(
-        stream.with_decisions(),
+        stream.annotated(),
         raftlab_viewer::BYTES_MAX,
     ))
 }

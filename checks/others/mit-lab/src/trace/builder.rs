@@ -402,6 +402,7 @@ impl Builder {
                 kind: EntryKind::Command,
                 value: abbreviated(command),
                 durable: true,
+                change: None,
             };
             log.insert(index, entry);
         }

@@ -373,5 +373,6 @@ fn shown_entry(entry: &Entry<'_>) -> LogEntry {
         kind: entry.kind,
         value: entry.value.to_string(),
         durable: true,
+        change: None,
     }
 }

@@ -219,7 +219,7 @@ fn command(bytes: &[u8]) -> (EntryKind, String) {
         return (EntryKind::NoOp, "no-op".into());
     }
     let Some(request) = current_request(bytes) else {
-        return (EntryKind::Routine, "members' data".into());
+        return (EntryKind::Bookkeeping, "members' data".into());
     };
 
     let kind = |key| {
@@ -239,6 +239,6 @@ fn command(bytes: &[u8]) -> (EntryKind, String) {
     } else if request.transaction.is_some() {
         (EntryKind::Routine, "transaction".into())
     } else {
-        (EntryKind::Routine, "other".into())
+        (EntryKind::Bookkeeping, "other".into())
     }
 }

@@ -1,0 +1,201 @@
+//! Adds to a stream what follows from several of its events, so that the page needs no knowledge of Raft.
+
+use std::collections::BTreeMap;
+
+use raftlab_common::format::counted;
+
+use crate::decision;
+use crate::stream::{EntryKind, Event, Kind, LogEntry, MemberChange, ServerState, Stream};
+
+/// Highest index of a snapshot whose data is shown. It limits the memory that a long run needs.
+const HISTORY_MAX: u64 = 1000;
+
+impl Stream {
+    /// Passes all events through an [`Annotator`].
+    #[must_use]
+    pub fn annotated(mut self) -> Stream {
+        let mut annotator = Annotator::default();
+        for state in self.initial.values_mut() {
+            annotator.annotate_state(state, None);
+        }
+
+        let mut states = self.initial.clone();
+        for position in 0..self.events.len() {
+            let (earlier, rest) = self.events.split_at_mut(position);
+            annotator.annotate(earlier, &states, &mut rest[0]);
+            states.extend(rest[0].after.clone());
+        }
+        self
+    }
+}
+
+/// Adds decisions, timer restarts, membership changes and the data of snapshots to successive events.
+#[derive(Debug, Default)]
+pub struct Annotator {
+    /// The change that each configuration entry makes, by index and term.
+    changes: BTreeMap<(u64, u64), MemberChange>,
+    /// The first entry that was seen committed at each index.
+    history: BTreeMap<u64, LogEntry>,
+    /// True once a client has sent a compare-and-swap. In a log, it looks like a write even if it has failed.
+    has_conditional_write: bool,
+}
+
+impl Annotator {
+    /// Annotates an event, which follows the `earlier` ones and finds the servers in `states`.
+    pub fn annotate(
+        &mut self,
+        earlier: &[Event],
+        states: &BTreeMap<String, ServerState>,
+        event: &mut Event,
+    ) {
+        event.decision = decision::of_event(earlier, states, event);
+        if let Some(server) = &event.server
+            && let Some(before) = states.get(server)
+        {
+            let after = event.after.get(server).unwrap_or(before);
+            let has_voted =
+                after.vote.is_some() && (after.term, &after.vote) != (before.term, &before.vote);
+            let hears_leader = event.message(earlier).is_some_and(|message| {
+                ["AppendEntries", "InstallSnapshot"].contains(&message.kind.as_str())
+                    && message.term >= before.term
+            });
+            event.restarts_timer = has_voted || hears_leader || event.kind == Kind::Restart;
+        }
+
+        if let Some(request) = &event.request {
+            self.has_conditional_write |= request.is_write && request.command.is_none();
+        }
+        for (server, state) in &mut event.after {
+            self.annotate_state(state, states.get(server));
+        }
+    }
+
+    fn annotate_state(&mut self, state: &mut ServerState, before: Option<&ServerState>) {
+        // The configuration before an entry may be in no log: it can be the first one, or be compacted. But the server
+        // that appends the entry has used it until now.
+        let mut previous = before
+            .and_then(|before| before.members.as_ref())
+            .or(state.snapshot_members.as_ref());
+
+        for entry in &mut state.log {
+            if entry.index <= state.commit.min(HISTORY_MAX) {
+                self.history
+                    .entry(entry.index)
+                    .or_insert_with(|| entry.clone());
+            }
+            if entry.kind == EntryKind::Configuration {
+                let known = self.changes.entry((entry.index, entry.term));
+                let change = known
+                    .or_insert_with(|| difference(previous.unwrap_or(&entry.value), &entry.value));
+                entry.change = Some(Box::new(change.clone()));
+                previous = Some(&entry.value);
+            }
+        }
+
+        if let Some(last) = state.snapshot
+            && !self.has_conditional_write
+        {
+            state.snapshot_data = self.data_up_to(last).unwrap_or_default();
+        }
+    }
+
+    /// Returns the last write to each key up to an index, or `None` if the stream has left out an entry.
+    fn data_up_to(&self, last: u64) -> Option<Vec<String>> {
+        let mut writes = BTreeMap::new();
+        for index in (1..=last).rev() {
+            let entry = self.history.get(&index)?;
+            if let Some((key, _)) = entry.value.split_once('=') {
+                writes.entry(key).or_insert(entry.write());
+            } else if let Some(key) = entry.value.strip_prefix("delete-") {
+                writes.entry(key).or_insert(None);
+            }
+        }
+        Some(writes.into_values().flatten().collect())
+    }
+}
+
+/// Returns the difference between two configurations. etcd's entries name their change instead: `add learner n4`.
+fn difference(previous: &str, configuration: &str) -> MemberChange {
+    let Some((voters, learners)) = members(configuration) else {
+        return named_change(configuration);
+    };
+    let (old_voters, old_learners) = members(previous).unwrap_or_default();
+    let all = [&voters[..], &learners].concat();
+    let old = [&old_voters[..], &old_learners].concat();
+
+    let added = without(&all, &old);
+    let removed = without(&old, &all);
+    let promoted = without(&without(&voters, &old_voters), &added);
+    let demoted = without(&without(&learners, &old_learners), &added);
+    let steps: Vec<_> = [
+        ("add", &added),
+        ("promote", &promoted),
+        ("demote", &demoted),
+        ("remove", &removed),
+    ]
+    .into_iter()
+    .filter(|(_, servers)| !servers.is_empty())
+    .map(|(verb, servers)| format!("{verb} {}", servers.join(" ")))
+    .collect();
+
+    let (text, detail) = if steps.is_empty() {
+        ("members".into(), all.join(" "))
+    } else if voters == old_voters {
+        (steps.join(", "), "learner".into())
+    } else {
+        (
+            steps.join(", "),
+            format!("{} → {}", old_voters.len(), counted(voters.len(), "voter")),
+        )
+    };
+    let voters = (voters != old_voters).then_some((old_voters, voters));
+    MemberChange {
+        text,
+        detail,
+        added,
+        removed,
+        voters,
+    }
+}
+
+fn named_change(text: &str) -> MemberChange {
+    let (verb, rest) = text.split_once(' ').unwrap_or((text, ""));
+    let (detail, server) = rest.rsplit_once(' ').unwrap_or(("", rest));
+    let server_if = |wanted| Vec::from_iter((verb == wanted).then(|| server.to_string()));
+    MemberChange {
+        text: format!("{verb} {server}"),
+        detail: detail.into(),
+        added: server_if("add"),
+        removed: server_if("remove"),
+        voters: None,
+    }
+}
+
+/// Returns the voters and the learners of a configuration such as `{n1 n2 | n3}`.
+fn members(configuration: &str) -> Option<(Vec<String>, Vec<String>)> {
+    let inside = configuration.strip_prefix('{')?.strip_suffix('}')?;
+    let (voters, learners) = inside.split_once('|').unwrap_or((inside, ""));
+    let names = |text: &str| text.split_whitespace().map(String::from).collect();
+    Some((names(voters), names(learners)))
+}
+
+fn without(servers: &[String], others: &[String]) -> Vec<String> {
+    servers
+        .iter()
+        .filter(|server| !others.contains(server))
+        .cloned()
+        .collect()
+}
+
+#[test]
+fn a_configuration_reads_as_the_change_that_it_makes() {
+    for (configuration, words) in [
+        ("{n1 n2 | n3 n4}", "add n4: learner"),
+        ("{n1 n2 n3}", "promote n3: 2 → 3 voters"),
+        ("{n1 | n3}", "remove n2: 2 → 1 voter"),
+        ("add learner n4", "add n4: learner"),
+    ] {
+        let change = difference("{n1 n2 | n3}", configuration);
+        assert_eq!(format!("{}: {}", change.text, change.detail), words);
+    }
+}

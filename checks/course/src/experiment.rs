@@ -25,6 +25,12 @@ pub struct Experiment {
     hint: &'static str,
     columns: Knob,
     rows: Knob,
+    /// For each row, what it costs.
+    prices: &'static [&'static str],
+    /// For each row, the number of columns in which the behaviour is ruled out by design.
+    guaranteed: &'static [usize],
+    /// True if a run is best seen in its logs, and not over time.
+    shows_logs: bool,
     /// Name of the behaviour, which a run shows if its first quantity reaches `threshold`.
     behaviour: &'static str,
     threshold: u64,
@@ -63,6 +69,8 @@ pub struct Trial {
     pub(crate) scenario: String,
     /// A value for each quantity.
     values: Vec<u64>,
+    /// The same in words.
+    summary: String,
 }
 
 /// The measurements of an experiment so far, with their findings and charts.
@@ -123,11 +131,35 @@ impl Experiment {
             cluster.shut_down().await
         })?;
 
-        let quantities = self.quantities.iter();
+        // A run that did not go as planned must not lead to a conclusion.
+        if let Some(unmet) = run
+            .record
+            .expectations
+            .iter()
+            .find(|checked| !checked.holds)
+        {
+            return Err(Refused::bug(format!(
+                "the experiment expected `{}` in vain",
+                unmet.expect.what
+            )));
+        }
+
+        let values: Vec<_> = self
+            .quantities
+            .iter()
+            .map(|(_, value)| value(&run.record))
+            .collect();
+        let sentences: Vec<_> = self
+            .quantities
+            .iter()
+            .zip(&values)
+            .map(|((title, _), value)| format!("{title}: {value}."))
+            .collect();
         Ok(Trial {
             setting,
             scenario,
-            values: quantities.map(|(_, value)| value(&run.record)).collect(),
+            values,
+            summary: sentences.join(" "),
         })
     }
 
@@ -137,28 +169,26 @@ impl Experiment {
 
     fn finding(&self, trials: &[Trial], row: usize) -> Option<String> {
         let columns = self.columns.positions;
-        let shown: Vec<_> = (0..columns.len())
-            .map(|column| trial_at(trials, Setting { column, row }))
-            .map(|trial| trial.map(|trial| self.is_shown_by(trial)))
-            .collect();
-
-        let mut neighbours = shown.windows(2);
-        let place = match neighbours.position(|pair| pair == [Some(false), Some(true)]) {
-            Some(before) => format!("at {}, not at {}", columns[before + 1].0, columns[before].0),
-            None if shown.ends_with(&[Some(false)]) && !shown.contains(&Some(true)) => {
-                format!("not even at {}", columns.last()?.0)
-            }
-            None => return None,
-        };
         let (label, _) = self.rows.positions[row];
-        Some(format!("{label}: {} {place}", self.behaviour))
+        let behaviour = self.behaviour;
+
+        // A single run can be lucky, so the sentence speaks only of these runs, and needs all up to the first hit.
+        for (column, (setting, _)) in columns.iter().enumerate() {
+            if self.is_shown_by(trial_at(trials, Setting { column, row })?) {
+                return Some(format!("{label}: {behaviour} first seen at {setting}"));
+            }
+        }
+        Some(format!(
+            "{label}: no {behaviour} seen up to {}",
+            columns.last()?.0
+        ))
     }
 
     fn charts(&self, trials: &[Trial]) -> String {
         let quantities = 0..self.quantities.len();
         let charts: String = quantities.map(|index| self.chart(trials, index)).collect();
         format!(
-            "<p>{} ▲ marks {} ({} or more).</p>\n<div class=\"bars\">\n{charts}</div>\n",
+            "<p>{} ★ marks {} ({} or more).</p>\n<div class=\"bars\">\n{charts}</div>\n",
             self.about, self.behaviour, self.threshold
         )
     }
@@ -175,14 +205,20 @@ impl Experiment {
                 let (label, _) = self.rows.positions[setting.row];
                 let _ = write!(html, "\n<tr><th scope=\"row\">{label}");
             }
+            let is_guaranteed = Some(&setting.column) < self.guaranteed.get(setting.row);
+            let promise = if is_guaranteed {
+                "<small>safe by design</small>"
+            } else {
+                ""
+            };
             let Some(trial) = trial_at(trials, setting) else {
-                html += "<td>?";
+                html += "<td>";
                 continue;
             };
 
             let value = trial.values[quantity];
             let is_marked = quantity == 0 && self.is_shown_by(trial);
-            let mark = if is_marked { "<b>▲</b>" } else { "" };
+            let mark = if is_marked { "<b>★</b>" } else { promise };
             let _ = write!(html, "<td style=\"--value: {value}\">{mark}{value}");
         }
 

@@ -107,6 +107,8 @@ struct Answer {
     chart: String,
     time: u64,
     remedy: usize,
+    #[serde(default)]
+    mistakes: u32,
 }
 
 /// Returns the incidents that count for the hand-in.
@@ -144,8 +146,8 @@ pub fn repeat(id: &str, answer: &str, seed: u64, cancel: &Cancel) -> Result<Stri
         return Err("its remedy does not help".into());
     }
     let line = format!(
-        "{name} at $a. {}. Confirmed writes lost: {}.",
-        REMEDIES[answer.remedy].name, aftermath.lost_writes
+        "{name} at $a. {}. Confirmed writes lost: {}. Wrong answers: {}.",
+        REMEDIES[answer.remedy].name, aftermath.lost_writes, answer.mistakes
     );
     Ok(line.replace("$a", &incident.server))
 }

@@ -77,6 +77,8 @@ pub struct Slide {
     pub answers: Vec<Answer>,
     /// All commands up to the end of this slide.
     pub scenario: String,
+    /// Its subject and its aids. The page hides all others, unless this is empty.
+    pub focus: Vec<&'static str>,
     /// The [`SYMBOLS`] and [`ACTIONS`] that are new on this slide.
     pub introduces: Vec<&'static str>,
     /// Those that the learner has met, up to and including this slide. Outside of the course this is `None`, which
@@ -206,6 +208,7 @@ impl Lesson {
             text: text.into(),
             answers: Vec::new(),
             scenario: String::new(),
+            focus: Vec::new(),
             introduces: Vec::new(),
             introduced: None,
             commands: earlier..earlier,
@@ -256,6 +259,7 @@ impl Lesson {
             Line::Ask => self.slides.push(slide(SlideKind::Ask)),
             Line::Conclude => self.slides.push(slide(SlideKind::Conclude)),
             Line::Task => self.slides.push(slide(SlideKind::Task)),
+            Line::Focus => self.last_slide()?.focus = introductions::parse_focus(text)?,
             Line::Until => self.last_slide()?.until = Some(Conditions::parse(text)?),
             // Only `right` and `wrong` are left.
             _ => self.add_answer(text, kind == Line::Right)?,

@@ -19,7 +19,7 @@ use crate::puzzle::Puzzle;
 use crate::search::{ShownExecution, continued, plan, show, violated};
 use crate::{Cancel, Refused};
 
-/// All levels, in order.
+/// All levels, the easiest first.
 pub static LEVELS: LazyLock<Vec<Level>> = LazyLock::new(|| {
     serde_json::from_str(include_str!("../levels.json")).expect("the levels are valid")
 });
@@ -43,11 +43,15 @@ pub struct Level {
     violates: Option<&'static str>,
     /// Bounds that differ from those of the entry.
     limits: Option<&'static str>,
-    /// Number of steps of the entry's trace that prepare the position.
+    /// Story from which the position is taken, in place of the entry's trace.
+    story: Option<&'static str>,
+    /// What the rule prevents, in a few words.
+    prevents: &'static str,
+    /// Number of steps of that trace that prepare the position.
     pub given: usize,
     /// A sentence about that position.
     position: &'static str,
-    /// The plan of a win, which comes with each hint.
+    /// The plan of a win, which comes with the second hint.
     idea: &'static str,
     /// Length of the shortest counterexample from there. A test compares it with a search.
     pub par: usize,
@@ -73,6 +77,10 @@ pub struct ShownGame {
     /// The given steps, and then those of the learner.
     pub execution: ShownExecution,
     is_won: bool,
+    /// Writes that their clients know to be safe.
+    pub confirmed: Vec<String>,
+    /// All levels, for the summary at the end.
+    levels: &'static [Level],
     /// After a win, the same steps with the rule enabled, up to the one in which it prevents the harm.
     #[cfg_attr(test, ts(type = "Stream"))]
     pub with_rule: Option<Stream>,
@@ -159,7 +167,10 @@ impl Game {
         let model = browse::model(setup.clone());
 
         let start = match entry {
-            Some(entry) => entry.opening(&model, level.given)?,
+            Some(entry) => {
+                let trace = gallery::trace(level.story.unwrap_or(entry.name))?;
+                gallery::opening(trace, &model, level.given)?
+            }
             None => Execution::at(&model, model.initial()),
         };
         Ok(Game {
@@ -182,6 +193,12 @@ impl Game {
             level: self.level,
             execution: show(None, &self.model, &self.execution),
             is_won: self.is_won(),
+            confirmed: self
+                .execution
+                .confirmed()
+                .map(|write| write.payload.to_string())
+                .collect(),
+            levels: &LEVELS,
             with_rule: self
                 .with_rule()
                 .map(|execution| execution.stream(self.level.title, None)),

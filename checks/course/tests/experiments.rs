@@ -1,36 +1,77 @@
 //! The tasks with knobs.
 
-use raftlab_course::Cancel;
 use raftlab_course::experiment::{Experiment, Setting};
+use raftlab_course::{Cancel, hand_in};
 
-#[test]
-#[ignore = "slow"]
-fn learners_find_each_behaviour_in_all_rows_but_one() {
-    for (lesson, exception) in [
-        ("flapping", "5 s timeout: flapping not even at 4 s"),
-        ("pre-vote", "Pre-vote on: disruption not even at 8 s"),
-        ("reads", "Log: high throughput not even at 100%"),
-        ("lease", "ReadIndex: stale reads not even at 95%"),
-    ] {
+/// For each row, the findings that agree with the lesson.
+const FINDINGS: [(&str, &[&[&str]]); 4] = [
+    (
+        "flapping",
+        &[
+            &["at 1 s", "at 1.5 s", "at 2 s"],
+            &["at 2 s", "at 3 s", "at 5 s"],
+            &["at 5 s", "up to 5 s"],
+        ],
+    ),
+    (
+        "pre-vote",
+        &[&["at 1 s", "at 1.5 s", "at 2 s"], &["up to 8 s"]],
+    ),
+    (
+        "reads",
+        &[
+            &["up to 100%"],
+            &["at 75%", "at 90%", "at 95%", "at 100%"],
+            &["at 60%", "at 75%"],
+        ],
+    ),
+    // These are the first settings beyond the guarantee.
+    ("lease", &[&["at 30%"], &["at 70%"], &["up to 95%"]]),
+];
+
+fn check_findings(names: &[String]) {
+    let mut wrong = Vec::new();
+    for (lesson, rows) in FINDINGS {
         let experiment = Experiment::of(lesson).expect(lesson);
         let settings: Vec<_> = experiment.settings().collect();
-        for seed in 0..5 {
-            let results = experiment.run(&settings, &[], seed, &Cancel::default());
-            let mut findings = results.expect(lesson).findings;
-            findings.retain(|row| row.as_ref().expect(lesson).contains("not even"));
-            assert_eq!(findings, [Some(exception.into())], "seed {seed}");
+        for name in names {
+            let results = experiment.run(&settings, &[], hand_in::seed(name), &Cancel::default());
+            for (finding, endings) in results.expect(lesson).findings.into_iter().zip(rows) {
+                let finding = finding.expect("all settings were tried");
+                if !endings.iter().any(|ending| finding.ends_with(ending)) {
+                    wrong.push(format!("{name}: {finding}"));
+                }
+            }
         }
     }
+    assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
 #[test]
-fn only_two_neighbouring_settings_show_where_a_behaviour_begins() {
+#[ignore = "slow"]
+fn the_findings_agree_with_the_lessons() {
+    check_findings(&["Tom".into(), "Pat".into()]);
+}
+
+#[test]
+#[ignore = "takes minutes"]
+fn the_findings_of_a_hundred_learners_agree_with_the_lessons() {
+    let names: Vec<_> = (1..=100)
+        .map(|number| format!("Learner {number}"))
+        .collect();
+    check_findings(&names);
+}
+
+#[test]
+fn a_finding_needs_all_settings_up_to_the_first_hit() {
     let experiment = Experiment::of("flapping").expect("an experiment");
     for (columns, finding) in [
-        ([2, 3], Some("1 s timeout: flapping at 1.5 s, not at 1 s")),
-        ([1, 3], None),
-        ([3, 6], None),
-        ([0, usize::MAX], None),
+        (
+            [0, 1, 2, 3],
+            Some("1 s timeout: flapping first seen at 1.5 s"),
+        ),
+        ([0, 2, 3, 6], None),
+        ([0, 1, 2, usize::MAX], None),
     ] {
         let settings = columns.map(|column| Setting { column, row: 0 });
         let results = experiment.run(&settings, &[], 1, &Cancel::default());

@@ -134,7 +134,7 @@ fn the_charts_of_an_experiment_are_measured_again() {
     let text = file(&hand_in);
     assert_eq!(verdict(&text), Verdict::Verified);
     assert_eq!(
-        verdict(&text.replace("▲</b>1", "▲</b>2")),
+        verdict(&text.replace("★</b>1", "★</b>2")),
         Verdict::Unexpected
     );
 

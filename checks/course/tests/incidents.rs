@@ -17,7 +17,7 @@ const PAUSE: &str = "A paused leader";
 const RETURN: &str = "A disruptive return";
 const CRASH: &str = "A crashed leader";
 const BYPASS: &str = "A bypassed membership";
-const PARTITION: &str = "A harmless partition";
+const PARTITION: &str = "A partition";
 
 /// The charts of a run. Times are whole seconds.
 struct Charts<'a>(&'a [Curve]);

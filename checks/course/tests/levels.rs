@@ -3,7 +3,6 @@
 use std::sync::atomic::AtomicBool;
 
 use raftlab_course::Cancel;
-use raftlab_course::lesson::COURSE;
 use raftlab_course::level::{Game, Hint, LEVELS, Level, repeat};
 use raftlab_engine::walk::Rng;
 use raftlab_worlds::main_checks::MAIN_CHECKS;
@@ -64,17 +63,17 @@ const STOPS: [&str; 10] = [
     "starts an election",
     "because it has voted for",
     "because it has voted for",
-    "rejects the request, because its entry 1 is from term",
     "accepts the command",
     "is more up-to-date",
-    "is more up-to-date",
-    "does not commit index 1, because that entry is from term",
     "change one server at a time",
+    "is more up-to-date",
     "accepts the read",
+    "rejects the request, because its entry 1 is from term",
+    "does not commit index 2, because that entry is from term",
 ];
 
 #[test]
-fn the_levels_cover_the_main_rules_in_the_order_of_the_course() {
+fn the_levels_cover_the_main_rules() {
     let main_rules = MAIN_CHECKS.iter().map(|check| check.rule);
     for rule in main_rules.chain(["persist-vote", "prev-entry-matches"]) {
         assert!(
@@ -82,12 +81,6 @@ fn the_levels_cover_the_main_rules_in_the_order_of_the_course() {
             "{rule}"
         );
     }
-
-    let position = |level: &Level| COURSE.iter().position(|(name, _)| *name == level.lesson);
-    let positions = LEVELS
-        .iter()
-        .map(|level| position(level).expect(level.lesson));
-    assert!(positions.is_sorted());
 }
 
 #[test]
@@ -95,6 +88,12 @@ fn the_par_is_the_shortest_win_and_only_a_win_is_graded() {
     for (number, level) in winnable() {
         let steps = way(number, &[]).expect(level.title);
         assert_eq!(steps.len(), level.par, "{}", level.title);
+        let is_about_data = !["election", "consistency"].contains(&level.lesson);
+        assert_eq!(
+            game(number, &steps).show().confirmed.is_empty(),
+            !is_about_data,
+            "{number}"
+        );
         let reasons = reasons_of_stop(number, &steps);
         assert!(reasons.contains(STOPS[number - 1]), "{number}: {reasons}");
 
@@ -177,4 +176,16 @@ fn only_a_complete_search_says_that_a_level_cannot_be_won() {
 
     let cancelled = Cancel::new(AtomicBool::new(true));
     assert!(game(last, &[]).hint(&cancelled).is_err());
+}
+
+/// The new leader commits its no-op too early as well, but that harms no client.
+#[test]
+fn the_replay_stops_at_the_write_even_after_an_election() {
+    let steps = [
+        "timeout n2",
+        "deliver n2@2 → n3 RequestVote last=1@1",
+        "deliver n3@2 → n2 VoteReply granted",
+        "propose n1",
+    ];
+    assert!(reasons_of_stop(4, &steps.map(String::from)).contains("accepts the command"));
 }

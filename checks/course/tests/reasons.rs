@@ -30,7 +30,7 @@ fn the_lessons_have_all_kinds_of_cards_and_blame_no_correct_server() {
     }
     assert_eq!(
         Vec::from_iter(subjects).join(" "),
-        "Append Ask BackUp Campaign Commit Compact Configure Follow Install Learn PreVote Read Replace Resign Vote Win"
+        "Append Ask BackUp Campaign Commit Compact Configure Follow Install Learn PreVote Read Reflect Replace Resign Vote Win"
     );
 }
 

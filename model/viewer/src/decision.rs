@@ -89,7 +89,7 @@ pub enum Grounds {
     LastEntries { ends: Ends },
     /// An entry of another server, and what this one has in its place.
     Entries { theirs: Cell, own: Cell },
-    /// The votes that a candidate counts, and the logs that the last voter has compared if they differ.
+    /// The votes that a candidate counts, and the logs that one voter has compared if they differ.
     Votes { tally: Tally, ends: Option<Ends> },
     /// The copies of an entry that the leader of `term` counts. `write` is the entry's text if a client has written it.
     Copies {

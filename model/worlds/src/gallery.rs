@@ -39,7 +39,7 @@ use raftlab_viewer::stream::{Detail, Stream};
 
 use crate::execution::Execution;
 use crate::search::counted;
-use crate::trace::{Trace, TraceError, columns};
+use crate::trace::{Trace, columns};
 pub use code::{Code, code, suspects, suspects_of_input, suspects_of_property};
 pub use experiment::{Experiment, first_violated};
 pub use index::index;
@@ -145,6 +145,27 @@ pub fn trace(name: &str) -> Result<&'static str, Failure> {
     }
 }
 
+/// Takes the first `count` steps of a trace in `model`.
+///
+/// # Errors
+///
+/// Fails if the trace is malformed, or one of these steps is not possible there.
+pub fn opening(trace: &str, model: &RaftModel, count: usize) -> Result<Execution, Failure> {
+    let trace = Trace::parse(trace).map_err(|error| Failure::internal(error.to_string()))?;
+    let mut execution = Execution::at(model, model.initial());
+    for step in trace.steps.iter().take(count) {
+        let failure = || {
+            Failure::internal(format!(
+                "`{}` is not possible in the trace of {}",
+                step.label,
+                trace.name("rule")
+            ))
+        };
+        execution.take(model, &step.label).ok_or_else(failure)?;
+    }
+    Ok(execution)
+}
+
 impl Trace {
     /// Returns the name and the address in each line `seen in`.
     fn reports(&self) -> impl Iterator<Item = (&str, &str)> {
@@ -215,29 +236,6 @@ impl Counterexample {
             result,
         ];
         stream
-    }
-
-    /// Takes the first `count` steps of the trace in `model`.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the trace is malformed, or one of these steps is not possible there.
-    pub fn opening(&self, model: &RaftModel, count: usize) -> Result<Execution, Failure> {
-        let failure = |error| {
-            Failure::internal(format!(
-                "counterexamples/rules/{}.trace: {error}",
-                self.name
-            ))
-        };
-        let trace = Trace::parse(self.trace).map_err(failure)?;
-
-        let mut execution = Execution::at(model, model.initial());
-        for step in trace.steps.iter().take(count) {
-            execution
-                .take(model, &step.label)
-                .ok_or_else(|| failure(TraceError::new(step.line, "this step is not possible")))?;
-        }
-        Ok(execution)
     }
 
     /// Returns the name and the address of each report of this bug.

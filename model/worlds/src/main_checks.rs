@@ -147,7 +147,8 @@ impl MainCheck {
         setup: Setup,
         plan: &Plan,
     ) -> Result<SearchResult, Failure> {
-        let mut execution = entry.opening(&RaftModel::new(setup.clone()), self.prefix)?;
+        let mut execution =
+            crate::gallery::opening(entry.trace, &RaftModel::new(setup.clone()), self.prefix)?;
         let resumed = Setup {
             position: Some(execution.last().clone()),
             ..setup.clone()

@@ -29,12 +29,19 @@ const FLAPPING: Experiment = Experiment {
     hint: "A leader sends no heartbeat during an fsync. Try times near the election timeout.",
     columns: Knob {
         name: "Slowest fsync",
-        positions: &[("0.1 s", "100ms"), ("0.5 s", "500ms"), ("1 s", "1s"), ("1.5 s", "1500ms"), ("2 s", "2s"), ("3 s", "3s"), ("4 s", "4s")],
+        positions: &[("0.1 s", "100ms"), ("0.5 s", "500ms"), ("1 s", "1s"), ("1.5 s", "1500ms"), ("2 s", "2s"), ("3 s", "3s"), ("5 s", "5s")],
     },
     rows: Knob {
         name: "Election timeout",
         positions: &[("1 s timeout", "1s"), ("2 s timeout", "2s"), ("5 s timeout", "5s")],
     },
+    prices: &[
+        "A crashed leader goes unnoticed for up to 2 s.",
+        "A crashed leader goes unnoticed for up to 4 s.",
+        "A crashed leader goes unnoticed for up to 10 s.",
+    ],
+    guaranteed: &[],
+    shows_logs: false,
     behaviour: "flapping",
     threshold: 3,
     // With the slowest disks, hardly any election is won. So few changes of leader do not prove that all is well.
@@ -45,7 +52,8 @@ const FLAPPING: Experiment = Experiment {
          slow-disk n1 1ms jitter {fsync}\n\
          slow-disk n2 1ms jitter {fsync}\n\
          slow-disk n3 1ms jitter {fsync}\n\
-         wait 60s"
+         wait 60s\n\
+         put x 1"
     ),
 };
 
@@ -61,6 +69,12 @@ const PRE_VOTE: Experiment = Experiment {
         name: "Election",
         positions: &[("Pre-vote off", "false"), ("Pre-vote on", "true")],
     },
+    prices: &[
+        "An election takes one round of messages.",
+        "Every election takes two rounds of messages instead of one.",
+    ],
+    guaranteed: &[],
+    shows_logs: false,
     behaviour: "disruption",
     threshold: 1,
     quantities: &[("Leaders deposed", leader_changes), ("Elections", elections), ("Time without a leader, ms", leaderless_ms)],
@@ -77,8 +91,8 @@ const PRE_VOTE: Experiment = Experiment {
 
 #[rustfmt::skip]
 const READS: Experiment = Experiment {
-    about: "Four clients send one request after the other. A message takes 10 ms, and an fsync 40 ms. A client's first write \
-            also opens its session.",
+    about: "Four clients send one request after the other. A message takes 10 ms, and an fsync 40 ms. With four clients, a request \
+            often waits for an earlier fsync, too, so the log is slower than on the slides.",
     hint: "Every write waits for an fsync. Which reads do not?",
     columns: Knob {
         name: "Share of reads",
@@ -88,6 +102,13 @@ const READS: Experiment = Experiment {
         name: "Way to read",
         positions: &[("Log", "log"), ("ReadIndex", "index"), ("Lease", "lease")],
     },
+    prices: &[
+        "Every read costs a log entry and an fsync.",
+        "Every read waits for a round of heartbeats.",
+        "Reads are correct only while the clocks are.",
+    ],
+    guaranteed: &[],
+    shows_logs: true,
     behaviour: "high throughput",
     threshold: 75,
     quantities: &[
@@ -108,12 +129,12 @@ const LOAD_SECONDS: u64 = 4;
 
 #[rustfmt::skip]
 const LEASE: Experiment = Experiment {
-    about: "The leader's clock loses a share of each second, and the leader is cut off. Once its successor has confirmed \
-            a write, the old leader gets 20 reads in 2 s.",
+    about: "The leader's clock loses a share of each second, and it is cut off at the worst time: just after a heartbeat, \
+            with a rival that campaigns as early as it may. After the rival's first write, it gets 20 reads in 2 s.",
     hint: "The slow clock must stretch the lease beyond the next election. A lease that allows for more drift is shorter.",
     columns: Knob {
         name: "Clock drift",
-        positions: &[("0%", "100%"), ("10%", "90%"), ("30%", "70%"), ("50%", "50%"), ("60%", "40%"), ("70%", "30%"), ("80%", "20%"), ("95%", "5%")],
+        positions: &[("0%", "100%"), ("10%", "90%"), ("30%", "70%"), ("50%", "50%"), ("70%", "30%"), ("80%", "20%"), ("95%", "5%")],
     },
     rows: Knob {
         name: "Way to read",
@@ -123,17 +144,30 @@ const LEASE: Experiment = Experiment {
             ("ReadIndex", "index"),
         ],
     },
+    prices: &[
+        "It trusts the clocks to drift by at most 10%.",
+        "The lease is shorter, so it runs out sooner if a heartbeat is late.",
+        "Every read waits for a round of heartbeats.",
+    ],
+    guaranteed: &[2, 4, 7],
+    shows_logs: false,
     behaviour: "stale reads",
     threshold: 1,
     quantities: &[("Stale reads, of 20", stale_reads)],
+    // The second timeout ends a split vote, which would let the lease run out by luck.
     script: |speed, mode| format!(
         "{UP} --pre-vote false --read-mode {mode}\n\
+         move-leader n2\n\
          move-leader n1\n\
          put x 1 to n1\n\
-         wait 900ms\n\
+         wait 410ms\n\
          skew n1 {speed}\n\
          isolate n1\n\
-         expect 1 leader change within 20s\n\
+         wait 1s\n\
+         try timeout n2\n\
+         wait 30ms\n\
+         try timeout n2\n\
+         wait 50ms\n\
          put x 2 to leader as newer\n\
          expect newer done within 2s\n\
          {}",

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::dashboard::{ANSWERS, COMMIT, DISK, LEADER, REQUESTS, TERM};
+use super::dashboard::{ANSWERS, COMMIT, DISK, LEADER, REQUESTS, TERM, VOTERS};
 
 /// A cause of incidents.
 #[derive(Debug, Serialize)]
@@ -83,13 +83,13 @@ pub const CAUSES: &[Cause] = &[
         meaning: "Servers were added by editing files, not through the log.",
         sign: "two servers lead at once, and the commitIndex of both rises, so each has a majority of its own",
         question: "Which server became leader with the votes of the added servers?",
-        evidence: &[COMMIT],
+        evidence: &[COMMIT, VOTERS],
         hint: "A leader that is cut off also keeps its title, its term and its old voters. What can it not do without a majority?",
         templates: include_str!("../../incidents/bypassed.txt"),
     },
     Cause {
-        name: "A harmless partition",
-        meaning: "The leader was cut off, and the majority went on without it.",
+        name: "A partition",
+        meaning: "The leader was cut off, and the majority elected another one.",
         sign: "two servers claim to lead, but the commitIndex of the older one stands still, although its disk is fast",
         question: "Which leader was cut off from the majority?",
         evidence: &[COMMIT],

@@ -18,13 +18,27 @@ pub const ACTIONS: [&str; 15] = [
     "settings", "links", "messages", "tools",
 ];
 
+/// The subjects of a slide, and the aids that it can add.
+const FOCUSES: [&str; 8] = [
+    "decision", "logs", "time", "progress", "commit", "vote", "quorum", "overlap",
+];
+
 /// Parses names of symbols and actions that are separated by commas.
 pub fn parse(text: &str) -> Result<Vec<&'static str>, String> {
-    let known = || SYMBOLS.into_iter().chain(ACTIONS);
+    parse_names(text, "symbol or action", &[&SYMBOLS[..], &ACTIONS].concat())
+}
+
+/// Parses names of subjects and aids that are separated by commas.
+pub fn parse_focus(text: &str) -> Result<Vec<&'static str>, String> {
+    parse_names(text, "subject or aid", &FOCUSES)
+}
+
+fn parse_names(text: &str, noun: &str, all: &[&'static str]) -> Result<Vec<&'static str>, String> {
+    let known = || all.iter().copied();
     let find = |name| {
         known()
             .find(|known| *known == name)
-            .ok_or_else(|| unknown("symbol or action", name, known()))
+            .ok_or_else(|| unknown(noun, name, known()))
     };
     text.split(',').map(str::trim).map(find).collect()
 }

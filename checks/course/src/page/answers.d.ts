@@ -78,10 +78,15 @@ max_term: number, }
 
 export interface Experiment {
 about: string, hint: string, columns: Knob, rows: Knob,
+prices: Array<string>,
+guaranteed: Array<number>,
+shows_logs: boolean,
 behaviour: string, threshold: number, }
 
 export interface Game { level: Level,
 execution: Execution, is_won: boolean,
+confirmed: Array<string>,
+levels: Array<Level>,
 with_rule: Stream,
 reports: Array<[string, string]>, }
 
@@ -134,6 +139,8 @@ flaw: string,
 harm: string,
 violates: string | null,
 limits: string | null,
+story: string | null,
+prevents: string,
 given: number,
 position: string,
 idea: string,
@@ -245,6 +252,7 @@ kind: SlideKind,
 text: string,
 answers: Array<SlideAnswer>,
 scenario: string,
+focus: Array<string>,
 introduces: Array<string>,
 introduced: Array<string> | null,
 line: number, }

@@ -24,7 +24,7 @@ export async function openExercise(lab, id) {
     round: learner.roundOf(id),
     name: learner.name,
   });
-  if (!learner.name) {
+  if (learner.needsName) {
     lab.askForName();
     return;
   }
@@ -127,7 +127,9 @@ class RoundView {
       ];
     } else if (this.#answers.length === cases.length) {
       learner.endRound(this.#id);
-      learner.solvePuzzle(this.#name, JSON.stringify({ ...solution, answers: this.#answers }));
+      if (learner.name) {
+        learner.solvePuzzle(this.#name, JSON.stringify({ ...solution, answers: this.#answers }));
+      }
       nextSteps = this.#stepsAfterSolving();
     }
 
@@ -155,7 +157,11 @@ class RoundView {
       ({ name }) => name.startsWith("exercise-") && !learner.hasSolved(name),
     );
     return [
-      html("b", { class: "right" }, "✓ Exercise solved, and added to your hand-in."),
+      html(
+        "b",
+        { class: "right" },
+        `✓ Exercise solved${learner.name && ", and added to your hand-in"}.`,
+      ),
       html(
         "a",
         { class: "main", href: address({ lesson: nextLesson.name }) },

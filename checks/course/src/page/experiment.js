@@ -1,69 +1,147 @@
-// The knobs and charts of an experiment, in place of the stage. The address holds the settings that
-// the learner has tried, and the knobs stand at the last one.
+// An experiment, in place of the stage. For each row of its chart, the learner makes a prediction,
+// and then drags a slider, which draws the run at that setting.
 
 /** @import { Lesson } from "#page/answers.js" */
 /** @import { Lab } from "#page/lab.js" */
 import { address } from "#page/address.js";
 import { seedOf } from "#page/scenario.js";
+import { simulate } from "#page/session.js";
 import { Turns } from "#page/turns.js";
-import { find, showError } from "#page/widgets.js";
+import { button, find, showError } from "#page/widgets.js";
 import { html } from "#viewer/dom.js";
+import { Grid } from "#viewer/grid.js";
+import { Introduced } from "#viewer/introduced.js";
+import { Strip } from "#viewer/strip.js";
+import { Timeline } from "#viewer/timeline.js";
 
-/**
- * @param {Lab} lab
- * @param {Lesson} lesson
- * @param {(findings: (string | null)[]) => void} onFindings
- */
-export function openExperiment({ engine, addressBar, learner }, lesson, onFindings) {
-  const { experiment, source, number, learnerName: name } = lesson;
-  const seed = Number(seedOf(lesson.slide.scenario));
-  const tried = new Set(addressBar.parts.tried?.match(/\d-\d/g) ?? ["0-0"]);
-  let trials = [];
+/** The predictions and trials of each experiment and learner, which outlast a visit elsewhere. */
+const notebooks = new Map();
 
-  const start = parseSetting([...tried].at(-1));
-  const columnKnob = knob(experiment.columns, start.column);
-  const rowKnob = knob(experiment.rows, start.row);
-  const watch = html("a", {}, "Watch this run");
-  const charts = html("div", {});
+export class ExperimentView {
+  #lab;
+  #lesson;
+  #onFindings;
+  #notebook;
+  #knobs;
+  #prediction = html("p", { class: "tools prediction" });
+  #run = html("div", { class: "rv run" });
+  #chart = html("div");
+  #turns = new Turns({
+    onBusy: (isBusy) => this.#chart.setAttribute("aria-busy", String(isBusy)),
+    onError: showError,
+  });
 
-  const measure = async (column, row) => {
-    // The learner may have left while this turn was waiting.
-    if (!charts.isConnected || !addressBar.isShown) return;
-    tried.delete(`${column}-${row}`);
-    tried.add(`${column}-${row}`);
-    addressBar.replace({ lesson: source, slide: number, tried: [...tried].join("_") });
+  /**
+   * @param {Lab} lab
+   * @param {Lesson} lesson
+   * @param {(findings: (string | null)[]) => void} onFindings
+   */
+  constructor(lab, lesson, onFindings) {
+    this.#lab = lab;
+    this.#lesson = lesson;
+    this.#onFindings = onFindings;
 
-    const settings = [...tried].map(parseSetting);
-    const results = await engine.call("experiment", { lesson: source, name, settings, trials });
-    ({ trials } = results);
-    if (results.findings.every(Boolean)) learner.solve(lesson, { experiment: [seed, settings] });
-    onFindings(results.findings);
-
-    charts.innerHTML = results.charts;
-    for (const table of charts.querySelectorAll("table")) {
-      table.rows[row].cells[column + 1].ariaCurrent = "true";
+    const key = `${lesson.source} ${lesson.learnerName}`;
+    const isRestart = "restart" in lab.addressBar.parts;
+    if (isRestart || !notebooks.has(key)) {
+      notebooks.set(key, { predictions: [], trials: [], setting: { row: 0, column: 0 } });
     }
-    const trial = trials.find(({ setting }) => setting.column === column && setting.row === row);
-    watch.href = address({ scenario: trial.scenario });
-  };
+    this.#notebook = notebooks.get(key);
 
-  const onBusy = (isBusy) => charts.setAttribute("aria-busy", String(isBusy));
-  const turns = new Turns({ onBusy, onError: showError });
-  const onchange = () => {
-    const column = columnKnob.querySelector("input").valueAsNumber;
-    const row = rowKnob.querySelector("input").valueAsNumber;
-    turns.take(() => measure(column, row));
-  };
+    const { rows, columns } = lesson.experiment;
+    const { row, column } = this.#notebook.setting;
+    this.#knobs = [knob(rows, row), knob(columns, column)];
+  }
 
-  const knobs = html("div", { class: "knobs", onchange }, columnKnob, rowKnob, watch);
-  find("#experiment").replaceChildren(knobs, charts);
-  addressBar.markShown();
-  onchange();
-}
+  open() {
+    const knobs = html("div", { class: "knobs", oninput: () => this.#follow() }, this.#knobs);
+    const results = html("div", { class: "results" }, this.#run, this.#chart);
+    find("#experiment").replaceChildren(knobs, this.#prediction, results);
+    this.#lab.addressBar.replace({ lesson: this.#lesson.source, slide: this.#lesson.number });
+    this.#follow();
+  }
 
-function parseSetting(text) {
-  const [column, row] = text.split("-").map(Number);
-  return { column, row };
+  /** Shows the setting of the sliders. */
+  #follow() {
+    const [rows, columns] = this.#knobs.map((label) => label.querySelector("input"));
+    const row = rows.valueAsNumber;
+    const prediction = this.#notebook.predictions[row];
+    columns.disabled = !prediction;
+    if (prediction) {
+      this.#prediction.replaceChildren(
+        `Your prediction: ${prediction}. Now drag the right slider.`,
+      );
+    } else {
+      columns.value = "0";
+      this.#knobs[1].dispatchEvent(new Event("input"));
+      this.#askForPrediction(row, columns);
+    }
+
+    const setting = { row, column: columns.valueAsNumber };
+    this.#notebook.setting = setting;
+    this.#turns.take(() => this.#measure(setting));
+  }
+
+  #askForPrediction(row, slider) {
+    const { behaviour, columns } = this.#lesson.experiment;
+    const answer = (label) =>
+      button(label, () => {
+        this.#notebook.predictions[row] = label;
+        this.#follow();
+        slider.focus();
+      });
+    const labels = [...columns.positions.slice(1).map(([label]) => label), "never"];
+    const question = `Predict first: at which setting will you see ${behaviour}?`;
+    this.#prediction.replaceChildren(html("b", {}, question), ...labels.map(answer));
+  }
+
+  /** Measures a setting and all that the slider has passed, unless it has moved on since. */
+  async #measure(setting) {
+    if (!this.#chart.isConnected || setting !== this.#notebook.setting) return;
+    const { engine, learner } = this.#lab;
+    const { source, slide, learnerName: name } = this.#lesson;
+    const { row, column } = setting;
+
+    const known = this.#notebook.trials;
+    const passed = Array.from({ length: column + 1 }, (_, index) => ({ row, column: index }));
+    const { trials, findings, charts } = await engine.call("experiment", {
+      lesson: source,
+      name,
+      settings: [...known.map((trial) => trial.setting), ...passed],
+      trials: known,
+    });
+    this.#notebook.trials = trials;
+    if (findings.every(Boolean)) {
+      const settings = trials.map((trial) => trial.setting);
+      learner.solve(this.#lesson, { experiment: [Number(seedOf(slide.scenario)), settings] });
+    }
+    this.#onFindings(findings);
+
+    this.#chart.innerHTML = charts;
+    this.#chart.querySelector("table").rows[row].cells[column + 1].ariaCurrent = "true";
+    await this.#drawRun(
+      trials.find((trial) => trial.setting.row === row && trial.setting.column === column),
+    );
+  }
+
+  async #drawRun({ scenario, summary, setting }) {
+    const { prices, shows_logs: showsLogs } = this.#lesson.experiment;
+    // A stream leaves out the steps of a load. One more write shows the logs at its end.
+    const ending = showsLogs ? "\nput x 1\nwait 200ms" : "";
+    const { stream } = await simulate(this.#lab.engine, scenario + ending);
+    const timeline = new Timeline(stream, false);
+    const introduced = new Introduced({ introduced: ["role", "no-op"] });
+    const picture = showsLogs
+      ? new Grid(timeline, introduced)
+      : new Strip(timeline, { isWhole: true });
+
+    this.#run.replaceChildren(
+      picture.element,
+      html("p", {}, `${summary} `, html("a", { href: address({ scenario }) }, "Watch this run")),
+      html("p", {}, html("b", {}, "The price: "), prices[setting.row]),
+    );
+    picture.draw(timeline.last, null);
+  }
 }
 
 /** Returns a slider inside its label, which names the present position. */

@@ -44,6 +44,9 @@ export class HandInPage {
     this.#checklist = await this.#engine.call("checklist", { hand_in: this.#learner.handIn });
     const { name, tasks, puzzles } = this.#checklist;
 
+    const rejected = [...tasks, ...puzzles].filter(({ status }) => status.kind === "rejected");
+    this.#learner.setRejected(rejected.map((item) => ("lesson" in item ? item.lesson : item.name)));
+
     find("#learner").value = name;
     const cards = (isRequired) =>
       tasks.filter((task) => task.is_required === isRequired).map((task) => this.#card(task));

@@ -56,7 +56,7 @@ export function drawHome(catalogue, learner, runs) {
     is_required: required.includes(lesson.name),
   }));
   drawProgress(required, learner);
-  drawCourse(course, learner.solved);
+  drawCourse(course, learner);
   drawPuzzles(catalogue.puzzles, learner);
   drawCounterexamples(catalogue.rules);
   drawScenarios(catalogue.stories);
@@ -64,13 +64,16 @@ export function drawHome(catalogue, learner, runs) {
 }
 
 /** @param {CourseEntry[]} course */
-function drawCourse(course, solved) {
-  const firstUnsolved = course.find(({ name }) => !solved[name]) ?? course[0];
+function drawCourse(course, learner) {
+  const firstUnsolved = course.find(({ name }) => !learner.hasSolved(name)) ?? course[0];
   const start = find("#start");
   start.href = address({ lesson: firstUnsolved.name });
-  start.textContent = Object.keys(solved).length ? "Continue the course" : "Start the course";
+  start.textContent = Object.keys(learner.solved).length
+    ? "Continue the course"
+    : "Start the course";
 
-  const cardOf = (lesson) => lessonCard(lesson, course.indexOf(lesson) + 1, solved[lesson.name]);
+  const cardOf = (lesson) =>
+    lessonCard(lesson, course.indexOf(lesson) + 1, learner.hasSolved(lesson.name));
   const drawGroup = (selector, lessons) => {
     const minutes = lessons.reduce((sum, lesson) => sum + lesson.minutes, 0);
     find(`${selector} h2 span`).textContent = `${lessons.length} lessons, about ${minutes} minutes`;
@@ -96,13 +99,13 @@ function drawProgress(required, learner) {
 }
 
 /** @param {CourseEntry} lesson */
-function lessonCard({ name, title, summary, minutes, is_required: isRequired }, number, solution) {
+function lessonCard({ name, title, summary, minutes, is_required: isRequired }, number, isSolved) {
   const badges = html(
     "small",
     {},
     `${minutes} min`,
     isRequired && html("b", { class: "required" }, "task required"),
-    Boolean(solution) && html("b", { class: "solved" }, "✓ solved"),
+    isSolved && html("b", { class: "solved" }, "✓ solved"),
   );
   return card(address({ lesson: name }), `${number}. ${title}`, summary, badges);
 }

@@ -10,6 +10,7 @@ import { simulate } from "#page/session.js";
 import { button, closePanel, find, showError } from "#page/widgets.js";
 import { html } from "#viewer/dom.js";
 import { mount } from "#viewer/main.js";
+import { counted } from "#viewer/words.js";
 
 const STEPS = ["Cause", "Server", "Evidence", "Remedy", "Result"];
 
@@ -22,7 +23,7 @@ export async function openIncident(lab, parts) {
     throw new Error("An incident has a number of at most nine digits.");
   }
   const { learner, engine } = lab;
-  if (!learner.name) {
+  if (learner.needsName) {
     lab.askForName();
     return;
   }
@@ -52,7 +53,7 @@ class IncidentView {
   #lab;
   #number;
   #incident;
-  /** @type {{ cause?: number, server?: string, chart?: string, time?: number, remedy?: number }} */
+  /** The `cause`, `server`, `chart`, `time` and `remedy` so far, and the number of `mistakes`. */
   #answer;
   /** @type {Aftermath | null} */
   #aftermath = null;
@@ -68,7 +69,7 @@ class IncidentView {
     this.#lab = lab;
     this.#number = number;
     this.#incident = incident;
-    this.#answer = answer;
+    this.#answer = { mistakes: 0, ...answer };
   }
 
   get #cause() {
@@ -128,7 +129,7 @@ class IncidentView {
     this.#answer.remedy = remedy;
 
     const puzzle = this.#counted[this.#number - 1];
-    if (puzzle && this.#aftermath.effect.kind === "right") {
+    if (puzzle && learner.name && this.#aftermath.effect.kind === "right") {
       learner.solvePuzzle(puzzle.name, JSON.stringify(this.#answer));
     }
   }
@@ -153,9 +154,10 @@ class IncidentView {
 
   /** Says why a choice is wrong. The step stays. */
   #reject(reason, element = null) {
+    this.#answer.mistakes++;
     element?.classList.add("wrong");
     find("#question .right")?.remove();
-    this.#response.replaceChildren(html("b", { class: "wrong" }, "No. "), reason);
+    this.#response.replaceChildren(html("b", { class: "wrong" }, "Not quite. "), reason);
     this.#response.scrollIntoView({ block: "nearest" });
   }
 
@@ -241,14 +243,17 @@ class IncidentView {
     const { effect } = this.#aftermath;
     const remedy = this.#incident.remedies[this.#answer.remedy];
     const name = this.#withServer(remedy.name);
+    const { mistakes } = this.#answer;
+    const outcome = mistakes ? `Repaired, after ${counted(mistakes, "wrong answer")}.` : "Solved.";
     const verdicts = {
-      right: `Solved. “${name}” was right.`,
+      right: `${outcome} “${name}” was right.`,
       needless: `“${name}” was not needed: the cluster is healthy without it, too.`,
       useless: "trouble" in effect && `“${name}” has not helped: ${effect.trouble}.`,
     };
 
     const isSolved = effect.kind === "right";
     const retry = () => {
+      if (!isSolved) this.#answer.mistakes++;
       this.#aftermath = null;
       this.#advance({ remedy: undefined });
     };

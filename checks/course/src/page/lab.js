@@ -13,7 +13,7 @@ import { stageHandlers } from "#page/controls.js";
 import { Editor } from "#page/editor.js";
 import { isAbandoned, throwForAuthor } from "#page/engine.js";
 import { openExercise } from "#page/exercise.js";
-import { openExperiment } from "#page/experiment.js";
+import { ExperimentView } from "#page/experiment.js";
 import { HandInPage } from "#page/hand-in.js";
 import { DEMO, drawHome } from "#page/home.js";
 import { openIncident } from "#page/incident.js";
@@ -245,7 +245,7 @@ export class Lab {
     if (lesson?.experiment && lesson.slide.kind === "task" && !this.session.needsName) {
       this.session.close();
       closePanel();
-      openExperiment(this, lesson, (findings) => this.#slideView.drawFindings(findings));
+      new ExperimentView(this, lesson, (findings) => this.#slideView.drawFindings(findings)).open();
       return;
     }
     this.#showRun();

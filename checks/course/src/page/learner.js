@@ -9,6 +9,7 @@
  * @property {string[]} [required]
  * @property {Record<string, Solution>} solved
  * @property {Record<string, string>} [puzzles]
+ * @property {string[]} [rejected] The solutions that do not count, for example under a new name.
  * @property {Record<string, number>} [rounds]
  */
 
@@ -17,6 +18,8 @@ const STORAGE_KEY = "raftlab-hand-in";
 export class Learner {
   /** @type {Work} */
   #work = { name: "", solved: {} };
+  /** True if the learner wants to try the tasks without a name. */
+  #isGuest = false;
   #canStore = true;
   #storage;
   #onUnsaved;
@@ -35,6 +38,10 @@ export class Learner {
     return this.#load().name;
   }
 
+  get needsName() {
+    return !this.name && !this.#isGuest;
+  }
+
   /** The solutions, by the sources of their lessons. */
   get solved() {
     return this.#load().solved;
@@ -47,7 +54,7 @@ export class Learner {
 
   /** Returns whether the task of a lesson, or a puzzle, is solved. */
   hasSolved(name) {
-    return name in this.solved || name in this.puzzles;
+    return (name in this.solved || name in this.puzzles) && !this.#load().rejected?.includes(name);
   }
 
   /** The tasks and puzzles that a teacher requires, or `undefined` for those of the assignment. */
@@ -69,7 +76,15 @@ export class Learner {
     return { name, required, solutions: Object.values(solved), puzzles: this.puzzles };
   }
 
+  /** @param {string[]} names */
+  setRejected(names) {
+    this.#load().rejected = names;
+    this.#store();
+  }
+
+  /** An empty name makes the learner a guest. */
   rename(name) {
+    this.#isGuest = !name;
     this.#load().name = name.trim();
     this.#store();
   }
@@ -86,10 +101,11 @@ export class Learner {
    * @param {Solution["run"]} run
    */
   solve({ source }, run) {
+    if (this.#isGuest && !this.name) return;
     const { solved } = this.#load();
     const empty = { lesson: source, guarantee: null, explanation: "" };
     solved[source] = { ...empty, ...solved[source], run };
-    this.#store();
+    this.#accept(source);
   }
 
   /**
@@ -100,6 +116,11 @@ export class Learner {
   solvePuzzle(name, answer) {
     const work = this.#load();
     work.puzzles = { ...work.puzzles, [name]: answer };
+    this.#accept(name);
+  }
+
+  #accept(name) {
+    this.#work.rejected = this.#work.rejected?.filter((other) => other !== name);
     this.#store();
   }
 

@@ -19,6 +19,7 @@ export class SlideView {
   /** The line that answers the learner, unless the slide is the task. */
   #response = html("p", { id: "response" });
   #nextButton;
+  #moreButton = button("", () => this.#setFocus(!find("#lab").dataset.focus));
   /** @type {TaskView | null} */
   #task = null;
   /** The pause before playback, while it lasts: its timer, its button, and the moment it shows. */
@@ -82,6 +83,7 @@ export class SlideView {
     this.#reading = { timer: setTimeout(play, duration), skipButton, moment: viewer.moment };
     this.#section.style.setProperty("--reading-time", `${duration}ms`);
     this.#section.classList.add("reading");
+    this.#moreButton.hidden = true;
     find("#lesson nav").append(skipButton);
     this.#nextButton.className = "";
     skipButton.focus({ preventScroll: true });
@@ -93,6 +95,7 @@ export class SlideView {
     const { timer, skipButton } = this.#reading;
     this.#reading = null;
     clearTimeout(timer);
+    this.#moreButton.hidden = false;
     this.#section.classList.remove("reading");
 
     this.#nextButton.className = this.#lesson.slide.kind === "ask" ? "" : "main";
@@ -127,8 +130,18 @@ export class SlideView {
 
   /** Responds to an action of the learner, which is expected only in the task. */
   noteAction() {
+    this.#setFocus(false);
     this.#response.textContent =
       "You are now trying your own ideas. Press “Next” to return to the lesson.";
+  }
+
+  /** Shows only the subject of the slide, or else all aids and buttons. */
+  #setFocus(isFocused) {
+    const { focus } = this.#lesson.slide;
+    const { dataset } = find("#lab");
+    if (isFocused && focus.length > 0) dataset.focus = focus.join(" ");
+    else delete dataset.focus;
+    this.#moreButton.textContent = isFocused ? "Show more" : "Show less";
   }
 
   #drawExplanation() {
@@ -136,7 +149,12 @@ export class SlideView {
     const answers = slide.answers.map((answer) => this.#answerButton(answer));
     const question = answers.length > 0 && html("p", { class: "tools" }, answers);
     const counter = html("span", {}, `${number} of ${slides.length}`);
-    this.#draw(withNames(slide.text), [question, this.#response], [counter]);
+    this.#draw(
+      withNames(slide.text),
+      [question, this.#response],
+      [counter, slide.focus.length > 0 && this.#moreButton],
+    );
+    this.#setFocus(true);
 
     // "Next" stands out only if the slide asks nothing of the learner.
     if (!question) this.#emphasizeNext();
@@ -166,7 +184,7 @@ export class SlideView {
     const look = isRight ? "right" : "wrong";
     return button(text, (event) => {
       event.target.className = look;
-      const verdict = html("b", { class: look }, isRight ? "Right." : "No.");
+      const verdict = html("b", { class: look }, isRight ? "Right." : "Not quite.");
       this.#response.replaceChildren(verdict, " ", ...withCode(reason));
       if (isRight) this.#emphasizeNext();
     });

@@ -9,8 +9,11 @@ import { closeMenu } from "#page/menus.js";
 import { HOW_TO_MOVE, actionName, setSteps, showChoices, undo } from "#page/moves.js";
 import { sourceLine } from "#page/rules.js";
 import { button, closePanel, find } from "#page/widgets.js";
-import { html, withCode } from "#viewer/dom.js";
+import { html, icon, withCode } from "#viewer/dom.js";
 import { counted, plainText } from "#viewer/words.js";
+
+/** Time after a move at which the checker looks whether the level can still be won. */
+const SEARCH_DELAY_MS = 300;
 
 /**
  * Opens a level after the steps in the address, or the replay of these steps with the rule on.
@@ -79,7 +82,33 @@ class LevelView {
     );
     this.#respond(this.#advice());
     showChoices(this.#lab, execution, { given: level.given, isWon });
+    this.#drawClient();
     if (isWon) this.#celebrate();
+    else if (level.rule && this.#stepCount > 0) {
+      setTimeout(() => this.#warnIfLost(), SEARCH_DELAY_MS);
+    }
+  }
+
+  #drawClient() {
+    const { confirmed, is_won: isWon, level } = this.#game;
+    if (confirmed.length === 0) return;
+
+    const damage = isWon ? ` Now it suffers ${level.prevents}.` : "";
+    const text = `The client was told that ${confirmed.join(", ")} is safe.${damage}`;
+    this.#lab.viewer.side.append(html("p", { id: "client" }, icon("client", 24), text));
+  }
+
+  /** Searches in the background. The next move abandons that search. */
+  async #warnIfLost() {
+    if (!this.#response.isConnected) return;
+    const advice = this.#response.textContent;
+    const hint = await this.#lab.engine.call("hint", this.#position, () => {}).catch(() => null);
+    if (hint?.kind === "lost" && this.#response.textContent === advice) {
+      this.#respond(
+        html("b", {}, "This cannot be won any more."),
+        " Undo some steps, or start over.",
+      );
+    }
   }
 
   /** Plays the learner's steps with the rule on, and explains the rule where they stop. */
@@ -211,7 +240,7 @@ class LevelView {
       "div",
       { id: "rule-evidence" },
       sourceLine({ ...rule.code, file: `The rule in our core, ${rule.code.file}` }),
-      html("p", {}, html("b", {}, "This bug was reported in: "), links),
+      links.length > 0 && html("p", {}, html("b", {}, "This bug was reported in: "), links),
     );
   }
 
@@ -244,7 +273,6 @@ class LevelView {
     if (hint.kind === "open") {
       this.#respond(
         html("b", {}, `You can still win, in ${counted(hint.steps.length, "more step")}.`),
-        ` One way to win: ${this.#game.level.idea}`,
         button("Show the next step", () => this.#pointAt(hint.steps[0]), { id: "show-step" }),
       );
     } else {
@@ -279,6 +307,19 @@ class LevelView {
     find(".rv-stage [data-selected]").focus({ preventScroll: true });
   }
 
+  #summary() {
+    const row = (tag, ...cells) =>
+      html(
+        "tr",
+        {},
+        cells.map((cell) => html(tag, {}, cell)),
+      );
+    const rows = this.#game.levels
+      .filter(({ rule }) => rule)
+      .map(({ rule, prevents }) => row("td", this.#lab.ruleNamed(rule).statement, prevents));
+    return html("table", { id: "prevented" }, row("th", "The rule", "has prevented"), rows);
+  }
+
   /** Has the checker try every order of steps, from the start of the level. */
   async #giveUp() {
     const result = await this.#search("");
@@ -290,7 +331,9 @@ class LevelView {
 
     if (this.#stepCount > 0) this.#keepSolution();
     const finish = button("Finish", () => this.#lab.addressBar.visit({}), { class: "main" });
+    this.#lab.reset("lab");
     this.#draw(["Nobody can win this level."], [this.#response], [finish]);
+    find("#viewer").replaceChildren(this.#summary());
     find("#lesson").classList.add("solved");
     finish.focus({ preventScroll: true });
     this.#respond(

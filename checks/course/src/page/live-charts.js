@@ -1,4 +1,4 @@
-// The charts below the live page: the term, commitIndex and matchIndex of each server.
+// The charts of the live page: the term, commitIndex and matchIndex of each server.
 
 /** @import { Curve, States } from "#viewer/stream.js" */
 import { timeAxis } from "#viewer/axis.js";

@@ -10,9 +10,9 @@ import { canHeal, serverChoices } from "#page/choices.js";
 import { partitionForm } from "#page/forms.js";
 import { LiveCharts } from "#page/live-charts.js";
 import { closeMenu, openMenu } from "#page/menus.js";
-import { blurAfterMouseClick, button, find, notify, showError } from "#page/widgets.js";
+import { blurAfterMouseClick, button, find, notify, openPanel, showError } from "#page/widgets.js";
 import { html, withCode } from "#viewer/dom.js";
-import { messageFields, messageTitle, serverFields } from "#viewer/fields.js";
+import { messageFields, messageTitle } from "#viewer/fields.js";
 import { Introduced } from "#viewer/introduced.js";
 import { withNames } from "#viewer/pointing.js";
 import { roleName } from "#viewer/words.js";
@@ -39,6 +39,8 @@ const SILENT = "The lab does not answer, so this picture may be out of date.";
 const PAUSED = "The picture and its story are paused. The servers keep running.";
 const CHECK_QUORUM =
   "has stepped down, because it hears from no majority. The lessons leave this “check-quorum” off.";
+const RETRIED =
+  "is in the log twice, because its client has sent it again. A retry takes effect only once.";
 const GONE = "The cluster is gone. Start a new one with `raftlab demo` or `raftlab up`.";
 
 /**
@@ -60,7 +62,6 @@ class LivePage {
   #charts = new LiveCharts(find("#live-charts"));
   #caption = html("p", { class: "caption" });
   #remark = html("p");
-  #processes = html("div", { id: "processes" });
   /** The line that the cluster is carrying out, if any. */
   #pending = "";
   /** The highest number that has been written to x. */
@@ -75,7 +76,7 @@ class LivePage {
     this.#healButton,
     this.#tool("Add a server", () => this.#do(`add n${this.#news.stream.servers.length + 1}`)),
     this.#tool("Finish", () => this.#do("down")),
-    this.#processes,
+    this.#tool("Charts", () => this.#openCharts()),
   );
 
   /** @param {Lab} lab */
@@ -116,9 +117,18 @@ class LivePage {
       if (this.#lab.viewer !== this.#viewer) return;
       await this.#add(news);
       this.#drawMoment();
-      this.#charts.draw(news.stream.servers, this.#viewer.time);
+      if (find("#charts").open) this.#drawCharts();
     }
     this.#showResult();
+  }
+
+  #openCharts() {
+    openPanel("#charts");
+    this.#drawCharts();
+  }
+
+  #drawCharts() {
+    this.#charts.draw(this.#news.stream.servers, this.#viewer.time);
   }
 
   #fetchNews(known) {
@@ -148,14 +158,13 @@ class LivePage {
   }
 
   /**
-   * Updates the charts, the list of processes, and the value to write next.
+   * Updates the charts, and the value to write next.
    * @param {News} news
    */
-  #note({ stream, processes, last_value: lastValue }) {
+  #note({ stream, last_value: lastValue }) {
     for (const { at, after } of stream.events) {
       if (after) this.#charts.add(at, after);
     }
-    this.#processes.replaceChildren(...Object.entries(processes).map(processLabel));
     this.#lastValue = Math.max(this.#lastValue, lastValue);
   }
 
@@ -185,10 +194,11 @@ class LivePage {
   #drawMoment() {
     const { time, faults } = this.#viewer;
     const { captions, outage } = this.#news;
-    const [, story = ""] = captions.findLast(([at]) => at <= time) ?? captions[0] ?? [];
+    const [since, story = ""] = captions.findLast(([at]) => at <= time) ?? captions[0] ?? [];
     const caption = outage
       ? `Outage: for ${outage} s, no leader has been able to confirm a write.`
       : story;
+    this.#viewer.side.classList.toggle("outdated", this.#viewer.explainedEvent?.at < since);
     showText(this.#caption, caption);
     showText(this.#remark, this.#remarkAt(time));
     this.#viewer.pointFrom(this.#caption);
@@ -203,19 +213,23 @@ class LivePage {
     const stepDown = this.#news.stream.events.findLast(
       ({ at, kind, sections }) => at <= time && kind === "role" && sections?.includes(QUORUM_RULE),
     );
-    if (!stepDown) return "";
+    const retried = retriedWrite(this.#viewer.state);
+    const remark = retried ? `${retried} ${RETRIED}` : "";
+    if (!stepDown) return remark;
 
     const { server, after } = stepDown;
     const { status, term } = this.#viewer.state[server];
     const isStillAlone = status !== "down" && term === after[server].term;
-    return isStillAlone ? `${server} ${CHECK_QUORUM}` : "";
+    return isStillAlone ? `${server} ${CHECK_QUORUM}` : remark;
   }
 
   #showResult() {
     const { verdict, message, results, report } = this.#news.ended;
     closeMenu();
     this.#viewer.seek(this.#viewer.length);
-    for (const tool of this.#tools.children) tool.toggleAttribute("disabled", true);
+    for (const tool of [...this.#tools.children].slice(0, -1)) {
+      tool.toggleAttribute("disabled", true);
+    }
 
     this.#lab.screen.showTitle({ summary: ["A run of real processes, which has ended."] });
     const isVerified = verdict === "VERIFIED";
@@ -255,17 +269,22 @@ class LivePage {
     const requests = { write: this.#writeLine(name), read: `get x to ${name}` };
     const cluster = { state, requests, faults: this.#viewer.faults };
     const choices = serverChoices(name, cluster, ACTIONS);
-    const fields = serverFields(state);
+    const fields = [];
 
     // A removed server has no process.
     const process = this.#news.processes[name];
     if (process) {
       const about = "It leaves the cluster, and its process ends.";
       choices.push({ label: "Remove", about, line: () => `remove ${name}` });
-      fields.push(["directory", process.directory]);
+      fields.push(
+        ["process", String(process.pid ?? "none")],
+        ["port", String(process.port)],
+        ["directory", process.directory],
+      );
     }
     const menu = {
       title: `${name} · ${roleName(state, name)}`,
+      beside: name,
       fields,
       choices: this.#news.ended ? [] : choices,
     };
@@ -324,11 +343,11 @@ class LivePage {
   }
 }
 
-function processLabel([name, { pid, port, directory }]) {
-  const process = pid ? `process ${pid}` : "no process";
-  const folder = directory.split(/[\\/]/).at(-1);
-  const text = ` ${process}\nport ${port} · …/${folder}/`;
-  return html("span", {}, html("b", {}, name), text);
+/** Returns a write that a log has twice in a row, if there is one. */
+function retriedWrite(states) {
+  const repeats = (entry, position, log) =>
+    entry.kind === "command" && entry.value === log[position - 1]?.value;
+  return Object.values(states).flatMap(({ log }) => log.filter(repeats))[0]?.value;
 }
 
 /** Leaves an unchanged text alone, so that a screen reader does not repeat it. */

@@ -29,9 +29,19 @@ const FOCUS_STEPS = { ArrowDown: 1, ArrowUp: -1, ArrowRight: 1, ArrowLeft: -1 };
  * @param {MenuAction[]} content.actions
  * @param {boolean} [content.usesStage] True if the menu stays open after a click on the stage,
  *   or on the buttons below it.
+ * @param {string} [content.beside] The server beside which the menu opens.
  * @param {() => void} [content.onClose] Is called whether or not an action was chosen.
  */
-export function openMenu({ title, fields, note, form, actions, usesStage = false, onClose }) {
+export function openMenu({
+  title,
+  fields,
+  note,
+  form,
+  actions,
+  usesStage = false,
+  beside,
+  onClose,
+}) {
   closeMenu();
   const opener = /** @type {HTMLElement} */ (document.activeElement);
   const menu = html(
@@ -57,10 +67,24 @@ export function openMenu({ title, fields, note, form, actions, usesStage = false
   });
 
   find("#lab .rv-side").append(menu);
+  if (beside) placeBeside(menu, beside);
   const firstControl = find(".menu :is(select, [data-action])") ?? find(".menu .close");
   firstControl.focus({ preventScroll: true });
   // On a phone, the menu may be below the screen.
   menu.scrollIntoView({ block: "nearest" });
+}
+
+/** Moves a menu to the edge of the stage that is nearer to a server, and to its height. */
+function placeBeside(menu, name) {
+  const stage = find("#lab .rv-cluster");
+  const area = stage.getBoundingClientRect();
+  const server = find(`#lab [data-server="${name}"]`).getBoundingClientRect();
+  menu.dataset.side = server.x < area.x + area.width / 2 ? "left" : "right";
+  if (getComputedStyle(menu).position !== "absolute") return;
+
+  if (menu.dataset.side === "left") stage.append(menu);
+  else find("#lab .rv-table").scrollBy(menu.offsetWidth, 0);
+  menu.style.top = `${Math.min(server.y - area.y, area.height - menu.offsetHeight)}px`;
 }
 
 export function closeMenu() {

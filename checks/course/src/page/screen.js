@@ -24,10 +24,12 @@ export class Screen {
     this.#closeViewer();
     for (const main of document.querySelectorAll("main")) main.hidden = main.id !== page;
     find("#lab").classList.remove("live", "choosing");
+    delete find("#lab").dataset.focus;
     find("#levels").replaceChildren();
     find("#lesson").replaceChildren();
     find("#lesson").className = "";
     find("#experiment").replaceChildren();
+    find("#viewer").replaceChildren();
     this.showBanner();
   }
 

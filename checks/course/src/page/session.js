@@ -58,7 +58,7 @@ export class Session {
    * @param {object} surroundings
    * @param {Pick<Engine, "call" | "abandon">} surroundings.engine
    * @param {AddressBar} surroundings.addressBar
-   * @param {Pick<Learner, "name" | "solve">} surroundings.learner
+   * @param {Pick<Learner, "name" | "needsName" | "solve">} surroundings.learner
    * @param {() => number} surroundings.now Returns the time on the stage, in microseconds.
    * @param {(text: string | null) => void} surroundings.notify Shows a notice, or removes it.
    */
@@ -92,7 +92,7 @@ export class Session {
 
   /** True if the open slide is a task that cannot begin, because its seed comes from the name. */
   get needsName() {
-    return isTask(this.#lesson) && this.isScripted && !this.#lesson.learnerName;
+    return isTask(this.#lesson) && this.isScripted && this.#learner.needsName;
   }
 
   /**

@@ -18,7 +18,9 @@ const OBSTACLES = {
 const CLOCK_NOTE = "The cluster is waiting for your next step.";
 
 export const NAME_QUESTION = "Before your first task: what is your name?";
-const NAME_REASON = "It goes on the file that you hand in, and is not sent anywhere.";
+const NAME_REASON =
+  "It goes on the file that you hand in, and is not sent anywhere. " +
+  "Work without a name does not count for that file.";
 
 /**
  * Returns the reason for asking for the learner's name, and the form that does so.
@@ -38,7 +40,11 @@ export function nameForm(onSubmit) {
     onSubmit(input.value.trim());
   };
   const submit = html("button", { class: "main" }, "Start the task");
-  return [html("p", {}, NAME_REASON), html("form", { class: "tools", onsubmit }, input, submit)];
+  const skip = button("Try it without a name", () => onSubmit(""));
+  return [
+    html("p", {}, NAME_REASON),
+    html("form", { class: "tools", onsubmit }, input, submit, skip),
+  ];
 }
 
 /**
@@ -53,10 +59,7 @@ export function offers(words, puzzles) {
 
 /** Returns the goals of an experiment: one for each row of its charts. */
 function rowGoals({ rows, hint }) {
-  return rows.positions.map(([label]) => ({
-    text: `${label}: find the first ▲, if there is one.`,
-    hint: `${hint} Measure the setting left of a ▲, too. If you find no ▲, try the highest setting.`,
-  }));
+  return rows.positions.map(([text]) => ({ text, hint }));
 }
 
 export class TaskView {
@@ -100,7 +103,7 @@ export class TaskView {
     this.#required = required;
     // The incidents are behind the button that leaves the last lesson.
     this.#puzzles = puzzles.filter(({ name }) => !name.startsWith("incident-"));
-    this.#wasSolvedBefore = Boolean(learner.solved[lesson.source]);
+    this.#wasSolvedBefore = learner.hasSolved(lesson.source);
     this.#goals = lesson.experiment ? rowGoals(lesson.experiment) : lesson.goals;
     this.#goalItems = this.#goals.map((goal) => html("li", {}, goal.text));
 
@@ -198,7 +201,7 @@ export class TaskView {
   /** Returns the link to this task's place in the hand-in, if it has one. */
   #handInLink(look = "") {
     const { guarantees, source } = this.#lesson;
-    if (guarantees.length === 0) return [];
+    if (guarantees.length === 0 || !this.#learner.name) return [];
     const href = address({ "hand-in": source });
     return [" ", html("a", { class: look, href }, "Explain it in your hand-in")];
   }
@@ -215,6 +218,7 @@ export class TaskView {
     const { sizes, source, slide, number } = this.#lesson;
     const isResized = sizes.includes(size) && size !== clusterSize(slide.scenario);
     const scenario = isResized ? resizedCluster(slide.scenario, size) : undefined;
-    this.#addressBar.visit({ lesson: source, scenario, slide: number });
+    const restart = this.#lesson.experiment ? "" : undefined;
+    this.#addressBar.visit({ lesson: source, scenario, slide: number, restart });
   }
 }

@@ -152,7 +152,7 @@ fn attempt(page: &Page, actions: &str) {
     }
 }
 
-/// Solves the first rows of a new experiment with the keyboard, each from its highest setting down.
+/// Solves the first rows of a new experiment with the keyboard.
 fn sweep(page: &Page, rows: usize) {
     let turn = |knob: usize, key| {
         page.evaluate(&format!(
@@ -162,15 +162,13 @@ fn sweep(page: &Page, rows: usize) {
         page.until("document.querySelector('#experiment [aria-busy=false]')");
     };
 
-    page.until("location.hash.endsWith('tried=0-0')");
-    for row in 1..=rows {
-        let open_goal = format!("document.querySelector('.goals :nth-child({row}):not(.right)')");
-        turn(0, END);
-        while page.evaluate(&open_goal).is_object() {
-            assert_ne!(page.evaluate("document.activeElement.value"), "0");
-            turn(0, LEFT);
+    page.see("Predict first");
+    for _ in 0..rows {
+        if page.text().contains("Predict first") {
+            page.click("never");
         }
-        turn(1, RIGHT);
+        turn(1, END);
+        turn(0, RIGHT);
     }
 }
 
@@ -268,7 +266,11 @@ fn watch_slides(page: &Page, lesson: &Lesson, tempo: Pace) {
         page.until(IS_PAUSED);
         for answer in &slide.answers {
             page.click(&answer.text);
-            page.see(if answer.is_right { "Right." } else { "No." });
+            page.see(if answer.is_right {
+                "Right."
+            } else {
+                "Not quite."
+            });
         }
         tempo.check(page);
         page.click("Next");
@@ -309,7 +311,7 @@ fn a_run_of_an_experiment_can_be_watched_and_its_findings_reach_the_hand_in() {
         page.evaluate("history.go(-2)");
         page.click("Explain it in your hand-in");
         page.see("Save the hand-in");
-        page.see("5 s timeout: flapping not even at 4 s");
+        page.see("5 s timeout: no flapping seen up to 5 s");
     });
 }
 
@@ -317,6 +319,7 @@ fn a_run_of_an_experiment_can_be_watched_and_its_findings_reach_the_hand_in() {
 fn the_grid_shows_the_leaders_progress_and_a_deleted_entry() {
     in_window(LAPTOP, &Lab::file(), |_, page| {
         page.link(&json!({ "lesson": "flapping" }));
+        page.click("Show more");
         page.click("Text");
         let text = "# Mine\nsay Watch.\nup 3\nisolate leader\nput x 1 to leader\nwait 5s\nheal\nwait 300ms";
         page.fill("Scenario", text);
@@ -419,6 +422,7 @@ fn a_teacher_shares_a_lesson_and_a_session_survives_damaged_links() {
     in_window(LAPTOP, &Lab::file(), |_, page| {
         let text = "# Mine\nsay <b>Watch</b>.\nup 3\ntask Crash one.\ngoal a server is down";
         page.link(&json!({ "lesson": "flapping" }));
+        page.click("Show more");
         page.click("Text");
         page.fill("Scenario", &text.replace("down", "dwn"));
         page.click("Run this text");

@@ -42,12 +42,12 @@ fn an_incident_is_solved_step_by_step_and_stays_solved() {
         begin(page);
         page.link(&json!({ "incident": number }));
         page.see(&format!("Incident {number} of 8"));
-        page.click("A harmless partition");
-        page.see("No. With that cause");
+        page.click("A partition");
+        page.see("Not quite. With that cause");
         page.check_accessibility();
         page.click("A bypassed membership");
         page.click("n4");
-        page.see("No. Look for this");
+        page.see("Not quite. Look for this");
         page.click(&incident.server);
 
         point(page, "commitIndex", -20);
@@ -70,12 +70,12 @@ fn an_incident_is_solved_step_by_step_and_stays_solved() {
         page.see("When the lost writes were confirmed");
         page.check_accessibility();
         page.evaluate("history.back()");
-        page.see("Solved.");
+        page.see("Repaired, after 6 wrong answers.");
 
         page.click("Next incident");
         page.see("What has happened?");
         page.link(&json!({ "incident": number }));
-        page.see("Solved.");
+        page.see("Repaired, after 6 wrong answers.");
         page.link(&json!({ "hand-in": "" }));
         page.see("Solved: A bypassed membership");
     });

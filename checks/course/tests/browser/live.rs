@@ -22,10 +22,9 @@ fn the_live_page_crashes_the_real_leader_and_the_logs_agree_again() {
 
         let leader = page.leader(&[]);
         page.click(&leader);
-        page.see("matchIndex[]");
         page.see("directory");
         page.click("Crash");
-        page.see(&format!("{leader} no process"));
+        page.see("Down");
         page.leader(&[&leader]);
 
         let (_, status) = lab.run(&["status"]);
@@ -33,13 +32,14 @@ fn the_live_page_crashes_the_real_leader_and_the_logs_agree_again() {
         assert!(status.lines().any(is_down), "{status}");
 
         page.click("Write");
-        assert_eq!(page.outcome("write x = 1"), "done");
+        assert_eq!(page.outcome("write x=1"), "done");
         assert!(logs(page).len() > 1);
 
         page.click(&leader);
         page.click("Restart");
         page.wait("equal logs", || (logs(page).len() == 1).then_some(()));
-        assert_eq!(page.text().matches("x=1").count(), 3, "{}", page.text());
+        // The write is in three logs, and in the client's list.
+        assert_eq!(page.text().matches("x=1").count(), 4, "{}", page.text());
         page.check_screen();
         page.check_accessibility();
 
@@ -75,6 +75,6 @@ fn a_real_leader_steps_down_and_is_removed_and_writes_count_on() {
         lab.run(&["kill", "leader"]);
         page.see("no majority, so new writes must wait");
         page.click("Write");
-        page.see("write x = 2");
+        page.see("write x=2");
     });
 }

@@ -80,6 +80,7 @@ fn a_server_has_the_same_page_and_recorded_runs() {
         ));
         page.click("lesson");
         page.see("12. Flapping, and two remedies");
+        page.click("Show more");
         page.click("Choose the next steps");
         page.see("The model checker continues from this state");
         page.visit(&lab.url);
@@ -271,8 +272,8 @@ fn a_scenario_plays(_: &Lab, page: &Page) {
 fn two_quick_actions_both_take_effect(_: &Lab, page: &Page) {
     start_cluster(page);
     page.evaluate("[1, 2].forEach(() => document.querySelector('[data-do=put]').click())");
-    assert_eq!(page.outcome("write x = 1"), "done");
-    assert_eq!(page.outcome("write x = 2"), "done");
+    assert_eq!(page.outcome("write x=1"), "done");
+    assert_eq!(page.outcome("write x=2"), "done");
 }
 
 fn a_cluster_replaces_a_leader_that_crashes(_: &Lab, page: &Page) {
@@ -308,10 +309,10 @@ fn a_write_through_an_isolated_leader_is_not_confirmed(_: &Lab, page: &Page) {
     page.click(&leader);
     page.click("Write to it");
     page.leader(&[&leader]);
-    assert_eq!(page.outcome("write x = 1"), "unconfirmed");
+    assert_eq!(page.outcome("write x=1"), "unconfirmed");
     // The majority still confirms writes.
     page.click("Write");
-    assert_eq!(page.outcome("write x = 2"), "done");
+    assert_eq!(page.outcome("write x=2"), "done");
 }
 
 fn a_change_in_the_past_replaces_the_future(_: &Lab, page: &Page) {

@@ -518,7 +518,7 @@ impl Page {
         })
     }
 
-    /// Waits for the outcome of a client's request, such as `write x = 1`.
+    /// Waits for the outcome of a client's request, such as `write x=1`.
     pub fn outcome(&self, request: &str) -> String {
         let list = "[...document.querySelectorAll('[aria-label=\"Requests of clients\"] li')]";
         let outcomes = format!(

@@ -171,11 +171,11 @@ test("a slide shows no event after the one on which it rests, unless the learner
 
 test("a task waits for a name, and then gets the cluster of that name", async () => {
   const { session, learner } = await openSession({ lesson: "two" });
-  learner.name = "";
+  Object.assign(learner, { name: "", needsName: true });
   await session.open({ lesson: "two", slide: "3" });
   assert.equal(session.needsName, true);
 
-  learner.name = "Grace";
+  Object.assign(learner, { name: "Grace", needsName: false });
   await session.open({ lesson: "two", slide: "3" });
   assert.equal(session.needsName, false);
   assert.match(session.run.text, /seed 5/);

@@ -10,6 +10,7 @@ pub enum Line {
     Wrong,
     Until,
     Introduce,
+    Focus,
     Mark,
     Rewind,
     Conclude,
@@ -24,7 +25,7 @@ pub enum Line {
 }
 
 /// Kind, usage and help text of each line.
-pub const LINES: [(Line, &str, &str); 17] = [
+pub const LINES: [(Line, &str, &str); 18] = [
     (
         Line::Say,
         "say TEXT",
@@ -54,6 +55,11 @@ pub const LINES: [(Line, &str, &str); 17] = [
         Line::Introduce,
         "introduce NAME, NAME",
         "in the course, shows these symbols and offers these actions from the caption above on",
+    ),
+    (
+        Line::Focus,
+        "focus SUBJECT, AID",
+        "shows only `decision`, `logs` or `time` for the caption above, and the aids `progress`, `commit`, `vote`, `quorum` or `overlap`",
     ),
     (Line::Mark, "mark", "remembers this moment"),
     (

@@ -13,7 +13,7 @@ type States = BTreeMap<String, ServerState>;
 /// Returns the decision to show for an event, which follows the `earlier` ones and finds the servers in `states`.
 pub fn of_event(earlier: &[Event], states: &States, event: &Event) -> Option<Decision> {
     if let Some(decision) = &event.decision {
-        let mut decision = with_compared_logs(decision.clone(), earlier, event);
+        let mut decision = with_compared_logs(decision.clone(), earlier);
         if let Grounds::Copies { index, write, .. } = &mut decision.grounds {
             let state = event
                 .after
@@ -24,7 +24,12 @@ pub fn of_event(earlier: &[Event], states: &States, event: &Event) -> Option<Dec
         return Some(decision);
     }
     if let Some(request) = &event.request {
-        return of_answer(request, earlier, states);
+        let mut decision = of_answer(request, earlier, states)?;
+        if event.violation.is_some() && !request.is_write {
+            decision.subject = Subject::Reflect;
+            decision.is_yes = false;
+        }
+        return Some(decision);
     }
 
     let server = event.server.as_ref()?;
@@ -81,17 +86,26 @@ pub fn of_stale_read(reader: &String, states: &States) -> Option<Decision> {
     )
 }
 
-/// Adds to a count of votes the logs that the last voter has compared, if they differ.
-fn with_compared_logs(mut decision: Decision, earlier: &[Event], event: &Event) -> Decision {
-    if let Grounds::Votes { ends: compared, .. } = &mut decision.grounds
-        && let Some(reply) = event.message(earlier)
-        && let Some(vote) = decisions(earlier)
-            .rfind(|vote| vote.server == reply.from && vote.subject == Subject::Vote)
-        && let Grounds::LastEntries { ends } = &vote.grounds
-        && ends.theirs.server == reply.to
-        && ends.order != 0
+/// Adds to a count of votes the logs that the voter with the longest one has compared, if they differ.
+fn with_compared_logs(mut decision: Decision, earlier: &[Event]) -> Decision {
+    if let Grounds::Votes {
+        tally,
+        ends: compared,
+    } = &mut decision.grounds
     {
-        *compared = Some(ends.clone());
+        let compared_by = |voter: &String| {
+            let vote = decisions(earlier)
+                .rfind(|vote| vote.server == *voter && vote.subject == Subject::Vote)?;
+            let Grounds::LastEntries { ends } = &vote.grounds else {
+                return None;
+            };
+            (ends.theirs.server == decision.server && ends.order != 0).then(|| ends.clone())
+        };
+        *compared = tally
+            .counted
+            .iter()
+            .filter_map(compared_by)
+            .max_by_key(|ends| ends.own.index);
     }
     decision
 }
@@ -108,9 +122,33 @@ fn of_answer(request: &Request, earlier: &[Event], states: &States) -> Option<De
     let meanwhile = &earlier[earlier.iter().rposition(is_start)? + 1..];
 
     if request.is_write {
-        let is_its_count = |decision: &&Decision| matches!(&decision.grounds, Grounds::Copies { write: write @ Some(_), .. } if *write == request.command);
-        let count = decisions(meanwhile).rfind(is_its_count)?;
-        return (count.is_yes == request.is_done).then(|| count.clone());
+        let command = request.command.as_ref()?;
+        let is_its_count = |decision: &&Decision| match &decision.grounds {
+            Grounds::Copies { write, .. } => write.as_ref() == Some(command),
+            _ => false,
+        };
+
+        // A leader that gets no reply never counts, so its state must tell.
+        let count = decisions(meanwhile)
+            .rfind(is_its_count)
+            .cloned()
+            .or_else(|| {
+                let server = request.server.as_ref()?;
+                let leader = states
+                    .get(server)
+                    .filter(|state| state.role == Role::Leader && state.status != Status::Down)?;
+                let entry = leader
+                    .log
+                    .iter()
+                    .rfind(|entry| entry.index > leader.commit && entry.value == *command)?;
+                Decision::new(
+                    server,
+                    Subject::Commit,
+                    false,
+                    copies(server, leader, entry),
+                )
+            })?;
+        return (count.is_yes == request.is_done).then_some(count);
     }
 
     let arrival = meanwhile
@@ -227,19 +265,7 @@ impl Step<'_> {
         }
 
         let entry = entry(after, after.commit)?;
-        let has_copy = |voter: &String| match after.progress.get(voter) {
-            _ if voter == server => entry.durable,
-            Some(progress) => progress.matched >= entry.index,
-            None => false,
-        };
-        let grounds = Grounds::Copies {
-            tally: Tally::of(&after.voters, has_copy),
-            index: entry.index,
-            entry_term: entry.term,
-            term: after.term,
-            write: entry.write(),
-        };
-        Some((Subject::Commit, grounds))
+        Some((Subject::Commit, copies(server, after, entry)))
     }
 
     fn election(&self, event: &Event) -> Option<(Subject, Grounds)> {
@@ -264,6 +290,22 @@ impl Step<'_> {
             return None;
         };
         Some((subject, Grounds::Change { from, to }))
+    }
+}
+
+/// Counts the copies of an entry that a leader knows of.
+fn copies(server: &String, leader: &ServerState, entry: &LogEntry) -> Grounds {
+    let has_copy = |voter: &String| match leader.progress.get(voter) {
+        _ if voter == server => entry.durable,
+        Some(progress) => progress.matched >= entry.index,
+        None => false,
+    };
+    Grounds::Copies {
+        tally: Tally::of(&leader.voters, has_copy),
+        index: entry.index,
+        entry_term: entry.term,
+        term: leader.term,
+        write: entry.write(),
     }
 }
 

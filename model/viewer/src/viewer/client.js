@@ -14,7 +14,7 @@ const REQUESTS_SHOWN = 3;
 const BENDS = [50, 100, 150, 200, 250];
 
 export class Client {
-  layer = svg("g");
+  layer = svg("g", { class: "rv-client" });
   list = html("ul", { class: "rv-requests", "aria-label": "Requests of clients" });
   #timeline;
   #introduced;
@@ -46,7 +46,7 @@ export class Client {
     for (const request of requests) {
       const target = this.#target(request, moment, positions);
       const wasAnsweredEarlier = request.to < moment;
-      const isGivenUp = request.to === moment && request.answer === "unknown";
+      const isGivenUp = request.to === moment && request.failure === "no-answer";
       if (!target || wasAnsweredEarlier || isGivenUp) continue;
       const others = [...positions.values()].filter((position) => position !== target);
       const bend = bendOf(target, others, listWidth);

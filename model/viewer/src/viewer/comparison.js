@@ -24,9 +24,11 @@ const ANSWERS = {
   install: ["installs the snapshot"],
   read: ["answers the read"],
   inherit: ["", "leads without it"],
-  reflect: ["", "answers without it"],
+  reflect: ["", "answers with old data"],
   configure: ["", "bypasses the log"],
 };
+
+const DAMAGES = ["inherit", "reflect", "configure"];
 
 /**
  * Returns whether the learner has met everything that the card of a decision shows.
@@ -76,9 +78,16 @@ export function comparedCells({ grounds }) {
 export function comparisonCard(decision, introduced) {
   const { server, subject, is_yes: isYes, is_against_rule: isAgainstRule } = decision;
   const [yes, no] = ANSWERS[introduced.has("role") ? subject : "confirm"];
-  const agreement = isAgainstRule ? `⚠ ${server} ${yes} anyway` : `✓ ${server} ${yes}`;
-  const answer = html("b", {}, isYes ? agreement : `✗ ${server} ${no}`);
-  const look = classes("rv-comparison", (!isYes || isAgainstRule) && "rv-no");
+  // Red is for bugs and their damage. A refusal is a rule at work.
+  const isBad = isAgainstRule || DAMAGES.includes(subject);
+  const sign = isYes ? "✓" : "✗";
+  const answer = html(
+    "b",
+    {},
+    `${isBad ? "⚠" : sign} ${server} ${isYes ? yes : no}`,
+    isAgainstRule && " anyway",
+  );
+  const look = classes("rv-comparison", isBad && "rv-bug");
   return html(
     "div",
     { class: look, "data-subject": subject },
@@ -144,7 +153,7 @@ function comparisons({ server, subject, grounds }, introduced) {
 
 function copiesCounted(subject, { tally, index, entry_term: entryTerm, term, write }, introduced) {
   if (subject === "read") {
-    return tallyCompared(`have the no-op for this read, entry ${index}`, tally);
+    return tallyCompared(`known to have the read's no-op, entry ${index}`, tally);
   }
   if (!introduced.has("role")) return tallyCompared(`have ${write}`, tally);
 

@@ -99,7 +99,7 @@ export function clip(text, width, size, weight = 400) {
 
 /** Returns the definition of an arrowhead, which takes the color of its line. */
 export function arrowhead(id, size) {
-  const shape = svg("path", { d: "M0 0l8 4-8 4z", fill: "context-stroke" });
+  const shape = svg("path", { d: "M0 0l8 4-8 4z", class: "rv-arrowhead" });
   const attributes = {
     id,
     viewBox: "0 0 8 8",

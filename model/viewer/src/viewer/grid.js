@@ -56,6 +56,8 @@ export class Grid {
   #drawnFrom = "";
   /** @type {string[]} */
   #voters = [];
+  /** True if the servers disagree about who the voters are. */
+  #areVotersDisputed = false;
   /**
    * The columns, each with the voters that store its entry. A gap in the indexes has the `index`
    * `null`.
@@ -94,7 +96,7 @@ export class Grid {
       return;
     }
 
-    this.#strip.draw(moment);
+    this.#strip.draw(moment, this.#introduced.focus.includes("time"));
     const isShown = decision && isUnderstood(decision, this.#introduced);
     this.#decision.replaceChildren(isShown ? comparisonCard(decision, this.#introduced) : "");
     this.#compared = isShown ? comparedCells(decision) : [];
@@ -116,6 +118,10 @@ export class Grid {
     const states = servers.map(({ state }) => state);
     const indexes = columnIndexes(states);
     this.#voters = this.#timeline.votersAt(this.#moment);
+    this.#areVotersDisputed = states.some(
+      (state) =>
+        !isRetired(state) && state.voters?.length && String(state.voters) !== String(this.#voters),
+    );
     const voters = servers.filter(({ name }) => this.#voters.includes(name));
     this.#columns = indexes.map((index) => {
       const holders = holdersOf(index, voters);
@@ -158,7 +164,7 @@ export class Grid {
     const columns = Array.from({ length: Math.max(longest + 1, COLUMNS_MIN) });
     this.#setTracks(columns.map(() => track(COMMAND_WIDTH)));
 
-    const headings = columns.map(() => html("div", { role: "columnheader" }));
+    const headings = columns.map(() => html("div", { role: "cell" }));
     const rows = servers.map(({ name, state }, row) => {
       const cells = columns.map((_, column) => logs[row][column] ?? html("div", { role: "cell" }));
       return this.#row(name, state, cells);
@@ -190,7 +196,7 @@ export class Grid {
   #columnHeading({ index, holders, isLit, isNarrow }) {
     if (isNarrow) {
       return html("div", {
-        role: "columnheader",
+        role: "cell",
         class: isLit && "rv-lit",
         title: `index ${index}`,
       });
@@ -265,11 +271,12 @@ export class Grid {
 
   /** @param {ServerState} state */
   #rowHeading(name, state) {
-    const facts = this.#rowFacts(name, state).filter(Boolean);
+    const [commit, vote] = this.#rowFacts(name, state);
     const summary = html(
       "span",
       {},
-      facts.map((fact) => html("div", {}, fact)),
+      commit && html("div", { class: "rv-commit-index" }, commit),
+      vote && html("div", { class: "rv-voted" }, vote),
     );
     const title = [roleName(state, name), state.members && membersText(state.members)]
       .filter(Boolean)
@@ -303,8 +310,7 @@ export class Grid {
     const forgotten = state.status === "down" ? "down" : "restarted";
     const commit =
       introduced.has("commit") && (hasRestarted ? forgotten : `commit ${state.commit}`);
-    const hasOtherVoters = state.voters && String(state.voters) !== String(this.#voters);
-    if (hasOtherVoters && introduced.has("quorum")) {
+    if (this.#areVotersDisputed && state.voters?.length && introduced.has("quorum")) {
       return [commit, html("em", {}, counted(state.voters.length, "voter"))];
     }
     const hasVoted = Boolean(state.vote || state.votes);

@@ -17,8 +17,10 @@ export class Introduced {
    * @param {object} [slide]
    * @param {string[] | null} [slide.introduced] All names so far. Without them, everything is known.
    * @param {string[] | null} [slide.introduces] The names that are new on this slide.
+   * @param {string[]} [slide.focus] The subject and the aids of this slide.
    */
-  constructor({ introduced, introduces } = {}) {
+  constructor({ introduced, introduces, focus = [] } = {}) {
+    this.focus = focus;
     this.#names = introduced;
     this.#newNames = introduces ?? [];
   }

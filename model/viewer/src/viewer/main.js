@@ -144,6 +144,11 @@ export class Viewer {
     return this.#timeline.event(this.moment);
   }
 
+  /** The event that the caption and the card explain. */
+  get explainedEvent() {
+    return this.#captioned;
+  }
+
   get isAtEnd() {
     return this.moment === this.length;
   }

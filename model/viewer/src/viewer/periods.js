@@ -24,13 +24,14 @@ const TIMING_FAULTS = ["disk", "clock", "pause"];
 /**
  * Returns the time `from` which the recent past is worth drawing, with its `spans` and `faults`.
  * Returns `null` unless time is the subject: a fault takes time, leaders flap, or one has a lease.
+ * With `isWhole`, it returns the whole run in any case.
  * @param {Timeline} timeline
  */
-export function recentPast(timeline, moment) {
+export function recentPast(timeline, moment, isWhole = false) {
   if (!timeline.hasClock) return null;
 
   const now = timeline.time(moment);
-  const earliest = Math.max(0, now - LOOK_BACK_US);
+  const earliest = isWhole ? 0 : Math.max(0, now - LOOK_BACK_US);
   const isRecent = ({ from, to = Infinity }) => from <= now && to > earliest;
   const recentFaults = timeline.faults.filter(isRecent);
   const faults = recentFaults.filter(({ kind }) => TIMING_FAULTS.includes(kind));
@@ -43,7 +44,7 @@ export function recentPast(timeline, moment) {
   // Leaders flap if they change again and again, although none crashes or is cut off.
   const hasOutage = recentFaults.some(({ cut, kind }) => cut || kind === "down");
   const isFlapping = terms.length > 3 && !hasOutage;
-  const subjects = [...faults, ...leases, ...(isFlapping ? terms : [])];
+  const subjects = [...faults, ...leases, ...(isFlapping || isWhole ? terms : [])];
   if (subjects.length === 0) return null;
 
   const from = Math.max(earliest, Math.min(...subjects.map((subject) => subject.from)) - LEAD_US);

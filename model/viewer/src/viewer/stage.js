@@ -230,27 +230,35 @@ export class Stage {
   }
 
   /**
-   * While a change of the voters is the leader's last entry, outlines an old and a new majority that
-   * are as far apart as possible.
+   * Outlines two majorities that are as far apart as possible: an old and a new one while a change of
+   * the voters is the leader's last entry, or else the leader's and any other, if a slide asks for it.
    */
   #drawOverlap() {
     const [leader] = this.#timeline.leadersAt(this.moment);
-    const voters = leader?.state.log.at(-1)?.change?.voters;
-    if (!voters || !this.#introduced.has("quorum")) return;
+    const change = leader?.state.log.at(-1)?.change?.voters;
+    const isWanted = change
+      ? this.#introduced.has("quorum")
+      : this.#introduced.focus.includes("overlap");
+    if (!leader || !isWanted) return;
 
-    const [before, after] = voters;
-    const old = majorityAvoiding(before, after);
-    const next = majorityAvoiding(after.toReversed(), old);
-    if (![...old, ...next].every((name) => this.#positions.has(name))) return;
+    const { voters } = leader.state;
+    const [before, after] = change ?? [];
+    const hasElected = (name) => this.#timeline.states[this.moment][name].vote === leader.name;
+    const first = change ? majorityAvoiding(before, after) : voters.filter(hasElected);
+    const second = majorityAvoiding(after?.toReversed() ?? voters, first);
+    if (![...first, ...second].every((name) => this.#positions.has(name))) return;
 
-    const shared = old.filter((name) => next.includes(name));
+    const labels = change
+      ? ["an old majority", "a new one"]
+      : [`elected ${leader.name}`, "another majority"];
+    const shared = first.filter((name) => second.includes(name));
     this.#quorumLine.append(
-      html("span", { class: "rv-old" }, `an old majority: ${old.join(" ")}`),
-      html("span", { class: "rv-next" }, `a new one: ${next.join(" ")}`),
+      html("span", { class: "rv-old" }, `${labels[0]}: ${first.join(" ")}`),
+      html("span", { class: "rv-next" }, `${labels[1]}: ${second.join(" ")}`),
       html("span", { class: "rv-shared" }, `in both: ${shared.join(" ") || "none"}`),
     );
-    this.#drawIsland(old, "rv-old");
-    this.#drawIsland(next, "rv-next");
+    this.#drawIsland(first, "rv-old");
+    this.#drawIsland(second, "rv-next");
   }
 
   /** A very thick line through some servers looks like an island around them. */

@@ -12,11 +12,10 @@ import { durationText } from "#viewer/words.js";
 
 // Sizes in pixels. A lane has two tracks: the server's role, and below it what it waits for.
 const AXIS_HEIGHT = 18;
-const TRACK_HEIGHT = 16;
-const LANE_HEIGHT = 2 * TRACK_HEIGHT + 5;
+const HEIGHTS = { belowLogs: { track: 16, lane: 37 }, alone: { track: 28, lane: 68 } };
 const FONT_SIZE = 12;
 /** Width beyond which the strip is magnified, as on a projector. */
-const WIDTH_MAX = 760;
+const WIDTH_MAX = 600;
 
 const LANES_MAX = 3;
 /** The axis grows in steps of this many microseconds, so that it mostly stands still. */
@@ -25,20 +24,29 @@ const STEP_US = 1e6;
 export class Strip {
   element = html("div", { class: "rv-strip" });
   #timeline;
+  #isWhole;
   #axis;
+  #height;
   #now = 0;
   /** The servers that have a lane. */
   #servers = [];
 
   /** @param {Timeline} timeline */
-  constructor(timeline) {
+  constructor(timeline, { isWhole = false } = {}) {
+    this.#isWhole = isWhole;
     this.#timeline = timeline;
   }
 
-  draw(moment) {
-    const past = recentPast(this.#timeline, moment);
+  /** Draws the time around a fault of a disk or clock. Without one, a strip that `isWanted` shows the whole run. */
+  draw(moment, isWanted = false) {
+    const past =
+      recentPast(this.#timeline, moment, this.#isWhole) ??
+      recentPast(this.#timeline, moment, isWanted);
     this.element.hidden = !past;
     if (!past) return;
+
+    const logs = this.element.parentElement.querySelector(".rv-table");
+    this.#height = logs?.clientHeight ? HEIGHTS.belowLogs : HEIGHTS.alone;
 
     const { from, spans } = past;
     const width = Math.min(this.element.clientWidth, WIDTH_MAX) || WIDTH_MAX;
@@ -47,7 +55,7 @@ export class Strip {
     this.#axis = timeAxis(from, from + duration, width, "us");
     this.#servers = mainServers(this.#timeline, moment, past);
 
-    const bottom = AXIS_HEIGHT + this.#servers.length * LANE_HEIGHT;
+    const bottom = AXIS_HEIGHT + this.#servers.length * this.#height.lane;
     const shown = spans.filter(({ server }) => this.#servers.includes(server));
     const x = this.#x(this.#now);
     const parts = [
@@ -56,10 +64,10 @@ export class Strip {
       svg("line", { class: "rv-now", x1: x, x2: x, y1: AXIS_HEIGHT, y2: bottom }),
       shown.map((span) => this.#bar(span, moment)),
       overlaps(spans).map((overlap) => this.#overlap(overlap, bottom)),
-      this.#answers(moment, bottom + TRACK_HEIGHT - 3),
+      this.#answers(moment, bottom + this.#height.track - 3),
     ];
 
-    const viewBox = `0 0 ${width} ${bottom + TRACK_HEIGHT + 2}`;
+    const viewBox = `0 0 ${width} ${bottom + this.#height.track + 2}`;
     const summary = shown.slice(-12).map((span) => `${span.server}: ${labelsOf(span)[0]}`);
     const label = `The last seconds. ${summary.join("; ")}`;
     this.element.replaceChildren(svg("svg", { viewBox, role: "img", "aria-label": label }, parts));
@@ -70,17 +78,17 @@ export class Strip {
   }
 
   #top(server) {
-    return AXIS_HEIGHT + this.#servers.indexOf(server) * LANE_HEIGHT + 2;
+    return AXIS_HEIGHT + this.#servers.indexOf(server) * this.#height.lane + 2;
   }
 
   /** Draws the name of a server, and a dot for each time that it has heard from a leader. */
   #lane(name, last) {
     const timeline = this.#timeline;
     const top = this.#top(name);
-    const size = { width: this.#axis.right, height: 2 * TRACK_HEIGHT };
+    const size = { width: this.#axis.right, height: 2 * this.#height.track };
     const parts = [
       svg("rect", { class: "rv-strip-lane", y: top, rx: 4, ...size }),
-      svg("text", { class: "rv-lane-name", x: 6, y: top + TRACK_HEIGHT + 5 }, name),
+      svg("text", { class: "rv-lane-name", x: 6, y: top + this.#height.track + 5 }, name),
     ];
 
     // Heartbeats that the stream leaves out would look like a silent leader.
@@ -92,7 +100,8 @@ export class Strip {
       const isHeard = message?.kind === "AppendEntries" && message.to === name;
       if (isHeard) places.add(Math.round(this.#x(timeline.time(moment))));
     }
-    const dot = (cx) => svg("circle", { class: "rv-beat", cx, cy: top + TRACK_HEIGHT / 2, r: 3.5 });
+    const dot = (cx) =>
+      svg("circle", { class: "rv-beat", cx, cy: top + this.#height.track / 2, r: 3.5 });
     return [parts, [...places].map(dot)];
   }
 
@@ -102,7 +111,7 @@ export class Strip {
     const isOffice = kind === "office";
     const x = this.#x(from);
     const width = Math.max(2, this.#x(isOffice ? Math.min(to, this.#now) : to) - x);
-    const y = this.#top(server) + (isOffice || kind === "timeout" ? 0 : TRACK_HEIGHT + 1);
+    const y = this.#top(server) + (isOffice || kind === "timeout" ? 0 : this.#height.track + 1);
 
     const isOfClock = (fault) => fault.percent !== undefined && fault.servers.includes(server);
     const labels = labelsOf(span, this.#timeline.faultsAt(moment).findLast(isOfClock));
@@ -111,11 +120,12 @@ export class Strip {
     const inside = within(width);
     const isGrowing = span.isOpen || (isOffice && to > this.#now);
     const beside = isGrowing && width < 70 && within(this.#axis.width - x - width);
+    const baseline = y + this.#height.track / 2 + 4;
     const text = beside
-      ? svg("text", { x: x + width + 4, y: y + FONT_SIZE }, beside)
-      : svg("text", { class: "rv-inside", x: x + 3, y: y + FONT_SIZE }, inside);
+      ? svg("text", { x: x + width + 4, y: baseline }, beside)
+      : svg("text", { class: "rv-inside", x: x + 3, y: baseline }, inside);
 
-    const box = svg("rect", { x, y, width, height: TRACK_HEIGHT - 1, rx: 3 });
+    const box = svg("rect", { x, y, width, height: this.#height.track - 1, rx: 3 });
     const look = classes(`rv-span rv-span-${kind}`, isOffice && termClass(term));
     return svg("g", { class: look }, tooltip(labels[0]), box, text);
   }
@@ -137,7 +147,8 @@ export class Strip {
     let freeUntil = this.#axis.width;
     for (const { to, text, isDone, violation } of requests) {
       const x = this.#x(timeline.time(to));
-      const sign = isDone && !violation ? "✓" : "✗";
+      const answered = violation ? "✗" : "✓";
+      const sign = isDone ? answered : "?";
       const words = violation ? "stale read" : text;
       const width = textWidth(words, FONT_SIZE, 700) + 16;
       if (x > freeUntil) continue;
@@ -171,7 +182,9 @@ function labelsOf({ kind, from, to, term = 0, isOpen = false }, skew = null) {
   return {
     office: [`leads term ${term}`, `term ${term}`, String(term)],
     timeout: [`no heartbeat for ${time}: timeout`, `timeout ${time}`, "timeout"],
-    fsync: [`fsync ${time}${isOpen ? " so far" : ""}`, `fsync ${time}`, "fsync"],
+    fsync: isOpen
+      ? [`fsync ${time} so far`, "still in fsync", "fsync"]
+      : [`fsync ${time}`, "fsync"],
     repair: ["the disk is fast again", "fast disk"],
     lease: [`lease, ${clock}`, "lease"],
     promise: [`promise not to vote, ${clock}`, "promise not to vote", "promise"],

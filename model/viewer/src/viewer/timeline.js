@@ -139,8 +139,9 @@ export class Timeline {
   /** Records that a client sends a request, or gets its answer. */
   #recordRequest(moment) {
     const { request, label, violation } = this.event(moment);
-    const { client, answer, failure } = request;
-    const sent = this.requests.get(client) ?? { ...request, from: moment };
+    const { client, answer, failure, command } = request;
+    const text = command?.includes("=") ? `write ${command}` : request.text;
+    const sent = this.requests.get(client) ?? { ...request, text, from: moment };
     if (!answer) {
       this.requests.set(client, sent);
       return;

@@ -200,12 +200,7 @@ export class Traffic {
 
   #pill(message, fate, { spot, size, hasLabel }) {
     const attributes = {
-      class: classes(
-        "rv-pill",
-        `rv-${fate}`,
-        messageClass(message.kind),
-        message.is_refusal && "rv-refusal",
-      ),
+      class: classes("rv-pill", `rv-${fate}`, messageClass(message.kind)),
       "data-message": message.id,
       "data-kind": message.kind,
       transform: `translate(${spot.x} ${spot.y})`,

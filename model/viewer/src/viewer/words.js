@@ -35,7 +35,9 @@ export function counted(count, noun) {
  * @param {ServerState} state
  */
 export function voteText(state) {
-  if (state.votes) return counted(state.votes.length, "vote");
+  if (state.votes) {
+    return counted(state.votes.length, state.role === "pre-candidate" ? "pre-vote" : "vote");
+  }
   return state.vote ? `voted ${state.vote}` : "no vote";
 }
 

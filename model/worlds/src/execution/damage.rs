@@ -28,17 +28,28 @@ impl Execution {
     /// Returns the damage in the last state, if there is any.
     pub fn damage(&self) -> Option<Damage> {
         let servers = self.last().servers();
-        for (index, step) in self.steps.iter().enumerate() {
-            let Some((id, _)) = step.at else { continue };
-            for write in confirmed(server(self.before(index), id), server(&step.after, id)) {
-                if let Some(damage) = servers.iter().find_map(|server| damage_to(write, server)) {
-                    return Some(damage);
-                }
-            }
-        }
-        ELECTION_SAFETY
-            .violating_pair(&servers)
-            .map(Damage::TwoLeaders)
+        let to_client = self
+            .confirmed()
+            .find_map(|write| servers.iter().find_map(|server| damage_to(write, server)));
+        to_client.or_else(|| {
+            ELECTION_SAFETY
+                .violating_pair(&servers)
+                .map(Damage::TwoLeaders)
+        })
+    }
+
+    /// Returns the writes that leaders have confirmed to their clients.
+    pub fn confirmed(&self) -> impl Iterator<Item = &Entry> {
+        let steps = self.steps.iter().enumerate();
+        steps
+            .filter_map(|(index, step)| {
+                let (id, _) = step.at.as_ref()?;
+                Some(confirmed(
+                    server(self.before(index), *id),
+                    server(&step.after, *id),
+                ))
+            })
+            .flatten()
     }
 }
 

@@ -6,6 +6,26 @@ import { button, find, openPanel } from "#page/widgets.js";
 import { html } from "#viewer/dom.js";
 import { plainText } from "#viewer/words.js";
 
+/** Words that learners use, and that the statements of these rules lack. */
+const SYNONYMS = {
+  "one-vote-per-term": "split brain, two leaders, double vote, votedFor, RequestVote",
+  "majority-elects": "split brain, two leaders, quorum, network partition, minority, split vote",
+  "persist-vote": "votedFor, fsync, stable storage, persistence, reboot",
+  "persist-term": "currentTerm, fsync, stable storage, persistence, reboot",
+  "up-to-date-log":
+    "longest log, election restriction, lastLogIndex, lastLogTerm, RequestVote, data loss",
+  "last-term-first": "longest log, longer log, lastLogIndex, lastLogTerm",
+  "prev-entry-matches": "prevLogIndex, prevLogTerm, consistency check, AppendEntries, hole, gap",
+  "rejection-goes-back": "prevLogIndex, nextIndex, backtracking, log repair",
+  "truncate-only-on-conflict": "rollback, overwrite, truncation, out of order, AppendEntries",
+  "majority-commits": "quorum, network partition, minority, data loss, lost write",
+  "commit-own-term": "Figure 8, previous term, old term, no-op, noop",
+  "commit-within-match": "leaderCommit, commitIndex",
+  "read-confirms-leadership": "stale read, dirty read, ReadIndex, zombie leader, split brain",
+  "one-server-at-a-time": "joint consensus, reconfiguration, add a node, split brain",
+  "pre-vote-first": "prevote, disruptive server, term inflation",
+};
+
 /**
  * Opens the panel with a query in its search box.
  * @param {Rule[]} rules
@@ -32,7 +52,7 @@ export function openRules(rules, query, onDisable) {
  * stand for spaces, and the word "rule" fits all, so that "current-term commit rule" is found.
  */
 function matches(rule, query) {
-  const fields = Object.values({ ...rule, code: "" });
+  const fields = Object.values({ ...rule, code: "", synonyms: SYNONYMS[rule.name] });
   const text = `rule ${fields.join(" ")}`.toLowerCase();
   const words = query.toLowerCase().split(/\s+/);
   return words.every((word) => text.includes(word) || text.includes(word.replaceAll("-", " ")));

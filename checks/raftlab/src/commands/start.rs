@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use raftlab_common::{Failure, os};
+use raftlab_core::ReadMode;
 use raftlab_runner::record::Entry;
 use raftlab_runner::recording::Listener;
 use raftlab_runner::simulated::spec;
@@ -18,7 +19,8 @@ use raftlab_terminal::rundir::{self, RunDir};
 use raftlab_terminal::{Common, WriteOut};
 
 use crate::live::directory::{self, PAGE};
-use crate::live::processes::{Launcher, Live, etcd::Etcd, hashicorp::Hashicorp, udp::Udp};
+use crate::live::processes::etcd::{Etcd, flags};
+use crate::live::processes::{Launcher, Live, hashicorp::Hashicorp, udp::Udp};
 use crate::live::supervise::{self, Drive};
 
 /// Size in bytes above which the recordings of a verified run are deleted.
@@ -152,6 +154,45 @@ impl Start {
         spec::settings(&flags).map(drop)
     }
 
+    /// Says which extensions of the paper's Raft are on at the start. They change the answers to exam questions.
+    fn extensions(&self) -> Result<String, Failure> {
+        if matches!(self.on, BackendKind::Etcd | BackendKind::Hashicorp) {
+            return Ok(format!(
+                "the paper's, with the extensions of {}, which depend on its version",
+                self.on
+            ));
+        }
+
+        let relevant = [
+            "--pre-vote",
+            "--check-quorum",
+            "--disregard-votes",
+            "--read-mode",
+        ];
+        let flags = flags::pairs(&self.setup.flags)
+            .into_iter()
+            .filter(|(flag, _)| relevant.contains(flag));
+        let flags: Vec<_> = flags
+            .map(|(flag, value)| format!("{flag}={value}"))
+            .collect();
+        let features = spec::settings(&flags)?.spec.features;
+
+        let extensions = [
+            ("a no-op in each term", true),
+            ("pre-vote", features.pre_vote),
+            ("check-quorum", features.check_quorum),
+            ("disregard-votes", features.disregard_votes),
+            ("ReadIndex", features.reads == ReadMode::Index),
+            ("leases", features.lease().is_some()),
+        ];
+        let enabled: Vec<_> = extensions
+            .iter()
+            .filter(|(_, is_on)| *is_on)
+            .map(|(name, _)| *name)
+            .collect();
+        Ok(format!("Figure 2, extended by {}", enabled.join(", ")))
+    }
+
     /// Carries out the run, and prints its transcript and its verdict. Returns the exit code.
     pub(crate) fn run(self, common: &Common, console: &Console) -> Result<u8, Failure> {
         if let Some(why) = self.why_unsupported() {
@@ -164,7 +205,11 @@ impl Start {
         let print = printer(common);
         let marks = "» line of the scenario · ✔ as expected · ✗ fault · + other change";
         let about = wrap_paragraphs(scenario.map_or("", |scenario| &scenario.about), 0);
-        let heading = format!("{about}\n\nrun     {}\nmarks   {marks}", dir.display());
+        let heading = format!(
+            "{about}\n\nrun     {}\nraft    {}\nmarks   {marks}",
+            dir.display(),
+            self.extensions()?
+        );
         print(fit(&heading).trim_start());
 
         let report = self.carry_out(&dir, transcript_printer(print), supervise::playing())?;

@@ -1,7 +1,7 @@
 //! etcd: its arguments, its status, and its membership changes.
 
 mod client;
-mod flags;
+pub(crate) mod flags;
 mod log;
 mod wal;
 

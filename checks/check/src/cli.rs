@@ -45,6 +45,7 @@ Examples:
   check run leader-completeness      Check one of the four main properties
   check weaken persist-vote          Disable a rule and see what breaks
   check replay figure-8              Draw a counterexample
+  check logs 1,1,1 1,2,2,2 1,1,1,3   Ask whether these logs can occur
   check node -- python3 checks/others/any-language/raft.py
 
 New to Raft? `raftlab serve` opens a course, and `raftlab demo` real servers.";
@@ -65,6 +66,12 @@ const RUN_EXAMPLES: &str = "\
 Examples:
   check run --servers 3 --max-term 3 --max-crashes 1
   check run --max-commands 0 --engine stateright-bfs";
+
+const LOGS_EXAMPLES: &str = "\
+Examples:
+  check logs 1,1,1 1,2,2,2 1,1,1,3
+  check logs 1,2,4 1,2 1,2 1 1,3 --leader n1@4 --down n1
+  check logs 1,1,3 - '?'";
 
 /// The commands of `check`.
 #[derive(Debug, Subcommand)]
@@ -96,6 +103,12 @@ pub enum Command {
     /// meet in each step. This command proves that any cluster that meets them is safe, and `check run one-server` tests our
     /// implementation against the same obligations. It needs z3 or cvc5.
     Prove(ProveArgs),
+    /// Ask whether given logs can occur, who can be elected, and what can be lost
+    ///
+    /// The answers follow Figure 2 of the Raft paper. A history comes with a trace that `check replay` plays on the real core.
+    /// Exits with 0 whether the answer is yes or no, and with 3 if a search leaves it undecided.
+    #[command(after_help = LOGS_EXAMPLES)]
+    Logs(LogsArgs),
     /// Check your own Raft implementation, written in any language
     ///
     /// Your program runs one node, and exchanges lines of JSON with `check`, which explores every state that a small
@@ -155,6 +168,21 @@ pub struct RunArgs {
     /// Search options.
     #[command(flatten)]
     pub search: SearchArgs,
+}
+
+/// Arguments of `check logs`.
+#[derive(Clone, Debug, Args)]
+pub struct LogsArgs {
+    /// The log of n1, n2 and so on, as the terms of its entries: 1,1,2. Write - for an empty log, '?' for an unknown one,
+    /// and _ for a hole in a log
+    #[arg(value_name = "LOG", required = true)]
+    pub logs: Vec<String>,
+    /// Servers that miss the next election, such as n1,n4. They may restart later
+    #[arg(long, value_name = "SERVERS", value_delimiter = ',')]
+    pub down: Vec<String>,
+    /// A server that leads a term, such as n1@4
+    #[arg(long, value_name = "SERVER@TERM")]
+    pub leader: Option<String>,
 }
 
 /// Options of random walks.

@@ -2,6 +2,7 @@
 
 mod explore;
 mod list;
+mod logs;
 mod node;
 mod prove;
 mod replay;
@@ -49,6 +50,7 @@ pub(crate) fn dispatch(Cli { command, common }: Cli, flags: String) -> Result<u8
         Some(Command::Run(args)) => return run::run(&args, context),
         Some(Command::Weaken(args)) => return weaken::weaken(&args, context),
         Some(Command::Prove(args)) => return prove::prove(&args, context),
+        Some(Command::Logs(args)) => return logs::logs(&args, context),
         Some(Command::Node(args)) => return node::node(&args, context),
         Some(Command::Replay(args)) => return replay::replay(&args, context),
         Some(Command::Explore(args)) => explore::explore(&args, context)?,

@@ -1223,7 +1223,7 @@ fn help_fits_on_two_screens_and_the_manual_has_the_rest() {
     let program = env!("CARGO_BIN_EXE_check");
     raftlab_testing::assert_brief_help(program, &[]);
     for command in [
-        "list", "run", "weaken", "prove", "node", "replay", "explore",
+        "list", "run", "weaken", "prove", "logs", "node", "replay", "explore",
     ] {
         raftlab_testing::assert_brief_help(program, &[command]);
     }
@@ -1247,4 +1247,23 @@ fn options_of_another_kind_of_check_are_rejected() {
         let arguments: Vec<_> = line.split(' ').collect();
         assert_eq!(exit(&check("kinds", &arguments)), 2, "{line}");
     }
+}
+
+#[test]
+fn logs_get_a_trace_that_replays_or_an_error_that_names_the_entry() {
+    let answers = check("logs", &["logs", "1,2", "-", "1", "--down=n2", "--dir=out"]);
+    assert_eq!(exit(&answers), 0);
+    assert!(stdout(&answers).contains("Can be lost: entry 2 of term 2."));
+
+    let replay = check("logs", &["replay", "out/history.trace"]);
+    assert!(stderr(&replay).contains("the logs are 1,2 - 1"));
+
+    let file = scratch("logs").join("out/history.trace");
+    let false_claim = fs::read_to_string(&file)
+        .unwrap()
+        .replace("1,2 - 1", "1,2 1 1");
+    fs::write(file, false_claim).unwrap();
+    assert_eq!(exit(&check("logs", &["replay", "out/history.trace"])), 65);
+
+    assert!(stderr(&line("logs 1 1,x")).contains("entry 2 of n2"));
 }

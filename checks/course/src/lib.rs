@@ -15,6 +15,7 @@
 //! | `notice` | tells a learner why a click cannot be carried out |
 //! | [`search`] | continues a session in the model checker |
 //! | [`level`] | the levels, in which a learner breaks a cluster that lacks one rule |
+//! | `logs` | questions about a picture of logs |
 //! | [`lesson`], [`goal`] | the course, and the check of its tasks |
 //! | [`exercise`] | cases that the learner decides in place of a server |
 //! | [`experiment`] | the tasks with knobs and charts |
@@ -36,6 +37,7 @@ pub mod hand_in;
 pub mod incident;
 pub mod lesson;
 pub mod level;
+mod logs;
 mod notice;
 pub mod observed;
 pub mod puzzle;
@@ -91,6 +93,7 @@ const MODULES: &[viewer::Module] = &[
     ("#page/level.js", include_str!("page/level.js")),
     ("#page/live.js", include_str!("page/live.js")),
     ("#page/live-charts.js", include_str!("page/live-charts.js")),
+    ("#page/logs.js", include_str!("page/logs.js")),
     ("#page/main.js", include_str!("page/main.js")),
     ("#page/menus.js", include_str!("page/menus.js")),
     ("#page/moves.js", include_str!("page/moves.js")),
@@ -151,6 +154,10 @@ pub enum Call {
     Level,
     /// [`Game::hint`]
     Hint,
+    /// The answers about a picture of logs.
+    Logs,
+    /// The history behind one of them, as a stream.
+    History,
 }
 
 /// Arguments of a [`Call`]. Those that it does not need are empty.
@@ -187,6 +194,8 @@ pub struct Question {
     pub checklist: Checklist,
     /// Text of a saved hand-in.
     pub file: String,
+    /// A picture of logs.
+    pub picture: logs::Query,
 }
 
 /// Reason why a call has no result.
@@ -247,6 +256,7 @@ pub fn answer(
         hand_in,
         checklist,
         file,
+        picture,
     } = question;
 
     // Serialize with `to_string`, because that reuses code of the viewer's crate, which is optimized even in debug
@@ -294,6 +304,11 @@ pub fn answer(
         Call::Page => serde_json::to_string(&viewer::page(&session::report(scenario, cancel)?)),
         Call::Counterexample => serde_json::to_string(&search::counterexample(rule)?),
         Call::Break => serde_json::to_string(&search::violation(scenario, rule, cancel, progress)?),
+        Call::Follow if *picture != logs::Query::default() => {
+            serde_json::to_string(&search::follow_servers(picture.servers()?, steps)?)
+        }
+        Call::Logs => serde_json::to_string(&picture.answers()?),
+        Call::History => serde_json::to_string(&picture.stream()?),
         Call::Follow => serde_json::to_string(&search::follow(scenario, rule, steps, cancel)?),
         Call::Level => serde_json::to_string(&Game::new(level, steps)?.show()),
         Call::Hint => serde_json::to_string(&Game::new(level, steps)?.hint(cancel)?),

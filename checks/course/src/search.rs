@@ -157,6 +157,24 @@ pub fn follow(
     Ok(show(gallery::find(rule).ok(), &model, &execution))
 }
 
+/// Does the same as [`follow`], from these servers and with all rules on.
+pub(crate) fn follow_servers(servers: Vec<Server>, steps: &str) -> Result<ShownExecution, Refused> {
+    let setup = Setup::new(Bounds {
+        max_term: 4,
+        max_proposals: 3,
+        max_retries: 3,
+        max_crashes: 3,
+        ..Bounds::default()
+    });
+    let model = browse::model(Setup {
+        bounds: bounds(&setup, &servers),
+        start: servers.into(),
+        ..setup
+    });
+    let execution = continued(Execution::at(&model, model.initial()), &model, steps)?;
+    Ok(show(None, &model, &execution))
+}
+
 /// Returns an execution with more steps, whose labels are the lines of `steps`.
 pub(crate) fn continued(
     mut execution: Execution,

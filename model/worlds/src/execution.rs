@@ -8,6 +8,7 @@ use raftlab_model::{
     Action, Check, Event, NO_PANIC, Property, RaftModel, Sent, Server, State, StepOutput, at, label,
 };
 use raftlab_viewer::stream::EntryKind;
+use stateright::Model;
 
 pub use self::damage::Damage;
 use crate::explain::{Reason, Weight, explain};
@@ -129,8 +130,18 @@ impl Execution {
 
     /// Takes the step with this [`label`]. Returns `None` if the bounds allow no such step, or it would change nothing.
     pub fn take(&mut self, model: &RaftModel, wanted: &str) -> Option<&Transition> {
-        let mut possible = model.successors(self.last()).into_iter();
-        let (action, _) = possible.find(|(action, _)| label(action) == wanted)?;
+        let state = self.last();
+        let mut possible = Vec::new();
+        model.actions(state, &mut possible);
+
+        let has_effect = |action: &Action| {
+            model
+                .next(state, action.clone())
+                .is_some_and(|next| next != *state)
+        };
+        let action = possible
+            .into_iter()
+            .find(|action| label(action) == wanted && has_effect(action))?;
         self.push(model, action)
     }
 
@@ -168,6 +179,11 @@ impl Execution {
     /// Returns the state after the last step.
     pub fn last(&self) -> &State {
         self.steps.last().map_or(&self.initial, |step| &step.after)
+    }
+
+    /// Returns the [`logs`] of the last state.
+    pub fn logs(&self) -> Vec<Vec<u64>> {
+        logs(self.last())
     }
 
     /// Returns how the last state violates `property`, or `None` if it does not.
@@ -237,6 +253,25 @@ impl Execution {
 
         lines.extend(step.highlights().chain(step.mark()));
         lines
+    }
+}
+
+/// Returns the log of each server, as the terms of its entries.
+pub fn logs(state: &State) -> Vec<Vec<u64>> {
+    let terms = |server: &Server| {
+        let entries = server.raft().log().entries().iter();
+        entries.map(|entry| entry.id.term.0).collect()
+    };
+    state.servers().into_iter().map(terms).collect()
+}
+
+/// Writes a log as `check logs` reads it: `1,1,2`, or `-` if it is empty.
+pub fn log_text(log: &[u64]) -> String {
+    let terms: Vec<_> = log.iter().map(u64::to_string).collect();
+    if terms.is_empty() {
+        "-".into()
+    } else {
+        terms.join(",")
     }
 }
 

@@ -10,7 +10,7 @@ use std::fmt;
 use raftlab_common::{Failure, suggest};
 use raftlab_model::{Bounds, Property, RaftModel, Setup};
 
-use crate::execution::{Execution, Transition};
+use crate::execution::{Execution, Transition, log_text};
 use crate::gallery;
 use crate::search::Violation;
 
@@ -28,7 +28,7 @@ pub struct Trace {
     pub steps: Vec<Recorded>,
     /// Events after the last step that lead to a violation of liveness.
     pub sequel: Vec<String>,
-    /// Description of the violation in the last state.
+    /// Description of the violation in the last state, or of its logs if nothing is violated.
     pub why: String,
 }
 
@@ -125,6 +125,14 @@ impl Trace {
         })
     }
 
+    /// Returns the violated property, or `None` for a trace that only shows how certain logs come about.
+    fn violated(&self) -> Result<Option<&'static Property>, TraceError> {
+        if self.name("violates") == NO_VIOLATION {
+            return Ok(None);
+        }
+        self.property().map(Some)
+    }
+
     /// Parses the bounds.
     pub(crate) fn bounds(&self) -> Result<Bounds, TraceError> {
         self.required("bounds")?
@@ -198,7 +206,7 @@ impl Trace {
     /// Fails if a fact is missing or invalid.
     pub fn setup(&self) -> Result<Setup, TraceError> {
         let (name, _) = columns(self.required("rule")?);
-        let property = self.property()?;
+        let focus = self.violated()?;
         let bounds = self.bounds()?;
 
         // The trace may deliver a message that a correct core would ignore.
@@ -207,15 +215,12 @@ impl Trace {
             ..Setup::new(bounds)
         };
         if name == NO_RULE {
-            return Ok(Setup {
-                focus: Some(property),
-                ..setup
-            });
+            return Ok(Setup { focus, ..setup });
         }
 
         let counterexample =
             gallery::find(name).map_err(|failure| self.error("rule", failure.message))?;
-        Ok(setup.weakened(counterexample.weakening, property))
+        Ok(setup.weakened(counterexample.weakening, self.property()?))
     }
 
     /// Takes the steps of the trace on the real core.
@@ -225,12 +230,14 @@ impl Trace {
     /// Fails if a step is not possible, or comes after the violation.
     pub fn execute(&self) -> Result<Execution, TraceError> {
         let model = RaftModel::new(self.setup()?);
-        let property = self.property()?;
-        let name = property.name;
+        let violated = self.violated()?;
 
         let mut execution = Execution::at(&model, model.initial());
         for step in &self.steps {
-            if let Some(why) = execution.violation(property) {
+            if let Some(property) = violated
+                && let Some(why) = execution.violation(property)
+            {
+                let name = property.name;
                 let reason = format!(
                     "`{name}` must be violated only at the end, but is violated before this step: {why}"
                 );
@@ -263,23 +270,41 @@ impl Trace {
             compare(&execution.record(index), step)?;
         }
 
-        let property = self.property()?;
-        let name = property.name;
-        let violation = execution.ending(property);
-        if violation.as_ref() == Some(&self.why) && execution.sequel(property) == self.sequel {
-            return Ok(execution);
-        }
+        let reason = match self.violated()? {
+            None if logs_text(&execution) == self.why => return Ok(execution),
+            None => format!("the ending is now: {}", logs_text(&execution)),
+            Some(property) => match execution.ending(property) {
+                Some(why) if why == self.why && execution.sequel(property) == self.sequel => {
+                    return Ok(execution);
+                }
+                Some(why) => format!("the violation at the end is now: {why}"),
+                None => format!("`{}` is not violated at the end", property.name),
+            },
+        };
 
         // The error points at the `why` line, which follows the output of the last step.
-        let reason = match violation {
-            Some(why) => format!("the violation at the end is now: {why}"),
-            None => format!("`{name}` is not violated at the end"),
-        };
         let why_line = match self.steps.last() {
             Some(step) => step.line + step.output.len() + 1,
             None => 1,
         };
         Err(TraceError::new(why_line, reason))
+    }
+
+    /// Records an execution with all rules on. Its replay must end with the same logs.
+    pub fn of_logs(title: &str, bounds: &Bounds, execution: &Execution) -> Trace {
+        let facts = [
+            ("format", FORMAT),
+            ("rule", NO_RULE),
+            ("violates", NO_VIOLATION),
+            ("bounds", &bounds.to_string()),
+        ];
+        Trace {
+            title: title.into(),
+            facts: facts.map(|(key, value)| (key.into(), value.into())).into(),
+            steps: record(execution),
+            sequel: Vec::new(),
+            why: logs_text(execution),
+        }
     }
 
     /// Creates the trace for a violation that is not in the gallery. `rule` is the disabled rule, or [`NO_RULE`].
@@ -354,6 +379,11 @@ impl Trace {
     }
 }
 
+fn logs_text(execution: &Execution) -> String {
+    let logs: Vec<_> = execution.logs().iter().map(|log| log_text(log)).collect();
+    format!("the logs are {}", logs.join(" "))
+}
+
 /// Converts the steps of an execution to steps of a trace.
 fn record(execution: &Execution) -> Vec<Recorded> {
     let recorded = |(index, step): (usize, &Transition)| Recorded {
@@ -366,23 +396,22 @@ fn record(execution: &Execution) -> Vec<Recorded> {
 
 /// Adds the step with the recorded label to `execution`.
 fn take(model: &RaftModel, execution: &mut Execution, step: &Recorded) -> Result<(), TraceError> {
+    if execution.take(model, &step.label).is_some() {
+        return Ok(());
+    }
+
     let possible = model.successors(execution.last());
     let labels: Vec<_> = possible
         .iter()
         .map(|(action, _)| raftlab_model::label(action))
         .collect();
-    let Some(chosen) = labels.iter().position(|label| *label == step.label) else {
-        let similar = suggest::similar(&step.label, labels.iter().map(String::as_str));
-        let hint = match similar.first() {
-            Some(label) => format!("a possible step is `{label}`"),
-            None => "no step is possible".to_string(),
-        };
-        let reason = format!("`{}` is not possible here; {hint}", step.label);
-        return Err(TraceError::new(step.line, reason));
+    let similar = suggest::similar(&step.label, labels.iter().map(String::as_str));
+    let hint = match similar.first() {
+        Some(label) => format!("a possible step is `{label}`"),
+        None => "no step is possible".to_string(),
     };
-    let (action, _) = &possible[chosen];
-    execution.push(model, action.clone());
-    Ok(())
+    let reason = format!("`{}` is not possible here; {hint}", step.label);
+    Err(TraceError::new(step.line, reason))
 }
 
 /// Reports the first line in which the new output of a step differs from the recorded one.
@@ -433,6 +462,9 @@ fn parse_fact(line: usize, text: &str) -> Result<(String, String), TraceError> {
 
 /// Name that stands for "no rule is disabled".
 pub const NO_RULE: &str = "none";
+
+/// Name that stands for "no property is violated".
+const NO_VIOLATION: &str = "nothing";
 
 /// Width of the keys' column in characters. The values start after it.
 const KEY_WIDTH: usize = 10;

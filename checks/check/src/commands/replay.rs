@@ -58,6 +58,9 @@ pub(super) fn replay(args: &ReplayArgs, context: &Context) -> Result<u8, Failure
     if is_text && common.write_out == WriteOut::Table {
         let reproduced = console.green("reproduced");
         console.note(&format!("{reproduced}: all {steps} steps match the trace"));
+        if trace.property().is_err() {
+            console.note(&format!("in the end, {}", trace.why));
+        }
     }
     Ok(exit::OK)
 }

@@ -147,11 +147,12 @@ function watch(lab, execution, banner, origin) {
  * @param {Lab} lab
  * @param {Record<string, string>} parts The parts of the address.
  */
-export async function openChosenSteps(lab, { scenario, break: rule, steps }) {
-  const execution = await lab.engine.call("follow", { scenario, rule, steps });
+export async function openChosenSteps(lab, { scenario, break: rule, steps, logs, leader }) {
+  const picture = { logs, leader };
+  const execution = await lab.engine.call("follow", { scenario, rule, steps, picture });
   const sentences = [
     plainText(conclusion(execution.stream)),
-    scenario && !steps ? START_NOTE : "",
+    (scenario || logs) && !steps ? START_NOTE : "",
     HOW_TO_MOVE,
   ];
 

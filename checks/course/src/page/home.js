@@ -122,7 +122,8 @@ function drawPuzzles(puzzles, learner) {
     const progress = `${names.length - open.length} of ${names.length} ${kind}s solved`;
     return card(puzzleAddress(open[0] ?? names[0]), title, text, html("small", {}, progress));
   });
-  find("#puzzles").replaceChildren(...cards);
+  const about = "Draw the logs of an exam question. See who can be elected, and what can be lost.";
+  find("#puzzles").replaceChildren(...cards, card("#logs", "Can these logs occur?", about));
 }
 
 /** @param {Rule[]} rules */

@@ -22,6 +22,7 @@ import { Learner } from "#page/learner.js";
 import { SlideView } from "#page/lesson.js";
 import { openLevel } from "#page/level.js";
 import { openLivePage } from "#page/live.js";
+import { openLogs } from "#page/logs.js";
 import { closeMenu } from "#page/menus.js";
 import { openRecordedRun } from "#page/recorded.js";
 import { openRules } from "#page/rules.js";
@@ -168,6 +169,7 @@ export class Lab {
   #route(parts) {
     if (parts.level) return openLevel(this, parts);
     if ("steps" in parts) return openChosenSteps(this, parts);
+    if ("logs" in parts) return openLogs(this, parts);
     if (parts.counterexample) return openCounterexample(this, parts.counterexample);
     if (parts.break) return openSearch(this, parts);
     if (parts.lesson || parts.scenario) return this.openSession(parts);

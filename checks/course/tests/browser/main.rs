@@ -48,6 +48,7 @@ at_both_widths! {
     the_state_of_a_server_opens_in_sight,
     #[ignore = "slow"] a_scenario_plays,
     seven_servers_fit_on_one_screen,
+    the_answers_follow_the_logs_that_are_typed,
     #[ignore = "slow"] a_search_shows_progress_can_be_stopped_and_ends_at_its_limit,
     #[ignore = "slow"] the_next_steps_are_shown_in_place,
     #[ignore = "slow"] two_quick_actions_both_take_effect,
@@ -57,6 +58,29 @@ at_both_widths! {
     #[ignore = "slow"] a_counterexample_can_be_continued_differently,
     #[ignore = "slow"] raftlab_run_repeats_a_saved_session,
     #[ignore = "slow"] a_mistake_in_a_scenario_is_shown_with_its_line,
+}
+
+fn the_answers_follow_the_logs_that_are_typed(_: &Lab, page: &Page) {
+    page.link(&json!({ "logs": "1,1,1 1,1,2,2,2 1,1" }));
+    page.see("Safe: entries 1–2 of term 1.");
+    page.check_accessibility();
+    page.paste("n3, entry 3", "3");
+    page.see("no majority could have elected");
+    page.reload();
+    page.see("no majority could have elected");
+
+    page.click("Figure 8 (c)");
+    page.see("n1, n2, n3 and n5.");
+    page.see("Can be lost");
+    page.click("Play the history");
+    page.click("← Back to your logs");
+    page.see("Can be lost");
+    page.click("Choose the next steps");
+    page.see("Writes left");
+
+    page.click("Rules");
+    page.fill("Search the rules", "longest log");
+    page.see("at least as up-to-date");
 }
 
 /// This needs no build of the page, so `.ci/run` runs it.

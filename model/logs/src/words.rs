@@ -1,0 +1,383 @@
+//! The answers as text, for the terminal and for the course.
+
+use raftlab_worlds::execution::log_text;
+use serde::Serialize;
+
+use crate::inquiry::ELECTIONS_AHEAD;
+use crate::picture::{Ballot, Entry, Obstacle, Picture};
+use crate::{Loss, Occurrence, Outlook, Round, Server};
+
+const NO_REPLAY: &str = "This needs a leader that appends nothing. The paper allows that, but our core appends a no-op in every \
+                         term, so it cannot replay this.";
+
+/// One of the three questions, with its answer.
+#[derive(Clone, Debug, Serialize)]
+pub struct Section {
+    /// The question.
+    pub question: &'static str,
+    /// The parts of its answer.
+    pub claims: Vec<Claim>,
+}
+
+/// A statement, and the evidence for it.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Claim {
+    /// The statement, in a short sentence.
+    pub text: String,
+    /// Its reasons, or one line for each term of a history.
+    pub lines: Vec<String>,
+    /// True if our core can replay the history.
+    pub can_replay: bool,
+    /// The history that proves the statement, from empty disks.
+    #[serde(skip)]
+    pub history: Vec<Round>,
+    /// Number of its first terms that only lead to the picture.
+    #[serde(skip)]
+    pub prelude: usize,
+}
+
+impl Claim {
+    fn new(text: impl Into<String>, lines: impl IntoIterator<Item = String>) -> Claim {
+        Claim {
+            text: text.into(),
+            lines: lines.into_iter().collect(),
+            ..Claim::default()
+        }
+    }
+
+    /// Returns a title for the replay of the history.
+    pub fn title(&self) -> &str {
+        if self.prelude == 0 {
+            "A history that leads to the given logs"
+        } else {
+            &self.text
+        }
+    }
+
+    /// Adds a line for each term that is `told`. They follow those of the `prelude`.
+    fn with_history(mut self, prelude: &[Round], told: &[Round]) -> Claim {
+        self.history = [prelude, told].concat();
+        self.prelude = prelude.len();
+        self.can_replay = crate::can_replay(&self.history);
+
+        for (position, round) in self.history.iter().enumerate().skip(prelude.len()) {
+            self.lines
+                .push(round_text(round, self.history[..position].last()));
+        }
+        if !self.can_replay {
+            self.lines.push(NO_REPLAY.into());
+        }
+        self
+    }
+}
+
+/// Returns the answers. Impossible logs have no next election, and the third answer needs an `outlook`.
+pub fn sections(
+    picture: &Picture,
+    occurrence: &Occurrence,
+    outlook: Option<&Outlook>,
+) -> Vec<Section> {
+    let mut sections = Vec::new();
+    let mut answer = |question, claims| sections.push(Section { question, claims });
+
+    answer("Can these logs occur?", vec![past(picture, occurrence)]);
+    if !matches!(occurrence, Occurrence::Impossible(_)) {
+        answer("Who can win the next election?", vec![election(picture)]);
+    }
+    if let Some(outlook) = outlook {
+        answer("Which entries can still be lost?", future(picture, outlook));
+    }
+    sections
+}
+
+/// Returns what all answers assume.
+pub fn assumptions(picture: &Picture) -> String {
+    let leaders = if picture.names_latest_leader() {
+        format!("No term after {} has had a leader.", picture.last_term())
+    } else {
+        "Later terms may have had leaders that left no entry.".into()
+    };
+    format!(
+        "The servers follow Figure 2 of the Raft paper, start with empty disks, and never lose them. There are no \
+         membership changes or snapshots, and a message may carry any number of entries. {leaders} Messages that are \
+         still in flight are lost, and servers that are down may restart. An old leader sends no more entries."
+    )
+}
+
+fn past(picture: &Picture, occurrence: &Occurrence) -> Claim {
+    match occurrence {
+        Occurrence::Possible(history) => Claim::new("Yes.", []).with_history(&[], history),
+        Occurrence::Impossible(obstacle) => Claim::new("No.", [reason(picture, *obstacle)]),
+        Occurrence::NotFound(term) => {
+            let searched = format!(
+                "No history up to term {term} leads to them, if each term has at most one entry that these logs do not \
+                 show. Other histories were not searched."
+            );
+            Claim::new("Undecided.", [searched])
+        }
+        Occurrence::Undecided => {
+            Claim::new("Undecided.", ["The search has run out of time.".into()])
+        }
+    }
+}
+
+fn reason(picture: &Picture, obstacle: Obstacle) -> String {
+    match obstacle {
+        Obstacle::Hole(server, index) => format!(
+            "{} lacks entry {index}, but has a later one. A server accepts an entry only if it has the one before (§5.3).",
+            name(server)
+        ),
+        Obstacle::FallingTerm(server, Entry { term, index }) => format!(
+            "Entry {index} of {} is from term {term}, but follows one from a later term. A server that has seen a later \
+             term cannot lead term {term} (§5.1).",
+            name(server)
+        ),
+        Obstacle::LogMatching(pair, Entry { term, index }) => format!(
+            "{} both have entry {index} of term {term}, but differ before it. That violates Log Matching (§5.3).",
+            names(&pair)
+        ),
+        Obstacle::TwoBeginnings(pair, term) => format!(
+            "The entries of term {term} begin at different indexes in {}. But a term has only one leader, and that \
+             leader never overwrites its own log (§5.2, §5.3).",
+            names(&pair)
+        ),
+
+        Obstacle::LeaderLacks(leader, Entry { term, index }) => format!(
+            "{} leads term {term}, but lacks entry {index} of that term. Only the leader can have created it (§5.3).",
+            name(leader)
+        ),
+        Obstacle::LeaderIsDeposed(leader, Entry { term, .. }) => format!(
+            "{} has an entry of term {term}, so it no longer leads any earlier term (§5.1).",
+            name(leader)
+        ),
+
+        Obstacle::NoMajority(term) => {
+            let cause = "too many servers must have had more up-to-date logs by then (§5.4.1)";
+            match picture.known().find(|(_, log)| log.contains(&term)) {
+                Some((server, log)) => {
+                    let earlier = &log[..log.partition_point(|other| *other < term)];
+                    format!(
+                        "{} has an entry of term {term}, but no majority could have elected the leader of that term. Its \
+                         log was {}, and {cause}.",
+                        name(server),
+                        content(earlier)
+                    )
+                }
+                None => format!("No majority could have elected this leader in term {term}: {cause}."),
+            }
+        }
+        Obstacle::NoHistory => "Whichever leaders were elected, they could not have copied the entries to these servers \
+                                without overwriting others that still exist."
+            .into(),
+    }
+}
+
+fn election(picture: &Picture) -> Claim {
+    let needed = picture.majority();
+    let mut winners = Vec::new();
+    let mut is_certain = true;
+    let mut lines = Vec::new();
+
+    for server in 0..picture.logs.len() {
+        let outcome = match picture.ballot(server) {
+            None => "is down".into(),
+            Some(Ballot { granted, .. }) if granted.len() >= needed => {
+                winners.push(server);
+                format!("can win, with the votes of {}", names(&granted))
+            }
+            Some(Ballot { granted, unknown }) if granted.len() + unknown.len() >= needed => {
+                is_certain = false;
+                format!(
+                    "may win: how {} would vote depends on an unknown log",
+                    names(&unknown)
+                )
+            }
+            Some(Ballot { granted, unknown }) => {
+                format!(
+                    "cannot: only {} could vote for it",
+                    names(&[granted, unknown].concat())
+                )
+            }
+        };
+        lines.push(format!("{} {outcome}.", name(server)));
+    }
+
+    lines.push(format!("A candidate needs {needed} of {} votes. A server refuses if its own log is more up-to-date (§5.4.1).", picture.logs.len()));
+
+    let text = match (winners.is_empty(), is_certain) {
+        (true, true) => "No server can.".into(),
+        (true, false) => "That depends on the unknown logs.".into(),
+        (false, true) => format!("{}.", names(&winners)),
+        (false, false) => format!("At least {}.", names(&winners)),
+    };
+    Claim::new(text, lines)
+}
+
+fn future(picture: &Picture, outlook: &Outlook) -> Vec<Claim> {
+    let mut claims = Vec::new();
+    if !outlook.safe.is_empty() {
+        let safe: Vec<_> = crate::picture::entries(&outlook.safe).collect();
+        let reason = format!(
+            "Every future leader needs a vote from {}. These servers vote only for candidates that have these entries \
+             (§5.4.1), and no such leader can overwrite their logs in a way that changes this.",
+            list(outlook.guards.iter().copied().map(name).collect(), "or")
+        );
+        claims.push(Claim::new(
+            format!("Safe: {}.", entries_text(&safe)),
+            [reason],
+        ));
+    }
+    claims.extend(outlook.losses.iter().map(|found| loss(picture, found)));
+
+    let searched = format!(
+        "No loss was found within {ELECTIONS_AHEAD} more elections, but no proof of safety either."
+    );
+    for (entries, why) in [
+        (&outlook.not_lost, searched),
+        (&outlook.undecided, "The search has run out of time.".into()),
+    ] {
+        if !entries.is_empty() {
+            claims.push(Claim::new(
+                format!("Undecided: {}.", entries_text(entries)),
+                [why],
+            ));
+        }
+    }
+
+    if claims.is_empty() {
+        claims.push(Claim::new("The known logs have no entries.", []));
+    }
+    claims
+}
+
+fn loss(
+    picture: &Picture,
+    Loss {
+        entries,
+        past,
+        future,
+    }: &Loss,
+) -> Claim {
+    let logs = past
+        .last()
+        .into_iter()
+        .flat_map(|round| round.logs.iter().enumerate());
+    let suppositions = logs
+        .filter(|(server, _)| picture.logs[*server].is_none())
+        .map(|(server, log)| {
+            format!(
+                "Suppose that the unknown log of {} is {}.",
+                name(server),
+                content(log)
+            )
+        });
+
+    let takes_part = |server: &&Server| {
+        future
+            .iter()
+            .any(|round| round.voters.contains(server) || round.receivers.contains(server))
+    };
+    let restarts = picture
+        .down
+        .iter()
+        .filter(takes_part)
+        .map(|server| format!("Suppose that {} restarts.", name(*server)));
+    Claim::new(
+        format!("Can be lost: {}.", entries_text(entries)),
+        suppositions.chain(restarts),
+    )
+    .with_history(past, future)
+}
+
+/// Tells a term in one line, such as `Term 2: n1 wins (votes n1 n2), appends 3–4; n2 gets up to 3.`
+fn round_text(round: &Round, previous: Option<&Round>) -> String {
+    let length = round.logs[round.leader].len();
+    let appended = match round.appended() {
+        0 => "nothing".into(),
+        count => range_text(length + 1 - count, length),
+    };
+    let voters: Vec<_> = round.voters.iter().copied().map(name).collect();
+    let mut parts = vec![format!(
+        "Term {}: {} wins (votes {}), appends {appended}",
+        round.term,
+        name(round.leader),
+        voters.join(" ")
+    )];
+
+    for end in 1..=length {
+        let receivers: Vec<_> = round
+            .receivers
+            .iter()
+            .copied()
+            .filter(|server| round.logs[*server].len() == end)
+            .collect();
+        if !receivers.is_empty() {
+            let verb = if receivers.len() == 1 { "gets" } else { "get" };
+            parts.push(format!("{} {verb} the log up to {end}", names(&receivers)));
+        }
+    }
+
+    let is_overwritten = |server: &Server| {
+        previous.is_some_and(|previous| !round.logs[*server].starts_with(&previous.logs[*server]))
+    };
+    let overwritten: Vec<_> = round
+        .receivers
+        .iter()
+        .copied()
+        .filter(is_overwritten)
+        .collect();
+    if !overwritten.is_empty() {
+        parts.push(format!(
+            "this overwrites entries of {}",
+            names(&overwritten)
+        ));
+    }
+    parts.join("; ") + "."
+}
+
+/// Lists sorted entries, such as `entries 1–3 of term 1 and entry 4 of term 2`.
+fn entries_text(entries: &[Entry]) -> String {
+    let runs =
+        entries.chunk_by(|first, next| first.term == next.term && first.index + 1 == next.index);
+    let run_text = |run: &[Entry]| {
+        format!(
+            "{} of term {}",
+            range_text(run[0].index, run[run.len() - 1].index),
+            run[0].term
+        )
+    };
+    list(runs.map(run_text).collect(), "and")
+}
+
+fn range_text(first: usize, last: usize) -> String {
+    if first == last {
+        format!("entry {first}")
+    } else {
+        format!("entries {first}–{last}")
+    }
+}
+
+fn content(log: &[u64]) -> String {
+    if log.is_empty() {
+        "empty".into()
+    } else {
+        format!("[{}]", log_text(log))
+    }
+}
+
+pub(crate) fn name(server: Server) -> String {
+    format!("n{}", server + 1)
+}
+
+fn names(servers: &[Server]) -> String {
+    list(servers.iter().copied().map(name).collect(), "and")
+}
+
+fn list(mut items: Vec<String>, conjunction: &str) -> String {
+    let last = items.pop().unwrap_or_default();
+    if items.is_empty() {
+        last
+    } else {
+        format!("{} {conjunction} {last}", items.join(", "))
+    }
+}

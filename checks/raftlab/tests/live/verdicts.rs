@@ -132,9 +132,14 @@ fn what_was_not_observed_neither_passes_nor_fails() {
         let home = fresh_dir("unobserved");
         fs::create_dir_all(&home).expect("a directory");
         fs::write(home.join("own.scenario"), format!("up 1\n{lines}\n")).expect("a file");
-        run_lab(
+        let output = run_lab(
             &home,
             &["run", "own.scenario", "--on", "etcd", "--dir", "run"],
+        );
+        let printed = String::from_utf8_lossy(&output.stdout);
+        assert!(
+            !output.status.success() && printed.contains("not observed"),
+            "{printed}"
         );
         assert_eq!(
             verdict_of(&home.join("run"), &Check::Scenario),

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# Repeats the findings in etcd's library, libraft and PySyncObj: with `check node`, and without it.
-# The argument is the path of the program `check`. Needs Go 1.26, pip, and what libraft/README.md installs.
+# Repeats the findings in etcd's library, libraft and PySyncObj: with `raftlab-others node`, and without it.
+# The argument is the path of the program `raftlab-others`. Needs Go 1.26, pip, and what libraft/README.md installs.
 set -euo pipefail
 check=$(realpath "$1")
 out=$(mktemp -d)
 trap 'rm -rf "$out"' EXIT
 cd "$(dirname "$0")"
 
-# Arguments: a pattern that the output must match, and the arguments of `check node`.
+# Arguments: a pattern that the output must match, and the arguments of `raftlab-others node`.
 expect() {
     local text
     text=$("$check" node --quiet --dir "$out" --for 5m --keep-going 2s "${@:2}" 2>&1) || true

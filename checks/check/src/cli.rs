@@ -1,23 +1,21 @@
 //! The command line of `check`.
 
 mod bounds;
-mod node;
 mod search;
 
 use std::path::PathBuf;
 
-use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use clap::builder::PossibleValuesParser;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, CommandFactory, Parser, Subcommand, ValueEnum};
 use raftlab_common::Failure;
 use raftlab_common::os::quoted;
 use raftlab_core::Body;
-use raftlab_terminal::{Common, Shard};
+use raftlab_terminal::{Choices, Common, SWITCH, Shard, one_of};
 use raftlab_worlds::catalogue::Tier;
 use raftlab_worlds::search::{Engine, Plan};
 
 pub use self::bounds::BoundsArgs;
-pub use self::node::NodeArgs;
 pub use self::search::engine_name;
 use self::search::{ENGINES, EngineArgs, SearchArgs};
 
@@ -46,7 +44,6 @@ Examples:
   check weaken persist-vote          Disable a rule and see what breaks
   check replay figure-8              Draw a counterexample
   check logs 1,1,1 1,2,2,2 1,1,1,3   Ask whether these logs can occur
-  check node -- python3 checks/others/any-language/raft.py
 
 New to Raft? `raftlab serve` opens a course, and `raftlab demo` real servers.";
 
@@ -57,7 +54,7 @@ Exit codes:
    3  INCOMPLETE: no violation was found, but a limit stopped the search
   12  VIOLATED: a property does not hold
   15  VACUOUS: the search missed a situation that it must reach
-  65  An input file is invalid, or the program given to `check node` failed
+  65  An input file is invalid
   69  `check prove` found no solver
   70  This program has a bug
   74  A file or network operation failed";
@@ -109,11 +106,13 @@ pub enum Command {
     /// Exits with 0 whether the answer is yes or no, and with 3 if a search leaves it undecided.
     #[command(after_help = LOGS_EXAMPLES)]
     Logs(LogsArgs),
-    /// Check your own Raft implementation, written in any language
-    ///
-    /// Your program runs one node, and exchanges lines of JSON with `check`, which explores every state that a small
-    /// cluster of such nodes can reach.
-    Node(NodeArgs),
+    /// This command has moved to the program `raftlab-others`
+    #[command(hide = true, disable_help_flag = true)]
+    Node {
+        /// Ignored.
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<String>,
+    },
     /// Replay a recorded counterexample and draw it
     Replay(ReplayArgs),
     /// Browse states and counterexamples in stateright's web Explorer
@@ -382,11 +381,6 @@ fn as_typed(flag: &Arg, matches: &ArgMatches) -> Option<String> {
     }
 }
 
-/// The values of a flag: the name, the meaning and the help text of each.
-type Choices<T> = &'static [(&'static str, T, &'static str)];
-
-const SWITCH: Choices<bool> = &[("on", true, "On"), ("off", false, "Off")];
-
 const TIERS: Choices<Tier> = &[
     (
         "quick",
@@ -399,17 +393,3 @@ const TIERS: Choices<Tier> = &[
         "Larger bounds. All suites take about 20 minutes and 2 GiB",
     ),
 ];
-
-/// Returns a parser for a flag with few values.
-fn one_of<T: Copy + Send + Sync>(choices: Choices<T>) -> impl TypedValueParser<Value = T> {
-    let names = choices
-        .iter()
-        .map(|(name, _, help)| PossibleValue::new(name).help(help));
-    let value = |typed: String| {
-        choices
-            .iter()
-            .find(|(name, ..)| *name == typed)
-            .map(|(_, value, _)| *value)
-    };
-    PossibleValuesParser::new(names).try_map(move |typed| value(typed).ok_or("unknown value"))
-}

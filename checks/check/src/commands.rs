@@ -3,20 +3,18 @@
 mod explore;
 mod list;
 mod logs;
-mod node;
 mod prove;
 mod replay;
 mod run;
 mod weaken;
 
-use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
 
 use clap::CommandFactory;
 use raftlab_common::{Failure, Verdict, exit};
 use raftlab_terminal::console::Console;
 use raftlab_terminal::rundir::RunDir;
-use raftlab_terminal::{Common, WriteOut, help};
+use raftlab_terminal::{Common, WriteOut, help, random_seed};
 use raftlab_worlds::gallery;
 use serde_json::Value;
 
@@ -34,10 +32,7 @@ struct Context {
 
 /// Runs the command from the command line, and returns the exit code.
 pub(crate) fn dispatch(Cli { command, common }: Cli, flags: String) -> Result<u8, Failure> {
-    // Without `--seed`, draw a random number of 32 bits.
-    let seed = common
-        .seed
-        .unwrap_or_else(|| RandomState::new().hash_one(()) >> 32);
+    let seed = common.seed.unwrap_or_else(random_seed);
     let context = &Context {
         console: Console::new(&common),
         common,
@@ -51,7 +46,7 @@ pub(crate) fn dispatch(Cli { command, common }: Cli, flags: String) -> Result<u8
         Some(Command::Weaken(args)) => return weaken::weaken(&args, context),
         Some(Command::Prove(args)) => return prove::prove(&args, context),
         Some(Command::Logs(args)) => return logs::logs(&args, context),
-        Some(Command::Node(args)) => return node::node(&args, context),
+        Some(Command::Node { .. }) => return Err(help::moved_to_annex("node")),
         Some(Command::Replay(args)) => return replay::replay(&args, context),
         Some(Command::Explore(args)) => explore::explore(&args, context)?,
         Some(Command::List { what }) => list::list(what, context),

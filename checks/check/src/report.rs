@@ -137,7 +137,7 @@ impl Suite {
     /// Returns the verdict of all checks, and its limits. After a whole run, this follows the rows of the main properties.
     pub fn summary(&self, console: &Console) -> String {
         let verdict = self.verdict();
-        let painted = paint(verdict, console);
+        let painted = console.verdict(verdict);
         let mut lines = Vec::new();
 
         if verdict == Verdict::Verified && !self.main.is_empty() {
@@ -406,7 +406,7 @@ impl WorldReport {
 
         let mut lines = Vec::new();
         if detail != Detail::Problems {
-            let painted = paint(verdict, console);
+            let painted = console.verdict(verdict);
             let why = self.explanation();
             lines.push(format!(
                 "VERDICT {painted}  {why}   exit {}\n",
@@ -863,18 +863,6 @@ pub(crate) fn mark(verdict: Verdict, console: &Console) -> String {
         Verdict::Violated | Verdict::Unexpected | Verdict::Vacuous | Verdict::Error => {
             console.red(symbol)
         }
-    }
-}
-
-/// Returns the verdict in its color.
-pub(crate) fn paint(verdict: Verdict, console: &Console) -> String {
-    let text = verdict.to_string();
-    match verdict {
-        Verdict::Verified => console.green(&text),
-        Verdict::ViolatedAsExpected | Verdict::Incomplete | Verdict::Vacuous => {
-            console.yellow(&text)
-        }
-        Verdict::Violated | Verdict::Unexpected | Verdict::Error => console.red(&text),
     }
 }
 

@@ -1223,7 +1223,7 @@ fn help_fits_on_two_screens_and_the_manual_has_the_rest() {
     let program = env!("CARGO_BIN_EXE_check");
     raftlab_testing::assert_brief_help(program, &[]);
     for command in [
-        "list", "run", "weaken", "prove", "logs", "node", "replay", "explore",
+        "list", "run", "weaken", "prove", "logs", "replay", "explore",
     ] {
         raftlab_testing::assert_brief_help(program, &[command]);
     }

@@ -1,36 +1,28 @@
 //! The README, the guides and `checks/PROPERTIES.md` match the program.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use crate::repository;
 
-/// Documents whose console blocks and links are checked.
-const DOCUMENTS: [&str; 21] = [
-    "checks/lab/evidence/README.md",
-    "checks/lab/evidence/write-up.md",
-    "checks/bench/real-bugs/README.md",
-    "checks/course/README.md",
-    "checks/others/raft-rs/README.md",
-    "checks/others/mit-lab/README.md",
-    "GLOSSARY.md",
-    "RESULTS.md",
-    "model/proof/OBLIGATIONS.md",
-    "model/proof/PROOF.md",
-    "model/engine/README.md",
-    "README.md",
-    "ARCHITECTURE.md",
-    "CONTRIBUTING.md",
-    "impl/README.md",
-    "model/README.md",
-    "checks/lab/README.md",
-    "checks/PROPERTIES.md",
-    "checks/bench/README.md",
-    "checks/others/any-language/README.md",
-    "checks/others/etcd-raft/README.md",
-];
+/// Returns the Markdown files in a directory and below it.
+fn documents(dir: &Path) -> Vec<PathBuf> {
+    let mut found = Vec::new();
+    for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
+        let path = entry.path();
+        if path.extension().is_some_and(|extension| extension == "md") {
+            found.push(path);
+        } else if !["target", "runs", "node_modules", ".git"]
+            .iter()
+            .any(|name| path.ends_with(name))
+        {
+            found.extend(documents(&path));
+        }
+    }
+    found
+}
 
-fn read(document: &str) -> String {
+fn read(document: impl AsRef<Path>) -> String {
     fs::read_to_string(repository().join(document))
         .expect("the document can be read")
         .replace('\r', "")
@@ -77,7 +69,12 @@ fn without_measurements(text: &str) -> Vec<String> {
 
 #[test]
 fn console_blocks_match_the_output() {
-    let blocks = blocks(&DOCUMENTS.map(read).concat());
+    let blocks = blocks(
+        &documents(&repository())
+            .iter()
+            .map(read)
+            .collect::<String>(),
+    );
     assert!(blocks.len() >= 3);
     for (command, shown) in blocks {
         let args = command
@@ -106,8 +103,8 @@ fn console_blocks_match_the_output() {
 
 #[test]
 fn all_links_work() {
-    for document in DOCUMENTS {
-        check_links(document);
+    for document in documents(&repository()) {
+        check_links(&document.to_string_lossy());
     }
 }
 

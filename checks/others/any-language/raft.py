@@ -1,4 +1,4 @@
-"""Raft with one bug. Find it with `check node -- python3 raft.py`. README.md explains the protocol."""
+"""Raft with one bug. Find it with `raftlab-others node -- python3 raft.py`. README.md explains the protocol."""
 import json
 import sys
 

@@ -1,4 +1,4 @@
-// A server around etcd's Raft library, for `check node`. checks/others/any-language/README.md specifies what it reads
+// A server around etcd's Raft library, for `raftlab-others node`. checks/others/any-language/README.md specifies what it reads
 // and writes.
 package main
 

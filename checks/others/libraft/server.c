@@ -1,4 +1,4 @@
-/* A server around libraft, for `check node`. checks/others/any-language/README.md specifies what it reads and writes.
+/* A server around libraft, for `raftlab-others node`. checks/others/any-language/README.md specifies what it reads and writes.
  *
  * The library is used through raft_io and raft_fsm, as cowsql uses it. The disk, the network and the clock are in memory.
  * Entries, configurations and the disk are kept as JSON, so that they are part of the view as they are. */

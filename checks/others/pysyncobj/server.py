@@ -1,4 +1,4 @@
-"""A server around PySyncObj, for `check node --network ordered`. checks/others/any-language/README.md specifies what it
+"""A server around PySyncObj, for `raftlab-others node --network ordered`. checks/others/any-language/README.md specifies what it
 reads and writes.
 
 The library runs as published. Its transport, its clock and its two files are replaced by objects in memory.

@@ -18,15 +18,14 @@ mod report;
 mod run;
 pub mod settings;
 pub mod start;
-mod test;
 
-use std::hash::{BuildHasher, RandomState};
 use std::io::{Write, stdout};
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use raftlab_common::{Failure, exit};
 use raftlab_terminal::Common;
 use raftlab_terminal::console::{self, Console};
+pub(crate) use raftlab_terminal::random_seed;
 use raftlab_terminal::rundir::following_latest;
 
 use self::start::BackendKind;
@@ -68,9 +67,6 @@ enum Command {
     /// Grade one hand-in of the course, or those of a class
     #[command(after_help = grade::EXAMPLES)]
     Grade(grade::GradeArgs),
-    /// Test your solution of MIT's Raft lab in Go, in virtual time
-    #[command(after_help = test::EXAMPLES)]
-    Test(test::TestArgs),
     /// Start a cluster of real processes, with a live page
     Up(live::UpArgs),
     /// Inject a fault, start a load, or add or remove a server
@@ -130,7 +126,9 @@ pub fn main() -> Result<u8, Failure> {
         Command::Compare(args) => compare::compare(&args, common, console),
         Command::Assignment(args) => assignment::assignment(&args, common, console),
         Command::Grade(args) => grade::grade(&args, common, console),
-        Command::Test(args) => test::test(&args, common, console),
+        Command::Other(words) if words[0] == "test" => {
+            Err(raftlab_terminal::help::moved_to_annex("test"))
+        }
         Command::Up(args) => live::up(&args, common, console),
         Command::Do { line } | Command::Other(line) => live::execute(&line, common, console),
         Command::Status => live::send(crate::live::control::STATUS, common, console),
@@ -156,9 +154,4 @@ pub fn main() -> Result<u8, Failure> {
             Ok(exit::OK)
         }
     }
-}
-
-/// Returns a random seed that is short enough to type.
-pub(crate) fn random_seed() -> u64 {
-    RandomState::new().hash_one(()) >> 32
 }

@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 
 use comfy_table::{ContentArrangement, Table, presets};
 use parking_lot::Mutex;
-use raftlab_common::os;
 use raftlab_common::untrusted::printable;
+use raftlab_common::{Verdict, os};
 use textwrap::core::display_width;
 use tracing_subscriber::Layer;
 use tracing_subscriber::filter::Targets;
@@ -121,6 +121,18 @@ impl Console {
             eprint!("\u{1b}[K");
         }
         print()
+    }
+
+    /// Returns a verdict in its color.
+    pub fn verdict(&self, verdict: Verdict) -> String {
+        let text = verdict.to_string();
+        match verdict {
+            Verdict::Verified => self.green(&text),
+            Verdict::ViolatedAsExpected | Verdict::Incomplete | Verdict::Vacuous => {
+                self.yellow(&text)
+            }
+            Verdict::Violated | Verdict::Unexpected | Verdict::Error => self.red(&text),
+        }
     }
 
     /// Returns `text` in green.

@@ -8,9 +8,11 @@ pub mod help;
 pub mod rundir;
 
 use std::fmt::{self, Display};
+use std::hash::{BuildHasher, RandomState};
 use std::path::PathBuf;
 use std::str::FromStr;
 
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 
 /// Options of all commands.
@@ -114,4 +116,29 @@ pub enum Color {
     Always,
     /// Never use colors.
     Never,
+}
+
+/// Returns a random seed that is short enough to type.
+pub fn random_seed() -> u64 {
+    RandomState::new().hash_one(()) >> 32
+}
+
+/// The values of a flag: the name, the meaning and the help text of each.
+pub type Choices<T> = &'static [(&'static str, T, &'static str)];
+
+/// The values `on` and `off`.
+pub const SWITCH: Choices<bool> = &[("on", true, "On"), ("off", false, "Off")];
+
+/// Returns a parser for a flag with few values.
+pub fn one_of<T: Copy + Send + Sync>(choices: Choices<T>) -> impl TypedValueParser<Value = T> {
+    let names = choices
+        .iter()
+        .map(|(name, _, help)| PossibleValue::new(name).help(help));
+    let value = |typed: String| {
+        choices
+            .iter()
+            .find(|(name, ..)| *name == typed)
+            .map(|(_, value, _)| *value)
+    };
+    PossibleValuesParser::new(names).try_map(move |typed| value(typed).ok_or("unknown value"))
 }

@@ -46,7 +46,7 @@ use crate::walk;
 /// Maximum number of states that are visited to find a violation again without reductions.
 const FIND_AGAIN_STATES_MAX: u64 = 10_000_000;
 
-/// Configures an exploration of an `ActorModel`, of [`Nodes`](crate::Nodes) or of another [`System`], on all cores.
+/// Configures an exploration of an `ActorModel` or of another [`System`], on all cores.
 /// [`Exploration::run`] starts it. Other models need [`explore_model`](crate::explore_model).
 pub fn explore<S: System>(system: &S) -> Exploration<'_, S> {
     Exploration::new(system)

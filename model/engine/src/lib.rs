@@ -1,13 +1,6 @@
 //! Finds the shortest execution that breaks a distributed system, by visiting every state that a small cluster can
 //! reach.
 //!
-//! # Your own code
-//!
-//! Implement [`Node`], describe the cluster with [`Nodes`], and pass it to [`explore`]. The [`tutorial`] does it step
-//! by step. For a Raft, [`raft::Check`] knows the properties, and chooses the bounds.
-//!
-//! # Stateright models
-//!
 //! [`explore`] takes an [`ActorModel`](stateright::actor::ActorModel), and [`explore_model`] any other
 //! [`Model`](stateright::Model). An exploration visits every reachable state, breadth first and on all cores. States
 //! and verdicts are the same as with stateright's own search, except where that would miss a violation: the report names
@@ -86,7 +79,7 @@
 //!
 //! | layer | purpose |
 //! |---|---|
-//! | `node` | presents real code as a model of actors |
+//! | `logs` | properties of replicated logs |
 //! | `plain` | explores any stateright model, one state at a time |
 //! | `actors` | explores a model of actors, by looking up its steps in tables |
 //! | `compile` | builds those tables from the model's code |
@@ -103,7 +96,7 @@
 mod actors;
 mod api;
 mod compile;
-mod node;
+pub mod logs;
 mod panics;
 mod plain;
 mod platform;
@@ -113,8 +106,18 @@ mod store;
 pub mod walk;
 mod watchdog;
 
-#[doc = include_str!("../TUTORIAL.md")]
-pub mod tutorial {}
+/// Helpers for crates that present other code as a [`System`]. They can change in any version.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::api::check::file_name;
+    pub use crate::api::system::show;
+    pub use crate::compile::inbox::NetworkKind;
+    pub use crate::panics::{Print, catch};
+    pub use crate::platform::Instant;
+    pub use crate::sort::sort_short;
+    pub use crate::store::hash::{Domain, Random, content_hash};
+    pub use crate::watchdog::{Call, Watchdog, during};
+}
 
 #[cfg(target_family = "wasm")]
 pub use crate::panics::CATCHER;
@@ -136,9 +139,6 @@ pub use api::system::{
     Action, Condition, Msg, OfAll, OfHistory, OfMessage, OfOne, OfPair, OfStep, Property, Random,
     Reads, State, Storage, System, Timer,
 };
-#[doc(hidden)]
-pub use node::MissingMethod;
-pub use node::{Audit, Event, Network, Node, NodeState, Nodes, Replay, Value, WithText, raft};
 pub use panics::{catch_panic, located_panic_message, panic_message};
 pub use plain::{Plain, PlainModel, explore_model};
 pub use raftlab_common::Verdict;

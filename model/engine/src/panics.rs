@@ -10,10 +10,12 @@ use parking_lot::Mutex;
 
 /// Setting for the panics that a thread prints.
 #[derive(Clone, Copy)]
-pub(crate) enum Print {
+pub enum Print {
+    /// All of them.
     Always,
     /// Once for each place in the code. An exploration repeats a panic many times.
     Once,
+    /// None of them.
     Never,
 }
 
@@ -30,7 +32,7 @@ pub static CATCHER: std::sync::OnceLock<fn(&mut dyn FnMut()) -> String> =
     std::sync::OnceLock::new();
 
 /// A guard that holds the previous setting, and restores it when it is dropped.
-pub(crate) struct Printing(Print);
+pub struct Printing(Print);
 
 impl Print {
     /// Applies this setting to the current thread, until the result is dropped.
@@ -68,7 +70,11 @@ impl Drop for Printing {
 
 /// Calls a function. Returns the message of its panic as an error.
 #[inline]
-pub(crate) fn catch<T>(function: impl FnOnce() -> T) -> Result<T, String> {
+///
+/// # Errors
+///
+/// If the function panics.
+pub fn catch<T>(function: impl FnOnce() -> T) -> Result<T, String> {
     panic::catch_unwind(AssertUnwindSafe(function)).map_err(|panic| panic_message(&*panic))
 }
 

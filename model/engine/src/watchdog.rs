@@ -33,7 +33,8 @@ thread_local! {
 
 /// A call of the model's code.
 #[derive(Clone, Copy)]
-pub(crate) enum Call {
+#[expect(missing_docs, reason = "the table below describes each variant")]
+pub enum Call {
     Actions,
     NextState,
     Boundary,
@@ -62,7 +63,7 @@ const NAMES: [&str; 9] = [
 
 /// The threads of one exploration.
 #[derive(Default)]
-pub(crate) struct Watchdog(Mutex<Vec<WatchedThread>>);
+pub struct Watchdog(Mutex<Vec<WatchedThread>>);
 
 struct WatchedThread {
     /// The thread's [`ACTIVITY`], as long as it runs.
@@ -93,7 +94,7 @@ impl Call {
 
 /// Runs the model's code, and records that for the watchdog.
 #[inline]
-pub(crate) fn during<T>(call: Call, code: impl FnOnce() -> T) -> T {
+pub fn during<T>(call: Call, code: impl FnOnce() -> T) -> T {
     /// Restores the code of the enclosing call, also after a panic.
     struct Return(u64);
     impl Drop for Return {

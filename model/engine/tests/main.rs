@@ -1,10 +1,6 @@
 //! The quick tests of the engine. The others are in `slow.rs`.
 
-mod automatic;
 mod dropped;
-mod nodes;
-mod raft;
-mod raft_terms;
 mod tables;
 
 // For its allocator.

@@ -22,7 +22,6 @@ use self::example::Values;
 use self::solver::{Answer, Solver};
 use super::Context;
 use crate::cli::ProveArgs;
-use crate::report::paint;
 
 const MEANING: &str = "the obligations are proved to suffice for any number of servers, terms and entries
 code    meets the obligations within the local bounds of `check run one-server`, and is not itself proved
@@ -103,7 +102,7 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
     }
 
     let seconds = began.elapsed().as_secs_f64();
-    let painted = paint(verdict, &context.console);
+    let painted = context.console.verdict(verdict);
     say(format!("time    {seconds:.1} s\nVERDICT {painted}  {why}"));
     context.print(
         WriteOut::Simple,

@@ -31,7 +31,7 @@ const HARMLESS: &[&str] = &[
     "sync-latency",
     "pin-clients",
     "buggify",
-    // Only `raftlab test` knows this one.
+    // Only `raftlab-others test` knows this one.
     "lenient",
     "max-inputs",
     "fsync",

@@ -1,4 +1,4 @@
-//! Presents a Raft that runs in another process to the engine's [`Check`](raftlab_engine::raft::Check). `check node` is
+//! Presents a Raft that runs in another process to the engine's [`Check`](raftlab_node::raft::Check). `raftlab-others node` is
 //! the command, and `README.md` specifies what that process reads and writes.
 //!
 //! | modules | purpose |

@@ -9,7 +9,7 @@ use std::sync::{Arc, OnceLock};
 
 use foldhash::fast::FixedState;
 use parking_lot::Mutex;
-use raftlab_engine::raft::Identity;
+use raftlab_node::raft::Identity;
 
 use crate::Options;
 use crate::process::{Fault, Process};

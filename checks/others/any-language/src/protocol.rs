@@ -5,7 +5,7 @@ use std::fmt::{self, Debug, Formatter, Write as _};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-use raftlab_engine::raft::{Applied, Configuration, Entry, Progress, RaftState, Role};
+use raftlab_node::raft::{Applied, Configuration, Entry, Progress, RaftState, Role};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

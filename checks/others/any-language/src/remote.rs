@@ -5,8 +5,8 @@ use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use raftlab_common::Failure;
-use raftlab_engine::raft::{Check, Identity, Listener, Names, Raft, RaftState, Subject, Summary};
-use raftlab_engine::{Node, Nodes};
+use raftlab_node::raft::{Check, Identity, Listener, Names, Raft, RaftState, Subject, Summary};
+use raftlab_node::{Node, Nodes};
 
 use crate::Options;
 use crate::process::Fault;

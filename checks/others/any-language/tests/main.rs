@@ -1,4 +1,4 @@
-//! `check node`, with the example in Python and with the mistakes that students make in it.
+//! `raftlab-others node`, with the example in Python and with the mistakes that students make in it.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -29,7 +29,7 @@ static PYTHON: LazyLock<String> = LazyLock::new(|| {
 });
 
 fn program() -> Command {
-    Command::new(env!("CARGO_BIN_EXE_check"))
+    Command::new(env!("CARGO_BIN_EXE_raftlab-others"))
 }
 
 /// Explores the example after replacing text in it, and checks the exit code and the output.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::mem::discriminant;
 
 use raftlab_common::{Failure, Verdict};
-use raftlab_engine::raft::state_machine_safety;
+use raftlab_engine::logs::state_machine_safety;
 use raftlab_scenario::{Command, Scenario};
 
 use crate::checkout::Edition;

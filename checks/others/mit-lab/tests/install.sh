@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs what the tests of `raftlab test` need into a directory: Go, and the sources of etcd's Raft library.
+# Installs what the tests of `raftlab-others test` need into a directory: Go, and the sources of etcd's Raft library.
 # Usage: checks/others/mit-lab/tests/install.sh DIR, and then RAFTLAB_GO_TOOLS=DIR cargo test --test mit-lab -- --ignored
 set -euo pipefail
 mkdir -p "$1"

@@ -1,12 +1,12 @@
-//! `raftlab test`, on etcd's Raft library behind the lab's interface, with bugs planted in it.
+//! `raftlab-others test`, on etcd's Raft library behind the lab's interface, with bugs planted in it.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 
-/// The lab's files. The package of the program `raftlab` builds these tests.
-const LAB: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../others/mit-lab/tests/lab");
+/// The lab's files. The package of the program `raftlab-others` builds these tests.
+const LAB: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/mit-lab/tests/lab");
 const ADAPTER: &str = include_str!("lab/raft/raft.go");
 
 /// Edits of the library. It gets our import paths and a switch for the bug of Figure 8, and it loses the no-op of a new
@@ -92,7 +92,7 @@ impl Run {
             "out-{planted}-{}",
             thread.name().unwrap_or_default()
         ));
-        let mut command = Command::new(env!("CARGO_BIN_EXE_raftlab"));
+        let mut command = Command::new(env!("CARGO_BIN_EXE_raftlab-others"));
         command.current_dir(env!("CARGO_TARGET_TMPDIR"));
         command.env("PLANTED", planted).env("RAFTLAB_GO", go);
         command.arg("test").arg(checkout).arg("--dir").arg(&out);
@@ -551,7 +551,7 @@ fn what_cannot_run_is_refused() {
 #[test]
 fn a_folder_without_a_lab_is_refused() {
     let empty = tempfile::tempdir().unwrap();
-    let mut raftlab = Command::new(env!("CARGO_BIN_EXE_raftlab"));
+    let mut raftlab = Command::new(env!("CARGO_BIN_EXE_raftlab-others"));
     let output = raftlab.arg("test").arg(empty.path()).output().unwrap();
 
     let message = String::from_utf8_lossy(&output.stderr);

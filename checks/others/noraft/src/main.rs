@@ -3,8 +3,8 @@
 #[cfg(feature = "fixed")]
 use fixed as noraft;
 use noraft::{Action, Message, NodeId};
-use raftlab_engine::raft::{Check, Entry, Raft, RaftState, Role};
-use raftlab_engine::{Node, Verdict};
+use raftlab_node::raft::{Check, Entry, Raft, RaftState, Role};
+use raftlab_node::{Node, Verdict};
 
 struct Server(noraft::Node);
 

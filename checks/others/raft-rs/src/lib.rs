@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 use protobuf::Message as _;
 use raft::prelude::*;
 use raft::{ProgressState, StateRole};
-use raftlab_engine::Node;
+use raftlab_node::Node;
 
 use self::storage::{Log, Store};
 pub use self::view::View;
@@ -40,7 +40,7 @@ pub struct Settings {
     pub is_careful: bool,
 }
 
-/// An event at a server, other than a message or a crash. The engine knows [their names](raftlab_engine::raft::Purpose).
+/// An event at a server, other than a message or a crash. The engine knows [their names](raftlab_node::raft::Purpose).
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Input {
     Timeout,

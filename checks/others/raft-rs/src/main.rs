@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use explore_raft_rs::{Edit, Input, Server, Settings};
 use raft::Config;
-use raftlab_engine::raft::Check;
-use raftlab_engine::{Network, Verdict};
+use raftlab_node::raft::Check;
+use raftlab_node::{Network, Verdict};
 
 /// Returns the settings of a cluster of three servers, which has these voters and learners at the start.
 fn cluster(voters: &[u64], learners: &[u64]) -> Settings {

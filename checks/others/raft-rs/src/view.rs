@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use raft::prelude::{ConfState, Entry, EntryType, Message, MessageType};
-use raftlab_engine::raft::{self as checked, Applied, Configuration, Raft, RaftState, Role};
+use raftlab_node::raft::{self as checked, Applied, Configuration, Raft, RaftState, Role};
 
 use crate::storage::Log;
 use crate::{Read, Server};

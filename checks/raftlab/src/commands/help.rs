@@ -13,7 +13,7 @@ use crate::scenario::{Syntax, library, syntax};
 const GROUPS: [(&str, &[&str]); 4] = [
     (
         "Learn and teach",
-        &["serve", "drill", "assignment", "grade", "test"],
+        &["serve", "drill", "assignment", "grade"],
     ),
     ("Scenarios", &["run", "compare", "random"]),
     (

@@ -314,7 +314,7 @@ fn steps<S: Explorable>(system: &S::Model, discovery: &Discovery<S>) -> String {
 }
 
 /// Returns the name of a property as a file name, such as `election-safety`.
-pub(crate) fn file_name(property: &str) -> String {
+pub fn file_name(property: &str) -> String {
     let property = property
         .replace('\'', "")
         .replace('<', " less ")

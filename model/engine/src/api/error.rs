@@ -92,7 +92,7 @@ pub enum Error {
         /// Texts of both results.
         results: [String; 2],
     },
-    /// The [view](crate::Node::view) of a node is incomplete.
+    /// The view of a node is incomplete.
     #[error("the view lacks a variable that matters: {0}")]
     View(String),
     /// Two nodes did different things with the same events.
@@ -100,7 +100,7 @@ pub enum Error {
         "the nodes are not deterministic: with the same events, {0}. Look for a random timeout, a clock or a hash map"
     )]
     NotRepeated(String),
-    /// [`Node::is_dead`](crate::Node::is_dead) or [`System::is_dead`](crate::System::is_dead) is wrong.
+    /// `Node::is_dead` or [`System::is_dead`](crate::System::is_dead) is wrong.
     #[error("`is_dead` returned true for a message that has an effect later: {0}")]
     NotDead(String),
     /// The system's symmetries are wrong: permuted actors do not behave like the original ones.

@@ -138,7 +138,7 @@ impl<'a, S: Explorable> Exploration<'a, S> {
 
     /// Takes `count` random walks on one thread instead of searching, and shrinks what they find. Each has at most
     /// [`Exploration::max_depth`] steps, 200 by default. The same seed gives the same walks. Those through a
-    /// [Raft](crate::Nodes::raft) are [guided](crate::raft::Walks), and choose their own length.
+    /// Raft are guided, and choose their own length.
     ///
     /// Walks need next to no memory, and prove nothing. They count a state each time that they visit it.
     #[must_use]

@@ -42,12 +42,12 @@ pub enum Assumption {
         /// Number of all such pairs.
         all: u64,
     },
-    /// Nodes with equal [views](crate::Node::view) behave alike. That was tested on random executions.
+    /// Nodes with equal views behave alike. That was tested on random executions.
     Views {
         /// Number of these executions.
         executions: u64,
     },
-    /// A [read](crate::Nodes::reads) need not see a command beyond this index. Only listed if one was committed.
+    /// A read need not see a command beyond this index. Only listed if one was committed.
     EarlyCommands {
         /// The index.
         through: u32,

@@ -75,7 +75,8 @@ impl Permutation {
     }
 
     /// Returns the permutation that applies this one, then `next`.
-    pub(crate) fn then(&self, next: &Permutation) -> Permutation {
+    #[must_use]
+    pub fn then(&self, next: &Permutation) -> Permutation {
         Permutation(self.0.iter().map(|&place| next.0[place]).collect())
     }
 

@@ -1,6 +1,6 @@
 //! The interface to a model: [`System`] and [`Property`].
 
-pub(crate) mod show;
+pub mod show;
 
 use std::fmt::Debug;
 use std::hash::Hash;

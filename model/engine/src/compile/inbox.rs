@@ -13,7 +13,7 @@ type Flow = (Id, Id);
 
 /// The three kinds of network in stateright.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum NetworkKind {
+pub enum NetworkKind {
     /// Unordered and duplicating: a set. Delivered messages stay in it.
     Set,
     /// Unordered and non-duplicating: a multiset.
@@ -35,6 +35,7 @@ pub(crate) enum Ignored {
 }
 
 impl NetworkKind {
+    /// Returns the kind of a network.
     pub fn of<M: Eq + Hash>(network: &Network<M>) -> NetworkKind {
         match network {
             Network::UnorderedDuplicating(..) => NetworkKind::Set,

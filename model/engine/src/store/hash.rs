@@ -6,7 +6,8 @@ use siphasher::sip128::{Hasher128, SipHasher13};
 
 /// Type of a hashed value. Values of different types get unrelated hashes.
 #[derive(Clone, Copy)]
-pub(crate) enum Domain {
+#[allow(missing_docs, reason = "each variant is the name of what is hashed")]
+pub enum Domain {
     Local = 1,
     Envelope,
     Queue,
@@ -23,10 +24,14 @@ pub(crate) enum Domain {
 }
 
 /// Random numbers that are the same in every run.
-pub(crate) struct Random(pub u64);
+pub struct Random(pub u64);
 
 impl Random {
     /// Returns a number below `end`.
+    ///
+    /// # Panics
+    ///
+    /// If `end` is 0.
     pub fn below(&mut self, end: usize) -> usize {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         usize::try_from(mix(self.0) % end as u64).expect("less than a usize")
@@ -37,7 +42,7 @@ impl Random {
 ///
 /// For a collection without order, callers add the hashes of its parts instead, so that replacing one part is an
 /// addition and a subtraction.
-pub(crate) fn content_hash<T: Hash + ?Sized>(sort: Domain, value: &T) -> u128 {
+pub fn content_hash<T: Hash + ?Sized>(sort: Domain, value: &T) -> u128 {
     let mut hasher = SipHasher13::new_with_keys(sort as u64, 0x7261_6674_6c61_6200);
     value.hash(&mut hasher);
     hasher.finish128().as_u128()

@@ -13,7 +13,7 @@ use super::{refuse_options, run_until_decided};
 use crate::cli::RunArgs;
 use crate::commands::Context;
 use crate::commands::prove::unknown_name;
-use crate::report::{one_server, overall, paint};
+use crate::report::{one_server, overall};
 
 /// Name of this check on the command line.
 pub const NAME: &str = "one-server";
@@ -62,7 +62,7 @@ pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
         }
         _ => verdict.explanation(),
     };
-    let painted = paint(verdict, console);
+    let painted = console.verdict(verdict);
     context.print(
         WriteOut::Table,
         &fit(&format!("VERDICT {painted}  {meaning}\n")),

@@ -22,7 +22,7 @@ use serde_json::{Value, json};
 use super::{Task, refuse_options, tasks};
 use crate::cli::{RunArgs, WalkArgs, is_for_searches};
 use crate::commands::Context;
-use crate::report::{listed, paint, ruled_out, situations};
+use crate::report::{listed, ruled_out, situations};
 
 /// The result of all walks.
 struct Walks {
@@ -102,7 +102,7 @@ pub(super) fn run(count: u64, args: &RunArgs, context: &Context) -> Result<u8, F
         "no violation found, but random walks do not cover all states".to_string()
     };
 
-    lines.push(format!("VERDICT {}  {why}\n", paint(verdict, console)));
+    lines.push(format!("VERDICT {}  {why}\n", console.verdict(verdict)));
     if common.write_out != WriteOut::Json {
         console.print(&(fit(&lines.join("\n")) + &console::rerun(&rerun)));
     }

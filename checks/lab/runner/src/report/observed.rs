@@ -12,7 +12,7 @@ use std::hash::{DefaultHasher, Hasher};
 
 use raftlab_common::Verdict;
 use raftlab_common::format::grouped;
-use raftlab_engine::raft::{self, Placed};
+use raftlab_engine::logs::{self, Placed};
 use raftlab_judge::journals::{Commit, Figures, ServerFigures};
 use raftlab_monitoring::Sample;
 
@@ -172,7 +172,7 @@ fn mismatch(logs: &Logs) -> Option<String> {
         }
     }
 
-    let ([first, second], Placed { index, term, .. }) = raft::log_matching(held).err()?;
+    let ([first, second], Placed { index, term, .. }) = logs::log_matching(held).err()?;
     Some(format!(
         "{first} and {second} disagree about entry {index} of term {term}"
     ))
@@ -188,7 +188,7 @@ fn conflicting_commits(logs: &Logs) -> Option<String> {
         }
     }
 
-    let ([first, second], index) = raft::state_machine_safety(committed).err()?;
+    let ([first, second], index) = logs::state_machine_safety(committed).err()?;
     Some(format!(
         "{first} and {second} committed different entries with index {index}"
     ))

@@ -8,7 +8,7 @@ use stateright::actor::{ActorModelAction, Envelope, Id};
 use super::{Action, System};
 
 /// Describes an action of a stateright model.
-pub(crate) fn describe<S: System + ?Sized>(system: &S, action: &Action<S>) -> (Kind, String) {
+pub fn describe<S: System + ?Sized>(system: &S, action: &Action<S>) -> (Kind, String) {
     let name = |id: &Id| system.name(*id);
     match action {
         ActorModelAction::Deliver { src, dst, msg } => (
@@ -33,7 +33,7 @@ pub(crate) fn describe<S: System + ?Sized>(system: &S, action: &Action<S>) -> (K
 }
 
 /// Returns a state whose fields are those of the value's `Debug` text.
-pub(crate) fn fields(value: &impl Debug) -> ServerState {
+pub fn fields(value: &impl Debug) -> ServerState {
     ServerState {
         fields: split(&format!("{value:?}")),
         ..ServerState::default()

@@ -10,10 +10,10 @@ use fs_err as fs;
 use parking_lot::Mutex;
 use raftlab_common::Failure;
 
-const SOURCE: &str = include_str!("../../../../../others/hashicorp-raft/main.go");
+const SOURCE: &str = include_str!("../../../../hashicorp-raft/main.go");
 
 /// Versions of the libraries, for a machine without Debian's packages.
-const MODULES: &str = include_str!("../../../../../others/hashicorp-raft/go.mod");
+const MODULES: &str = include_str!("../../../../hashicorp-raft/go.mod");
 
 /// Directory of Debian's Go packages.
 const PACKAGES: &str = "/usr/share/gocode";

@@ -93,7 +93,7 @@ impl NodeArgs {
             term_order: self.term_order,
             audit: self.audit,
             timeout: self.timeout,
-            overtime: Duration::ZERO,
+            walks: None,
             keep_going: self.keep_going,
             skip: self.skip.clone(),
             seed,

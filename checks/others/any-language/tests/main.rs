@@ -324,7 +324,7 @@ for line in lines():"#;
 #[test]
 #[ignore = "needs Python"]
 fn too_little_work_is_not_verified() {
-    let phrases = ["VERDICT INCOMPLETE", "10,000 random walks"];
+    let phrases = ["VERDICT INCOMPLETE", "12,000 random walks"];
     assert_result(&[FIX, SLOW], "--for 8s --audit 1", 3, &phrases);
 }
 

@@ -311,6 +311,8 @@ pub struct Replay<N: Node> {
 #[derive(Default)]
 pub(super) struct Shown {
     inputs: RwLock<BTreeSet<String>>,
+    /// Kinds of messages that have arrived without a term.
+    pub termless: RwLock<BTreeSet<String>>,
     pub votes: AtomicBool,
     pub progress: AtomicBool,
     pub reads: AtomicBool,
@@ -515,6 +517,13 @@ impl<N: Node> Replay<N> {
             );
             shown.votes.fetch_or(now.vote.is_some(), Relaxed);
             shown.reads.fetch_or(!now.reads.is_empty(), Relaxed);
+
+            if let Event::Deliver { message, .. } = event
+                && (self.term)(&message.value).unwrap_or(0) == 0
+                && !shown.termless.read().contains(message.first_word())
+            {
+                shown.termless.write().insert(message.first_word().into());
+            }
         }
 
         if let Event::Input(input) | Event::Read { input, .. } = event

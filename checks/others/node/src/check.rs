@@ -34,6 +34,9 @@ use super::{Network, Nodes};
 /// Default number of servers.
 const SERVERS: u64 = 3;
 
+/// Time after which a server that hangs ends the check.
+const HANG_TIMEOUT: Duration = Duration::from_secs(120);
+
 /// The automatic check of a [`Raft`]: `Check::default().verify(start)`. The [tutorial](crate::tutorial) explains it.
 #[derive(Clone, Debug)]
 pub struct Check {
@@ -48,10 +51,11 @@ pub struct Check {
     pub term_order: Option<bool>,
     /// Number of random executions that test whether a server's view covers its whole state.
     pub audit: u64,
-    /// Time for searches and walks. By default, it is two minutes.
+    /// Number of random walks. With a number, the check does the same work on every machine, and is incomplete if `timeout`
+    /// comes first. With `None`, it searches and walks until `timeout`, and so finds less on a slow machine.
+    pub walks: Option<u64>,
+    /// Limit of time for searches and walks. By default, it is half an hour.
     pub timeout: Duration,
-    /// Further time that a slow machine gets for the least number of walks. By default, it is eight minutes.
-    pub overtime: Duration,
     /// Time for which the check goes on after each new violation. By default, it is 15 seconds, but only once safety is
     /// violated: a broken rule, a stall or a panic does not shorten the check.
     pub keep_going: Option<Duration>,
@@ -134,8 +138,8 @@ impl Default for Check {
             network: Network::Duplicating,
             term_order: None,
             audit: 200,
-            timeout: Duration::from_secs(120),
-            overtime: Duration::from_secs(480),
+            walks: Some(walks::WALKS_BY_DEFAULT),
+            timeout: Duration::from_secs(1800),
             keep_going: None,
             skip: Vec::new(),
             seed: 1,
@@ -179,7 +183,7 @@ impl Check {
             shown: Arc::default(),
             watchdog: Watchdog::default(),
         };
-        let timeout = (!subject.notices_hangs()).then_some(self.timeout);
+        let timeout = (!subject.notices_hangs()).then_some(self.timeout.min(HANG_TIMEOUT));
         run.watchdog.guard(timeout, &[], || run.carry_out())
     }
 }
@@ -200,7 +204,6 @@ impl<N: Raft> Run<'_, N> {
             std::thread::scope(|scope| {
                 let walker = scope.spawn(|| walks::take(self, &findings, enough));
                 let search = searcher.stages(&has_enough_walks);
-                searcher.end_overtime(&has_enough_walks);
                 (search, Some(walker.join().expect("walks do not panic")))
             })
         } else {

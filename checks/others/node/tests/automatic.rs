@@ -26,6 +26,8 @@ enum Flaw {
     ShowsTimer,
     CallsAllDead,
     LeaderHangs,
+    /// The bug of Figure 8.
+    CommitsOldEntries,
     /// The confirmation of any read counts for the latest.
     MixesUpReads,
     /// Every leader breaks a harmless rule, and a heartbeat panics. Behind both, a read is stale.
@@ -54,6 +56,13 @@ impl Node for Flawed {
             *read = *self.0.peer.confirmations.keys().last().unwrap_or(read);
         }
         self.0.deliver(from, message);
+
+        let peer = &mut self.0.peer;
+        if self.1 == Flaw::CommitsOldEntries && peer.is_leader() {
+            let mut matched: Vec<_> = peer.matched.values().collect();
+            matched.sort_unstable();
+            peer.commit = peer.commit.max(*matched[matched.len() / 2]);
+        }
     }
 
     fn input(&mut self, input: &&'static str) {
@@ -228,6 +237,12 @@ fn reductions_whose_premises_fail_are_dropped_and_features_are_optional() {
         .expect("a verdict");
     assert_eq!(summary.conclude().0, Verdict::Verified);
     assert!(summary.lines().concat().contains("- a log is compacted"));
+    assert!(
+        summary
+            .lines()
+            .concat()
+            .contains("without a term (PreVote, PreVoted)")
+    );
 
     let notes = notes.0.into_inner().expect("no panic");
     assert!(
@@ -272,32 +287,35 @@ fn a_violation_fails_the_test_and_leaves_a_page() {
     );
 }
 
-/// Returns the result of a check that has no time for a search, and this much for its walks.
-fn without_search(overtime: Duration) -> Summary<Flawed> {
+#[test]
+fn a_test_fails_if_the_time_ends_before_its_work() {
+    // The first check lacks only its search, and the second one also its walks.
+    for walks in [0, 1000] {
+        let check = Check {
+            walks: Some(walks),
+            timeout: Duration::ZERO,
+            audit: 1,
+            ..Check::default()
+        };
+        let summary = check
+            .examine(&Flaw::Batch(1), &Notes::default())
+            .expect("a verdict");
+        assert!(!summary.passes());
+    }
+}
+
+#[test]
+#[ignore = "takes minutes"]
+fn the_default_work_finds_figure_8_without_its_rule() {
     let check = Check {
-        timeout: Duration::ZERO,
-        overtime,
-        audit: 1,
+        skip: vec![raft::COMMIT_OWN_TERM.into()],
+        keep_going: Some(Duration::ZERO),
         ..Check::default()
     };
     let summary = check
-        .examine(&Flaw::Batch(1), &Notes::default())
+        .examine(&Flaw::CommitsOldEntries, &Notes::default())
         .expect("a verdict");
-    assert_eq!(summary.conclude().0, Verdict::Incomplete);
-    summary
-}
-
-#[test]
-fn a_test_fails_without_the_required_walks() {
-    let summary = without_search(Duration::ZERO);
-    assert!(!summary.passes());
-    assert!(summary.lines().concat().contains("for lack of data"));
-}
-
-#[test]
-#[ignore = "takes a minute"]
-fn a_test_passes_with_the_required_walks_alone() {
-    assert!(without_search(Duration::MAX).passes());
+    assert!(violated(&summary).contains(&raft::LEADER_COMPLETENESS));
 }
 
 #[test]
@@ -318,7 +336,7 @@ fn a_wrong_view_gets_a_short_error() {
 fn a_server_that_hangs_ends_the_test() {
     if std::env::var_os("HANG").is_some() {
         let check = Check {
-            timeout: Duration::ZERO,
+            timeout: Duration::from_secs(1),
             ..Check::default()
         };
         check.verify(|id, ids| Flaw::LeaderHangs.start(id, ids));

@@ -22,6 +22,8 @@ fn cluster(voters: &[u64], learners: &[u64]) -> Settings {
 fn automatic() -> Check {
     Check {
         network: Network::Unordered,
+        walks: None,
+        timeout: Duration::from_secs(120),
         skip: vec!["nextIndex".into()],
         ..Check::default()
     }

@@ -24,7 +24,7 @@ pub struct Found<N: Raft> {
 pub struct Findings<N: Raft> {
     began: Instant,
     /// Time from the beginning to the latest end.
-    pub timeout: Mutex<Duration>,
+    timeout: Duration,
     keep_going: Option<Duration>,
     interrupted: &'static AtomicBool,
     /// Time from the beginning to the end that violations have set.
@@ -37,15 +37,9 @@ pub struct Findings<N: Raft> {
 impl<N: Raft> Findings<N> {
     /// Starts the clock.
     pub fn new(options: &Check) -> Findings<N> {
-        let has_walks = options.max.is_empty();
-        let overtime = if has_walks {
-            options.overtime
-        } else {
-            Duration::ZERO
-        };
         Findings {
             began: Instant::now(),
-            timeout: Mutex::new(options.timeout.saturating_add(overtime)),
+            timeout: options.timeout,
             keep_going: options.keep_going,
             interrupted: options.interrupted,
             allowed: Mutex::new(Duration::MAX),
@@ -110,8 +104,7 @@ impl<N: Raft> Findings<N> {
         if self.failure.get().is_some() || self.interrupted.load(Relaxed) {
             return Duration::ZERO;
         }
-        let timeout = *self.timeout.lock();
-        timeout
+        self.timeout
             .min(*self.allowed.lock())
             .saturating_sub(self.elapsed())
     }

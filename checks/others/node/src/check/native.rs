@@ -2,9 +2,9 @@
 
 use std::error::Error;
 use std::fs;
+use std::io::{self, Write};
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Instant;
 
 use raftlab_common::Verdict;
 use raftlab_engine::internal::file_name;
@@ -31,6 +31,10 @@ impl Check {
     /// Panics unless the check [passes](Summary::passes).
     #[track_caller]
     pub fn verify<N: Raft>(&self, start: impl Fn(u64, &[u64]) -> N + Send + Sync + 'static) {
+        assert!(
+            self.walks.is_some(),
+            "a test needs a fixed number of walks: set `Check::walks`"
+        );
         let test = file_name(std::thread::current().name().unwrap_or("raft"));
         let directory = Path::new("target/explorations").join(test);
         match self.report(&Native(Arc::new(start)), &directory) {
@@ -61,7 +65,7 @@ impl Check {
         for property in GRAVEST_FIRST {
             let _ = fs::remove_file(page_of(property));
         }
-        let began = Instant::now();
+
         let summary = self.examine(subject, &Stdout)?;
 
         // The gravest violation shows the harm, and the shortest usually the cause. The others have only their pages.
@@ -80,13 +84,13 @@ impl Check {
             fs::create_dir_all(directory)
                 .and_then(|()| fs::write(&page, raftlab_viewer::page(&violation.stream)))
                 .map_err(|error| format!("cannot write {}: {error}", page.display()))?;
-            println!("page    {}", page.display());
+            writeln!(io::stdout(), "page    {}", page.display())?;
         }
 
         let (verdict, sentences) = summary.conclude();
         Stdout.note(&format!("\n{}", summary.lines().join("\n")));
         let lacked_time = verdict == Verdict::Incomplete && !summary.passes();
-        if lacked_time || began.elapsed() > self.timeout.saturating_mul(2) {
+        if lacked_time {
             Stdout.note(OPTIMIZE);
         }
         Stdout.note(&format!(
@@ -123,7 +127,8 @@ impl Listener for Stdout {
     fn note(&self, text: &str) {
         let layout = textwrap::Options::new(80).subsequent_indent("          ");
         for line in text.lines() {
-            println!("{}", textwrap::fill(line, &layout));
+            // `cargo test` would hide the output of `println!` unless the test fails.
+            let _ = writeln!(io::stdout(), "{}", textwrap::fill(line, &layout));
         }
     }
 }

@@ -27,11 +27,9 @@ const STAGE_SHARE: u32 = 3;
 /// The least bounds that the stages must finish for `VERIFIED`, as far as the servers offer these inputs. They allow a
 /// server to lead twice, and to hear from its first term in its second.
 pub const REQUIRED: [(&str, u32); 4] = [(HEARTBEAT, 1), (PROPOSE, 1), ("restart", 1), (TIMEOUT, 2)];
-/// Number of states that a required stage may have, for each second of the check's time. Many real libraries have far more within the
-/// [`REQUIRED`] bounds, and the walks then make better use of the time. This number is the same on every machine.
-const STATES_PER_SECOND: u64 = 25_000;
-/// Least number of states that a required stage may have.
-const STATES_MIN: u64 = 1_000_000;
+/// Number of states that a required stage may have. Many real libraries have far more within the [`REQUIRED`] bounds, and
+/// the walks then make better use of the time.
+const STATES_MAX: u64 = 3_000_000;
 /// Highest value of a bound in the stages. A bound that can rise further adds little, and takes time from the walks.
 const BOUND_MAX: u32 = 4;
 /// Limit in the audit before the stages, for all inputs but `timeout` and `propose` together.
@@ -182,11 +180,10 @@ impl<'a, N: Raft> Searcher<'a, N> {
     /// that has finished, which includes all earlier ones. If none has, returns the first.
     ///
     /// On a busy machine, the work that a verdict needs comes first. So the stages beyond the [`REQUIRED`] ones wait for
-    /// `has_enough_walks`.
+    /// `has_enough_walks`. A check with a fixed amount of work leaves them out.
     pub fn stages(&mut self, has_enough_walks: &Receiver<()>) -> Option<Search<N>> {
         let options = self.run.options;
-        let states = STATES_PER_SECOND.saturating_mul(options.timeout.as_secs());
-        self.states_max = states.max(STATES_MIN);
+        self.states_max = STATES_MAX;
 
         let first = Bounds::of([(TIMEOUT, 1), (PROPOSE, 1), ("restart", 0)]);
         let mut finished = self.exhaust(first, Some(options.timeout))?;
@@ -200,12 +197,16 @@ impl<'a, N: Raft> Searcher<'a, N> {
             let is_missing = |name: &String| finished.bounds.is_too_low(name);
             let is_required = is_missing(&name);
             let is_optional = !is_required && !names.iter().any(is_missing);
+            if is_optional && options.walks.is_some() {
+                break;
+            }
             if let Some(walks) = has_enough_walks.take_if(|_| is_optional) {
-                self.end_overtime(walks);
+                // An error means that there are enough walks, too.
+                let _ = walks.recv();
                 self.states_max = u64::MAX;
             }
-            let regular = options.timeout.saturating_sub(self.findings.elapsed());
-            let remaining = self.findings.remaining().min(regular);
+
+            let remaining = self.findings.remaining();
             if remaining.is_zero() {
                 break;
             }
@@ -217,7 +218,7 @@ impl<'a, N: Raft> Searcher<'a, N> {
                 continue;
             }
 
-            let takes_all_time = names.is_empty() || is_required;
+            let takes_all_time = names.is_empty() || is_required || options.walks.is_some();
             let share = if takes_all_time { 1 } else { STAGE_SHARE };
             match self.exhaust(bounds, Some(remaining / share)) {
                 Some(stage) if stage.report.is_complete() => finished = stage,
@@ -230,13 +231,6 @@ impl<'a, N: Raft> Searcher<'a, N> {
             names.push_back(name);
         }
         Some(finished)
-    }
-
-    /// Waits until there are enough walks, and then lets the check end at its usual time.
-    pub fn end_overtime(&self, has_enough_walks: &Receiver<()>) {
-        // An error means that the walks have ended.
-        let _ = has_enough_walks.recv();
-        *self.findings.timeout.lock() = self.run.options.timeout;
     }
 
     /// Returns the names of all bounds, in the order in which they are raised after the `first` stage.

@@ -10,12 +10,12 @@ use raftlab_engine::{Limit, RESTART, Vacuity};
 
 use super::properties::{self, NEED_PROGRESS, NEED_VOTE, ONLY_IN_WALKS, SAFETY};
 use super::search::{REQUIRED, Search};
-use super::walks::{OTHER_WALKS_REQUIRED, WALKS_REQUIRED, Walked};
+use super::walks::{WALKS_REQUIRED, Walked};
 use super::{Check, Names, Violation, violation};
 use crate::actor::Shown;
 use crate::raft::{
     DURABLE, LINEARIZABLE_READS, NEXT_ABOVE_MATCH, PROGRESS, Purpose, READ_IS_TESTED, READ_QUORUM,
-    Raft,
+    Raft, STALE_IS_IGNORED,
 };
 use crate::situations::{self, ESSENTIAL, OF_WALKS, Situation};
 
@@ -214,6 +214,19 @@ impl<N: Raft> Summary<N> {
                 lines.push(format!("note    {why}: {}", names.join("; ")));
             }
         }
+
+        let termless = Vec::from_iter(self.shown.termless.read().clone());
+        if !termless.is_empty() {
+            let kinds = termless.join(", ");
+            lines.push(format!(
+                "note    not checked for messages without a term ({kinds}): {STALE_IS_IGNORED}"
+            ));
+        }
+        if self.walked.is_some() && self.servers < 5 {
+            lines.push(
+                "note    not searched: five servers, which some bugs need to lose a write".into(),
+            );
+        }
         for assumption in report.iter().flat_map(|report| &report.assumptions) {
             lines.push(format!("assumes {assumption}"));
         }
@@ -286,12 +299,16 @@ impl<N: Raft> Summary<N> {
         sentences
     }
 
-    /// Returns whether a test should pass. Most real libraries have too many states for `VERIFIED`, so it is enough that the
-    /// required walks have reached all essential situations, and that nothing was found.
+    /// Returns whether a test should pass: the check has finished a fixed amount of work, and has found nothing. Most real
+    /// libraries have too many states for `VERIFIED`, so a search may end at its limit of states, but never at that of time.
     pub fn passes(&self) -> bool {
-        match self.conclude() {
-            (Verdict::Incomplete, _) => self.is_well_sampled(),
-            (verdict, _) => verdict == Verdict::Verified,
+        let mut searches = self.search.iter().chain(&self.too_large);
+        let is_too_large = searches.any(|search| search.report.limit == Some(Limit::States));
+        let is_fixed = self.options.walks.is_some() || self.walked.is_none();
+        match self.conclude().0 {
+            Verdict::Verified => is_fixed,
+            Verdict::Incomplete => is_fixed && is_too_large && self.is_well_sampled(),
+            _ => false,
         }
     }
 
@@ -339,17 +356,13 @@ impl<N: Raft> Summary<N> {
             missing.push(format!("a stage with {}", limits.join(" ")));
         }
         if !walked.are_enough {
-            missing.push(format!(
-                "{} random walks with {} on one thread, and {} on the other",
-                grouped(WALKS_REQUIRED),
-                counted(self.servers, "server"),
-                grouped(OTHER_WALKS_REQUIRED)
-            ));
+            let required = self.options.walks.unwrap_or(WALKS_REQUIRED);
+            missing.push(format!("{} random walks", grouped(required)));
         }
 
         (!missing.is_empty()).then(|| {
             format!(
-                "no violation, but the time was up before the least that a verdict needs: {}. Raise {timeout}",
+                "no violation, but the time ran out before the required work was done: {}. Raise {timeout}",
                 missing.join(", and ")
             )
         })

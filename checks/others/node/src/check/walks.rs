@@ -1,4 +1,4 @@
-//! Guided random walks, on clusters of several sizes, until the time is up.
+//! Guided random walks, on clusters of several sizes.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -15,10 +15,12 @@ use super::{Identity, Run};
 use crate::raft::{self, READ_IS_TESTED, Raft, Walks};
 use crate::situations;
 
-/// Number of walks without which a check is not `VERIFIED`. The hardest bugs that we have planted take a few thousand.
-pub const WALKS_REQUIRED: u64 = 10_000;
-/// Number of further walks that it needs, which by default have [`OTHER_SIZES`].
-pub const OTHER_WALKS_REQUIRED: u64 = 2_000;
+/// Default of [`Check::walks`](super::Check::walks).
+pub const WALKS_BY_DEFAULT: u64 = 240_000;
+/// Number of walks without which a check that goes by time is not `VERIFIED`.
+pub const WALKS_REQUIRED: u64 = 12_000;
+/// One of this many required walks has one of the [`OTHER_SIZES`].
+const OTHER_SHARE: u64 = 6;
 /// Sizes of the other clusters, and their shares. Three servers hide some mistakes in counting: their number is odd, and a
 /// single answer makes a majority. With two, a long exchange of a leader and a follower is more likely, and so is a sole voter.
 const OTHER_SIZES: [(u64, usize); 3] = [(2, 4), (4, 1), (5, 3)];
@@ -54,20 +56,21 @@ struct Walker<'a, N: Raft> {
     seed: u64,
 }
 
-/// Takes walks on two threads until the time is up. `enough` is dropped after the required walks, and gets a message after
+/// Takes walks on two threads. `enough` is dropped after the required walks, and gets a message after
 /// harm, which suffices for a verdict, too.
 pub(super) fn take<N: Raft>(run: &Run<N>, findings: &Findings<N>, enough: Sender<()>) -> Walked {
+    let required = run.options.walks.unwrap_or(WALKS_REQUIRED);
     let main = Walker {
         run,
         findings,
         total: &AtomicU64::new(0),
         sizes: &[(run.servers, 1)],
-        required: WALKS_REQUIRED,
+        required: required - required / OTHER_SHARE,
         seed: run.options.seed,
     };
     let other = Walker {
         sizes: run.options.servers.map_or(&OTHER_SIZES, |_| main.sizes),
-        required: OTHER_WALKS_REQUIRED,
+        required: required / OTHER_SHARE,
         seed: !main.seed,
         ..main
     };
@@ -95,7 +98,7 @@ pub(super) fn take<N: Raft>(run: &Run<N>, findings: &Findings<N>, enough: Sender
 }
 
 impl<N: Raft> Walker<'_, N> {
-    /// Takes walks until the time is up, and returns their statistics for each size.
+    /// Takes walks until their number is reached or the time is up, and returns their statistics for each size.
     fn walk(&self, enough: Sender<()>) -> Vec<raft::Walked> {
         let Walker {
             run,
@@ -123,7 +126,8 @@ impl<N: Raft> Walker<'_, N> {
         let mut enough = Some(enough);
         let mut rng = Rng::for_walk(seed, 1);
         let mut count = 0;
-        while !findings.is_over() {
+        let count_max = run.options.walks.map_or(u64::MAX, |_| self.required);
+        while count < count_max && !findings.is_over() {
             let shares = sizes.iter().map(|(_, share)| *share);
             let chosen = rng.weighted_index(shares).expect("a cluster");
             let (size, _) = sizes[chosen];

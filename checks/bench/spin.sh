@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Explores raft.pml with Spin and prints one line a run. README.md says what the columns mean.
+# Explores raft.pml with Spin and prints one line a run.
 set -euo pipefail
 
 usage() {

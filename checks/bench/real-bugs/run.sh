@@ -6,7 +6,7 @@ usage() {
     cat <<'END'
 Usage: run.sh [NAME...]
 
-  NAME    a bug or a variant from README.md, such as round-2-6 or variant-4; all if absent
+  NAME    a bug or a variant from planted.patch, such as round-2-6 or variant-4; all if absent
 
 It builds a copy of the last commit once, in about ten minutes. All names take half an hour more.
 END

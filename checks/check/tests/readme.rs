@@ -3,6 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use raftlab_model::Property;
+
 use crate::repository;
 
 /// Returns the Markdown files in a directory and below it.
@@ -145,22 +147,18 @@ fn check_links(document: &str) {
     }
 }
 
-/// The page lists every property with its statement.
 #[test]
 fn the_page_of_properties_is_complete() {
-    let page = fs::read_to_string(repository().join("checks/PROPERTIES.md"))
-        .expect("the page can be read");
-    for property in raftlab_model::Property::all() {
-        let row = format!(
-            "| {} | {} | {} |",
-            property.name, property.section, property.statement
-        );
-        assert!(page.contains(&row), "{row}");
+    let page = read("checks/PROPERTIES.md");
+    let (introduction, _) = page.split_once("-->").expect("a marker");
+    let mut lines = vec![format!("{introduction}-->")];
+
+    for (heading, is_liveness) in [("Safety", false), ("Liveness", true)] {
+        lines.push(format!("\n## {heading}\n"));
+        let properties = Property::all().filter(|property| property.is_liveness() == is_liveness);
+        for Property { name, section, statement, .. } in properties {
+            lines.push(format!("- **{name}** ({section}): {statement}."));
+        }
     }
-    let named = page
-        .split('`')
-        .skip(1)
-        .step_by(2)
-        .filter(|word| raftlab_core::Rule::named(word).is_some());
-    assert!(named.count() > 8);
+    raftlab_testing::assert_saved(repository().join("checks/PROPERTIES.md"), &(lines.join("\n") + "\n"));
 }

@@ -155,7 +155,7 @@ fn a_slide_goes_on_from_the_event_on_which_the_last_one_rests() {
 #[test]
 fn the_lesson_in_the_readme_can_be_played() {
     let readme = include_str!("../README.md").replace('\r', "");
-    let (_, rest) = readme.split_once("```text\n").expect("a lesson");
+    let (_, rest) = readme.rsplit_once("```text\n").expect("a lesson");
     let (text, _) = rest.split_once("```").expect("its end");
     let lesson = Lesson::open(text).expect(text);
     for index in 0..lesson.slides.len() - 1 {

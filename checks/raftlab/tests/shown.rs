@@ -45,21 +45,6 @@ fn the_table_of_weakenings_is_complete_and_correct(share: Share) {
     );
     assert_eq!(table.lines().last(), Some(total.as_str()));
 
-    let all = table.lines().count() - 2;
-    let sentence = format!(
-        "Of {all}, {detected} are noticed within 100 runs, and {} are not. The other {} break",
-        tried - detected,
-        all - tried
-    );
-    let readme = read(&checks_dir().join("lab/README.md"))
-        .split_whitespace()
-        .collect::<Vec<_>>()
-        .join(" ");
-    assert!(
-        readme.contains(&sentence),
-        "checks/lab/README.md does not contain: {sentence}"
-    );
-
     for rule in share.of([
         "commit-own-term",
         "pre-vote-first",

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | Start servers | `program.rs`, `names.rs` |
 //! | Talk to a cluster | `health.rs`, `catching_up.rs`, and the client's `live.rs` |
-//! | Replication, Snapshots | `catching_up.rs`, `program.rs` |
+//! | Snapshots | `catching_up.rs`, `program.rs` |
 //! | The quota | `quota.rs` |
 //! | Backups, Recovery | `lost_data.rs`, and the lab's `recovery.rs` |
 //! | Access | `access.rs`, `limits.rs` |

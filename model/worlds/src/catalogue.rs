@@ -12,7 +12,7 @@
 //! situations that the search must reach, such as "an entry was truncated". If one is missing, the verdict is VACUOUS.
 //!
 //! A world is here because it catches a known bug that nothing cheaper catches, or because it backs a claim, such as
-//! "five servers elect one leader" (`checks/bench/README.md` has the study). If a bug gets through, first ask which
+//! "five servers elect one leader". If a bug gets through, first ask which
 //! property of [one server](crate::one_server) it breaks: that check has all features on at once, and no world has.
 
 mod features;

@@ -1,4 +1,4 @@
-//! The lock service of the tutorial, with its bug.
+//! A lock service with a bug: a client's new `Lock` can overtake its old `Unlock`, and then two clients hold the lock.
 
 use raftlab_node::{Node, Nodes, Verdict, explore};
 

@@ -1,4 +1,4 @@
-//! What the verdict excuses, and by which injected fault. `checks/PROPERTIES.md` has the whole list.
+//! Expected failures under injected faults. Any other failure of a server is an error.
 
 use raftlab_monitoring::{EventLine, Monitoring, Sample};
 use raftlab_replica::event::EventKind;

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the web lab as one HTML file, with the simulator and the model checker inside as WebAssembly.
+# Builds the course as one HTML file, with the simulator and the model checker inside as WebAssembly.
 # Usage: checks/course/build.sh [FILE]   (default: target/raftlab.html)
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
@@ -21,15 +21,20 @@ fi
 flags=('--cfg=getrandom_backend="custom"' -Clink-arg=--max-memory=$((1 << 30)))
 # Messages of panics name source files. They must not name this machine's directories.
 cargo fetch --locked --manifest-path "$root/Cargo.toml"
-for sources in "${CARGO_HOME:-$HOME/.cargo}"/registry/src/*; do flags+=("--remap-path-prefix=$sources=crates"); done
+for crates in "${CARGO_HOME:-$HOME/.cargo}"/registry/src/*; do flags+=("--remap-path-prefix=$crates=crates"); done
 RUSTC=$compiler CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f' && echo "${flags[*]}") \
     cargo rustc --manifest-path "$root/checks/course/Cargo.toml" --target $wasm --profile web --crate-type cdylib
+
+# Another compiler makes other bytes from the same sources. So the page ends with a checksum of its sources, by which
+# .ci/all notices a stale page. Cargo lists them, including the scripts and lessons.
+read -a listed < <(cut -d: -f2- "$target/$wasm/web/raftlab_course.d")
+sources=$(find "$root/Cargo.lock" "${listed[@]}" -maxdepth 0 -type f -exec cksum {} + | cut -d" " -f1 | LC_ALL=C sort | cksum)
 
 {
     cargo run --quiet --manifest-path "$root/Cargo.toml" --bin raftlab -- page
     printf '<script type="application/gzip" id="engine">'
     gzip -9n <"$target/$wasm/web/raftlab_course.wasm" | base64 | tr -d '\n'
-    printf '</script>\n'
+    printf '</script>\n<!-- checksum of the sources: %s -->\n' "$sources"
 } >"$target/raftlab.partial"
 bytes=$(wc -c <"$target/raftlab.partial")
 ((bytes <= 5000000)) || { echo "error: the page has $bytes bytes, more than 5 MB" >&2; exit 1; }

@@ -1,4 +1,4 @@
-# Builds the web lab, and publishes it on GitHub Pages. In the repository's settings, the source of Pages must be Actions.
+# Builds the course, and publishes it on GitHub Pages. In the repository's settings, the source of Pages must be Actions.
 name: Pages
 on:
   push:

@@ -22,7 +22,7 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
-      - name: The committed web lab has the version of this release
+      - name: The committed course has the version of this release
         if: github.ref_type == 'tag'
         run: grep -qF "content=\"raftlab ${GITHUB_REF_NAME#v}\"" checks/course/raftlab.html
       # One at a time: built together, the server would get the feature that disables rules.

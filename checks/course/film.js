@@ -1,4 +1,4 @@
-// Records the moving picture of the README: 15 seconds of the cluster on the web lab's first page.
+// Records the moving picture of the README: 15 seconds of the cluster on the course's first page.
 // Usage: node checks/course/film.js PAGE.html PICTURE.gif   (needs chromium and ffmpeg)
 
 import { execFileSync, spawn } from "node:child_process";

@@ -643,7 +643,7 @@ fn reductions(result: &SearchResult, plan: &Plan) -> String {
         parts.push(format!("the core reacts to {kind}, so it is kept"));
     }
     if report.reductions.replies_at_once {
-        parts.push("replies at once".to_string());
+        parts.push("immediate replies".to_string());
     }
 
     if report.reductions.term_order {

@@ -156,9 +156,18 @@ fn the_page_of_properties_is_complete() {
     for (heading, is_liveness) in [("Safety", false), ("Liveness", true)] {
         lines.push(format!("\n## {heading}\n"));
         let properties = Property::all().filter(|property| property.is_liveness() == is_liveness);
-        for Property { name, section, statement, .. } in properties {
+        for Property {
+            name,
+            section,
+            statement,
+            ..
+        } in properties
+        {
             lines.push(format!("- **{name}** ({section}): {statement}."));
         }
     }
-    raftlab_testing::assert_saved(repository().join("checks/PROPERTIES.md"), &(lines.join("\n") + "\n"));
+    raftlab_testing::assert_saved(
+        repository().join("checks/PROPERTIES.md"),
+        &(lines.join("\n") + "\n"),
+    );
 }

@@ -15,7 +15,7 @@ use crate::puzzle::{self, Puzzle};
 /// Scenarios that are not listed: they measure for minutes, which is too long in a browser.
 const LONG: [&str; 2] = ["demo", "reads"];
 
-/// Requests per second in the web lab's scenarios. It is low because every click simulates all earlier requests again,
+/// Requests per second in the course's scenarios. It is low because every click simulates all earlier requests again,
 /// and the page does not draw them anyway.
 const RATE: u32 = 20;
 
@@ -161,7 +161,7 @@ fn with_light_load(text: &str, scenario: &Scenario) -> String {
                 rate: Some(RATE),
                 ..load.clone()
             });
-            lines[statement.line - 1] = format!("{lighter}  # {rate} outside the web lab");
+            lines[statement.line - 1] = format!("{lighter}  # {rate} outside the course");
         }
     }
 

@@ -113,7 +113,7 @@ pub struct Solution {
 #[serde(rename_all = "kebab-case")]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub enum Source {
-    /// The text of a session in the web lab. A check plays it again.
+    /// The text of a session in the course. A check plays it again.
     Session(String),
     /// The learner's seed, and the settings that were tried in an experiment. A check measures them again.
     Experiment(u64, Vec<Setting>),
@@ -134,7 +134,7 @@ impl Default for HandIn {
 }
 
 impl HandIn {
-    /// Checks the limits that the web lab enforces while a learner types.
+    /// Checks the limits that the course enforces while a learner types.
     ///
     /// # Errors
     ///

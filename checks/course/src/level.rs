@@ -130,7 +130,7 @@ pub fn repeat(number: &str, steps: &str, _seed: u64, _: &Cancel) -> Result<Strin
             property.name, game.level.par
         )),
         None if game.entry.is_none() && count > 0 => Ok(format!("given up after step {count}")),
-        None => Err("its steps do no harm".into()),
+        None => Err("its steps do not reach the goal".into()),
     }
 }
 

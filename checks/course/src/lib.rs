@@ -1,4 +1,4 @@
-//! The web lab, in which a person breaks a simulated cluster by hand: its page, and the functions that answer it.
+//! The course, in which a person breaks a simulated cluster by hand: its page, and the functions that answer it.
 //!
 //! A session is the text of a scenario, and nothing else: each click adds a line. The simulator plays the whole text
 //! again, and is deterministic, so the events before the new line stay the same. To act in the past, the page cuts the

@@ -115,7 +115,7 @@ fn of_fault(fault: &Fault, running: &BTreeSet<ServerId>) -> String {
     }
 }
 
-/// Returns the notice for the last action of a session, if it proposes a change of members that no leader accepts before
+/// Returns the notice for the last action of a session, if it proposes a membership change that no leader accepts before
 /// the session ends. A server refuses a little later than it is asked, and only the journals show that.
 pub fn of_refused_change(actions: &[&PlayedLine], report: &Report) -> Option<String> {
     let (last, earlier) = actions.split_last()?;
@@ -145,7 +145,7 @@ pub fn of_refused_change(actions: &[&PlayedLine], report: &Report) -> Option<Str
     let has_leader = leaderships.any(|led| led.span.covers(asked_at));
     let why_and_advice = match decision(last, answers).map(|decided| decided.answer) {
         _ if is_previous_open => {
-            "the previous change of members is still under way. Let the cluster run for a moment, and try again.".into()
+            "the previous membership change is still under way. Let the cluster run for a moment, and try again.".into()
         }
         Some(Answer::Refused(refusal)) => of_refusal(refusal),
         Some(_) => return None,
@@ -210,7 +210,7 @@ fn of_refusal(refusal: Refusal) -> String {
     match refusal {
         Refusal::InFlight { .. } => {
             format!(
-                "the previous change of members is not committed yet, and Raft allows only one at a time. {wait}"
+                "the previous membership change is not committed yet, and Raft allows only one at a time. {wait}"
             )
         }
         Refusal::NoCommitInTerm { .. } => {

@@ -55,7 +55,7 @@ pub struct Session {
     pub end: u64,
     /// Time from which the events include every step, even heartbeats. If it changes, earlier events change too.
     pub all_events_from: u64,
-    /// Reason why the last action has had no effect, if it proposes a change of members that no leader has accepted. A
+    /// Reason why the last action has had no effect, if it proposes a membership change that no leader has accepted. A
     /// scenario may do that on purpose, but the page takes back such a click.
     pub refusal: Option<Refused>,
     /// Result for each goal, if the session is an attempt at a task.
@@ -142,7 +142,7 @@ pub fn play(text: &str, cancel: &Cancel) -> Result<Session, Refused> {
     })
 }
 
-/// Returns the refusal of the last action, if that is a change of members which no leader has accepted.
+/// Returns the refusal of the last action, if that is a membership change which no leader has accepted.
 fn refused_change(lines: &[PlayedLine], report: &Report) -> Option<Refused> {
     let is_action = |line: &&PlayedLine| !matches!(line.statement.command, Command::Wait(_));
     let actions: Vec<_> = lines.iter().filter(is_action).collect();

@@ -1,4 +1,4 @@
-//! Integration tests of the web lab's functions. The tests of `raftlab` try its server, and its page in a browser.
+//! Integration tests of the course's functions. The tests of `raftlab` try its server, and its page in a browser.
 //! The tests in `page/` are JavaScript, and `.ci/page` runs them.
 
 mod exercises;

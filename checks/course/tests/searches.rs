@@ -74,7 +74,7 @@ fn a_running_cluster_breaks_without_a_rule() {
 #[test]
 fn a_running_cluster_breaks_without_a_rule_for_client_sessions() {
     for rule in gallery::all().filter(|rule| rule.bounds.max_resends > 0) {
-        // With snapshots, a search of three servers reaches the web lab's memory limit.
+        // With snapshots, a search of three servers reaches the course's memory limit.
         let servers = if rule.bounds.max_compactions > 0 {
             1
         } else {

@@ -10,7 +10,7 @@ use raftlab_scenario::plan::Plan;
 
 use crate::{events, play, verdict};
 
-/// The web lab reduces the load of its built-in scenarios. Their expectations must still hold.
+/// The course reduces the load of its built-in scenarios. Their expectations must still hold.
 #[test]
 fn a_built_in_scenario_plays_to_its_end() {
     for BuiltInScenario { name, scenario, .. } in catalogue().stories {

@@ -33,7 +33,7 @@ PIECE_SIZE = 56
 REFUSALS = (FAIL_REASON.DISCARDED, FAIL_REASON.NOT_LEADER)
 
 parser = argparse.ArgumentParser()
-parser.add_argument("--careful", action="store_true", help="await each change of the members, as the documentation asks")
+parser.add_argument("--careful", action="store_true", help="await each membership change, as the documentation asks")
 parser.add_argument("--spare", type=int, help="number of servers that are not members at the start (default: one of four)")
 parser.add_argument("--large", type=int, default=MESSAGE_SIZE, help="size of the commands of server 1, in bytes")
 parser.add_argument("--unbatched", action="store_true", help="send each command at once, as Patroni does")

@@ -53,7 +53,7 @@ const DIR_HELP: &str =
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Open the web lab, where you break a simulated cluster by hand
+    /// Open the course, where you break a simulated cluster by hand
     Serve(ServeArgs),
     /// Run a scenario, or list the built-in ones
     Run(run::RunArgs),
@@ -96,7 +96,7 @@ enum Command {
     /// Print the manual page
     #[command(hide = true)]
     Man,
-    /// Print the page of the web lab, without its WebAssembly module
+    /// Print the page of the course, without its WebAssembly module
     #[command(hide = true)]
     Page,
     /// A scenario line without `do`, or a mistake.

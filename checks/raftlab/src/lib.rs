@@ -5,7 +5,7 @@
 //! | [`scenario`] | the script language, and the scenarios that come with the program |
 //! | [`random`] | simulated clusters with random faults, one per seed |
 //! | [`live`] | clusters of real processes, and the directory of a run |
-//! | [`serve`] | the web lab, in which a person breaks a simulated cluster by hand |
+//! | [`serve`] | the course, in which a person breaks a simulated cluster by hand |
 //! | [`commands`] | the command line |
 //!
 //! Runs are played and judged by `raftlab-runner`.

@@ -1,4 +1,4 @@
-//! `raftlab serve`: the web server of the web lab, `raftlab-course`.
+//! `raftlab serve`: the web server of the course, `raftlab-course`.
 //!
 //! | request | response |
 //! |---|---|
@@ -78,7 +78,7 @@ impl Drop for CancelOnDrop {
     }
 }
 
-/// Serves the web lab until Ctrl-C.
+/// Serves the course until Ctrl-C.
 ///
 /// # Errors
 ///

@@ -192,7 +192,7 @@ fn a_shrunk_run_violates_the_same_property() {
     );
 }
 
-/// `raftlab run` takes all samples and the web lab fewer, but looking at servers does not change what they do.
+/// `raftlab run` takes all samples and the course fewer, but looking at servers does not change what they do.
 #[test]
 #[ignore = "slow"]
 fn the_text_of_a_failure_repeats_it_exactly_whatever_is_sampled() {

@@ -175,7 +175,7 @@ fn reads_confirmed_by_a_smaller_majority_wait_for_the_disk() {
     assert_eq!(
         step(&mut cluster.leader, accepted(1)).apply,
         [],
-        "two of four servers are no majority"
+        "two of four servers are not a majority"
     );
 
     let removal = step(

@@ -249,7 +249,7 @@ pub const PROPERTIES: &[Property] = &[
     Property {
         name: "servers do their part",
         section: "Figure 2",
-        statement: "a server votes, campaigns, accepts entries and serves its followers whenever nothing speaks against it",
+        statement: "a server votes, campaigns, accepts entries and serves its followers whenever the protocol allows it",
         check: Check::Core(progress::servers_do_their_part),
     },
 ];

@@ -1,4 +1,4 @@
-//! Browsing a world by hand, one step after another, in stateright's Explorer or in the web lab.
+//! Browsing a world by hand, one step after another, in stateright's Explorer or in the course.
 //!
 //! A path names an execution as the Explorer's addresses do: `/0/2/1` is the first initial state, then the third of its
 //! possible steps, then the second.

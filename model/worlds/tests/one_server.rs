@@ -15,7 +15,7 @@ fn run(check: ServerCheck, without: Option<Rule>) -> ServerResult {
     check.run(without, &Plan::default()).unwrap()
 }
 
-/// Returns the first violation that the checks of the default tier find without a guard.
+/// Returns the first violation that the checks of the quick tier find without a guard.
 fn first_violation(guard: Rule) -> ServerResult {
     let checks = ServerCheck::all(Tier::Quick).into_iter();
     let mut results = checks.map(|check| run(check, Some(guard)));

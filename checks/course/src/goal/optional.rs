@@ -220,7 +220,7 @@ pub fn replaced_leader_has_skewed_clock(now: &Moment<'_>) -> Option<String> {
     ))
 }
 
-// A change of members that does not bypass the log
+// A membership change that does not bypass the log
 
 /// With the first configuration, these servers would have been a majority of their own.
 pub fn founders_are_in_minority(now: &Moment<'_>) -> Option<String> {

@@ -1,4 +1,4 @@
-//! What a hand-in has, and what it still lacks. The web lab shows this to the learner, and a check to the teacher.
+//! What a hand-in has, and what it still lacks. The course shows this to the learner, and a check to the teacher.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! The transcript of a cluster's changes of members, and the check that it never had two disjoint majorities.
+//! The transcript of a cluster's membership changes, and the check that it never had two disjoint majorities.
 
 use raftlab_common::format::seconds;
 use raftlab_runner::report::configurations::Members;

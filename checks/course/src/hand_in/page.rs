@@ -59,7 +59,7 @@ pub fn read(text: &str) -> Result<HandIn, Refused> {
     }
     let Some((_, rest)) = text.split_once(DATA) else {
         return Err(Refused::new(
-            "this is not a file that “Save the hand-in” in the web lab has made",
+            "this is not a file that “Save the hand-in” in the course has made",
         ));
     };
     let Some((json, _)) = rest.split_once("</script>") else {
@@ -75,7 +75,7 @@ pub fn read(text: &str) -> Result<HandIn, Refused> {
     })?;
     hand_in.validate()?;
 
-    // The web lab keeps solved levels without a name, but a file needs one.
+    // The course keeps solved levels without a name, but a file needs one.
     if super::is_blank(&hand_in.name) {
         return Err(Refused::new("the name is missing"));
     }

@@ -44,7 +44,7 @@ const LINE_DISTANCE: f64 = 2.6;
 
 /// The labels of entries that need an explanation, each with that explanation.
 const GLOSSARY: [(&str, &str); 2] = [
-    ("setup", "is bookkeeping before a change of members"),
+    ("setup", "is bookkeeping before a membership change"),
     ("other", "stands for the traffic of other clients"),
 ];
 

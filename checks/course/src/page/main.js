@@ -1,4 +1,4 @@
-// Starts the web lab. This is the only module that does anything when it is loaded.
+// Starts the course. This is the only module that does anything when it is loaded.
 
 import { AddressBar } from "#page/address.js";
 import { connectButtons } from "#page/controls.js";

@@ -1,4 +1,4 @@
-//! A web lab of its own for each test, and a page in Chromium that shows it. The page is controlled through
+//! A course of its own for each test, and a page in Chromium that shows it. The page is controlled through
 //! `chromedriver`, which speaks the W3C `WebDriver` protocol: JSON over HTTP.
 
 use std::io::{BufRead, BufReader, Read, Write};

@@ -108,7 +108,7 @@ export function play(text) {
   const initial = { n1: { role: text.includes("kill n1") ? "follower" : "leader" } };
   const events = lines.map((line) => ({ at: line.from_us }));
 
-  // The leader refuses every change of members.
+  // The leader refuses every membership change.
   const lastAction = lines.findLast(({ command }) => !command.wait);
   const refusal = lastAction?.command.propose ? { error: "Not now.", line: lastAction.line } : null;
   return {

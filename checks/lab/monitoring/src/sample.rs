@@ -45,7 +45,7 @@ sample! {
     fsync_p50_us: u64,
     /// 99th percentile of the latency of the server's latest fsyncs, in microseconds.
     fsync_p99_us: u64,
-    /// Number of fsyncs so far in each bucket of [`SYNC_BUCKETS_US`], and of longer ones. Only the web lab samples it.
+    /// Number of fsyncs so far in each bucket of [`SYNC_BUCKETS_US`], and of longer ones. Only the course samples it.
     fsync_buckets: Vec<u64>,
     /// CPU time of the server's process since its start, in seconds.
     cpu_seconds: f64,

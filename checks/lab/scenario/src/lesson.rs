@@ -1,4 +1,4 @@
-//! The lines that make a scenario a lesson. The web lab shows them; a run ignores all but `mark` and `rewind`.
+//! The lines that make a scenario a lesson. The course shows them; a run ignores all but `mark` and `rewind`.
 
 /// Kind of a lesson's line. [`LINES`] describes each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -73,7 +73,7 @@ pub static OPTIONAL: [Situation; 8] = [
         occurs: |step| step.after.snapshot > step.before.last_index(),
     },
     Situation {
-        name: "a change of members is committed",
+        name: "a membership change is committed",
         advice: "offer `change`, and begin its entry with that word",
         // The first entry may only name the first members.
         occurs: |Moment { before, after, .. }| {

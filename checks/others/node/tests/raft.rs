@@ -567,7 +567,7 @@ fn each_situation_is_noticed_only_if_it_occurs() {
             state.snapshot = 1;
         }),
         ("a snapshot is installed", |state| state.snapshot = 3),
-        ("a change of members is committed", |state| {
+        ("a membership change is committed", |state| {
             state.role = Role::Leader;
             state.commit = 2;
         }),

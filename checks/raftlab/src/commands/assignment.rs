@@ -129,7 +129,7 @@ fn open_or_start(args: &AssignmentArgs) -> Result<HandIn, Failure> {
         },
         None => {
             return Err(Failure::usage(format!(
-                "{} does not exist: save your hand-in in the web lab first, or start a new one with --name \"Your Name\"",
+                "{} does not exist: save your hand-in in the course first, or start a new one with --name \"Your Name\"",
                 path.display()
             )));
         }
@@ -185,7 +185,7 @@ fn import(args: &AssignmentArgs, dir: &Path, console: &Console) -> Result<u8, Fa
 
     let exit = save(&hand_in, &args.path, console)?;
     console.print(&fit(
-        "To explain the run, go to “Hand-in” in the web lab, and choose “Open a saved hand-in”.\n",
+        "To explain the run, go to “Hand-in” in the course, and choose “Open a saved hand-in”.\n",
     ));
     Ok(exit)
 }

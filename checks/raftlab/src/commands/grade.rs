@@ -23,7 +23,7 @@ Examples:
 /// Arguments of `raftlab grade`.
 #[derive(Clone, Debug, Args)]
 pub struct GradeArgs {
-    /// A hand-in, as “Save the hand-in” in the web lab makes it, or a folder of them
+    /// A hand-in, as “Save the hand-in” in the course makes it, or a folder of them
     path: PathBuf,
     /// Tasks and puzzles that must be solved, such as write,lease,exercise-vote, or groups: `all` (the tasks of all lessons),
     /// `levels`, `exercises`, `incidents` [default: the seven tasks of the assignment]

@@ -1,4 +1,4 @@
-//! The recorded runs that the web lab shows.
+//! The recorded runs that the course shows.
 
 use std::path::Path;
 

@@ -16,7 +16,7 @@ fn expect(home: &Path, command: &str, exit: i32) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// Runs the command that the web lab shows for a task, and imports the run into `file`.
+/// Runs the command that the course shows for a task, and imports the run into `file`.
 fn solve(home: &Path, task: &str, lesson: &Lesson, file: &Mutex<&str>) {
     let [command, _] = hand_in::commands(task, lesson, hand_in::seed(example::NAME));
     expect(

@@ -16,7 +16,7 @@
 //! That happens when a gap is not filled in time, and when it is long: a queue on the way has then probably overflowed,
 //! and Raft's window must shrink. On a quiet link, nothing is held back at all.
 //!
-//! QUIC is as fast, but needs TLS, and with it C code in the web lab. It would also hide every loss from a learner.
+//! QUIC is as fast, but needs TLS, and with it C code in the course. It would also hide every loss from a learner.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::mem;

@@ -1,6 +1,6 @@
 //! Protection against a changed `--initial-cluster` flag, a lost log, and flags that miss a restored backup.
 //!
-//! The log contains the membership. Until the first change of members, that is the membership of the flag
+//! The log contains the membership. Until the first membership change, that is the membership of the flag
 //! `--initial-cluster`, which every start passes again. If someone edits the flag on some servers, these count other
 //! majorities than the rest, and two majorities may share no server. So the first start saves the members, and later
 //! starts must name the same ones.

@@ -110,7 +110,7 @@ impl fmt::Display for Assumption {
             }
             Assumption::Symmetry => "interchangeable actors behave alike (tested on a sample)",
             Assumption::TermOrder { tested, all } => {
-                return write!(f, "the premises of term order (tested in {tested} of {all} cases)");
+                return write!(f, "the assumptions of term order (tested in {tested} of {all} cases)");
             }
             Assumption::Views { executions } => {
                 return write!(f, "nodes with equal views behave alike (tested in {executions} executions)");

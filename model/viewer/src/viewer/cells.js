@@ -20,7 +20,7 @@ const DIGIT_WIDTH = 1.3;
 
 /**
  * Returns whether an entry is the servers' own business, such as an address or a client's session.
- * It is drawn as a narrow bar, so that writes and changes of the members stand out.
+ * It is drawn as a narrow bar, so that writes and membership changes stand out.
  * @param {LogEntry} entry
  */
 export function isBookkeeping({ kind }) {

@@ -1,4 +1,4 @@
-//! Worlds in which features are at work while a leader is replaced.
+//! Worlds in which features are used while a leader is replaced.
 //!
 //! Raft's hard bugs need a leader that is cut off while another one takes over. Each world here has three servers, two
 //! terms, a client command and two features. It is VACUOUS unless it reaches a state with two leaders in which both
@@ -97,7 +97,7 @@ fn scope(bounds: &Bounds, features: &[&Feature]) -> Scope {
     let conditions: Vec<_> = lasting().map(|feature| feature.is_at_work).collect();
     let witness = Witness {
         name: format!(
-            "at work while a replaced leader still leads: {}",
+            "tests these while a replaced leader still leads: {}",
             names.join(", ")
         )
         .leak(),

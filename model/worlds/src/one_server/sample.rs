@@ -44,7 +44,7 @@ const DEPTH_MAX: usize = 100;
 const SHORTER_DEPTHS: [usize; 3] = [8, 14, 22];
 
 /// Situation that each campaign must reach.
-const WITNESS: &str = "a leader with a snapshot commits a change of the members";
+const WITNESS: &str = "a leader with a snapshot commits a membership change";
 
 /// A lease whose promise outlasts any election timeout, and so decides when a follower may vote again.
 pub const LONG_LEASE: Lease = Lease {

@@ -6,7 +6,7 @@ use raftlab_core::ServerId;
 use raftlab_scenario::{DataFault, Fault, Procedure};
 use serde::{Deserialize, Serialize};
 
-/// A fault, a repair, a change of members, or the failure of a server.
+/// A fault, a repair, a membership change, or the failure of a server.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Change {
     /// Time in microseconds, on the clock of the run.

@@ -20,7 +20,7 @@ pub fn all(
     replay: Option<&Replay>,
     history: Option<&HistoryReport>,
 ) -> Vec<CheckResult> {
-    // The checks of the clients' history are left out if there are no clients, as in some sessions of the web lab.
+    // The checks of the clients' history are left out if there are no clients, as in some sessions of the course.
     let has_clients = record.has_clients();
     let mut results = vec![shutdown(record)];
 

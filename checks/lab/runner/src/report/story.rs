@@ -359,7 +359,7 @@ pub(super) fn change_event(change: &Change) -> Event {
     event
 }
 
-/// Describes a change. The faults that the web lab offers are put into words. For the others, which a person can only
+/// Describes a change. The faults that the course offers are put into words. For the others, which a person can only
 /// type, the command is shown.
 fn label(change: &Change) -> String {
     let Some(fault) = change.fault() else {

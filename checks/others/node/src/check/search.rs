@@ -156,7 +156,7 @@ pub(super) fn audit<N: Raft>(run: &Run<N>) -> Result<(), String> {
 impl<'a, N: Raft> Searcher<'a, N> {
     /// Creates a searcher that adds its results to `findings`.
     pub fn new(run: &'a Run<'a, N>, findings: &'a Arc<Findings<N>>) -> Searcher<'a, N> {
-        // Testing the premises of term order takes many steps, which only a large search makes up for.
+        // Testing the assumptions of term order takes many steps, which only a large search makes up for.
         let term_order = run
             .options
             .term_order
@@ -289,7 +289,7 @@ impl<'a, N: Raft> Searcher<'a, N> {
             }
             Error::Unconfirmed(_) | Error::Panicked(_) if self.reductions.replies_at_once => {
                 self.reductions.replies_at_once = false;
-                "replies at once"
+                "immediate replies"
             }
             Error::NotDead(_) | Error::Unconfirmed(_) if self.drops_dead => {
                 self.drops_dead = false;
@@ -301,7 +301,7 @@ impl<'a, N: Raft> Searcher<'a, N> {
             }
         };
         self.run.listener.note(&format!(
-            "note    searching again without {dropped}, whose premise fails"
+            "note    searching again without {dropped}, which would be unsound"
         ));
         self.search(bounds, time)
     }

@@ -64,7 +64,7 @@ pub(super) fn caveats(violations: &[Violation], skip: &str) -> Vec<String> {
     let mut notes = Vec::new();
     if !HARMS.iter().chain(&[PROGRESS, PANIC]).any(is_violated) {
         notes.push(format!(
-            "note    only rules are broken so far, and no harm was found behind them. If your Raft changes a rule on \
+            "note    only rules are broken so far, and they led to no safety violation. If your Raft changes a rule on \
              purpose, give {skip} a part of its name"
         ));
     }

@@ -1,4 +1,4 @@
-//! The server of the live page. That is the page of the web lab, with two more requests:
+//! The server of the live page. That is the page of the course, with two more requests:
 //!
 //! | request | response |
 //! |---|---|

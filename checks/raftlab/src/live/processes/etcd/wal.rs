@@ -201,7 +201,7 @@ fn text(bytes: &[u8]) -> String {
 /// Describes an encoded [`ConfChange`].
 fn change(bytes: &[u8], name: &dyn Fn(u64) -> Option<String>) -> String {
     let Ok(change) = ConfChange::decode(bytes) else {
-        return "a change of the members".into();
+        return "a membership change".into();
     };
     let verb = match change.kind {
         0 => "add voter",

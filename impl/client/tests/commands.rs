@@ -502,6 +502,27 @@ fn a_snapshot_is_saved_completely_or_not_at_all() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn a_download_that_makes_progress_may_outlast_the_timeout() {
+    let cluster = Cluster::start(1);
+    cluster.state().snapshot = kv::Store::default().snapshot();
+    cluster.state().slow_bytes = 8;
+
+    let file = fresh_dir("slow-download").join("saved");
+    let finished = run(
+        &cluster.endpoints(),
+        &[
+            "--timeout",
+            "1s",
+            "snapshot",
+            "save",
+            file.to_str().unwrap(),
+        ],
+    );
+    assert_eq!(finished.exit, Some(0), "{finished:?}");
+}
+
+#[test]
 fn a_damaged_backup_or_a_used_directory_is_refused_before_anything_is_written() {
     let dir = fresh_dir("restore");
     let file = dir.join("saved");

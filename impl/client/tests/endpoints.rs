@@ -5,10 +5,11 @@ use raftlab_testing::wording;
 
 #[test]
 fn endpoints_may_have_a_scheme_and_duplicates_are_removed() {
-    let read = endpoints("127.0.0.1:9001, http://127.0.0.1:9002/,127.0.0.1:9001").unwrap();
+    let read =
+        endpoints("127.0.0.1:9001, http://127.0.0.1:9002/,127.0.0.1:9001,[::1]:9003").unwrap();
     assert_eq!(
         read,
-        ["127.0.0.1:9001", "127.0.0.1:9002"].map(|address| address.parse().unwrap())
+        ["127.0.0.1:9001", "127.0.0.1:9002", "[::1]:9003"].map(|address| address.parse().unwrap())
     );
 }
 

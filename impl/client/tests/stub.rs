@@ -79,6 +79,8 @@ pub struct State {
     /// Bytes of a snapshot, and the servers that sent one.
     pub snapshot: Vec<u8>,
     pub snapshots_by: Vec<usize>,
+    /// Number of bytes at the end of a snapshot that take 200 ms each.
+    pub slow_bytes: usize,
     /// Read mode in the status.
     pub read_mode: &'static str,
 }
@@ -197,7 +199,19 @@ impl Cluster {
                 stream.write_all(&text[..text.len() - 3]).ok()?;
                 return None;
             }
-            stream.write_all(&text).ok()?;
+
+            let slow_bytes = if line.contains("/v1/snapshot") {
+                self.state().slow_bytes
+            } else {
+                0
+            };
+            let (at_once, late) = text.split_at(text.len() - slow_bytes);
+            stream.write_all(at_once).ok()?;
+            for byte in late {
+                thread::sleep(std::time::Duration::from_millis(200));
+                stream.write_all(&[*byte]).ok()?;
+            }
+
             if fault == Some(Fault::CloseAfter) {
                 return None;
             }

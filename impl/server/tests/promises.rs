@@ -196,7 +196,8 @@ fn a_failed_sync_or_a_panic_in_any_thread_stops_the_server() {
 #[ignore = "slow"]
 fn a_snapshot_is_taken_by_size_and_all_files_are_private() {
     let mut cluster = Cluster::start("private", &["--snapshot-bytes", "1MiB"]);
-    let largest = "v".repeat(64_000);
+    // In JSON, each of these bytes takes six.
+    let largest = "\u{1}".repeat(64_000);
     for _ in 0..20 {
         cluster.request("/v1/kv", &put(&largest));
     }

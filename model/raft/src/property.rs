@@ -177,13 +177,13 @@ pub const PROPERTIES: &[Property] = &[
     Property {
         name: "persistent state is on disk",
         section: "§5.1, Figure 2",
-        statement: "once a disk has nothing left to write, it has the server's term, vote, log, snapshot and promise",
+        statement: "once all of a server's writes have finished, its disk holds its current term, vote, log, snapshot and lease promise",
         check: Check::One(fields::disk_is_up_to_date),
     },
     Property {
         name: DERIVED_STATE,
         section: "raftlab-core",
-        statement: "what follows from other fields, such as the configuration in use or the bytes in flight, equals its definition",
+        statement: "every field that is derived from other fields, such as the current configuration or the bytes in flight, has the value that its definition gives",
         check: Check::One(fields::derived_state_is_correct),
     },
     Property {
@@ -195,7 +195,7 @@ pub const PROPERTIES: &[Property] = &[
     Property {
         name: "replies are true",
         section: "§5.3, Figure 2",
-        statement: "a server answers requests, acknowledges only entries that it has, lets its promises end, and ignores impossible or late inputs",
+        statement: "a server answers requests, acknowledges only entries that it has, lets its lease promises expire, and ignores impossible or late inputs",
         check: Check::Core(interface::replies_are_true),
     },
     Property {
@@ -207,19 +207,19 @@ pub const PROPERTIES: &[Property] = &[
     Property {
         name: "requests are answered",
         section: "§8, raftlab-core",
-        statement: "each request gets a true answer at once, and each accepted read is later answered or refused, once",
+        statement: "each request immediately gets an answer that matches the server's state, and each accepted read is later answered or refused exactly once",
         check: Check::Core(interface::requests_are_answered),
     },
     Property {
         name: "windows are respected",
         section: "D 10.2.2",
-        statement: "a leader sends more to a follower only while its window has room; the window grows with replies, and shrinks with losses",
+        statement: "a leader sends more data to a follower only while that follower's window has room; the window grows with replies, and shrinks with losses",
         check: Check::Core(flow::windows_are_respected),
     },
     Property {
         name: "needed entries are kept",
         section: "D 5.1",
-        statement: "a leader keeps entries behind its snapshot, within the limit, so that a follower that lags a little needs no snapshot",
+        statement: "a leader keeps entries that its snapshot already covers, up to a size limit, so that a slightly lagging follower needs no snapshot",
         check: Check::Core(flow::needed_entries_are_kept),
     },
     Property {
@@ -231,19 +231,19 @@ pub const PROPERTIES: &[Property] = &[
     Property {
         name: "terms rise for a cause",
         section: "§5.1, D 3.10, 9.6",
-        statement: "a term rises only to that of a message, or by one after a timeout, a won pre-vote or a TimeoutNow",
+        statement: "a server raises its term only to the term of a received message, or by one after it times out, wins a pre-vote or receives TimeoutNow",
         check: Check::Core(causes::terms_rise_for_a_cause),
     },
     Property {
         name: "leaders step down for a cause",
         section: "§5.1, D 4.2.2, 6.2",
-        statement: "a leader steps down only for a later term or its committed removal, and exactly when it fails check-quorum",
+        statement: "a leader must step down when it fails check-quorum, and otherwise does so only when it sees a later term or its own removal is committed",
         check: Check::Core(causes::leaders_step_down_for_a_cause),
     },
     Property {
         name: PROOF_OBLIGATIONS,
         section: "Figure 2",
-        statement: "each step of the core meets the conditions that are proved to suffice for any size",
+        statement: "each step of the core meets the conditions that are proved to make a cluster of any size safe",
         check: Check::Core(safety::obeys_all),
     },
     Property {
@@ -294,7 +294,7 @@ pub const SESSIONS: &[Property] = &[
     Property {
         name: "exactly once",
         section: "§8, D 6.3",
-        statement: "no state machine executes a command twice, and every retry gets the first response",
+        statement: "no state machine executes a command twice, and every retry gets the same response as the first execution",
         check: Check::One(sessions::exactly_once),
     },
     Property {

@@ -242,7 +242,7 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "a server that was cut off catches up",
         section: "§5.1, D 9.6",
-        statement: "n1 is cut off in whatever role it has, and returns: all servers follow one leader, and commit its whole log",
+        statement: "if n1 is cut off in any role and later reconnects, all servers follow one leader, and commit its whole log",
         check: Check::Liveness(&Schedule {
             phases: &[
                 Phase {
@@ -257,7 +257,7 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "a hasty server does not block elections",
         section: "§5.2, §5.6",
-        statement: "n1 always times out first, even if it cannot win: a leader is elected, and all servers commit its whole log",
+        statement: "if n1 always times out first, even when it cannot win, a leader is still elected, and all servers commit its whole log",
         check: Check::Liveness(&Schedule {
             phases: &[Phase {
                 hasty: Some(ServerId(1)),
@@ -278,7 +278,7 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "a rejoining server does not disrupt the leader",
         section: "D 9.6",
-        statement: "n3 is cut off and rejoins while another server leads: that server stays leader in the same term",
+        statement: "if n3 is cut off and rejoins while another server leads, that server stays leader in the same term",
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
@@ -294,7 +294,7 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "a server that receives nothing cannot depose the leader",
         section: "D 4.2.3, 9.6",
-        statement: "n3 can send but not receive while another server leads: that server stays leader in the same term",
+        statement: "if n3 can send but not receive while another server leads, that server stays leader in the same term",
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
@@ -309,7 +309,7 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "one cut link cannot depose the leader",
         section: "D 9.6",
-        statement: "only the link between n1 and n3 is cut: the same server stays leader in the same term",
+        statement: "if only the link between n1 and n3 is cut, the same server stays leader in the same term",
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
@@ -326,7 +326,7 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "a leader with a stalled disk is replaced",
         section: "D 6.2, 10.2.1",
-        statement: "the disk of n1 stalls while clients propose: another server leads, and the others commit its whole log",
+        statement: "if n1's disk stalls while clients send commands, another server leads, and all servers except n1 commit its whole log",
         check: Check::Liveness(&Schedule {
             phases: &[
                 Phase {
@@ -349,7 +349,7 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "a leader with one working link is replaced",
         section: "D 6.2, 9.6",
-        statement: "of five servers n5 has failed, and n4, possibly the leader, only reaches n3: n1, n2 and n3 elect a leader",
+        statement: "if n5 has failed in a cluster of five, and n4 (which may be the leader) can reach only n3, then n1, n2 and n3 elect a leader",
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
@@ -364,7 +364,7 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "lost entries are sent again",
         section: "§5.3, Figure 2",
-        statement: "followers lack an entry, the disk of n1 stalls, and a client sends a command: the leader commits both within an election timeout",
+        statement: "if followers lack an entry, n1's disk stalls, and a client sends a new command, the leader commits both entries within an election timeout",
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
@@ -382,7 +382,7 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "no window stays closed",
         section: "D 10.2.2",
-        statement: "all messages for three commands are lost: one retry later, and without a heartbeat, all servers have committed them",
+        statement: "if all messages for three commands are lost, all servers commit those commands after one retry, without waiting for a heartbeat",
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
@@ -397,7 +397,7 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "followers learn of a commit",
         section: "§5.3, D 3.5",
-        statement: "a client sends one command: all servers commit it before the next heartbeat",
+        statement: "if a client sends one command, all servers commit it before the next heartbeat",
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
@@ -413,7 +413,7 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "a snapshot transfer ends under load",
         section: "§7, D 5.1",
-        statement: "n3 is cut off and returns on a slow link, while clients propose and leaders compact: it commits what it has missed",
+        statement: "if n3 is cut off and reconnects over a slow link while clients send commands and leaders compact their logs, n3 still commits what it has missed",
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
@@ -443,7 +443,7 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "a removed server cannot depose the leader",
         section: "D 4.2.3",
-        statement: "n3 is cut off, and returns after it was removed: the same server stays leader in the same term",
+        statement: "if n3 is cut off, and reconnects after it was removed from the cluster, the current leader stays leader in the same term",
         check: Check::Liveness(&Schedule {
             phases: &[
                 Phase {
@@ -458,7 +458,7 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "a lost TimeoutNow is sent again",
         section: "D 3.10",
-        statement: "a leader is asked to transfer leadership, and its first message is lost: the chosen server leads next",
+        statement: "if the first message of a leadership transfer is lost, the chosen server still becomes the next leader",
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
@@ -474,7 +474,7 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "a leadership transfer succeeds",
         section: "D 3.10",
-        statement: "a leader is asked to transfer leadership, later to a server that lacks an entry: that server leads one retry later",
+        statement: "a leadership transfer makes the chosen server leader, and a second transfer, to a server that lacks an entry, succeeds after one retry",
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
@@ -494,7 +494,7 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "reads are answered",
         section: "D 6.4",
-        statement: "all messages for a read are lost: the same leader sends new ones, and answers the read",
+        statement: "if all messages for a read are lost, the same leader sends new ones, and answers the read",
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
@@ -546,7 +546,7 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: Stopwatch::PROPERTY,
         section: "§5.2, §5.6, D 6.4.1",
-        statement: "under load, on slow and cut links, each timer fires within its limits after its last start, and election timeouts vary",
+        statement: "even under load and with slow or cut links, each timer fires neither too early nor too late after it was last started, and election timeouts vary",
         check: Check::Liveness(&Schedule {
             phases: &[
                 Phase {
@@ -580,7 +580,7 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "a backoff ends",
         section: "§5.3, D 10.2.2",
-        statement: "n3 is cut off, returns, and answers at once for a long time: a lost entry is then sent again within a heartbeat interval",
+        statement: "once n3 has reconnected after being cut off and has replied promptly for a long time, a lost entry is resent within a heartbeat interval",
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
@@ -603,7 +603,7 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "a silent follower does not block compaction",
         section: "§7, D 5.1",
-        statement: "n3 is cut off while clients propose: the leader stops waiting for it, and keeps compacting its log",
+        statement: "if n3 is cut off while clients send commands, the leader stops waiting for n3, and keeps compacting its log",
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,

@@ -42,7 +42,7 @@ pub const UNREACHABLE: &[(&str, &str)] = &[
     (
         "checkquorum-ignores-snapshot-traffic",
         "A follower that receives a snapshot also receives heartbeats and replies to them. It makes no difference whether its \
-         replies to snapshot chunks count too.",
+         replies to snapshot chunks also count as contact for check-quorum.",
     ),
     (
         "snapshot-reply-term-unchecked",

@@ -376,7 +376,9 @@ fn contacts(before: &Raft, after: &Raft) -> Vec<String> {
     };
     match (is_in_contact(before), is_in_contact(after), after.leader()) {
         (false, true, Some(leader)) => lines.push(format!("{id} is in contact with {leader}")),
-        (true, false, Some(leader)) => lines.push(format!("{id} has lost contact with {leader}")),
+        (true, false, Some(leader)) if before.leader() == Some(leader) => {
+            lines.push(format!("{id} has lost contact with {leader}"));
+        }
         (true, false, None) if before.term() == after.term() => {
             lines.push(format!("{id} no longer expects messages from a leader"));
         }
@@ -413,6 +415,9 @@ fn applications(before: &Server, after: &Server) -> Vec<String> {
     let mut lines = Vec::new();
     if !restored.is_empty() {
         lines.push(format!("{id} restores its state machine as of {base}"));
+    }
+    if let (None, Some(entry)) = (&before.ghosts.misapplied, &after.ghosts.misapplied) {
+        lines.push(format!("{id} applies {entry}"));
     }
     for entry in applied {
         lines.push(format!("{id} applies {entry}"));

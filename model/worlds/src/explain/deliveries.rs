@@ -333,7 +333,7 @@ impl Delivery<'_> {
                     .filter(|_| prev.index > Index(0) && was.log().contains(prev)),
                 ..cite!(
                     "§5.3",
-                    "{id} appends nothing",
+                    "{id} gains no new entry",
                     because = "it has these entries already"
                 )
             }),

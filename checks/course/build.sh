@@ -25,8 +25,8 @@ for crates in "${CARGO_HOME:-$HOME/.cargo}"/registry/src/*; do flags+=("--remap-
 RUSTC=$compiler CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f' && echo "${flags[*]}") \
     cargo rustc --manifest-path "$root/checks/course/Cargo.toml" --target $wasm --profile web --crate-type cdylib
 
-# Another compiler makes other bytes from the same sources. So the page ends with a checksum of its sources, by which
-# .ci/all notices a stale page. Cargo lists them, including the scripts and lessons.
+# The page's bytes depend on the compiler, so .ci/all detects a stale page by a checksum of its source files.
+# Cargo's dependency file lists those files, including the scripts and lessons.
 read -a listed < <(cut -d: -f2- "$target/$wasm/web/raftlab_course.d")
 sources=$(find "$root/Cargo.lock" "${listed[@]}" -maxdepth 0 -type f -exec cksum {} + | cut -d" " -f1 | LC_ALL=C sort | cksum)
 

@@ -13,7 +13,7 @@ use serde_json::json;
 use super::Context;
 use crate::cli::LogsArgs;
 
-/// Limit of each call of the solver. It amounts to several seconds.
+/// Maximum number of conflicts in one call of the SAT solver, which takes several seconds.
 const CONFLICTS: u64 = 50_000;
 
 pub(super) fn logs(args: &LogsArgs, context: &Context) -> Result<u8, Failure> {

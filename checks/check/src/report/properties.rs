@@ -1,4 +1,4 @@
-//! What the search of one world says about each property, and what it has not covered.
+//! The result for each property in one world, and the gaps in the search's coverage.
 
 use raftlab_model::{Property, UnreachedBound};
 use raftlab_terminal::console::Console;

@@ -2,9 +2,11 @@
 //! Raft clusters.
 //!
 //! `cli` is the command line, [`commands`] has one file for each command, and [`report`] formats their results.
+//! `explorer` is the web server behind stateright's Explorer.
 
 mod cli;
 pub mod commands;
+mod explorer;
 pub mod report;
 
 use std::ffi::OsString;

@@ -76,7 +76,7 @@ pub struct Counterexample {
     /// Text of the trace. Some executions take minutes to find again.
     pub trace: &'static str,
     /// Header of the trace, with the links to reports of the bug.
-    pub(crate) header: &'static Trace,
+    pub header: &'static Trace,
     violated: &'static Property,
     /// Position of the topic, and position within the topic.
     order: (usize, u32),

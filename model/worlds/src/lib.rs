@@ -12,14 +12,13 @@
 //! | [`gallery`] | the rules of Raft that can be disabled, and what breaks without each of them |
 //! | [`search`], [`walk`], [`mod@shrink`] | exhaustive search, random walks, and how to shorten what they find |
 //! | [`execution`], [`trace`] | one execution, step by step, and the file that records it |
-//! | [`browse`], [`explorer`] | executions that a person chooses step by step, and stateright's web Explorer for them |
+//! | [`browse`] | executions that a person chooses step by step |
 //! | [`explain`], [`stream`] | a step in plain words, and an execution as the events that the viewer draws |
 
 pub mod browse;
 pub mod catalogue;
 pub mod execution;
 pub mod explain;
-pub mod explorer;
 pub mod gallery;
 pub mod main_checks;
 pub mod one_server;

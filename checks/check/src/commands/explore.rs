@@ -9,13 +9,13 @@ use raftlab_common::os::{self, memory};
 use raftlab_model::Setup;
 use raftlab_terminal::console::open_for_person;
 use raftlab_worlds::browse::path;
-use raftlab_worlds::explorer::{Explorer, Files, World};
 use raftlab_worlds::search::INTERRUPTED;
 use raftlab_worlds::trace::Trace;
 use raftlab_worlds::{catalogue, gallery};
 
 use super::{Context, invalid};
 use crate::cli::{BoundsArgs, ExploreArgs};
+use crate::explorer::{Explorer, Files, World};
 
 /// Environment variable that marks the child process of [`files_from_child`].
 const IS_CHILD: &str = "RAFTLAB_EXPLORER_CHILD";

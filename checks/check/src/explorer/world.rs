@@ -2,12 +2,11 @@
 
 use raftlab_common::Failure;
 use raftlab_model::{RaftModel, Setup};
-
-use crate::browse;
-use crate::gallery::{self, Counterexample, End, Searched};
-use crate::main_checks::MAIN_CHECKS;
-use crate::search::counted;
-use crate::trace::Trace;
+use raftlab_worlds::browse;
+use raftlab_worlds::gallery::{self, Counterexample, End, Searched};
+use raftlab_worlds::main_checks::MAIN_CHECKS;
+use raftlab_worlds::search::counted;
+use raftlab_worlds::trace::Trace;
 
 /// A world as the Explorer offers it.
 pub struct World {

@@ -2,13 +2,13 @@
 
 use raftlab_model::witness::{ENTRY_REPLICATED, LEADER_STEPPED_DOWN, NOOP_COMMITTED};
 use raftlab_model::{Property, RaftModel, Setup, Witness, label};
+use raftlab_worlds::browse;
+use raftlab_worlds::execution::Execution;
+use raftlab_worlds::main_checks::MAIN_CHECKS;
+use raftlab_worlds::search::SearchResult;
 use stateright::Expectation;
 
 use super::World;
-use crate::browse;
-use crate::execution::Execution;
-use crate::main_checks::MAIN_CHECKS;
-use crate::search::SearchResult;
 
 /// Situations that are too ordinary to be listed.
 const ORDINARY: [&Witness; 3] = [ENTRY_REPLICATED, NOOP_COMMITTED, LEADER_STEPPED_DOWN];

@@ -2,8 +2,7 @@
 
 use raftlab_model::Event;
 use raftlab_viewer::stream::ServerState;
-
-use crate::execution::Execution;
+use raftlab_worlds::execution::Execution;
 
 /// Describes the last step of an execution, if it has one, and then each server.
 pub fn outcome(execution: &Execution) -> String {

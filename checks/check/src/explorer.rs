@@ -21,6 +21,9 @@ use raftlab_common::untrusted::foreign;
 use raftlab_engine::{Limit, Progress};
 use raftlab_model::{Property, RaftModel};
 use raftlab_viewer::draw;
+use raftlab_worlds::browse;
+use raftlab_worlds::execution::Execution;
+use raftlab_worlds::search::{self, Plan};
 use serde::Serialize;
 use serde_json::{Value, json};
 use stateright::Model;
@@ -28,9 +31,6 @@ use stateright::Model;
 use self::http::{Request, Response};
 pub use self::page::Files;
 pub use self::world::World;
-use crate::browse;
-use crate::execution::Execution;
-use crate::search::{self, Plan};
 
 /// Maximum duration of the search that starts by itself when a page opens.
 const FIRST_SEARCH_TIME: Duration = Duration::from_secs(3);

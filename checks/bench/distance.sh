@@ -1,19 +1,17 @@
 #!/usr/bin/env bash
-# Measures three raftlab servers and three etcd members in turn: 25 ms apart, with packet loss, and with a
-# large store. Prints one table in Markdown, with a goal for each row. Without etcd, `ip` or root, it prints
+# Measures three raftlab servers and three etcd members in turn: 25 ms apart, and with packet loss.
+# Prints one table in Markdown, with a goal for each row. Without etcd, `ip` or root, it prints
 # `skipped` and exits with 0.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 usage() {
     cat <<'TEXT'
-usage: checks/bench/distance.sh [--only LIST] [--system NAME] [--seconds N] [--store-mb N] [--rounds N]
-                                [--dir DIR]
+usage: checks/bench/distance.sh [--only LIST] [--system NAME] [--seconds N] [--rounds N] [--dir DIR]
 
-  --only LIST    groups of rows to measure (distance,far,loss,store)
+  --only LIST    groups of rows to measure (distance,loss)
   --system NAME  `raftlab` or `etcd` (both)
-  --seconds N    duration of each load on the network, after two seconds of warm-up (10)
-  --store-mb N   size of the large store (500)
+  --seconds N    duration of each load, after two seconds of warm-up (10)
   --rounds N     number of times that each row is measured (1); medians are printed
   --dir DIR      a directory on the disk to be measured (target/bench)
 TEXT

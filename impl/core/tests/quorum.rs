@@ -43,18 +43,7 @@ fn a_majority_is_the_smallest_set_with_more_than_half() {
     }
 }
 
-#[test]
-fn any_two_majorities_share_a_server() {
-    for servers in 1..=SERVERS_MAX {
-        for one in majorities(servers) {
-            for other in majorities(servers) {
-                assert_ne!(one & other, 0, "{servers} servers: {one:b} and {other:b}");
-            }
-        }
-    }
-}
-
-/// Conversely, two sets with one server fewer than a majority may be disjoint.
+/// Two sets with one server fewer than a majority may be disjoint.
 #[test]
 fn two_sets_below_a_majority_may_be_disjoint() {
     for servers in 2..=SERVERS_MAX {

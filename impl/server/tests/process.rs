@@ -468,59 +468,6 @@ fn waiting_clients_are_released_when_the_server_stops() {
     std::fs::remove_dir_all(dir).unwrap();
 }
 
-/// Measures how many commands per second three servers on this machine execute: `cargo test --release -p
-/// raftlab-server throughput -- --ignored --nocapture`. Set `TMPDIR` to a directory on the disk to measure.
-#[test]
-#[ignore = "a measurement"]
-fn throughput() {
-    for clients in [1_u64, 16, 256] {
-        let cluster = Cluster::start(&std::env::temp_dir(), "speed", DiskIo::Parallel, 100_000);
-        let Reply::Done(_, Applied::Opened(session)) =
-            cluster.request(&replica::Request::Execute(Command::Open))
-        else {
-            panic!("no session")
-        };
-        let leader = cluster.leader().unwrap();
-        let handle = cluster.running[usize::try_from(leader).unwrap() - 1]
-            .as_ref()
-            .unwrap()
-            .handle();
-
-        let (sender, receiver) = channel();
-        let start = Instant::now();
-        let mut sent = 0;
-        let mut latencies = Vec::new();
-        let ask = |sent: u64| {
-            let sender = sender.clone();
-            let start = Instant::now();
-            let respond = move |reply: Reply| drop(sender.send((reply, start.elapsed())));
-            handle.ask(put(session, sent), respond).unwrap();
-        };
-
-        for _ in 0..clients {
-            sent += 1;
-            ask(sent);
-        }
-        while start.elapsed() < Duration::from_secs(3) {
-            let (reply, latency) = receiver.recv_timeout(Duration::from_secs(5)).unwrap();
-            assert!(matches!(reply, Reply::Done(..)), "{reply:?}");
-            latencies.push(latency);
-            sent += 1;
-            ask(sent);
-        }
-
-        let seconds = start.elapsed().as_secs_f64();
-        latencies.sort_unstable();
-        let p50 = latencies[latencies.len() / 2];
-        let p99 = latencies[latencies.len() * 99 / 100];
-        let count = u32::try_from(latencies.len()).unwrap();
-        println!(
-            "{clients:3} clients: {:8.0} puts/s, p50 {p50:?}, p99 {p99:?}",
-            f64::from(count) / seconds
-        );
-    }
-}
-
 /// The lab takes an event with an older term for a server that has forgotten its term.
 #[test]
 fn the_events_of_all_threads_are_in_the_order_of_their_terms() {

@@ -3,12 +3,110 @@
 //!
 //! `cargo run --release -p raftlab-engine --features examples --example system`
 
-mod election;
+use std::borrow::Cow;
+use std::collections::BTreeSet;
 
-use election::{Server, State};
 use raftlab_engine::{Action, Error, Mode, Property, Reads, System, explore};
-use stateright::Expectation;
-use stateright::actor::{ActorModel, ActorModelAction, Id};
+use stateright::actor::{
+    Actor, ActorModel, ActorModelAction, Id, Network, Out, majority, model_peers, model_timeout,
+};
+use stateright::{Expectation, Rewrite, RewritePlan};
+
+const SERVERS: usize = 3;
+
+/// A server in Raft's election without logs.
+#[derive(Clone)]
+struct Server;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+struct State {
+    term: u32,
+    /// The servers that have voted for this one in that term.
+    votes: BTreeSet<Id>,
+}
+
+/// A message, with its term.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+enum Message {
+    RequestVote(u32),
+    Vote(u32),
+}
+
+/// Returns a cluster without properties. Its terms grow without end.
+fn cluster() -> ActorModel<Server> {
+    ActorModel::new((), ())
+        .actors(vec![Server; SERVERS])
+        .init_network(Network::new_unordered_nonduplicating([]))
+}
+
+impl State {
+    fn is_leader(&self) -> bool {
+        self.votes.len() >= majority(SERVERS)
+    }
+}
+
+impl Actor for Server {
+    type Msg = Message;
+    type State = State;
+    type Timer = ();
+    type Random = ();
+    type Storage = ();
+
+    fn on_start(&self, _: Id, _: &Option<()>, out: &mut Out<Self>) -> State {
+        out.set_timer((), model_timeout());
+        State::default()
+    }
+
+    fn on_timeout(&self, id: Id, state: &mut Cow<State>, (): &(), out: &mut Out<Self>) {
+        let state = state.to_mut();
+        state.term += 1;
+        state.votes = BTreeSet::from([id]);
+        out.broadcast(
+            &model_peers(id.into(), SERVERS),
+            &Message::RequestVote(state.term),
+        );
+        out.set_timer((), model_timeout());
+    }
+
+    fn on_msg(
+        &self,
+        _: Id,
+        state: &mut Cow<State>,
+        from: Id,
+        message: Message,
+        out: &mut Out<Self>,
+    ) {
+        match message {
+            // A server votes when it enters a term, and so only once in each.
+            Message::RequestVote(term) if term > state.term => {
+                let votes = BTreeSet::new();
+                *state = Cow::Owned(State { term, votes });
+                out.send(from, Message::Vote(term));
+            }
+            Message::Vote(term) if term == state.term => {
+                state.to_mut().votes.insert(from);
+            }
+            _ => {}
+        }
+    }
+}
+
+// Symmetry needs the same state or message with other ids.
+
+impl Rewrite<Id> for State {
+    fn rewrite<S>(&self, plan: &RewritePlan<Id, S>) -> State {
+        State {
+            term: self.term,
+            votes: self.votes.rewrite(plan),
+        }
+    }
+}
+
+impl Rewrite<Id> for Message {
+    fn rewrite<S>(&self, _: &RewritePlan<Id, S>) -> Message {
+        self.clone()
+    }
+}
 
 /// An election with a limited number of timeouts.
 struct Bounded {
@@ -61,7 +159,7 @@ impl System for Bounded {
 }
 
 fn main() -> Result<(), Error> {
-    let model = election::cluster();
+    let model = cluster();
     let bounded = Bounded { model, timeouts: 2 };
     let report = explore(&bounded)
         .interchangeable(0..3)

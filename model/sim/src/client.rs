@@ -304,13 +304,6 @@ impl Clients {
         }
     }
 
-    /// Returns whether the client is waiting for a response.
-    pub fn is_busy(&self, client: ClientId) -> bool {
-        self.all
-            .get(&client)
-            .is_some_and(|client| client.in_progress.is_some())
-    }
-
     /// Starts a request that times out after `timeout`, including all retries. A request that the client was still
     /// working on is dropped.
     pub fn start_request(

@@ -350,11 +350,6 @@ impl Simulation {
         self.clients.add(options)
     }
 
-    /// Returns whether the client is waiting for a response.
-    pub fn is_busy(&self, client: ClientId) -> bool {
-        self.clients.is_busy(client)
-    }
-
     /// Sends a client's request, with the default timeout.
     pub fn request(&mut self, client: ClientId, request: ClientRequest) {
         self.request_with_timeout(client, request, REQUEST_TIMEOUT);

@@ -164,11 +164,6 @@ impl ServerCheck {
         checks
     }
 
-    /// Returns whether the check tries only a sample of what can happen.
-    pub fn is_sample(self) -> bool {
-        !matches!(self, ServerCheck::Exhaustive(_))
-    }
-
     /// Runs the check, optionally with a disabled rule of the core. It obeys the plan's timeout and interrupt. The limit
     /// on states also limits the steps of a sample.
     ///

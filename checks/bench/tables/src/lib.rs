@@ -1,1 +1,1 @@
-//! Tests and benchmarks of the engine's concurrent tables: see `tests` and `benches`.
+//! Tests of the engine's concurrent tables: see `tests`.

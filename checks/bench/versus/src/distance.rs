@@ -1,7 +1,7 @@
-//! The benchmark of replication with delay, with packet loss, and with a large store.
+//! The benchmark of replication with delay and with packet loss.
 //!
 //! Every load gets a new cluster of three servers, so that no backlog carries over. Both systems get the same links
-//! and the same loads. A KB is 1,024 bytes, and an MB is 1,024 KB.
+//! and the same loads. A KB is 1,024 bytes.
 
 mod cluster;
 mod network;
@@ -31,12 +31,9 @@ pub struct Flags {
     /// System to measure, by default both
     #[arg(long)]
     system: Option<System>,
-    /// Duration of each load on the network in seconds, not counting the warm-up
+    /// Duration of each load in seconds, not counting the warm-up
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=600))]
     seconds: u64,
-    /// Size of the large store in MB
-    #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u64).range(1..=4000))]
-    store_mb: u64,
     /// Number of times to measure each row. The table shows the medians
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..=99))]
     rounds: u64,
@@ -96,7 +93,7 @@ async fn measure(flags: &Flags) -> Result<()> {
         }
     }
 
-    results.print(flags.store_mb);
+    results.print();
     let logs = flags.dir.join("distance");
     ensure!(
         failures == 0,

@@ -35,7 +35,7 @@ enum Command {
     },
     /// Read results of `drive` from stdin and print their medians side by side
     Table,
-    /// Start both systems in turn, measure them with delay, packet loss and a large store, and print a table
+    /// Start both systems in turn, measure them with delay and packet loss, and print a table
     Distance(distance::Flags),
 }
 

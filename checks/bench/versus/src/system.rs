@@ -23,13 +23,13 @@ pub enum System {
 }
 
 /// A client of either system.
-pub enum AnyClient {
+enum AnyClient {
     Raftlab(Box<Client>),
     Etcd(Connection),
 }
 
 /// A connection to the etcd server at this address.
-pub struct Connection(Etcd, SocketAddr);
+struct Connection(Etcd, SocketAddr);
 
 impl System {
     /// Returns the name, as on the command line.
@@ -64,7 +64,7 @@ impl System {
     /// Returns the clients of `plan`. `endpoints` starts with the leader. etcd's clients share `connections`.
     ///
     /// raftlab's clients have no session: etcd's clients have none either, and no request is retried.
-    pub async fn connect(
+    async fn connect(
         self,
         endpoints: &[SocketAddr],
         plan: &Plan,

@@ -1,4 +1,4 @@
-//! Models for tests and benchmarks: new implementations of three examples that are published with stateright.
+//! Models for tests: new implementations of three examples that are published with stateright.
 //!
 //! Their behaviour is known, and their numbers of states were published or can be counted with stateright. Each
 //! module has one function that returns a plain [`ActorModel`](stateright::actor::ActorModel) with its properties.

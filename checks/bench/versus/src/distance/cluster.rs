@@ -2,14 +2,14 @@
 
 use std::fs::{self, File};
 use std::io::Write;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use serde_json::{Value, json};
+use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -19,16 +19,16 @@ use super::network::{self, Network};
 use super::router::Links;
 use crate::system::System;
 
-/// Number of voters. Their indexes start at 0, and the learner has the next one.
+/// Number of voters. Their indexes start at 0.
 pub const VOTERS: usize = 3;
 
-/// Time between two requests that watch a server.
-pub const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Time between two attempts of [`retry`].
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Time after which [`retry`] gives up.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Flags of etcd besides names and addresses. The quota admits a large store. Without compaction, etcd would keep
+/// Flags of etcd besides names and addresses. The quota admits long loads. Without compaction, etcd would keep
 /// every overwritten value, which raftlab does not.
 const ETCD_FLAGS: &str = "--quota-backend-bytes 8589934592 --auto-compaction-mode periodic --auto-compaction-retention 10s";
 
@@ -36,33 +36,29 @@ const ETCD_FLAGS: &str = "--quota-backend-bytes 8589934592 --auto-compaction-mod
 pub struct Cluster {
     /// System that the servers run.
     pub system: System,
-    /// Network between the servers; `None` on loopback.
-    pub network: Option<Network>,
+    /// Network between the servers.
+    pub network: Network,
     program: PathBuf,
     dir: PathBuf,
     servers: Vec<Child>,
 }
 
 /// The addresses on which a server listens.
-struct Endpoints {
+pub struct Endpoints {
     peer: SocketAddr,
-    client: SocketAddr,
+    pub client: SocketAddr,
 }
 
 /// Raft state of one server.
-pub struct Status {
-    pub is_leader: bool,
-    pub term: u64,
-    pub commit: u64,
-    pub applied: u64,
+struct Status {
+    is_leader: bool,
+    term: u64,
 }
 
 impl Cluster {
-    /// Starts the voters: in namespaces with these links, or else on loopback.
-    pub fn start(flags: &Flags, system: System, links: Option<Links>) -> Result<Cluster> {
-        let network = links
-            .map(|links| Network::create(VOTERS, links))
-            .transpose()?;
+    /// Starts the voters in namespaces with these links.
+    pub fn start(flags: &Flags, system: System, links: Links) -> Result<Cluster> {
+        let network = Network::create(VOTERS, links)?;
         let program = if system == System::Etcd {
             "etcd".into()
         } else {
@@ -87,16 +83,14 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Starts the next server. After the voters, it joins the existing cluster.
-    pub fn start_server(&mut self) -> Result<()> {
+    /// Starts the next server.
+    fn start_server(&mut self) -> Result<()> {
         let server = self.servers.len();
 
         // The kernel kills the server if this process dies without dropping the cluster.
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "KILL"]);
-        if self.network.is_some() {
-            command.args(["ip", "netns", "exec", &network::namespace(server)]);
-        }
+        command.args(["ip", "netns", "exec", &network::namespace(server)]);
         command
             .arg(&self.program)
             .args(self.flags(server).split(' '));
@@ -116,7 +110,7 @@ impl Cluster {
     fn flags(&self, server: usize) -> String {
         let number = server + 1;
         let peer = self.peer(server);
-        let client = self.client(server);
+        let client = endpoints(server).client;
         let system_flags = match self.system {
             System::Raftlab => format!(
                 "--listen-peer {peer} --listen-http {client} --insecure --cluster-key-file data/key"
@@ -127,48 +121,15 @@ impl Cluster {
             ),
         };
 
-        // A server that joins etcd must list itself too.
-        let listed = match self.system {
-            System::Raftlab => VOTERS,
-            System::Etcd => VOTERS.max(number),
-        };
-        let members: Vec<_> = (0..listed)
+        let members: Vec<_> = (0..VOTERS)
             .map(|index| format!("n{}={}", index + 1, self.peer(index)))
             .collect();
         let members = members.join(",");
-        let state = if server < VOTERS { "new" } else { "existing" };
 
         format!(
             "{system_flags} --name n{number} --data-dir data/n{number} \
-             --initial-cluster {members} --initial-cluster-state {state}"
+             --initial-cluster {members} --initial-cluster-state new"
         )
-    }
-
-    /// Kills a server with SIGKILL.
-    pub fn kill(&mut self, server: usize) {
-        let _ = self.servers[server].kill();
-        let _ = self.servers[server].wait();
-    }
-
-    /// Asks the leader to add the next server as a learner.
-    pub async fn add_learner(&self) -> Result<Value> {
-        let leader = self.client(self.leader().await?);
-        let next = self.servers.len();
-        let name = format!("n{}", next + 1);
-        let peer = self.peer(next);
-        let client = self.client(next);
-
-        let (request, body) = match self.system {
-            System::Raftlab => (
-                "POST /v1/members",
-                json!({"op": "add-learner", "server": name, "peer": peer, "http": client}),
-            ),
-            System::Etcd => (
-                "POST /v3/cluster/member/add",
-                json!({"peerURLs": [peer], "isLearner": true}),
-            ),
-        };
-        http(leader, request, &body.to_string()).await
     }
 
     /// Waits for a leader, and returns its index.
@@ -195,53 +156,25 @@ impl Cluster {
     }
 
     /// Asks a server for its status.
-    pub async fn status(&self, server: usize) -> Result<Status> {
-        let (request, body, fields) = match self.system {
-            System::Raftlab => ("GET /status", "", ["term", "commit", "applied"]),
-            System::Etcd => (
-                "POST /v3/maintenance/status",
-                "{}",
-                ["raftTerm", "raftIndex", "raftAppliedIndex"],
-            ),
+    async fn status(&self, server: usize) -> Result<Status> {
+        let (request, body, term_field) = match self.system {
+            System::Raftlab => ("GET /status", "", "term"),
+            System::Etcd => ("POST /v3/maintenance/status", "{}", "raftTerm"),
         };
 
-        let status = http(self.client(server), request, body).await?;
+        let status = http(endpoints(server).client, request, body).await?;
         // etcd writes numbers as strings, and omits zeros.
-        let [term, commit, applied] = fields.map(|field| {
-            status[field]
-                .to_string()
-                .trim_matches('"')
-                .parse()
-                .unwrap_or(0)
-        });
+        let term = status[term_field]
+            .to_string()
+            .trim_matches('"')
+            .parse()
+            .unwrap_or(0);
 
         let is_leader = match self.system {
             System::Raftlab => status["role"] == "leader",
             System::Etcd => status["leader"] == status["header"]["member_id"],
         };
-        Ok(Status {
-            is_leader,
-            term,
-            commit,
-            applied,
-        })
-    }
-
-    /// Returns the number after `label` in a file of a server's directory in `/proc`.
-    pub fn process_counter(&self, server: usize, file: &str, label: &str) -> Result<u64> {
-        let text = fs::read_to_string(format!("/proc/{}/{file}", self.servers[server].id()))?;
-        let number = text
-            .split_whitespace()
-            .skip_while(|word| *word != label)
-            .nth(1);
-        Ok(number
-            .with_context(|| format!("n{} has exited", server + 1))?
-            .parse()?)
-    }
-
-    /// Returns a server's address for clients.
-    pub fn client(&self, server: usize) -> SocketAddr {
-        self.endpoints(server).client
+        Ok(Status { is_leader, term })
     }
 
     /// Returns a server's address for peers, as its system writes it.
@@ -251,29 +184,27 @@ impl Cluster {
         } else {
             ""
         };
-        format!("{scheme}{}", self.endpoints(server).peer)
-    }
-
-    fn endpoints(&self, server: usize) -> Endpoints {
-        let [peer, client] = if self.network.is_some() {
-            network::addresses(server)
-        } else {
-            [Ipv4Addr::LOCALHOST; 2]
-        };
-        let offset = u16::try_from(server).expect("a cluster is small");
-        Endpoints {
-            peer: (peer, 27411 + offset).into(),
-            client: (client, 27511 + offset).into(),
-        }
+        format!("{scheme}{}", endpoints(server).peer)
     }
 }
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        for server in 0..self.servers.len() {
-            self.kill(server);
+        for server in &mut self.servers {
+            let _ = server.kill();
+            let _ = server.wait();
         }
         let _ = fs::remove_dir_all(self.dir.join("data"));
+    }
+}
+
+/// Returns the addresses of the server with this index.
+pub fn endpoints(server: usize) -> Endpoints {
+    let [peer, client] = network::addresses(server);
+    let offset = u16::try_from(server).expect("a cluster is small");
+    Endpoints {
+        peer: (peer, 27411 + offset).into(),
+        client: (client, 27511 + offset).into(),
     }
 }
 
@@ -293,7 +224,7 @@ fn write_key(path: &Path) -> std::io::Result<()> {
 }
 
 /// Repeats `attempt` until it succeeds. Returns the last error after [`RETRY_TIMEOUT`].
-pub async fn retry<T>(attempt: impl AsyncFn() -> Result<T>) -> Result<T> {
+async fn retry<T>(attempt: impl AsyncFn() -> Result<T>) -> Result<T> {
     let deadline = Instant::now() + RETRY_TIMEOUT;
     loop {
         let result = timeout_at(deadline, attempt())

@@ -30,8 +30,6 @@ pub enum Links {
     Near,
     /// All links are delayed.
     Distant,
-    /// The links of the server with this index are delayed.
-    OneDistant(usize),
     /// No delay, and 1 % of the packets are lost in each direction.
     Lossy,
 }
@@ -41,16 +39,6 @@ struct Delayed {
     due: Instant,
     to: usize,
     packet: Vec<u8>,
-}
-
-impl Links {
-    fn is_delayed(self, from: usize, to: usize) -> bool {
-        match self {
-            Links::Distant => true,
-            Links::OneDistant(server) => server == from || server == to,
-            Links::Near | Links::Lossy => false,
-        }
-    }
 }
 
 /// A router on a thread of its own. It stops when it is dropped.
@@ -132,7 +120,7 @@ fn forward(
 
                 sent[from].fetch_add(packet.len() as u64, Ordering::Relaxed);
                 let is_lost = links == Links::Lossy && rng.u8(..100) == 0;
-                if links.is_delayed(from, to) {
+                if links == Links::Distant {
                     delayed.push_back(Delayed {
                         due: Instant::now() + DELAY,
                         to,

@@ -1,20 +1,20 @@
 //! `raftlab report` on journals alone, as servers that were started by hand leave them.
 
+#[expect(dead_code, reason = "the tests of `raftlab-judge` use the rest")]
+#[path = "../../lab/judge/tests/journals/helpers.rs"]
+mod helpers;
 /// Clusters that record journals.
 #[expect(dead_code, reason = "the tests of `raftlab-judge` use the rest")]
 #[path = "../../lab/judge/tests/journals/manual_cluster.rs"]
 mod manual_cluster;
-#[expect(dead_code, reason = "the tests of `raftlab-judge` use the rest")]
-#[path = "../../lab/judge/tests/journals/world.rs"]
-mod world;
 
 use std::path::Path;
 use std::process::Output;
 
 use raftlab_core::Rule;
 
+use helpers::{put, scratch};
 use manual_cluster::{ManualCluster, three_servers};
-use world::{put, scratch};
 
 fn lab(dir: &Path, args: &[&str]) -> (i32, String) {
     let run = crate::lab().arg("report").arg(dir).args(args).output();

@@ -11,6 +11,7 @@ mod one_replica;
 mod parts;
 mod procedures;
 mod promotion;
+mod properties;
 mod report;
 mod samples;
 mod scene;

@@ -17,7 +17,7 @@ use raftlab_replica::replica::{Replica, ReplicaInput, Request, RequestId, Settin
 use raftlab_replica::snapshots::{self, Done, Job, Snapshots};
 use raftlab_replica::wal::Identity;
 
-use super::world::{MS, validate};
+use super::helpers::{MS, put, validate};
 
 struct Process {
     replica: Replica,
@@ -316,7 +316,7 @@ pub fn receive(from: u64, message: Message) -> ReplicaInput {
 pub fn single_server(dir: &Path) -> ManualCluster {
     let mut cluster = ManualCluster::new(dir, 1, None);
     cluster.election_timeout(1);
-    cluster.request(1, super::world::put("a", 1));
+    cluster.request(1, put("a", 1));
     cluster
 }
 
@@ -327,7 +327,7 @@ pub fn three_servers(dir: &Path) -> ManualCluster {
     for _ in 0..2 {
         cluster.deliver_all(1, 2);
         cluster.deliver_all(1, 3);
-        cluster.request(1, super::world::put("a", 1));
+        cluster.request(1, put("a", 1));
     }
     cluster
 }

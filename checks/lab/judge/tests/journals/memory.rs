@@ -9,10 +9,10 @@ use raftlab_judge::journals::{self, Options, Recorder, Report, judge};
 use raftlab_replica::journal::{Reader, Record, named};
 use raftlab_testing::wording;
 
-use super::manual_cluster::ManualCluster;
-use super::world::{
+use super::helpers::{
     DIVERGED, REFUSED, VACUOUS, VERIFIED, VIOLATED, findings, grade, put, scratch, validate,
 };
+use super::manual_cluster::ManualCluster;
 
 type Journals = BTreeMap<ServerId, Vec<Vec<Record>>>;
 

@@ -10,11 +10,11 @@ use raftlab_replica::replica::ReplicaInput;
 use raftlab_replica::snapshots::SnapshotInput;
 
 use super::forge::Forged;
-use super::manual_cluster::{ManualCluster, receive, single_server, three_servers};
-use super::world::{
+use super::helpers::{
     DIVERGED, REFUSED, VACUOUS, VERIFIED, VIOLATED, assert_finding, findings, grade, put, scratch,
     validate,
 };
+use super::manual_cluster::{ManualCluster, receive, single_server, three_servers};
 
 /// Records the journal of a single server. Returns it with its path and bytes.
 fn small(name: &str) -> (ManualCluster, PathBuf, Vec<u8>) {

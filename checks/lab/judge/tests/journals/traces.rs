@@ -14,7 +14,7 @@ use raftlab_worlds::execution::{self, Execution};
 use raftlab_worlds::gallery;
 use raftlab_worlds::trace::Trace;
 
-use super::world::{DIVERGED, VACUOUS, VERIFIED, VIOLATED, findings, grade, scratch, validate};
+use super::helpers::{DIVERGED, VACUOUS, VERIFIED, VIOLATED, findings, grade, scratch, validate};
 use crate::recorded_driver::RecordedDriver;
 
 /// The servers of a trace, which record journals.

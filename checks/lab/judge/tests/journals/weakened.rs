@@ -2,12 +2,9 @@
 //! rule disabled shows which property is violated.
 
 use raftlab_core::{Body, Message, Rule};
-use raftlab_judge::journals::Options;
 
+use super::helpers::{DIVERGED, VIOLATED, assert_finding, grade, put, scratch};
 use super::manual_cluster::{ManualCluster, receive};
-use super::world::{
-    DIVERGED, VERIFIED, VIOLATED, World, assert_finding, findings, grade, put, scratch, validate,
-};
 
 /// n1 and n2 are candidates in term 1, and n3 has voted for n1. n2's vote request to n3 is still in flight.
 fn two_candidates(name: &str, without: Option<Rule>) -> ManualCluster {
@@ -263,45 +260,4 @@ fn a_panic_is_a_violation_only_if_the_core_panics_too() {
     );
     let report = cluster.validate(Some(rule));
     assert_finding(&report, VIOLATED, "VIOLATED no panic: n2, incarnation 1");
-}
-
-#[test]
-fn a_disabled_rule_is_found_on_an_unreliable_network() {
-    let rule = Rule::MatchNeverFalls;
-    let mut found = 0;
-    for seed in 1..=6 {
-        let dir = scratch(&format!("weak-story-{seed}"));
-        let mut world = World::new(&dir, seed);
-        world.without = Some(rule);
-        (1..=3).for_each(|id| world.start(id));
-        world.is_healthy = false;
-        for count in 0..40 {
-            world.request_until_done(&put("count", count));
-        }
-        world.stop();
-
-        let options = world.options();
-        let on = validate(&dir, &options);
-        let options = Options {
-            without: Some(rule),
-            ..options
-        };
-        let off = validate(&dir, &options);
-        if grade(&on) == DIVERGED {
-            assert_finding(&off, VIOLATED, "VIOLATED matchIndex monotone");
-            found += 1;
-        } else {
-            assert_eq!(
-                (grade(&on), grade(&off)),
-                (VERIFIED, VERIFIED),
-                "{}{}",
-                findings(&on),
-                findings(&off)
-            );
-        }
-    }
-    assert!(
-        found >= 3,
-        "only {found} of 6 runs had a late acknowledgement"
-    );
 }

@@ -1,0 +1,62 @@
+//! Correct servers pass the replay, and every property is checked. The tests of `raftlab-judge` show that properties
+//! can fail.
+
+use raftlab_judge::journals::When;
+use raftlab_runner::report::replay;
+use raftlab_runner::{Run, Setup, Verdict, simulate};
+use raftlab_scenario::Scenario;
+use raftlab_testing::{Share, long_test};
+
+use crate::judge;
+
+fn run_with_faults(seed: u64) -> Run {
+    let script = include_str!("every-property.scenario");
+    let mut setup = Setup::new(Scenario::parse("every-property", script).unwrap());
+    setup.seed = seed;
+    if seed.is_multiple_of(4) {
+        setup
+            .flags
+            .extend(["--disk-io", "inline"].map(String::from));
+    }
+    simulate(setup).unwrap()
+}
+
+fn correct_servers_pass_and_every_property_is_checked(share: Share) {
+    for seed in share.of(1..=12) {
+        let run = run_with_faults(seed);
+        let verdict = judge(&run).verdict;
+        assert_eq!(
+            verdict.verdict,
+            Verdict::Verified,
+            "seed {seed}: {}",
+            verdict.summary()
+        );
+
+        let options = replay::options(&run.record);
+        let report = replay::judge(&run.record, &run.journals, &options).remove(0);
+        assert_eq!(
+            (report.verdict, report.worst()),
+            (Verdict::Verified, None),
+            "seed {seed}: {:#?}",
+            report.findings
+        );
+        for checked in &report.properties {
+            assert!(
+                checked.holds() == Some(true) || matches!(checked.when, When::Never(_)),
+                "seed {seed}: {} was never checked",
+                checked.property.name
+            );
+        }
+
+        let totals = report.totals;
+        assert!(
+            totals.servers == 4 && totals.incarnations > 8 && totals.steps > 3000,
+            "seed {seed}: {totals:?}"
+        );
+        assert!(
+            totals.applied > 60 && totals.leaders > 1 && totals.snapshots > 3,
+            "seed {seed}: {totals:?}"
+        );
+    }
+}
+long_test!(correct_servers_pass_and_every_property_is_checked);

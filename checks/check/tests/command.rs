@@ -6,7 +6,6 @@ use std::path::PathBuf;
 use std::process::{Output, Stdio};
 
 use raftlab_common::os::{self, Signal};
-use raftlab_testing::wording;
 use raftlab_worlds::catalogue::{CHECKS, WALKED};
 use raftlab_worlds::gallery;
 
@@ -777,9 +776,6 @@ fn mistyped_names_get_suggestions() {
             stderr(&output)
         );
     }
-    let unreachable = check("typos", &["weaken", "match-not-reset-on-election"]);
-    assert_eq!(exit(&unreachable), 2);
-    wording(stderr(&unreachable));
 }
 
 /// All commands with these flags reject invalid bounds.

@@ -4,8 +4,7 @@
 //! it. The [`STORIES`] are further traces, which go on until clients or operators see the damage.
 //!
 //! An entry is the header of `counterexamples/rules/NAME.trace`, and the steps below it are the shortest execution, which
-//! `check weaken NAME` finds. The files are embedded when the program is built. Known bugs that the model cannot show
-//! have no trace: [`UNREACHABLE`] lists them.
+//! `check weaken NAME` finds. The files are embedded when the program is built.
 //!
 //! CONTRIBUTING.md says how to add an entry. Its header has these keys:
 //!
@@ -28,7 +27,6 @@ mod entry;
 mod experiment;
 mod index;
 mod searched;
-mod unreachable;
 
 use std::sync::LazyLock;
 
@@ -44,7 +42,6 @@ pub use code::{Code, code, suspects, suspects_of_input, suspects_of_property};
 pub use experiment::{Experiment, first_violated};
 pub use index::index;
 pub use searched::{End, Searched};
-pub use unreachable::UNREACHABLE;
 
 /// Name and text of each trace in `counterexamples/rules/`, sorted by name.
 const TRACES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/traces.rs"));
@@ -111,21 +108,10 @@ pub fn named(name: &str) -> Option<&'static Counterexample> {
 ///
 /// # Errors
 ///
-/// Fails with suggestions if there is none, or with the reason if the model cannot show this bug.
+/// Fails with suggestions if there is none.
 pub fn find(name: &str) -> Result<&'static Counterexample, Failure> {
-    if let Some(entry) = named(name) {
-        return Ok(entry);
-    }
-
-    let message = match UNREACHABLE.iter().find(|(bug, _)| *bug == name) {
-        Some((_, reason)) => format!("there is no counterexample for `{name}`. {reason}"),
-        None => unknown(
-            "rule",
-            name,
-            all().flat_map(|entry| [entry.name, entry.bug]),
-        ),
-    };
-    Err(Failure::usage(message))
+    let names = all().flat_map(|entry| [entry.name, entry.bug]);
+    named(name).ok_or_else(|| Failure::usage(unknown("rule", name, names)))
 }
 
 /// Returns the text of the story or of the rule's trace with a name that a user has typed.

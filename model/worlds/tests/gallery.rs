@@ -8,7 +8,7 @@ use raftlab_model::{HostBug, Property, Weakening};
 use raftlab_testing::{assert_saved, wording};
 use raftlab_viewer::draw;
 use raftlab_worlds::execution::Execution;
-use raftlab_worlds::gallery::{self, Counterexample, End, Searched, UNREACHABLE, first_violated};
+use raftlab_worlds::gallery::{self, Counterexample, End, Searched, first_violated};
 use raftlab_worlds::trace::Trace;
 
 fn directory() -> PathBuf {
@@ -205,7 +205,6 @@ fn names_are_unique() {
     let mut names: Vec<_> = gallery::all()
         .flat_map(|counterexample| [counterexample.name, counterexample.bug])
         .collect();
-    names.extend(UNREACHABLE.iter().map(|(bug, _)| *bug));
     let count = names.len();
     names.sort_unstable();
     names.dedup();
@@ -222,16 +221,13 @@ fn every_host_bug_has_an_entry() {
     }
 }
 
-/// A rule that nothing depends on would be useless. A rule without a counterexample needs a reason.
+/// A rule that nothing depends on would be useless.
 #[test]
-fn every_rule_of_the_core_has_an_entry_or_a_reason() {
+fn every_rule_of_the_core_has_an_entry() {
     for rule in Rule::ALL {
         let has_entry =
             gallery::all().any(|counterexample| counterexample.weakening == Weakening::Rule(*rule));
-        let has_reason = UNREACHABLE
-            .iter()
-            .any(|(_, reason)| reason.contains(rule.name()));
-        assert!(has_entry != has_reason, "{rule}");
+        assert!(has_entry, "{rule}");
     }
 }
 

@@ -2,7 +2,6 @@
 
 use std::fmt::Write as _;
 
-use super::UNREACHABLE;
 use crate::trace::Trace;
 
 const HEAD: &str = "\
@@ -36,11 +35,6 @@ pub fn index(updated: &[Trace]) -> String {
             "| [{name}]({name}.trace) | {instead} | {effect} | {} |",
             links.join(", ")
         );
-    }
-
-    let _ = writeln!(text, "\n## Known bugs without a trace\n");
-    for (bug, reason) in UNREACHABLE {
-        let _ = writeln!(text, "- `{bug}`: {reason}");
     }
     text
 }

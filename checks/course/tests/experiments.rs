@@ -9,7 +9,7 @@ const FINDINGS: [(&str, &[&[&str]]); 4] = [
         "flapping",
         &[
             &["at 1 s", "at 1.5 s", "at 2 s"],
-            &["at 2 s", "at 3 s", "at 5 s"],
+            &["at 2 s", "at 3 s", "at 4 s", "at 5 s"],
             &["at 5 s", "up to 5 s"],
         ],
     ),
@@ -25,8 +25,11 @@ const FINDINGS: [(&str, &[&[&str]]); 4] = [
             &["at 60%", "at 75%"],
         ],
     ),
-    // These are the first settings beyond the guarantee.
-    ("lease", &[&["at 30%"], &["at 70%"], &["up to 95%"]]),
+    // Stale reads begin just beyond the guarantee.
+    (
+        "lease",
+        &[&["at 30%"], &["at 60%", "at 70%"], &["up to 95%"]],
+    ),
 ];
 
 fn check_findings(names: &[String]) {

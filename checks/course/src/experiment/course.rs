@@ -29,7 +29,7 @@ const FLAPPING: Experiment = Experiment {
     hint: "A leader sends no heartbeat during an fsync. Try times near the election timeout.",
     columns: Knob {
         name: "Slowest fsync",
-        positions: &[("0.1 s", "100ms"), ("0.5 s", "500ms"), ("1 s", "1s"), ("1.5 s", "1500ms"), ("2 s", "2s"), ("3 s", "3s"), ("5 s", "5s")],
+        positions: &[("0.1 s", "100ms"), ("0.5 s", "500ms"), ("1 s", "1s"), ("1.5 s", "1500ms"), ("2 s", "2s"), ("3 s", "3s"), ("4 s", "4s"), ("5 s", "5s")],
     },
     rows: Knob {
         name: "Election timeout",
@@ -134,7 +134,7 @@ const LEASE: Experiment = Experiment {
     hint: "The slow clock must stretch the lease beyond the next election. A lease that allows for more drift is shorter.",
     columns: Knob {
         name: "Clock drift",
-        positions: &[("0%", "100%"), ("10%", "90%"), ("30%", "70%"), ("50%", "50%"), ("70%", "30%"), ("80%", "20%"), ("95%", "5%")],
+        positions: &[("0%", "100%"), ("10%", "90%"), ("30%", "70%"), ("50%", "50%"), ("60%", "40%"), ("70%", "30%"), ("80%", "20%"), ("95%", "5%")],
     },
     rows: Knob {
         name: "Way to read",
@@ -149,7 +149,7 @@ const LEASE: Experiment = Experiment {
         "The lease is shorter, so it runs out sooner if a heartbeat is late.",
         "Every read waits for a round of heartbeats.",
     ],
-    guaranteed: &[2, 4, 7],
+    guaranteed: &[2, 4, 8],
     shows_logs: false,
     behaviour: "stale reads",
     threshold: 1,

@@ -149,11 +149,11 @@ impl<'a> Translator<'a> {
         for obligation in self.specification.obligations() {
             let Some((statement, notes)) = obligation.text.split_once(" *(") else {
                 return Err(obligation.place.error(
-                    "an obligation needs a sentence above it, and then *(section; guards: `a`, `b`)*",
+                    "an obligation needs a sentence above it, and then *(section; upheld by `a`, `b`)*",
                 ));
             };
 
-            // The notes look like this: §5.2; guards: `a`, `b`)*
+            // The notes look like this: §5.2; upheld by `a`, `b`)*
             let section = notes.split([';', ')']).next().unwrap_or_default();
             // After a split at the backquotes, every second piece is the name of a guard.
             let guards: Vec<&str> = notes.split('`').skip(1).step_by(2).collect();

@@ -10,7 +10,8 @@ const HEAD: &str = "\
 Each trace disables one rule, and shows the shortest execution of a small world that then violates a property. With the
 rule, that world has no violation. Many of these traces stop at a broken invariant, so start with [the stories](../README.md).
 
-`check replay RULE` draws a trace, and `check weaken RULE` finds it again. This page is generated from the traces.
+`check replay RULE` draws the saved trace of a rule. `check weaken RULE` disables the rule, and searches for a counterexample from
+scratch. This page is generated from the saved traces.
 
 | rule | what the faulty server does | effect | seen in |
 |---|---|---|---|

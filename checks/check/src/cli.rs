@@ -24,7 +24,7 @@ use self::search::{ENGINES, EngineArgs, SearchArgs};
 /// If a state violates a property, such as "at most one leader per term", `check` prints the execution that leads to it.
 ///
 /// A world is a cluster with bounds, such as 3 servers, 2 terms and 1 crash. A suite is a group of worlds on one topic,
-/// such as elections. Without a command, `check` runs the quick tier of all suites, which takes about a minute.
+/// such as elections. Without a command, `check` runs all suites with small bounds (the quick tier), which takes about a minute.
 #[derive(Debug, Parser)]
 #[command(name = "check", version, after_help = EXAMPLES, after_long_help = format!("{EXAMPLES}\n\n{EXIT_CODES}"), max_term_width = 100)]
 pub struct Cli {
@@ -39,13 +39,13 @@ pub struct Cli {
 const EXAMPLES: &str = "\
 Examples:
   check                              Run all suites
-  check run --max-crashes 2          Search a world with your own bounds
-  check run leader-completeness      Check one of the four main properties
+  check run --max-crashes 2          Check a cluster within your own bounds
+  check run leader-completeness      Check the Leader Completeness property
   check weaken persist-vote          Disable a rule and see what breaks
   check replay figure-8              Draw a counterexample
   check logs 1,1,1 1,2,2,2 1,1,1,3   Ask whether these logs can occur
 
-New to Raft? `raftlab serve` opens a course, and `raftlab demo` real servers.";
+New to Raft? `raftlab serve` opens a course; `raftlab demo` runs real servers.";
 
 const EXIT_CODES: &str = "\
 Exit codes:
@@ -53,7 +53,7 @@ Exit codes:
    2  The arguments are wrong
    3  INCOMPLETE: no violation was found, but a limit stopped the search
   12  VIOLATED: a property does not hold
-  15  VACUOUS: the search missed a situation that it must reach
+  15  VACUOUS: the search never reached a situation that it is meant to test
   65  An input file is invalid
   69  `check prove` found no solver
   70  This program has a bug
@@ -73,37 +73,38 @@ Examples:
 /// The commands of `check`.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// List the suites, the rules of Raft, or the properties
+    /// List the suites of checks, the rules of Raft, or the properties
     List {
         /// Kind of list
         #[arg(value_enum, default_value_t)]
         what: Listed,
     },
-    /// Search the world that your bounds define, or the worlds of a suite
+    /// Model-check a cluster within your own bounds, or run a built-in suite of checks
     ///
-    /// The search visits every reachable state, up to reductions, and checks all safety properties.
-    /// The number of messages in flight is never limited. The suite `liveness` checks progress.
+    /// The search visits every reachable state, except those that reductions such as symmetry make redundant, and checks all
+    /// safety properties. The number of messages in flight is never limited. The suite `liveness` checks progress.
     ///
-    /// The suite `one-server` tests a single server under any input, against its properties and the obligations of `check
-    /// prove`. With all features on, it tries a sample of the inputs. With few features, it tries every input within small
-    /// bounds.
+    /// The suite `one-server` tests a single server with arbitrary inputs. It checks that server's properties, and the per-step
+    /// rules (proof obligations) that `check prove` assumes. With all of Raft's features enabled, the suite tries a sample of the
+    /// inputs. With few features enabled, it tries every input within small bounds.
     #[command(after_help = RUN_EXAMPLES)]
     Run(Box<RunArgs>),
-    /// Disable a rule of Raft, and show the shortest way to go wrong
+    /// Disable a rule of Raft, and show the shortest counterexample
     ///
-    /// Without bounds, it searches a small world that is known to show the violation. It then searches the same world with
-    /// the rule, and exits with 0 if only the first search finds a violation, or with 3 if a limit stops either.
+    /// If you give no bounds, the command uses small ones that are known to expose the violation. It then repeats the search with
+    /// the rule enabled, and exits with 0 if only the first search finds a violation, or with 3 if a limit stops either search.
     Weaken(Box<WeakenArgs>),
-    /// Prove with an SMT solver that Raft's rules are safe at any size (the rules, not the code)
+    /// Prove with an SMT solver that Raft's rules (not the code) are safe for any cluster size
     ///
     /// Model checking only covers small clusters. For larger ones, model/proof/OBLIGATIONS.md lists the proof obligations that a server must
     /// meet in each step. This command proves that any cluster that meets them is safe, and `check run one-server` tests our
     /// implementation against the same obligations. It needs z3 or cvc5.
     Prove(ProveArgs),
-    /// Ask whether given logs can occur, who can be elected, and what can be lost
+    /// Ask whether given logs can occur, which servers can be elected, and which entries can be lost
     ///
-    /// The answers follow Figure 2 of the Raft paper. A history comes with a trace that `check replay` plays on the real core.
-    /// Exits with 0 whether the answer is yes or no, and with 3 if a search leaves it undecided.
+    /// The answers follow Figure 2 of the Raft paper. If the command finds an execution that produces the logs, it saves a trace,
+    /// which `check replay` runs on our Raft implementation. Exits with 0 whether the answer is yes or no, and with 3 if a search
+    /// ends without an answer.
     #[command(after_help = LOGS_EXAMPLES)]
     Logs(LogsArgs),
     /// This command has moved to the program `raftlab-others`
@@ -136,23 +137,24 @@ pub enum Listed {
     Rules,
     /// The properties that must hold
     Properties,
-    /// The situations that a search must reach to prove anything
+    /// The situations that a search must reach, such as a truncated log, to show that it has tested something
     Witnesses,
 }
 
 /// Arguments of `check run`.
 #[derive(Clone, Debug, Default, Args)]
 pub struct RunArgs {
-    /// A suite or main property (see `check list`), or `all`
+    /// A suite or property that `check list` shows, or `all`
     #[arg(value_name = "NAME")]
     pub check: Option<String>,
-    /// Size of a suite's worlds
+    /// Size of the bounds that the suite uses
     #[arg(long, value_parser = one_of(TIERS), default_value = "quick", requires = "check", hide_short_help = true)]
     pub tier: Tier,
-    /// Use only world N of the suite; `check list -v` lists them. Bounds then change that world
+    /// Search only the suite's Nth world (set of bounds), as numbered by `check list -v`. Any bounds that you give override those
+    /// of that world
     #[arg(long, value_name = "N", requires = "check", hide_short_help = true)]
     pub world: Option<usize>,
-    /// Disable this rule, in `one-server` or with --walks. For a search, use `check weaken`
+    /// Disable this rule of Raft, in the suite `one-server` or with --walks. For an exhaustive search, use `check weaken`
     #[arg(long, value_name = "RULE", hide_short_help = true)]
     pub without: Option<String>,
     /// Exit with 0 instead of 3 if the check is incomplete and finds no violation
@@ -179,7 +181,7 @@ pub struct LogsArgs {
     /// Servers that miss the next election, such as n1,n4. They may restart later
     #[arg(long, value_name = "SERVERS", value_delimiter = ',')]
     pub down: Vec<String>,
-    /// A server that leads a term, such as n1@4
+    /// A known leader and its term: n1@4 means that n1 leads term 4
     #[arg(long, value_name = "SERVER@TERM")]
     pub leader: Option<String>,
 }
@@ -187,9 +189,9 @@ pub struct LogsArgs {
 /// Options of random walks.
 #[derive(Clone, Debug, Default, Args)]
 pub struct WalkArgs {
-    /// Take N random walks instead of a search
+    /// Try N random executions instead of an exhaustive search
     ///
-    /// Without bounds, they go through a world with five servers, 20 terms, crashes, snapshots and membership changes.
+    /// If you give no bounds, these random walks use five servers, 20 terms, crashes, snapshots and membership changes.
     #[arg(long, value_name = "N")]
     pub walks: Option<u64>,
     /// Maximum number of steps in one walk
@@ -316,13 +318,13 @@ pub struct FormatArgs {
 /// Arguments of `check explore`.
 #[derive(Clone, Debug, Args)]
 pub struct ExploreArgs {
-    /// Name of a suite. Without it and without bounds, the Explorer shows the four main properties
+    /// Name of a suite. If you give neither a suite nor bounds, the Explorer shows the four main properties (see `check list`)
     #[arg(value_name = "SUITE", conflicts_with_all = ["at", "without"])]
     pub check: Option<String>,
-    /// Tier of the world to open
+    /// Size of the bounds that the suite uses
     #[arg(long, value_parser = one_of(TIERS), default_value = "quick", requires = "check", hide_short_help = true)]
     pub tier: Tier,
-    /// World to open, as in `check list -v` [default: 1]
+    /// Which of the suite's worlds (sets of bounds) to open, as numbered by `check list -v` [default: 1]
     #[arg(long, value_name = "N", requires = "check")]
     pub world: Option<usize>,
     /// Disable this rule

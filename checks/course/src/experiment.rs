@@ -25,11 +25,11 @@ pub struct Experiment {
     hint: &'static str,
     columns: Knob,
     rows: Knob,
-    /// For each row, what it costs.
+    /// For each row, a sentence about the drawback of its setting.
     prices: &'static [&'static str],
     /// For each row, the number of columns in which the behaviour is ruled out by design.
     guaranteed: &'static [usize],
-    /// True if a run is best seen in its logs, and not over time.
+    /// True if a run opens in the view of the logs instead of the timeline.
     shows_logs: bool,
     /// Name of the behaviour, which a run shows if its first quantity reaches `threshold`.
     behaviour: &'static str,
@@ -69,7 +69,7 @@ pub struct Trial {
     pub(crate) scenario: String,
     /// A value for each quantity.
     values: Vec<u64>,
-    /// The same in words.
+    /// The values with their titles, as sentences for the learner.
     summary: String,
 }
 
@@ -139,7 +139,7 @@ impl Experiment {
             .find(|checked| !checked.holds)
         {
             return Err(Refused::bug(format!(
-                "the experiment expected `{}` in vain",
+                "the experiment's expectation `{}` was not met",
                 unmet.expect.what
             )));
         }
@@ -172,7 +172,7 @@ impl Experiment {
         let (label, _) = self.rows.positions[row];
         let behaviour = self.behaviour;
 
-        // A single run can be lucky, so the sentence speaks only of these runs, and needs all up to the first hit.
+        // A single run can be lucky, so the finding reports only what was seen. It needs every column up to the first hit.
         for (column, (setting, _)) in columns.iter().enumerate() {
             if self.is_shown_by(trial_at(trials, Setting { column, row })?) {
                 return Some(format!("{label}: {behaviour} first seen at {setting}"));

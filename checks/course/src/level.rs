@@ -45,9 +45,9 @@ pub struct Level {
     limits: Option<&'static str>,
     /// Story from which the position is taken, in place of the entry's trace.
     story: Option<&'static str>,
-    /// What the rule prevents, in a few words.
+    /// Short description of the damage that the rule prevents.
     prevents: &'static str,
-    /// Number of steps of that trace that prepare the position.
+    /// Number of steps of the story or trace that lead to the starting position.
     pub given: usize,
     /// A sentence about that position.
     position: &'static str,
@@ -257,7 +257,7 @@ impl Game {
         Ok(result)
     }
 
-    /// Enables the rule just before the first mistake of a win, and goes on until others can see a difference.
+    /// Replays a win with the rule enabled from its first faulty step on, until the difference is visible outside that server.
     fn with_rule(&self) -> Option<Execution> {
         let steps = &self.execution.steps;
         let mistake = steps

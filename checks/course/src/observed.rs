@@ -1,6 +1,6 @@
-//! What was observed of a run, in the same form for every backend.
+//! Observations of a run, in the same form for every backend.
 //!
-//! Goals and evidence are computed from this alone. So a session in the course, a run on real processes and a run on
+//! Goals and evidence are computed from these observations alone. So a session in the course, a run on real processes and a run on
 //! etcd are all held to the same standard.
 
 use std::collections::BTreeMap;

@@ -157,7 +157,7 @@ pub fn follow(
     Ok(show(gallery::find(rule).ok(), &model, &execution))
 }
 
-/// Does the same as [`follow`], from these servers and with all rules on.
+/// Replays `steps` like [`follow`], but starts with the given servers and enables all rules.
 pub(crate) fn follow_servers(servers: Vec<Server>, steps: &str) -> Result<ShownExecution, Refused> {
     let setup = Setup::new(Bounds {
         max_term: 4,

@@ -43,8 +43,9 @@ pub struct NodeArgs {
     pub servers: Option<u64>,
     /// Search exactly these bounds, such as restart=1,heartbeat=2, and take no random walks
     ///
-    /// NAME is `restart`, or the first word of an input, and N counts it in the whole cluster. Bounds that you leave out are
-    /// timeout=3, propose=1, and 0 for all others. Without this option, the bounds grow in stages.
+    /// NAME is `restart`, or the first word of an input to a node, such as `timeout`. N limits how often that event happens in
+    /// the whole cluster. Bounds that you leave out are timeout=3, propose=1, and 0 for all others. Without this option, the
+    /// bounds grow in stages.
     #[arg(long, value_name = "NAME=N", value_delimiter = ',', value_parser = limit)]
     pub max: Vec<(String, u32)>,
     /// What the network can do to messages
@@ -53,15 +54,17 @@ pub struct NodeArgs {
     /// Visit fewer states by searching one term after another, if the program allows it [default: on with --max and --network duplicating]
     #[arg(long, value_name = "WHEN", value_parser = one_of(SWITCH), hide_short_help = true)]
     pub term_order: Option<bool>,
-    /// Number of random executions that test, before the search, whether the view that the program reports covers its whole state
+    /// Number of random executions that test, before the search, whether the state that your program reports to the checker is
+    /// its whole state
     #[arg(long, value_name = "N", default_value_t = 200, hide_short_help = true)]
     pub audit: u64,
     /// Stop after this time, such as 90s or 10m
     ///
-    /// The audit takes extra time, and with --max, so do the tests after the search.
+    /// The limit does not include the random executions of --audit. With --max, it also excludes the tests that follow the search.
     #[arg(long = "for", value_name = "TIME", value_parser = duration_or_seconds, default_value = "2m")]
     pub timeout: Duration,
-    /// After a violation, go on until no other property has been violated for this long [default: 15s, once safety is violated]
+    /// After a violation, keep searching until this much time passes without a violation of another property [default: 15s, once
+    /// safety is violated]
     #[arg(long, value_name = "TIME", value_parser = duration_or_seconds, hide_short_help = true)]
     pub keep_going: Option<Duration>,
     /// Do not check the properties whose names contain this text, such as a rule that your Raft changes on purpose

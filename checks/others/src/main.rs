@@ -30,12 +30,12 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Model-check a Raft that is written in any language
+    /// Model-check a Raft implementation written in any language
     ///
     /// Your program runs one node, and exchanges lines of JSON with the checker, which explores every state that a small
     /// cluster of such nodes can reach.
     Node(flags::NodeArgs),
-    /// Test your solution of MIT's Raft lab in Go, in virtual time
+    /// Test your Go solution to MIT's Raft lab, on a simulated clock
     #[command(after_help = test::EXAMPLES)]
     Test(test::TestArgs),
 }

@@ -15,30 +15,30 @@ use crate::INTERRUPTED;
 
 pub const EXAMPLES: &str = "\
 Examples:
-  raftlab-others test ~/6.5840                       Test all for a minute
+  raftlab-others test ~/6.5840                       Run all tests for a minute
   raftlab-others test . --run TestFigure83C          One test with many seeds
   raftlab-others test . --run TestBackup3B --seed 7  Repeat one run exactly
   raftlab-others test . --run random --for 10m       Only inject random faults";
 
 #[derive(Debug, Args)]
 pub struct TestArgs {
-    /// Checkout of the lab. No file in it is changed
+    /// Your checkout of the lab's repository. No file in it is changed
     #[arg(value_name = "CHECKOUT")]
     checkout: PathBuf,
-    /// Run only this: `course`, `scenarios`, `random`, a test or a part of its name, a scenario, or a scenario file. With
-    /// --seed, it runs once
+    /// What to run: `course` (MIT's tests), `scenarios` (scripted faults), `random` (random faults), all or part of a test's
+    /// name, a scenario's name, or a scenario file. With --seed, the selection runs once
     #[arg(long, value_name = "NAME")]
     run: Option<String>,
-    /// End the search after this time. Its failures are then shrunk, unless you press Ctrl-C
+    /// Stop testing after this time. Failing runs are then minimized, unless you press Ctrl-C
     #[arg(long = "for", value_name = "TIME", default_value = "60s", value_parser = duration_or_seconds)]
     duration: Duration,
     /// Run everything with this many seeds, however long that takes
     #[arg(long, value_name = "N", conflicts_with = "duration", value_parser = clap::value_parser!(u64).range(1..))]
     seeds: Option<u64>,
-    /// Inject only random faults that the course's tester injects, too
+    /// Limit random faults to the kinds that MIT's own tester injects
     #[arg(long)]
     course_faults: bool,
-    /// The program `go` [default: go or go1.26.3, from the PATH]
+    /// Path of the `go` program [default: go or go1.26.3, from the PATH]
     #[arg(long, value_name = "PATH", env = "RAFTLAB_GO")]
     go: Option<PathBuf>,
 }

@@ -49,36 +49,36 @@ struct Cli {
 }
 
 const DIR_HELP: &str =
-    "Directory of the run [default: a new one in runs/, or that of the running cluster]";
+    "Directory for this run's files [default: a new one in runs/, or that of the running cluster]";
 
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Open the course, where you break a simulated cluster by hand
     Serve(ServeArgs),
-    /// Run a scenario, or list the built-in ones
+    /// Run a scenario (a scripted test), or list the built-in ones
     Run(run::RunArgs),
-    /// Watch real servers survive a crash and a partition, and take over
+    /// Watch real servers survive faults, then inject your own
     Demo(live::DemoArgs),
     /// Compare the runs of two scenarios, or of two settings
     Compare(compare::CompareArgs),
-    /// Write an example of a hand-in, or add a run to yours
+    /// Write a sample hand-in (course submission), or add a run to yours
     #[command(after_help = assignment::EXAMPLES)]
     Assignment(assignment::AssignmentArgs),
-    /// Grade one hand-in of the course, or those of a class
+    /// Grade one student's course submission, or those of a whole class
     #[command(after_help = grade::EXAMPLES)]
     Grade(grade::GradeArgs),
-    /// Start a cluster of real processes, with a live page
+    /// Start a cluster of real processes, with a live web dashboard
     Up(live::UpArgs),
-    /// Inject a fault, start a load, or add or remove a server
+    /// Inject a fault, start client load, or add or remove a server
     #[command(after_help = help::DO_EXAMPLES, after_long_help = help::lines())]
     Do {
-        /// One line of the scenario language. You can leave out `do`, as in `raftlab kill leader`
+        /// The action, written like a line of a scenario file. You can leave out `do`, as in `raftlab kill leader`
         #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true)]
         line: Vec<String>,
     },
     /// Show the role of each server, and the active faults
     Status,
-    /// Stop the cluster, check what it did, and write a report
+    /// Stop the cluster, check the run for violations, and write a report
     Down,
     /// Read from, write to and administer a cluster, like etcdctl
     Client,
@@ -86,7 +86,7 @@ enum Command {
     Drill(drill::DrillArgs),
     /// Inject random faults under load, and check that Raft recovers
     Random(RandomArgs),
-    /// Judge a recorded run again, and rewrite its report
+    /// Check a recorded run again, and rewrite its report
     Report(report::ReportArgs),
     /// Delete old runs
     Clean(clean::CleanArgs),

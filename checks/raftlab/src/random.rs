@@ -57,7 +57,7 @@ const CHUNK: usize = 64;
 /// Arguments of `raftlab random`.
 #[derive(Clone, Debug, Args)]
 pub struct RandomArgs {
-    /// Number of seeds to try, counting up from --seed. Some seeds have two runs
+    /// Number of seeds to try, counting up from --seed. Some seeds get a second run, which simulates maintenance such as restoring a backup
     #[arg(long, value_name = "N", default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     pub seeds: u64,
     /// How long to inject faults in each run
@@ -69,10 +69,10 @@ pub struct RandomArgs {
     /// Do not shrink a failing run: keep all of its faults, even those that the failure does not depend on
     #[arg(long, hide_short_help = true)]
     pub no_shrink: bool,
-    /// Disable this rule of Raft, and count the seeds until a violation
+    /// Disable this rule of Raft, and count how many seeds it takes to find a violation
     ///
-    /// This also takes the name of a bug. `all` tries each rule and bug in turn, and `procedures` tries each bug in the
-    /// operator's procedures. If you name only one, the failing scenario is saved.
+    /// You can also name a known bug to inject. `all` tries each rule and bug in turn, and `procedures` tries each bug in
+    /// maintenance procedures, such as restoring a backup. If you name only one rule or bug, the failing scenario is saved.
     #[arg(long, value_name = "RULE", num_args = 1..)]
     pub without: Option<Vec<String>>,
     /// Simulate an operator in every run, who takes and restores backups, moves and adds servers, and brings back old

@@ -279,5 +279,5 @@ fn each_file_of_a_class_gets_its_own_row() {
     );
 
     fs::write(dir.join("marks.csv"), "a teacher's own file").unwrap();
-    expect(dir, "grade class --csv marks.csv", 65, "exists already");
+    expect(dir, "grade class --csv marks.csv", 65, "already exists");
 }

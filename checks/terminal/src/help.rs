@@ -9,7 +9,7 @@ use clap_mangen::Man;
 /// Makes `--help` print the short help, in the program and in all its commands.
 pub fn brief(program: Command) -> Command {
     let about = format!(
-        "Print this; `{} help COMMAND` prints more",
+        "Print help; `{} help COMMAND` prints more",
         program.get_name()
     );
     let flag = Arg::new("help").short('h').long("help").help(about);

@@ -19,10 +19,10 @@ use clap::{Args, ValueEnum};
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Options of all commands")]
 pub struct Common {
-    /// Directory of the run [default: a new one in runs/]
+    /// Output directory [default: a new one in runs/]
     #[arg(long, global = true, value_name = "DIR")]
     pub dir: Option<PathBuf>,
-    /// Print a `table`, `simple` lines, or `json`
+    /// Output format: `table`, `simple` or `json`
     #[arg(
         short,
         long,
@@ -33,7 +33,7 @@ pub struct Common {
     )]
     #[arg(hide_default_value = true, hide_possible_values = true)]
     pub write_out: WriteOut,
-    /// Seed that repeats all random choices
+    /// Random seed, to make a run reproducible
     ///
     /// A simulated scenario has the seed 1 by default. Anything else gets a random seed, which is printed.
     #[arg(long, global = true, value_name = "N")]
@@ -83,7 +83,7 @@ impl FromStr for Shard {
             return Ok(Shard { part, parts });
         }
         Err(format!(
-            "`{text}` is not a part: write 2/4 for the second of four"
+            "`{text}` is not a shard: write 2/4 for the second of four shards"
         ))
     }
 }

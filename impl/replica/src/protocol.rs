@@ -52,7 +52,7 @@ pub const FLAGS: [(&str, &str, &str); 9] = [
         "snapshot-count",
         "N",
         "Take a snapshot after this many log entries instead, whatever their size. With 0, a snapshot is taken only \
-         when the quota demands one",
+         when --quota-backend-bytes requires one",
     ),
     (
         "disk-io",

@@ -47,7 +47,7 @@ const WAS_REMOVED: &str =
     "was removed from this cluster, and a name is never used twice: choose a new one";
 const SILENT: &str = "does not acknowledge new entries within an election timeout: check that it runs, is \
                       reachable, and can write to its disk, then promote it";
-const NO_MAJORITY: &str = "the cluster would stop, because no majority of the remaining voters stores new entries in \
+const NO_MAJORITY: &str = "the cluster would stop, because too few of the remaining voters acknowledge new entries in \
                            time. First repair or remove";
 const REPLACED: &str =
     "another leader overwrote the entry, so it never takes effect: send the request again";
@@ -273,7 +273,7 @@ impl App {
         let problem = match exceeded {
             Exceeded::Log => return error_response(Code::Busy, LOG_FULL),
             Exceeded::Store => format!(
-                "the store is full: this value does not fit into the quota of {quota}. Reads and deletes still work. \
+                "the store is full: this value would exceed the quota of {quota}. Reads and deletes still work. \
                  Delete keys that you no longer need"
             ),
             Exceeded::Responses => format!(

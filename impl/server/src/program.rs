@@ -230,7 +230,7 @@ fn stop_or_exit(name: ServerId, server: Arc<OnceLock<Handle>>, reason: &'static 
     // Printing blocks if nothing reads stderr.
     thread::spawn(|| {
         eprintln!(
-            "error: the server did not stop within {} s: its disk stalls, or a fault pauses it. The process \
+            "error: the server did not stop within {} s: its disk has stalled, or an injected fault has paused it. The process \
                  exits without waiting any longer. Everything that was acknowledged is on disk",
             STOP_TIMEOUT.as_secs()
         );

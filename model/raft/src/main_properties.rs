@@ -83,7 +83,7 @@ fn has_committed(leader: Observed, server: Observed) -> CheckResult {
 pub const CURRENT_TERM_COMMIT_RULE: Property = Property {
     name: "current-term commit rule",
     section: "§5.4.2, Figure 2",
-    statement: "a leader advances commitIndex only to an entry of its own term that a majority's matchIndex covers",
+    statement: "a leader advances commitIndex only to an entry of its own term that a majority has stored, according to matchIndex",
     check: Check::Step(current_term_commit_rule),
 };
 

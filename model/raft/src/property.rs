@@ -110,7 +110,7 @@ pub const PROPERTIES: &[Property] = &[
     Property {
         name: "State Machine Safety",
         section: "§5.4.3, Figure 3",
-        statement: "no two servers, and no two incarnations of a server, apply different entries at the same index",
+        statement: "no two different entries are ever applied at the same index, on any server, even across restarts",
         check: Check::All(safety::state_machine_safety),
     },
     Property {
@@ -177,13 +177,15 @@ pub const PROPERTIES: &[Property] = &[
     Property {
         name: "persistent state is on disk",
         section: "§5.1, Figure 2",
-        statement: "once all of a server's writes have finished, its disk holds its current term, vote, log, snapshot and lease promise",
+        statement: "once all of a server's writes have finished, its disk holds its current term, vote, log and snapshot, \
+                    and any promise not to vote during a leader's lease",
         check: Check::One(fields::disk_is_up_to_date),
     },
     Property {
         name: DERIVED_STATE,
         section: "raftlab-core",
-        statement: "every field that is derived from other fields, such as the current configuration or the bytes in flight, has the value that its definition gives",
+        statement: "every field that is derived from other fields, such as the current configuration or the bytes in flight, \
+                    has the value that its definition gives",
         check: Check::One(fields::derived_state_is_correct),
     },
     Property {
@@ -195,7 +197,7 @@ pub const PROPERTIES: &[Property] = &[
     Property {
         name: "replies are true",
         section: "§5.3, Figure 2",
-        statement: "a server answers requests, acknowledges only entries that it has, lets its lease promises expire, and ignores impossible or late inputs",
+        statement: "a server answers requests, acknowledges only entries that it has, stops withholding its vote when a leader's lease has expired, and ignores invalid or outdated inputs",
         check: Check::Core(interface::replies_are_true),
     },
     Property {
@@ -207,37 +209,43 @@ pub const PROPERTIES: &[Property] = &[
     Property {
         name: "requests are answered",
         section: "§8, raftlab-core",
-        statement: "each request immediately gets an answer that matches the server's state, and each accepted read is later answered or refused exactly once",
+        statement: "each request is immediately accepted or refused, as the server's state requires, and each accepted read \
+                    is later answered or refused exactly once",
         check: Check::Core(interface::requests_are_answered),
     },
     Property {
         name: "windows are respected",
         section: "D 10.2.2",
-        statement: "a leader sends more data to a follower only while that follower's window has room; the window grows with replies, and shrinks with losses",
+        statement: "a leader sends more data to a follower only while the unacknowledged data fits into a window, which \
+                    grows with replies, and shrinks with losses",
         check: Check::Core(flow::windows_are_respected),
     },
     Property {
         name: "needed entries are kept",
         section: "D 5.1",
-        statement: "a leader keeps entries that its snapshot already covers, up to a size limit, so that a slightly lagging follower needs no snapshot",
+        statement: "a leader keeps entries that its snapshot already covers, up to a size limit, so that a slightly lagging \
+                    follower needs no snapshot",
         check: Check::Core(flow::needed_entries_are_kept),
     },
     Property {
         name: "timers restart for a cause",
         section: "§5.2, D 9.6",
-        statement: "only the leader's message, a granted vote or an election restarts an election timer, and nothing delays a leader's timers",
+        statement: "only a message from the leader, a granted vote or an election restarts an election timer, and nothing \
+                    delays a leader's timers",
         check: Check::Core(causes::timers_restart_for_a_cause),
     },
     Property {
         name: "terms rise for a cause",
         section: "§5.1, D 3.10, 9.6",
-        statement: "a server raises its term only to the term of a received message, or by one after it times out, wins a pre-vote or receives TimeoutNow",
+        statement: "a server changes its term only by adopting a message's higher term, or by incrementing it after it times \
+                    out, wins a pre-vote or receives TimeoutNow",
         check: Check::Core(causes::terms_rise_for_a_cause),
     },
     Property {
         name: "leaders step down for a cause",
         section: "§5.1, D 4.2.2, 6.2",
-        statement: "a leader must step down when it fails check-quorum, and otherwise does so only when it sees a later term or its own removal is committed",
+        statement: "a leader must step down when it no longer hears from a majority (with check-quorum on), and otherwise \
+                    does so only when it sees a later term or its own removal is committed",
         check: Check::Core(causes::leaders_step_down_for_a_cause),
     },
     Property {
@@ -249,7 +257,7 @@ pub const PROPERTIES: &[Property] = &[
     Property {
         name: "servers do their part",
         section: "Figure 2",
-        statement: "a server votes, campaigns, accepts entries and serves its followers whenever the protocol allows it",
+        statement: "a server votes, campaigns, accepts entries and replicates its log whenever the protocol allows it",
         check: Check::Core(progress::servers_do_their_part),
     },
 ];

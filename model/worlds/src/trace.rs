@@ -455,7 +455,7 @@ fn parse_fact(line: usize, text: &str) -> Result<(String, String), TraceError> {
         Some((key, value)) if is_key(key) => Ok((key.trim().to_string(), value.to_string())),
         _ => Err(TraceError::new(
             line,
-            format!("`{text}` is not a fact: expected a key, and its value from column 11 on"),
+            format!("`{text}` is not a fact: expected a key, then a value starting at column 11"),
         )),
     }
 }

@@ -10,9 +10,9 @@ use super::{Choices, one_of};
 
 /// Bounds of a world. Each one that is omitted has its default, or with `--world`, the value of that world.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
-#[command(next_help_heading = "Bounds (for all servers together; `check help run` lists all)")]
+#[command(next_help_heading = "Bounds (totals for the whole cluster; `check help run` lists more)")]
 pub struct BoundsArgs {
-    /// Servers, including later ones [default: 3]
+    /// Servers, including any added later [default: 3]
     #[arg(long, value_name = "N", value_parser = RangedU64ValueParser::<usize>::from(1..=9))]
     pub servers: Option<usize>,
     /// Voters at the start [default: all]
@@ -44,7 +44,7 @@ pub struct BoundsArgs {
     /// Maximum number of times that a leader tells its followers of a commit without waiting for a heartbeat [default: 0]
     #[arg(long, value_name = "N", hide_short_help = true)]
     pub max_announcements: Option<u32>,
-    /// Maximum number of times that a server handles two inputs together, and may join its messages [default: 0]
+    /// Maximum number of times that a server handles two inputs together, and may merge the resulting messages [default: 0]
     #[arg(long, value_name = "N", hide_short_help = true)]
     pub max_groups: Option<u32>,
     /// Crashes, each with a restart [default: 0]
@@ -55,12 +55,12 @@ pub struct BoundsArgs {
     /// Maximum number of leadership transfers [default: 0]
     #[arg(long, value_name = "N", hide_short_help = true)]
     pub max_transfers: Option<u32>,
-    /// Membership changes. A new voter takes two: it joins as a learner first [default: 0]
+    /// Membership changes. Adding a voter takes two: add a learner, then promote it [default: 0]
     #[arg(long, value_name = "N")]
     pub max_changes: Option<u32>,
     /// Never remove a server [default: off]
     ///
-    /// The operator adds a learner, and promotes it before it adds the next one.
+    /// Each new server joins as a learner, and is promoted to a voter before the next one joins.
     #[arg(long)]
     pub only_add: bool,
     /// Snapshots taken [default: 0]
@@ -75,7 +75,7 @@ pub struct BoundsArgs {
     /// Maximum number of unacknowledged entries for each follower (pipelining) [default: 1]
     #[arg(long, value_name = "N", value_parser = RangedU64ValueParser::<usize>::from(1..=16), hide_short_help = true)]
     pub max_window: Option<usize>,
-    /// Maximum number of entries that a leader keeps behind its snapshot for a follower [default: 0]
+    /// Maximum number of entries that a leader keeps for a lagging follower although its snapshot covers them [default: 0]
     #[arg(long, value_name = "N", hide_short_help = true)]
     pub max_kept: Option<u32>,
     /// atomic or buffered writes [default: atomic]
@@ -83,12 +83,13 @@ pub struct BoundsArgs {
     /// An atomic write is durable at once. A buffered one needs a separate sync step, and a crash before that can lose it.
     #[arg(long, value_parser = one_of(DISKS), value_name = "KIND", hide_possible_values = true)]
     pub disk: Option<Disk>,
-    /// duplicating, nonduplicating or ordered; all lose messages [default: duplicating]
+    /// duplicating, nonduplicating or ordered; all can lose messages [default: duplicating]
     ///
-    /// The first two also reorder messages. Any message can be delayed for ever, which includes every partition.
+    /// The `duplicating` and `nonduplicating` networks also reorder messages. Any message can be delayed for ever, so the search
+    /// covers every network partition.
     #[arg(long, value_name = "KIND")]
     pub network: Option<NetworkKind>,
-    /// Turn off all reductions, including symmetry, and let removed servers rejoin. The search visits many more states
+    /// Turn off all state-space reductions, including symmetry, and let removed servers rejoin. The search visits many more states
     #[arg(long, hide_short_help = true)]
     pub unreduced: bool,
     /// Optional features of Raft.

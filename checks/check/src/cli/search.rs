@@ -21,7 +21,7 @@ pub(super) const ENGINES: Choices<Engine> = &[
     (
         "stateright-bfs",
         Engine::StaterightBfs,
-        "Breadth first. Finds the shortest counterexample with one thread",
+        "Breadth first. Finds the shortest counterexample if it runs on one thread",
     ),
     ("stateright-dfs", Engine::StaterightDfs, "Depth first"),
     (
@@ -35,17 +35,17 @@ const REDUCTIONS: Choices<Reductions> = &[
     (
         "dead",
         Reductions::NONE,
-        "Drop the messages that the core would ignore from now on. Stateright's engines do this too",
+        "Drop the messages that their receiver would ignore from now on. Stateright's engines do this too",
     ),
     (
         "replies",
         Reductions::REPLIES,
-        "As `dead`, and also send a reply at once if it changes no server",
+        "As `dead`, and also send a reply at once if that changes no server's state",
     ),
     (
         "all",
         Reductions::ALL,
-        "As `replies`, and also search one term after another, in worlds where that is sound",
+        "As `replies`, and also search one term after another, where the bounds make that sound",
     ),
     (
         "audited",
@@ -53,7 +53,7 @@ const REDUCTIONS: Choices<Reductions> = &[
             all_premises: true,
             ..Reductions::ALL
         },
-        "As `all`, but test the assumptions behind the order of terms in every case, not only in a sample",
+        "As `all`, but check the assumptions of the term-by-term search on every skipped step, not only on a sample",
     ),
 ];
 
@@ -64,8 +64,7 @@ pub struct SearchArgs {
     /// Search engine
     #[arg(long, value_parser = one_of(ENGINES), default_value = "raftlab", hide_short_help = true)]
     pub engine: Engine,
-    /// Number of threads [default: all cores, or 1 for stateright's engines, which may miss the shortest counterexample
-    /// with more]
+    /// Number of threads [default: all cores, or 1 for stateright's engines, which may miss the shortest counterexample on several threads]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024), hide_short_help = true)]
     pub threads: Option<u16>,
     /// Reductions that let the search visit fewer states. To use none at all, pass --unreduced [default: all, or dead with
@@ -90,8 +89,8 @@ pub struct SearchArgs {
     /// Continue on disk, in this directory, when --max-memory is reached. Implies --fingerprints
     #[arg(long, value_name = "DIR", conflicts_with_all = ["exact", "hosts", "checkpoint", "resume"], hide_short_help = true)]
     pub spill: Option<PathBuf>,
-    /// Divide the search among several processes. FILE has one `host:port` per line. Start each process with the same
-    /// world and file. Implies --fingerprints
+    /// Divide the search among several processes. FILE has one `host:port` per line. Start each process with the same bounds and
+    /// the same file. Implies --fingerprints
     #[arg(
         long,
         value_name = "FILE",
@@ -113,15 +112,14 @@ pub struct SearchArgs {
 #[command(next_help_heading = "Search")]
 pub struct EngineArgs {
     /// Search only one of several states that differ only in the names of the servers [default: on; always off with
-    /// more than six servers, and in unreduced worlds]
+    /// more than six servers, and whenever reductions are off, as with --unreduced]
     #[arg(long, value_parser = one_of(SWITCH), value_name = "WHEN", hide_short_help = true)]
     pub symmetry: Option<bool>,
-    /// Recognize visited states by comparing whole states, or 108-bit fingerprints if symmetry is on. This is the default
-    /// in the quick tier
+    /// Recognize visited states by comparing whole states, or 108-bit fingerprints if symmetry is on. This is the default with --tier quick
     #[arg(long, conflicts_with = "fingerprints", hide_short_help = true)]
     pub exact: bool,
     /// Recognize visited states by 64-bit fingerprints. This takes less memory, but can miss a state, so the report gives
-    /// the probability of that. This is the default in the deep tier
+    /// the probability of that. This is the default with --tier deep
     #[arg(long, hide_short_help = true)]
     pub fingerprints: bool,
     /// Seed of the fingerprints: searches with different seeds miss different states. Implies --fingerprints

@@ -1,4 +1,4 @@
-//! What a hand-in has, and what it still lacks. The course shows this to the learner, and a check to the teacher.
+//! The checklist of finished and missing parts of a hand-in. The learner sees it in the course, and the teacher when grading.
 
 use std::collections::BTreeSet;
 
@@ -91,7 +91,7 @@ pub struct WriteUp {
     mapped: usize,
     /// Number of required tasks with an explanation of their own.
     explained: usize,
-    /// For each task, what the learner has to do next.
+    /// The learner's next step in each task, or `None` if the task is finished.
     next_steps: Vec<Option<&'static str>>,
     /// Needed guarantees that explain no task so far.
     unused: Vec<Guarantee>,

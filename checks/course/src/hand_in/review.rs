@@ -237,7 +237,7 @@ impl<'a> Evidence<'a> {
         let captured = trials
             .find(|trial| experiment.is_shown_by(trial))
             .filter(|_| !results.findings.contains(&None))
-            .ok_or("it does not show for each row where the behaviour begins")?;
+            .ok_or("the experiment is unfinished: too few settings were measured")?;
         let session = session::play(&captured.scenario, cancel).map_err(unplayable)?;
         Evidence::checked(Cow::Owned(session.observed), Vec::new(), Some(results))
     }

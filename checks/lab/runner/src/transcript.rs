@@ -198,7 +198,7 @@ impl fmt::Display for Checked {
             return Ok(());
         };
         match (outcome, self.details.first()) {
-            (ExpectedOutcome::Done, _) => f.write_str(": the client was told that it succeeded"),
+            (ExpectedOutcome::Done, _) => f.write_str(": the client's request succeeded"),
             (ExpectedOutcome::Unknown, _) => {
                 f.write_str(": the client got no answer, and cannot know the outcome")
             }

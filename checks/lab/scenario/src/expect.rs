@@ -128,7 +128,7 @@ pub const CONDITIONS: &[Form<Expected>] = &[
     ),
     Form::new(
         "same leader",
-        "the leader and its term stay the same: `for 4s`",
+        "the leader and its term stay the same; add a duration, such as `for 4s`",
         |_| Ok(Expected::SameLeader),
     ),
     Form::new(
@@ -138,7 +138,7 @@ pub const CONDITIONS: &[Form<Expected>] = &[
     ),
     Form::new(
         "members caught up",
-        "the same, but only for the members of the leader's configuration",
+        "like `all caught up`, but only for the members of the leader's configuration",
         |_| Ok(Expected::MembersCaughtUp),
     ),
     Form::new(
@@ -148,7 +148,7 @@ pub const CONDITIONS: &[Form<Expected>] = &[
     ),
     Form::new(
         "a request succeeds every 300ms",
-        "no pause between successful requests is longer: `for 5s`",
+        "no pause between successful requests is longer than this; add a duration, such as `for 5s`",
         |words| words.time().map(Expected::RequestsSucceedEvery),
     ),
     Form::new(
@@ -211,7 +211,7 @@ pub const CONDITIONS: &[Form<Expected>] = &[
     ),
     Form::new(
         "n1 lags at most 50 entries",
-        "the server keeps up with the leader's commits: `for 5s`",
+        "the server keeps up with the leader's commits; add a duration, such as `for 5s`",
         |words| {
             Ok(Expected::KeepsUp(
                 words.name()?,
@@ -221,12 +221,12 @@ pub const CONDITIONS: &[Form<Expected>] = &[
     ),
     Form::new(
         "n1 silent",
-        "the server runs, but sends no message: `for 5s`",
+        "the server runs, but sends no message; add a duration, such as `for 5s`",
         |words| words.name().map(Expected::Silent),
     ),
     Form::new(
         "n1 takes at most 3 snapshots",
-        "the server takes or installs no more snapshots than this: `for 5s`",
+        "the server takes or installs no more snapshots than this; add a duration, such as `for 5s`",
         |words| {
             Ok(Expected::FewSnapshots(
                 words.name()?,

@@ -251,7 +251,7 @@ pub const FAULTS: &[Form<Fault>] = &[
     }),
     Form::new(
         "link n1 n2 [drop 10%] [delay 5ms] [jitter 2ms] [duplicate 1%] [mtu 1280] [one-way]",
-        "makes a link lose, delay or duplicate datagrams, or drop those that need a larger packet; in both directions by default",
+        "makes a link lose, delay or duplicate datagrams, or drop those that exceed the MTU; in both directions by default",
         link,
     ),
     Form::new(
@@ -349,12 +349,12 @@ pub const FAULTS: &[Form<Fault>] = &[
     ),
     Form::new(
         "restore-disk SERVER",
-        "replaces a stopped server's log with that copy",
+        "replaces a stopped server's log with the copy that `copy-disk` made",
         |words| Ok(Fault::Data(words.target()?, DataFault::Restore)),
     ),
     Form::new(
         "edit-cluster n3 n1,n2,n3,n4",
-        "gives a server the wrong initial voters at its next start; on other systems, it also gets an empty disk",
+        "gives a server the wrong initial voters at its next start; on etcd and hashicorp, it also gets an empty disk",
         |words| {
             Ok(Fault::EditCluster {
                 server: words.name()?,

@@ -414,7 +414,7 @@ impl<N: Node> Nodes<N> {
         )
     }
 
-    /// Does not check the property or [rule](raft) with this name, for example because it is known to be violated.
+    /// Skips the property or [rule](raft) with this name, for example because it is known to be violated.
     /// With [`PANIC`], a search leaves out the steps that panic.
     #[must_use]
     pub fn skip(mut self, name: &'static str) -> Self {

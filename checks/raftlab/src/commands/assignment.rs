@@ -29,18 +29,19 @@ Examples:
 /// Arguments of `raftlab assignment`.
 #[derive(Clone, Debug, Args)]
 pub struct AssignmentArgs {
-    /// A new file for the example, or with --import, your hand-in
+    /// File to create for the sample or, with --import, your own hand-in file
     path: PathBuf,
-    /// Add the run in this directory to the hand-in. It can be from `demo`, from `up`, or from `run` with your seed
+    /// Add the run in this directory to the hand-in. The run can come from `demo`, from `up`, or from `run` with the seed that is
+    /// derived from your name
     #[arg(long, value_name = "RUN", group = "mode")]
     import: Option<PathBuf>,
-    /// Task that the imported run solves, such as `truncated` [default: all open tasks that it solves]
+    /// Task that the imported run solves, such as `truncated` [default: all unsolved tasks that it solves]
     #[arg(long, requires = "import")]
     task: Option<String>,
-    /// Name of the learner, if --import starts a new hand-in
+    /// Name of the student, if --import starts a new hand-in
     #[arg(long, requires = "import")]
     name: Option<String>,
-    /// Make the example from runs on these servers, for all tasks on udp, and elsewhere for the required ones that they can show
+    /// Build the sample from runs on this backend. `udp` runs all tasks; the other backends run only the required tasks that they support
     #[arg(long, value_enum, value_name = "WHERE", group = "mode")]
     on: Option<BackendKind>,
 }
@@ -62,7 +63,7 @@ fn write_example(args: &AssignmentArgs, common: &Common, console: &Console) -> R
     let path = &args.path;
     if path.exists() {
         return Err(Failure::data(format!(
-            "{} exists already: to grade it, use `raftlab grade`; to write the example, choose another name",
+            "{} already exists: to grade it, use `raftlab grade`; to write the example, choose another name",
             path.display()
         )));
     }

@@ -21,7 +21,7 @@ use crate::live::supervise;
 /// Arguments of `raftlab compare`.
 #[derive(Clone, Debug, Args)]
 #[command(
-    after_help = "In the table, ≠ marks the rows that differ by more than noise. Any difference in what happened \
+    after_help = "In the table, ≠ marks the rows that differ by more than noise. Any difference in the events of the two runs \
                   counts. Numbers of operations must differ by more than 10 % and by at least 5, times by more than \
                   10 % and by at least 1 ms, and percentages by at least 5 points."
 )]
@@ -32,7 +32,7 @@ pub struct CompareArgs {
     other: Option<String>,
     #[command(flatten)]
     variant: Variant,
-    /// Change a setting of the second run, as --set does for the first. `servers=N` changes its size
+    /// Change a setting of the second run, as --set does for the first. `servers=N` changes the size of the second cluster
     #[arg(long, value_name = "KEY=VALUE")]
     vs: Vec<Setting>,
 }
@@ -54,7 +54,7 @@ pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result
     let second_settings = args.second_settings()?;
     if second == first && args.variant.settings == second_settings {
         return Err(Failure::usage(
-            "the two runs would be the same: give another scenario, or a difference, as in \
+            "the two runs would be the same: give a second scenario or different settings, as in \
              `raftlab compare rejoin --set pre-vote=off --vs pre-vote=on`",
         ));
     }

@@ -14,7 +14,7 @@ use raftlab_terminal::console::Console;
 
 /// Examples for the help text.
 pub const EXAMPLES: &str = "\
-All evidence is computed again. Explanations are shown, but not judged.
+Every solution is checked again. Written explanations are shown, but not graded.
 
 Examples:
   raftlab grade hand-in.html   Grade one hand-in, in detail
@@ -23,13 +23,13 @@ Examples:
 /// Arguments of `raftlab grade`.
 #[derive(Clone, Debug, Args)]
 pub struct GradeArgs {
-    /// A hand-in, as “Save the hand-in” in the course makes it, or a folder of them
+    /// A file that a student saved with the course's “Save the hand-in” button, or a folder of such files
     path: PathBuf,
     /// Tasks and puzzles that must be solved, such as write,lease,exercise-vote, or groups: `all` (the tasks of all lessons),
     /// `levels`, `exercises`, `incidents` [default: the seven tasks of the assignment]
     #[arg(long, value_name = "TASKS", value_delimiter = ',')]
     require: Vec<String>,
-    /// New file for the results of a folder [default: grades.csv in that folder, or grades-2.csv if that exists]
+    /// CSV file to create when grading a folder [default: grades.csv in that folder, or grades-2.csv if that exists]
     #[arg(long, value_name = "FILE")]
     csv: Option<PathBuf>,
 }

@@ -39,7 +39,7 @@ Exit codes:
   12  VIOLATED: a property is broken  70  ERROR: the run could not continue
   15  VACUOUS: too little happened    74  File or network error
 
-13 is VIOLATED because the cluster did not recover.
+Exit code 13 also means VIOLATED: the cluster did not recover from the faults.
 
 `raftlab completions bash` prints a completion script for your shell.";
 
@@ -54,7 +54,7 @@ Examples, for a cluster that `raftlab up` has started:
   raftlab heal                       Repair all links, disks and clocks
   raftlab add n4                     Add a server
 
-`raftlab help do` lists all lines.";
+`raftlab help do` lists all commands and faults.";
 
 /// Words that people try, and the command that does what they mean.
 const HINTS: [(&[&str], &str); 9] = [

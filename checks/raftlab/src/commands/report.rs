@@ -14,10 +14,10 @@ use crate::live::directory::{self, PAGE};
 /// Arguments of `raftlab report`.
 #[derive(Clone, Debug, Args)]
 pub struct ReportArgs {
-    /// The directory of a run, or a directory with the journals of all servers (see `raftlab-server --record DIR`)
+    /// The directory of a run, or a directory with the journals (recorded inputs) of all servers (see `raftlab-server --record DIR`)
     dir: PathBuf,
-    /// Name a process that was killed, so that its journal may end abruptly. For example, `n1-2` is the second start of
-    /// n1. Only for journals that are not part of a run
+    /// A process that was killed, whose journal is therefore allowed to end abruptly. For example, `n1-2` is the second start of
+    /// n1. Use this only for journals that are not in the directory of a run
     #[arg(long, value_name = "INCARNATION", value_parser = incarnation)]
     killed: Vec<IncarnationId>,
 }

@@ -14,15 +14,15 @@ pub struct Settings {
     /// Number of servers to start with
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=SERVERS_MAX))]
     pub servers: Option<u64>,
-    /// Set a flag of all servers, such as pre-vote=off
+    /// Set a flag on every server, such as pre-vote=off
     ///
     /// The manual page lists the flags, under `raftlab server`. With --on, `etcd=PATH` or `hashicorp=PATH` chooses the program.
     ///
     /// The simulator also has `link-latency=1ms..5ms`, `sync-latency=1ms..5ms`, `link-bandwidth=125MB`,
-    /// `disk-bandwidth=250MB` and `reorder=on`. With `buggify=20s`, delays and failures inside the servers that are
-    /// otherwise rare are frequent for that long, so an expectation with a time limit may fail.
+    /// `disk-bandwidth=250MB` and `reorder=on`. With `buggify=20s`, normally rare delays and failures inside the servers become
+    /// frequent for 20 seconds, so a scenario's `expect` line may miss its time limit.
     ///
-    /// Its servers have limits that real ones do not let you set: `window-bytes`, `message-entries`, `chunk-bytes`,
+    /// On simulated servers, you can also set limits that are fixed on real ones: `window-bytes`, `message-entries`, `chunk-bytes`,
     /// `kept-bytes`, `segment-bytes`, `max-sessions`, `max-uncommitted`, `max-wait` and `applied-at-once`.
     #[arg(long, value_name = "KEY=VALUE", value_parser = flag)]
     pub set: Vec<Setting>,

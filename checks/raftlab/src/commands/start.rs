@@ -51,7 +51,7 @@ pub struct RunOptions {
     pub no_record: bool,
     /// Keep the servers' data, even if nothing went wrong
     ///
-    /// This also keeps recordings above 20 MB.
+    /// This also keeps recordings of the servers' inputs that are larger than 20 MB.
     #[arg(long)]
     pub keep_data: bool,
 }

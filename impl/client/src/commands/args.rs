@@ -20,7 +20,7 @@ pub struct Cli {
     /// Flags of every command.
     #[command(flatten)]
     pub(super) common: Common,
-    /// Print this; `raftlab client help COMMAND` prints more
+    /// Print help; `raftlab client help COMMAND` prints more
     #[arg(short, long, global = true, action = ArgAction::HelpShort)]
     help: Option<bool>,
 }
@@ -41,10 +41,11 @@ pub struct Common {
         value_name = "HOST:PORT,…"
     )]
     pub endpoints: Option<String>,
-    /// For `endpoint` and `watch`: use all members of the cluster, not only the endpoints
+    /// For `endpoint` and `watch`: use all members of the cluster, not only those in --endpoints
     #[arg(long, global = true)]
     pub cluster: bool,
-    /// For writes: do not open a session. A write is then not retried if it may have taken effect
+    /// For writes: do not open a client session, which lets servers detect duplicates. A write is then not retried if it may have
+    /// taken effect
     #[arg(long, global = true, hide_short_help = true)]
     pub no_session: bool,
     /// Look for the leader only among the endpoints. Use this if the leader advertises an address that the client cannot

@@ -211,7 +211,7 @@ impl Context<'_> {
         let old_leader = self.server(client.server()).status().await;
         if old_leader.is_ok_and(|status| status.server == to) {
             self.note(&format!(
-                "{to} is the leader already; if it was transferring leadership, that is cancelled"
+                "{to} is already the leader; any leadership transfer in progress is cancelled"
             ));
         }
 

@@ -273,7 +273,7 @@ fn check_empty(flag: &str, dir: &Path) -> Result<(), Failure> {
         return Ok(());
     }
     Err(Failure::usage(format!(
-        "{flag} {} is not empty: choose a new directory, or move this one away",
+        "{flag} {} is not empty: choose a new directory, or move this one elsewhere",
         dir.display()
     )))
 }

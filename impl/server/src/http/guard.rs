@@ -45,7 +45,7 @@ impl Access {
             Foreign::Host(name) => format!(
                 "unknown host name `{name}`: use the server's IP address, or add the name to --host-whitelist"
             ),
-            Foreign::Site => "requests from web pages of other sites are refused".into(),
+            Foreign::Site => "cross-site requests from browsers are refused".into(),
         })
     }
 }

@@ -46,9 +46,9 @@ pub enum StartError {
     NoRoom(String),
     /// `--initial-cluster` differs from the first start.
     #[error(
-        "--initial-cluster names the members {now}, but at the first start it named {first}: restore the flag. To \
+        "--initial-cluster lists the members {now}, but at the first start it listed {first}: change it back. To \
          change the members, use `raftlab client member add` and `raftlab client member remove`. If servers start with different members, \
-         two majorities may share no server"
+         two majorities might not overlap"
     )]
     OtherMembers {
         /// Initial members at the first start.

@@ -93,7 +93,7 @@ pub struct Flags {
     #[command(flatten)]
     pub raft: RaftFlags,
     /// Limit on the total size of keys and values; puts that would exceed it are refused. The disk needs six times this
-    /// size, plus 40 MiB. Give all servers the same
+    /// size, plus 40 MiB. Use the same value on all servers
     #[arg(long, value_name = "SIZE", value_parser = quota, default_value_t = Quota::DEFAULT, hide_short_help = true)]
     pub quota_backend_bytes: Quota,
     /// Whether writes to the write-ahead log are synced to disk
@@ -137,10 +137,10 @@ pub struct Flags {
     /// Stop when stdin closes: for a supervisor that holds the other end of the pipe. After any input, a leader hands over first
     #[arg(long, hide = true)]
     pub until_stdin_closes: bool,
-    /// Start even if --initial-cluster differs from the first start. Unsafe: two leaders may be elected in one term
+    /// Start even if --initial-cluster has changed since this server first started. Unsafe: two leaders may be elected in one term
     #[arg(long, hide_short_help = true)]
     pub unsafe_initial_cluster: bool,
-    /// Print the usual flags; `raftlab man` has all of them
+    /// Print the common flags; `raftlab man` has all of them
     #[arg(short, long, action = ArgAction::HelpShort)]
     help: Option<bool>,
 }
@@ -264,7 +264,7 @@ impl Flags {
             self.insecure || self.reverse_proxy.is_some() || self.listen_http.ip().is_loopback();
         if !is_allowed {
             return Err(Failure::usage(format!(
-                "--listen-http {}: every machine that reaches this address could read and write, because requests \
+                "--listen-http {}: any machine that can reach this address could read and write, because requests \
                  are not authenticated. Listen on 127.0.0.1 behind a reverse proxy on this machine, allow a proxy on \
                  another machine with --reverse-proxy, or accept the risk with --insecure",
                 self.listen_http
@@ -316,7 +316,7 @@ impl Flags {
             ))),
             Some(entry) => Ok(entry),
             None if is_everywhere => Err(Failure::usage(format!(
-                "other servers cannot send to --listen-peer {listen}: set --advertise-peer to this machine's host \
+                "other servers cannot reach --listen-peer {listen}: set --advertise-peer to this machine's host \
                  name or IP address, with the port"
             ))),
             None => Ok(listen.into()),
@@ -394,7 +394,7 @@ fn advertised(text: &str) -> Result<HostPort, String> {
     let address = text
         .parse::<HostPort>()
         .map_err(|error| error.to_string())?;
-    let advice = "nothing can be sent there: give the host name or IP address of this machine, and a port other than 0";
+    let advice = "not a reachable address: give the host name or IP address of this machine, and a port other than 0";
     if address.is_specific() {
         Ok(address)
     } else {

@@ -213,8 +213,8 @@ impl Remedies {
 
         let _ = write!(
             failure.message,
-            "\n\nIf its data is lost and the cluster still runs, replace {old} by a new server,\n\
-             unless that has been done already. First create an empty directory for each\n\
+            "\n\nIf its data is lost and the cluster is still up, replace {old} with a new server,\n\
+             unless you have already done so. First create an empty directory for each\n\
              <NEW_…_DIR>, on a persistent disk that the server can write to.\n{where_to_run}\n\
              1. Remove it.\n{}\n\
              2. Start {new}. From now on, this command replaces that of {old}.\n{}{IN_BACKGROUND}\n\

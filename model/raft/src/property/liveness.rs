@@ -257,7 +257,8 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "a hasty server does not block elections",
         section: "§5.2, §5.6",
-        statement: "if n1 always times out first, even when it cannot win, a leader is still elected, and all servers commit its whole log",
+        statement: "if n1 always times out first, even when it cannot win, a leader is still elected, and all servers commit \
+                    its whole log",
         check: Check::Liveness(&Schedule {
             phases: &[Phase {
                 hasty: Some(ServerId(1)),
@@ -326,7 +327,8 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "a leader with a stalled disk is replaced",
         section: "D 6.2, 10.2.1",
-        statement: "if n1's disk stalls while clients send commands, another server leads, and all servers except n1 commit its whole log",
+        statement: "if n1's disk stalls while clients send commands, another server leads, and all servers except n1 commit \
+                    its whole log",
         check: Check::Liveness(&Schedule {
             phases: &[
                 Phase {
@@ -349,7 +351,8 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "a leader with one working link is replaced",
         section: "D 6.2, 9.6",
-        statement: "if n5 has failed in a cluster of five, and n4 (which may be the leader) can reach only n3, then n1, n2 and n3 elect a leader",
+        statement: "if n5 has failed in a cluster of five, and n4 (which may be the leader) can reach only n3, then n1, n2 \
+                    and n3 elect a leader",
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
@@ -364,7 +367,8 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "lost entries are sent again",
         section: "§5.3, Figure 2",
-        statement: "if followers lack an entry, n1's disk stalls, and a client sends a new command, the leader commits both entries within an election timeout",
+        statement: "if followers lack an entry, n1's disk stalls, and a client sends a new command, the leader commits the \
+                    missing entry and the new one within an election timeout",
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
@@ -382,7 +386,8 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "no window stays closed",
         section: "D 10.2.2",
-        statement: "if all messages for three commands are lost, all servers commit those commands after one retry, without waiting for a heartbeat",
+        statement: "if all messages for three commands are lost, all servers commit those commands after one retry, without \
+                    waiting for a heartbeat",
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
@@ -413,7 +418,8 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "a snapshot transfer ends under load",
         section: "§7, D 5.1",
-        statement: "if n3 is cut off and reconnects over a slow link while clients send commands and leaders compact their logs, n3 still commits what it has missed",
+        statement: "if n3 is cut off and reconnects over a slow link while clients send commands and leaders compact their \
+                    logs, n3 still commits what it has missed",
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
@@ -443,7 +449,8 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "a removed server cannot depose the leader",
         section: "D 4.2.3",
-        statement: "if n3 is cut off, and reconnects after it was removed from the cluster, the current leader stays leader in the same term",
+        statement: "if n3 is cut off, and reconnects after it was removed from the cluster, the current leader stays leader \
+                    in the same term",
         check: Check::Liveness(&Schedule {
             phases: &[
                 Phase {
@@ -474,7 +481,8 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "a leadership transfer succeeds",
         section: "D 3.10",
-        statement: "a leadership transfer makes the chosen server leader, and a second transfer, to a server that lacks an entry, succeeds after one retry",
+        statement: "a leadership transfer makes the chosen server leader, and a second transfer, to a server that lacks an \
+                    entry, succeeds after one retry",
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
@@ -510,7 +518,8 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "a lease answers reads",
         section: "D 6.4.1",
-        statement: "right after a round of heartbeats, or its election, a leader with leases answers a read without any message",
+        statement: "with leases on, a leader that has just been elected or finished a heartbeat round answers a read without \
+                    sending a message",
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
@@ -546,7 +555,8 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: Stopwatch::PROPERTY,
         section: "§5.2, §5.6, D 6.4.1",
-        statement: "even under load and with slow or cut links, each timer fires neither too early nor too late after it was last started, and election timeouts vary",
+        statement: "even under load and with slow or cut links, each timer fires within its configured interval, and \
+                    election timeouts vary",
         check: Check::Liveness(&Schedule {
             phases: &[
                 Phase {
@@ -580,7 +590,8 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "a backoff ends",
         section: "§5.3, D 10.2.2",
-        statement: "once n3 has reconnected after being cut off and has replied promptly for a long time, a lost entry is resent within a heartbeat interval",
+        statement: "once n3 has reconnected after being cut off and has replied promptly for a long time, the leader's retry \
+                    delay is back to normal, so a lost entry is resent within a heartbeat interval",
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
@@ -603,7 +614,7 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "a silent follower does not block compaction",
         section: "§7, D 5.1",
-        statement: "if n3 is cut off while clients send commands, the leader stops waiting for n3, and keeps compacting its log",
+        statement: "if n3 is cut off while clients send commands, the leader does not keep entries for n3 for ever, but compacts its log",
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,

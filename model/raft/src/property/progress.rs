@@ -17,7 +17,7 @@ use super::{CheckResult, CoreStep, transfer_target};
 /// A duty in words, if the step has neglected one.
 type Neglected = Option<&'static str>;
 
-/// Checks that a server votes, campaigns, accepts entries and serves its followers whenever the protocol allows it.
+/// Checks that a server votes, campaigns, accepts entries and replicates its log whenever the protocol allows it.
 pub fn servers_do_their_part(step: &CoreStep) -> CheckResult {
     let (Some(before), Some(input)) = (step.before, step.input) else {
         return Ok(());

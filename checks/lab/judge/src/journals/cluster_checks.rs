@@ -140,7 +140,7 @@ impl Run {
             };
             self.check_applied([(id, &ghosts); 2], last.index);
         } else if !self.snapshots_taken.contains(snapshot) {
-            let why = format!("{id} restored a snapshot {snapshot} that no server took");
+            let why = format!("{id} restored a snapshot {snapshot} that no server created");
             self.checks.record(When::Snapshot, &Err(why));
         }
     }
@@ -214,7 +214,7 @@ impl Run {
                 return Ok(());
             }
             return Err(format!(
-                "{id} received a snapshot {snapshot} that no server took"
+                "{id} received a snapshot {snapshot} that no server created"
             ));
         }
 

@@ -129,7 +129,7 @@ impl StateMachine {
 
         if *snapshot.membership != *in_force {
             return Err(format!(
-                "{id} has a snapshot {snapshot}, but the configuration in force there was {in_force}"
+                "{id} has a snapshot {snapshot}, but the configuration at that index was {in_force}"
             ));
         }
         Ok(())

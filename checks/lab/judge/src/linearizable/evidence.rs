@@ -309,7 +309,7 @@ fn explain(operations: &[&Operation], all: &[Op], minimal: &[Op]) -> (String, bo
         (Action::Cas { expected, .. }, Outcome::Unequal(seen)) if expected == seen);
     let writes = || all.iter().filter(|op| op.writes == Some(value));
     let reason = if is_contradiction {
-        "it found the expected value, and still did not swap"
+        "it found the expected value but did not swap it"
     } else if writes().next().is_none() && value != ABSENT {
         "no operation wrote this value"
     } else if writes().all(|op| op.start > observer.end) && value != ABSENT {

@@ -145,7 +145,7 @@ fn check(cluster: &Cluster, fault: &mut Fault) -> Result<(), Failure> {
                 && cluster.backend.is_up(server)
             {
                 let message =
-                    format!("{server} is running: `stop {server}` before you touch its disk");
+                    format!("{server} is running: use `stop {server}` before changing its disk");
                 return Err(Failure::data(message));
             }
         }

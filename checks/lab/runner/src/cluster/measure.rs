@@ -43,7 +43,7 @@ pub async fn measure(cluster: &Cluster, measure: &Measure) -> Result<(), Failure
     let load = &measure.load;
     if run.has_load() {
         return Err(Failure::data(
-            "other clients are working, and would falsify the result: `stop-load` first",
+            "other clients are running and would skew the result: use `stop-load` first",
         ));
     }
     if let Some(why) = backend.cannot_measure() {

@@ -109,8 +109,8 @@ fn why_no_effect(injection: &Injection) -> String {
                 format!("fewer than {place} messages")
             };
             format!(
-                "{messages} from {from} to {to} on the way: change the `wait` before this line, or keep messages on the \
-                 way for longer with `link {from} {to} delay 300ms`"
+                "{messages} in flight from {from} to {to}: change the `wait` before this line, or keep messages in \
+                 flight for longer with `link {from} {to} delay 300ms`"
             )
         }
         Injection::Data(server, DataFault::Restore) => {

@@ -176,8 +176,8 @@ impl<'a, N: Raft> Searcher<'a, N> {
         }
     }
 
-    /// Raises one bound after another by 1, and gives up on a bound when its stage does not finish. Returns the last stage
-    /// that has finished, which includes all earlier ones. If none has, returns the first.
+    /// Searches in stages, each of which raises one bound by 1. A bound is not raised again after its stage has failed to
+    /// finish. Returns the last finished stage, whose bounds include all earlier ones, or the first stage if none finished.
     ///
     /// On a busy machine, the work that a verdict needs comes first. So the stages beyond the [`REQUIRED`] ones wait for
     /// `has_enough_walks`. A check with a fixed amount of work leaves them out.

@@ -144,7 +144,7 @@ fn unused_csv(folder: &Path) -> PathBuf {
 fn create_new(csv: &Path) -> Result<fs::File, Failure> {
     if csv.exists() {
         return Err(Failure::data(format!(
-            "{} exists already: name a new file with --csv",
+            "{} already exists: name a new file with --csv",
             csv.display()
         )));
     }

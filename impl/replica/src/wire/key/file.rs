@@ -32,7 +32,7 @@ pub enum KeyError {
     #[error("other users can access the key file {}: run `{}`", .0.display(), os::command_to_make_private(.0))]
     Exposed(PathBuf),
     /// The file does not contain a key.
-    #[error("the key file {} must contain 64 hexadecimal digits, as `openssl rand -hex 32` prints them", .0.display())]
+    #[error("the key file {} must contain 64 hexadecimal digits, as printed by `openssl rand -hex 32`", .0.display())]
     Malformed(PathBuf),
 }
 

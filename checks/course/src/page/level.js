@@ -85,7 +85,8 @@ class LevelView {
     this.#drawClient();
     if (isWon) this.#celebrate();
     else if (level.rule && this.#stepCount > 0) {
-      setTimeout(() => this.#warnIfLost(), SEARCH_DELAY_MS);
+      const advice = this.#response.textContent;
+      setTimeout(() => this.#warnIfLost(advice), SEARCH_DELAY_MS);
     }
   }
 
@@ -98,10 +99,12 @@ class LevelView {
     this.#lab.viewer.side.append(html("p", { id: "client" }, icon("client", 24), text));
   }
 
-  /** Searches in the background. The next move abandons that search. */
-  async #warnIfLost() {
+  /**
+   * Searches in the background. The next move abandons that search.
+   * @param {string} advice The text shown after the move. The warning replaces only this, never a hint.
+   */
+  async #warnIfLost(advice) {
     if (!this.#response.isConnected) return;
-    const advice = this.#response.textContent;
     const hint = await this.#lab.engine.call("hint", this.#position, () => {}).catch(() => null);
     if (hint?.kind === "lost" && this.#response.textContent === advice) {
       this.#respond(

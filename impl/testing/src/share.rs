@@ -1,5 +1,5 @@
 //! Long tests, each as two: `some_cases` runs the same tenth of its cases, and `all_cases` is ignored unless it is
-//! asked for: `cargo test --workspace --tests --test slow -- --ignored all_cases`.
+//! asked for: `cargo test --workspace --test '*' -- --ignored all_cases`.
 
 /// Part of its cases that a long test runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

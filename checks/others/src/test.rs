@@ -25,7 +25,7 @@ pub struct TestArgs {
     /// Your checkout of the lab's repository. No file in it is changed
     #[arg(value_name = "CHECKOUT")]
     checkout: PathBuf,
-    /// What to run: `course` (MIT's tests), `scenarios` (scripted faults), `random` (random faults), a test's name or
+    /// Tests to run: `course` (MIT's tests), `scenarios` (scripted faults), `random` (random faults), a test's name or
     /// a part of it, a scenario's name, or a scenario file. With --seed, the selection runs once
     #[arg(long, value_name = "NAME")]
     run: Option<String>,

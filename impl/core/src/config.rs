@@ -88,6 +88,7 @@ pub struct Lease {
 
 impl Features {
     /// Returns the lease parameters, if leases are used.
+    #[inline]
     pub fn lease(&self) -> Option<Lease> {
         match self.reads {
             ReadMode::Lease(lease) => Some(lease),
@@ -204,22 +205,26 @@ impl Config {
     }
 
     /// Returns the id of this server.
+    #[inline]
     pub fn id(&self) -> ServerId {
         self.id
     }
 
     /// Returns the members that the cluster starts with. They apply until the log or a snapshot contains a
     /// configuration. Empty for a server that joins an existing cluster.
+    #[inline]
     pub fn initial_membership(&self) -> &Membership {
         &self.members
     }
 
     /// Returns the limits on what a leader sends and keeps.
+    #[inline]
     pub fn limits(&self) -> &Limits {
         &self.limits
     }
 
     /// Returns which optional features are enabled.
+    #[inline]
     pub fn features(&self) -> Features {
         self.features
     }
@@ -230,6 +235,7 @@ impl Config {
     }
 
     /// Returns the lease parameters, if leases are used.
+    #[inline]
     pub fn lease(&self) -> Option<Lease> {
         self.features.lease()
     }

@@ -252,6 +252,7 @@ impl Driver {
     }
 
     /// Returns the core.
+    #[inline]
     pub fn raft(&self) -> &Raft {
         &self.raft
     }
@@ -268,6 +269,7 @@ impl Driver {
     }
 
     /// Returns the effects that wait for the disk: those of the current batch, then those of the next.
+    #[inline]
     pub fn unsynced(&self) -> impl Iterator<Item = &Effects> {
         self.writing.iter().chain(&self.waiting)
     }

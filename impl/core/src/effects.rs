@@ -223,6 +223,7 @@ impl Effects {
     }
 
     /// Returns the writes, in order.
+    #[inline]
     pub fn writes(&self) -> &[Write] {
         &self.writes
     }

@@ -136,6 +136,7 @@ impl Progress {
     }
 
     /// Returns whether the leader waits for this follower to acknowledge something.
+    #[inline]
     pub fn awaits_reply(&self) -> bool {
         !matches!(self.flow, Flow::Replicate { .. }) || self.next_index > self.match_index.next()
     }
@@ -333,6 +334,7 @@ impl Raft {
     }
 
     /// Returns each follower with its progress. Returns nothing if this server is not the leader.
+    #[inline]
     pub fn all_progress(&self) -> impl Iterator<Item = (ServerId, &Progress)> {
         let peers = if let Role::Leader { peers, .. } = &self.role {
             Some(peers)

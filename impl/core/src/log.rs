@@ -73,16 +73,19 @@ impl Log {
 
     /// Returns lastIncludedIndex and lastIncludedTerm: the last entry that is compacted (§7), or [`LogId::ZERO`] if
     /// none is.
+    #[inline]
     pub fn base(&self) -> LogId {
         self.base
     }
 
     /// Returns index and term of the last entry, or [`base`](Log::base) if there is none.
+    #[inline]
     pub fn last(&self) -> LogId {
         self.entries.last().map_or(self.base, |entry| entry.id)
     }
 
     /// Returns the entry at `index`, if it is in the log.
+    #[inline]
     pub fn get(&self, index: Index) -> Option<&Entry> {
         let after_base = index.0.checked_sub(self.base.index.0)?;
         self.entries.get(position(after_base.checked_sub(1)?))
@@ -122,6 +125,7 @@ impl Log {
     }
 
     /// Returns all entries that are not compacted.
+    #[inline]
     pub fn entries(&self) -> &[Entry] {
         &self.entries
     }

@@ -122,6 +122,7 @@ impl Membership {
     }
 
     /// Returns the voters.
+    #[inline]
     pub fn voters(&self) -> &Voters {
         &self.voters
     }

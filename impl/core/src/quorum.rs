@@ -21,6 +21,7 @@ impl Voters {
     }
 
     /// Returns the number of voters.
+    #[inline]
     pub fn len(&self) -> usize {
         self.0.len()
     }
@@ -31,11 +32,13 @@ impl Voters {
     }
 
     /// Returns the voters in ascending order.
+    #[inline]
     pub fn iter(&self) -> impl Iterator<Item = ServerId> + '_ {
         self.0.iter().copied()
     }
 
     /// Returns whether `id` is a voter.
+    #[inline]
     pub fn contains(&self, id: ServerId) -> bool {
         self.0.contains(&id)
     }

@@ -356,46 +356,55 @@ impl Raft {
 /// Accessors.
 impl Raft {
     /// Returns the id of this server.
+    #[inline]
     pub fn id(&self) -> ServerId {
         self.config.id()
     }
 
     /// Returns the settings with which this server was started.
+    #[inline]
     pub fn config(&self) -> &Config {
         &self.config
     }
 
     /// Returns currentTerm.
+    #[inline]
     pub fn term(&self) -> Term {
         self.term
     }
 
     /// Returns votedFor: the candidate that got this server's vote in the current term, if any.
+    #[inline]
     pub fn voted_for(&self) -> Option<ServerId> {
         self.voted_for
     }
 
     /// Returns the log, including entries that are not on disk yet.
+    #[inline]
     pub fn log(&self) -> &Log {
         &self.log
     }
 
     /// Returns commitIndex.
+    #[inline]
     pub fn commit(&self) -> Index {
         self.commit
     }
 
     /// Returns the role of this server in its current term.
+    #[inline]
     pub fn role(&self) -> &Role {
         &self.role
     }
 
     /// Returns whether this server is the leader of its current term.
+    #[inline]
     pub fn is_leader(&self) -> bool {
         matches!(self.role, Role::Leader { .. })
     }
 
     /// Returns the leader of the current term, if this server knows it.
+    #[inline]
     pub fn leader(&self) -> Option<ServerId> {
         match self.role {
             Role::Leader { .. } => Some(self.id()),
@@ -405,6 +414,7 @@ impl Raft {
     }
 
     /// Returns nextIndex and matchIndex of `peer`, if this server is the leader.
+    #[inline]
     pub fn progress(&self, peer: ServerId) -> Option<Progress> {
         match &self.role {
             Role::Leader { peers, .. } => peers.get(&peer).copied(),
@@ -413,6 +423,7 @@ impl Raft {
     }
 
     /// Returns whether a timer runs in the current state.
+    #[inline]
     pub fn runs(&self, timer: Timer) -> bool {
         match timer {
             Timer::Election => !self.is_leader(),

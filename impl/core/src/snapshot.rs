@@ -91,11 +91,13 @@ impl Raft {
     }
 
     /// Returns the snapshot that covers all compacted entries, if there is one.
+    #[inline]
     pub fn snapshot(&self) -> Option<&Arc<Snapshot>> {
         self.snapshot.as_ref()
     }
 
     /// Returns how much of the leader's snapshot this follower has, or `None` if none is being transferred.
+    #[inline]
     pub fn incoming(&self) -> Option<Incoming> {
         self.incoming
     }

@@ -155,7 +155,7 @@ impl System for RaftModel {
 }
 
 impl RaftModel {
-    fn renaming(&self, by: &Permutation) -> Renaming {
+    fn renaming(&self, by: &Permutation) -> Renaming<'_> {
         Renaming::of(&self.inner.actors, by.places())
     }
 }

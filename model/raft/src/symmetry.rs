@@ -23,27 +23,21 @@ use crate::state_machine;
 
 /// A permutation of the servers' names.
 #[derive(Clone, Debug)]
-pub struct Renaming {
+pub struct Renaming<'a> {
     /// New names of `n1`, `n2` and so on.
     new: Box<[ServerId]>,
-    /// Configurations of `n1`, `n2` and so on, at the first start and after a restart. Renaming does not change them.
-    configs: Arc<[[Arc<Config>; 2]]>,
+    /// Actors of `n1`, `n2` and so on. A renamed server takes the configuration of its new name from here.
+    servers: &'a [ServerActor],
 }
 
-impl Renaming {
+impl<'a> Renaming<'a> {
     /// Returns the renaming that gives each server the name that belongs to its new position. `positions` holds the new
     /// position of each server, from 0.
-    pub fn of(servers: &[ServerActor], positions: &[usize]) -> Renaming {
-        let configs: Arc<[_]> = servers
-            .iter()
-            .map(|server| server.configs().map(Arc::clone))
-            .collect();
+    pub fn of(servers: &'a [ServerActor], positions: &[usize]) -> Renaming<'a> {
+        let name_at = |&position: &usize| server_id(Id::from(position));
         Renaming {
-            new: positions
-                .iter()
-                .map(|&position| configs[position][0].id())
-                .collect(),
-            configs,
+            new: positions.iter().map(name_at).collect(),
+            servers,
         }
     }
 
@@ -65,7 +59,7 @@ impl Renaming {
     #[must_use]
     pub fn server(&self, server: &Server) -> Server {
         let new = self.id(server.raft().id());
-        let [first, restarted] = &self.configs[usize::from(actor_id(new))];
+        let [first, restarted] = self.servers[usize::from(actor_id(new))].configs();
         let has_restarted = server.raft().config().features() == restarted.features();
         let config = if has_restarted { restarted } else { first };
         server.renamed(Arc::clone(config), self)
@@ -136,7 +130,7 @@ impl Renaming {
     }
 }
 
-impl Names for Renaming {
+impl Names for Renaming<'_> {
     fn id(&self, id: ServerId) -> ServerId {
         Renaming::id(self, id)
     }

@@ -27,7 +27,7 @@ type Rename = fn(&Renaming, &Server) -> Server;
 struct Audit {
     model: RaftModel,
     actors: Vec<ServerActor>,
-    renamings: Vec<Renaming>,
+    renamings: Vec<Renaming<'static>>,
     rename: Rename,
     /// Hashes of the servers and events that were already checked.
     checked: HashSet<u64>,
@@ -56,7 +56,7 @@ impl Audit {
             model,
             actors,
             renamings,
-            rename: Renaming::server,
+            rename: |renaming, server| renaming.server(server),
             checked: HashSet::new(),
             violated: BTreeSet::new(),
         }
@@ -699,7 +699,7 @@ fn orbits_of_an_incomplete_search_are_incomplete() {
 }
 
 /// Renames servers, but not the names in commands.
-struct WithoutCommands<'a>(&'a Renaming);
+struct WithoutCommands<'a>(&'a Renaming<'a>);
 
 impl Names for WithoutCommands<'_> {
     fn id(&self, id: ServerId) -> ServerId {
@@ -826,7 +826,8 @@ fn the_audit_detects_a_server_that_differs() {
 }
 
 /// Returns all n! renamings of these servers. The first one changes nothing.
-fn all_renamings(servers: &[ServerActor]) -> Vec<Renaming> {
+fn all_renamings(servers: &[ServerActor]) -> Vec<Renaming<'static>> {
+    let servers = &*servers.to_vec().leak();
     let all = Permutation::all_of(0..servers.len(), servers.len());
     all.iter()
         .map(|by| Renaming::of(servers, by.places()))

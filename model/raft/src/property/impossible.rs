@@ -6,6 +6,7 @@ use std::cell::RefCell;
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use foldhash::fast::FixedState;
 use raftlab_core::{
     Body, Chunk, Entry, Index, Input, LogId, Membership, Message, Payload, Raft, Round, ServerId,
     Stored, Term, Time, Voters,
@@ -18,7 +19,7 @@ use super::CheckResult;
 /// the rest of a step, and many steps lead to the same state.
 pub(super) fn ignores_impossible_cached(raft: &Raft) -> CheckResult {
     const STATES_MAX: usize = 1 << 13;
-    thread_local!(static PASSED: RefCell<HashSet<Raft>> = RefCell::default());
+    thread_local!(static PASSED: RefCell<HashSet<Raft, FixedState>> = RefCell::default());
     PASSED.with_borrow_mut(|passed| {
         if passed.contains(raft) {
             return Ok(());

@@ -22,6 +22,11 @@ declare -A known_misses=(
     [attack-2-10]='it needs a real file system, so only cargo test notices it'
 )
 
+# Correct variants that make some worlds too large for the default `check`. It must stop there, and find nothing.
+declare -A too_large=(
+    [variant-4]='announcing each commit multiplies the states'
+)
+
 mapfile -t all < <(grep -o 'is_planted("[^"]*")' "$patch" | cut -d'"' -f2 | sort -uV)
 for name in "$@"; do
     case $name in --help | -h) usage; exit 0 ;; esac
@@ -38,7 +43,7 @@ cd "$work/copy"
 git apply "$patch"
 cargo build --quiet --bin check --bin raftlab
 
-# result TOOL: prints what `check` or `random` says of the code: passes, objects, or any other exit code.
+# result TOOL: prints what `check` or `random` says of the code: passes, objects, stops, or any other exit code.
 result() {
     local output exit=0
     case $1 in
@@ -48,6 +53,7 @@ result() {
 
     # `check` reports a field that grows without end as INCOMPLETE.
     if ((exit == 12 || exit == 13)) || [[ $exit == 3 && $output == *growing* ]]; then echo objects
+    elif [[ $exit == 3 && $output == *'state limit'* ]]; then echo stops
     elif ((exit == 0)); then echo passes
     else echo "exits with $exit"
     fi
@@ -70,7 +76,10 @@ failures=0
 for name in "$@"; do
     if [[ $name == variant-* ]]; then
         outcome=$(PLANT=$name result check)
-        [ "$outcome" = passes ] || outcome="FAILED: check $outcome"
+        reason=${too_large[$name]-}
+        if [ -n "$reason" ] && [ "$outcome" = stops ]; then outcome="no violation up to the state limit: $reason"
+        elif [ -n "$reason" ] || [ "$outcome" != passes ]; then outcome="FAILED: check $outcome"
+        fi
     else
         tool=$(catcher "$name")
         reason=${known_misses[$name]-}

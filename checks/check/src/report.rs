@@ -12,7 +12,9 @@ use std::path::PathBuf;
 use comfy_table::{CellAlignment, presets};
 use raftlab_common::format::{grouped, size};
 use raftlab_common::{Failure, Verdict};
-use raftlab_engine::{Coverage, Distribution, Growth, Level, Mode, Progress, Report, Spilled};
+use raftlab_engine::{
+    Coverage, Distribution, Growth, Level, Limit, Mode, Progress, Report, Spilled,
+};
 use raftlab_model::{Bounds, Lifetime, RaftModel};
 use raftlab_terminal::console::{self, Console, fit, text_width, wrap_list, wrap_words};
 use raftlab_viewer::draw;
@@ -91,6 +93,15 @@ impl Suite {
             .chain(of_main)
             .chain(self.recount.map(|recount| recount.verdict()));
         overall(verdicts, self.is_cut_short)
+    }
+
+    /// Returns whether a world was stopped by the limit on states, and nothing worse has happened.
+    pub fn has_only_outgrown_the_state_limit(&self) -> bool {
+        let results = self.results();
+        let is_too_large = |result: &&SearchResult| result.report.limit == Some(Limit::States);
+        self.verdict() == Verdict::Incomplete
+            && results.iter().any(is_too_large)
+            && !results.iter().any(|result| result.is_endless)
     }
 
     /// Returns the worlds of each check.

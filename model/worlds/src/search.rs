@@ -356,7 +356,7 @@ impl SearchResult {
             None => "complete",
             Some(Limit::Violation) => "stopped at the first violation",
             Some(_) if self.is_endless => "stopped because it would never end",
-            Some(Limit::States | Limit::Walks) => "stopped at --max-states",
+            Some(Limit::States | Limit::Walks) => "stopped at the state limit",
             Some(Limit::Depth) => "stopped at --max-depth",
             Some(Limit::Time) => "stopped at the time limit",
             Some(Limit::Memory) => "stopped at the memory limit (see --max-memory)",

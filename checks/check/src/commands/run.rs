@@ -38,6 +38,10 @@ const OWN_WORLD: &Check = &Check {
     deep: &[],
 };
 
+/// Number of states at which `check` without arguments leaves a world unfinished, and goes on with the others. No world
+/// of the quick tier has a quarter as many, but an edit of the core can make them many times larger, or endless.
+const QUICK_STATES_MAX: u64 = 2_000_000;
+
 /// One world to explore.
 struct Task {
     check: &'static Check,
@@ -94,10 +98,11 @@ pub(super) fn suite(context: &Context) -> Result<u8, Failure> {
         .console
         .note("Checking the Raft core takes about a minute. Ctrl-C shows the results so far.\n");
 
-    let args = RunArgs {
+    let mut args = RunArgs {
         check: Some("all".into()),
         ..RunArgs::default()
     };
+    args.search.max_states = Some(QUICK_STATES_MAX);
     run(&args, context)
 }
 
@@ -603,6 +608,9 @@ impl Run<'_> {
         if is_whole && suite.verdict() == Verdict::Verified {
             console.note("next    check weaken one-vote-per-term   see how a property fails");
             console.note("        check run --help                 search with your own bounds");
+        }
+        if is_whole && suite.has_only_outgrown_the_state_limit() {
+            console.note("next    check run all   search again without a limit on states");
         }
         Ok(())
     }

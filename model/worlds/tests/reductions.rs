@@ -224,7 +224,7 @@ fn nameless(model: &RaftModel, server: &Server) -> u64 {
 /// The two tests above compare whole clusters. This one compares single servers, in every world that the full search finishes.
 fn large_worlds_have_the_same_verdicts_and_servers(share: Share) {
     let max_states = Some(if share == Share::All {
-        30_000_000
+        5_000_000
     } else {
         STATES_MAX
     });

@@ -197,7 +197,8 @@ pub const PROPERTIES: &[Property] = &[
     Property {
         name: "replies are true",
         section: "§5.3, Figure 2",
-        statement: "a server answers requests, acknowledges only entries that it has, stops withholding its vote when a leader's lease has expired, and ignores invalid or outdated inputs",
+        statement: "a server answers requests, acknowledges only entries that it has, ignores invalid or outdated inputs, and \
+                    does not renew a promise that it made under earlier settings",
         check: Check::Core(interface::replies_are_true),
     },
     Property {
@@ -231,7 +232,7 @@ pub const PROPERTIES: &[Property] = &[
         name: "timers restart for a cause",
         section: "§5.2, D 9.6",
         statement: "only a message from the leader, a granted vote or an election restarts an election timer, and nothing \
-                    delays a leader's timers",
+                    postpones a leader's next heartbeat or its next check for a majority",
         check: Check::Core(causes::timers_restart_for_a_cause),
     },
     Property {
@@ -251,7 +252,7 @@ pub const PROPERTIES: &[Property] = &[
     Property {
         name: PROOF_OBLIGATIONS,
         section: "Figure 2",
-        statement: "each step of the core meets the conditions that are proved to make a cluster of any size safe",
+        statement: "each step of the core meets the conditions from which our proof derives the safety of a cluster of any size",
         check: Check::Core(safety::obeys_all),
     },
     Property {

@@ -367,8 +367,8 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "lost entries are sent again",
         section: "§5.3, Figure 2",
-        statement: "if followers lack an entry, n1's disk stalls, and a client sends a new command, the leader commits the \
-                    missing entry and the new one within an election timeout",
+        statement: "if the messages that carry an entry are lost, and a client sends another command, the leader commits both \
+                    within an election timeout, even while n1's disk is stalled",
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,
@@ -481,8 +481,8 @@ pub const LIVENESS: &[Property] = &[
     Property {
         name: "a leadership transfer succeeds",
         section: "D 3.10",
-        statement: "a leadership transfer makes the chosen server leader, and a second transfer, to a server that lacks an \
-                    entry, succeeds after one retry",
+        statement: "a leadership transfer makes the chosen server leader, even if the leader must first resend an entry that \
+                    this server has missed",
         check: Check::Liveness(&Schedule {
             phases: &[
                 NO_FAULTS,

@@ -7,8 +7,9 @@ use crate::trace::Trace;
 const HEAD: &str = "\
 # Why each rule is needed
 
-Each trace disables one rule, and shows the shortest execution of a small world that then violates a property. With the
-rule, that world has no violation. Many of these traces stop at a broken invariant, so start with [the stories](../README.md).
+Each trace shows the shortest execution of a small, bounded cluster that violates a property when one rule is disabled. With
+the rule enabled, there is no violation within the same bounds. Many of these traces stop at a broken invariant, so start with
+[the stories](../README.md).
 
 `check replay RULE` draws the saved trace of a rule. `check weaken RULE` disables the rule, and searches for a counterexample from
 scratch. This page is generated from the saved traces.

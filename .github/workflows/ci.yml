@@ -25,8 +25,6 @@ jobs:
       - uses: actions/setup-node@v4
         with:
           node-version: 22
-      # .ci/run installs Go with it.
-      - uses: mamba-org/setup-micromamba@v2
       - run: .ci/run
   more:
     runs-on: ubuntu-latest

@@ -1,8 +1,0 @@
-module raftlab/etcd-raft
-
-go 1.26
-
-require (
-	go.etcd.io/raft/v3 v3.7.0
-	google.golang.org/protobuf v1.36.11
-)

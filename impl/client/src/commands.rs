@@ -5,6 +5,7 @@
 //! tells the type of the error. If the outcome of a write is unknown, the message says so: the client never guesses.
 
 mod args;
+mod connect;
 mod endpoint;
 mod kv;
 mod member;
@@ -24,6 +25,7 @@ use comfy_table::{Table, presets};
 use raftlab_common::untrusted::printable;
 use raftlab_common::{Failure, exit};
 use raftlab_replica::api::Code;
+use raftlab_replica::peers::HostPort;
 use serde::Serialize;
 
 pub use self::args::Cli;
@@ -43,6 +45,8 @@ struct Context<'a> {
     flags: Common,
     /// Client addresses of the servers. Empty for a command that needs none.
     endpoints: Vec<SocketAddr>,
+    /// Endpoints whose host names do not resolve.
+    unresolved: Vec<HostPort>,
     stdout: &'a mut dyn Write,
     stderr: &'a mut dyn Write,
     /// True once the reader of `stdout` has closed it. That changes no exit code.
@@ -79,14 +83,11 @@ pub fn execute(
     let mut context = Context {
         flags: cli.common,
         endpoints: Vec::new(),
+        unresolved: Vec::new(),
         stdout,
         stderr,
         is_stdout_closed: false,
     };
-    if cli.command.needs_servers() {
-        let list = context.flags.endpoints.clone().or_else(default_endpoints);
-        context.endpoints = endpoints(list.as_deref().unwrap_or(DEFAULT_ENDPOINT))?;
-    }
 
     // One thread is enough for a program that mostly waits.
     let runtime = tokio::runtime::Builder::new_current_thread()
@@ -94,7 +95,14 @@ pub fn execute(
         .build();
     let runtime =
         runtime.map_err(|error| Failure::io(format!("cannot start the runtime: {error}")))?;
-    let result = runtime.block_on(context.dispatch(cli.command));
+    let result = runtime.block_on(async {
+        if cli.command.needs_servers() {
+            let list = context.flags.endpoints.clone().or_else(default_endpoints);
+            let endpoints = endpoints(list.as_deref().unwrap_or(DEFAULT_ENDPOINT))?;
+            context.connect(endpoints).await?;
+        }
+        context.dispatch(cli.command).await
+    });
     // Do not wait for a lookup of a host name that has timed out.
     runtime.shutdown_background();
     result

@@ -202,6 +202,26 @@ fn each_error_has_its_exit_code() {
 }
 
 #[test]
+fn a_name_that_does_not_resolve_is_like_a_server_that_is_down() {
+    let cluster = Cluster::start(3);
+    let unknown = "nowhere.invalid:9001";
+    let endpoints = format!("{unknown},{}", cluster.endpoints());
+
+    let put = run(&endpoints, &["put", "a", "1"]);
+    assert_eq!((put.exit, put.stdout.as_str()), (Some(0), "OK\n"));
+    wording(put.stderr);
+
+    let health = run(&endpoints, &["endpoint", "health", "-w", "simple"]);
+    assert_eq!(health.exit, Some(69));
+    assert_eq!(health.stdout.matches("\thealthy\t").count(), 3);
+    assert!(health.stdout.contains(&format!("{unknown}\tunhealthy\t")));
+
+    let alone = run(unknown, &["get", "a"]);
+    assert_eq!(alone.exit, Some(69));
+    wording(alone.stderr);
+}
+
+#[test]
 fn a_closed_stdout_is_not_an_error() {
     let (reader, mut writer) = std::io::pipe().unwrap();
     drop(reader);

@@ -6,6 +6,7 @@ use std::time::Duration;
 use raftlab_replica::chaos::ChaosRequest;
 use raftlab_replica::kv::Store;
 use raftlab_replica::wire::Key;
+use raftlab_testing::wording;
 use raftlab_workload::load::{Mix, Plan};
 use raftlab_workload::operation::{Action, Operation, Outcome};
 use serde_json::Value;
@@ -83,6 +84,39 @@ fn commands_work_with_host_names() {
     );
     assert!(done(&cluster, &["move-leader", "n4"]).starts_with("n4 leads in term "));
     assert_eq!(done(&cluster, &["get", "a"]), "1\n");
+}
+
+#[test]
+fn endpoints_of_two_clusters_are_refused() {
+    // Both clusters have the default token, so only their founding ids differ.
+    let clusters = ["ctl-first", "ctl-second"].map(|name| Cluster::start(name, &[]));
+    let leaders = clusters.each_ref().map(|cluster| {
+        done(cluster, &["put", "a", "1"]);
+        cluster.http[cluster.wait_for_leader()].to_string()
+    });
+
+    for command in [["get", "a"], ["endpoint", "health"], ["member", "list"]] {
+        let finished = commands::run(&leaders.join(","), &command);
+        assert_eq!((finished.exit, finished.stdout.as_str()), (Some(2), ""));
+        wording(finished.stderr);
+    }
+}
+
+#[test]
+fn a_learner_with_a_mistyped_address_can_be_removed_as_advised() {
+    let cluster = Cluster::start("ctl-mistyped", &[]);
+    let peer = free_udp().to_string();
+    let add = ["member", "add", "n4", "--peer", &peer, "--wait", "200ms"];
+    let finished = run(&cluster, &add);
+    assert_eq!(finished.exit, Some(75));
+    wording(&finished.stderr);
+
+    // The first command in the advice is the one that removes the learner.
+    let advised = finished.stderr.split('`').nth(1).unwrap();
+    let arguments: Vec<_> = advised.split(' ').skip(2).collect();
+    let removed = commands::run("", &arguments);
+    assert_eq!(removed.exit, Some(0), "{}", removed.stderr);
+    assert!(!removed.stdout.contains("n4"), "{}", removed.stdout);
 }
 
 #[test]

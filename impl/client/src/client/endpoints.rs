@@ -1,6 +1,6 @@
 //! Client addresses of servers, as people write them.
 
-use std::net::{SocketAddr, ToSocketAddrs};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use raftlab_replica::peers::HostPort;
@@ -19,17 +19,17 @@ pub enum EndpointError {
         /// Text of the endpoint.
         endpoint: String,
         /// Description of the mistake.
-        error: String,
+        error: &'static str,
     },
 }
 
-/// Parses a list such as `127.0.0.1:9001,localhost:9002`, in which each endpoint may start with `http://`. Resolves
-/// host names.
+/// Parses a list such as `127.0.0.1:9001,localhost:9002`, in which each endpoint may start with `http://`. Host
+/// names are not resolved.
 ///
 /// # Errors
 ///
 /// Returns an error if the list is empty, or an endpoint is not an address.
-pub fn endpoints(text: &str) -> Result<Vec<SocketAddr>, EndpointError> {
+pub fn endpoints(text: &str) -> Result<Vec<HostPort>, EndpointError> {
     let mut found = Vec::new();
     for endpoint in text.split(',').map(str::trim) {
         if endpoint.is_empty() {
@@ -51,22 +51,21 @@ pub fn endpoints(text: &str) -> Result<Vec<SocketAddr>, EndpointError> {
     }
 }
 
-/// Parses and resolves one endpoint, or describes its mistake.
-fn parse(endpoint: &str) -> Result<SocketAddr, String> {
+/// Parses one endpoint, or describes its mistake.
+fn parse(endpoint: &str) -> Result<HostPort, &'static str> {
     if endpoint.starts_with("https://") {
-        return Err("servers do not support TLS".to_string());
+        return Err("servers do not support TLS");
     }
 
     let without_scheme = endpoint.strip_prefix("http://").unwrap_or(endpoint);
-    let resolved = without_scheme.trim_end_matches('/').to_socket_addrs();
-    let addresses: Vec<_> = resolved.map_err(|error| error.to_string())?.collect();
-    match choose(&addresses) {
-        Some(address) if address.port() != 0 => Ok(address),
-        _ => Err("the port must not be 0".to_string()),
+    match without_scheme.trim_end_matches('/').parse::<HostPort>() {
+        Ok(address) if address.port() == 0 => Err("the port must not be 0"),
+        Ok(address) => Ok(address),
+        Err(_) => Err("expected a host and a port"),
     }
 }
 
-/// Resolves an address that a server has named. Returns `None` if that fails, or takes longer than `timeout`.
+/// Resolves an address. Returns `None` if that fails, or takes longer than `timeout`.
 pub async fn resolve(address: &HostPort, timeout: Duration) -> Option<SocketAddr> {
     if let Some(address) = address.socket_addr() {
         return Some(address);

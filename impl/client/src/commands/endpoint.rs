@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use raftlab_common::Failure;
 use raftlab_common::format::{float, latency};
 use raftlab_replica::api::{Member, Members, StatusDocument};
@@ -21,7 +21,7 @@ struct Response<T> {
     endpoint: String,
     took: Duration,
     result: Result<T, String>,
-    /// False if the server could not be asked, because its address is unknown.
+    /// False for a member that was left out, because it has no known client address.
     was_asked: bool,
 }
 
@@ -95,7 +95,22 @@ impl Context<'_> {
         };
 
         let servers = self.selected_servers().await?;
-        Ok(join_all(servers.into_iter().map(query)).await)
+        let queries = join_all(servers.into_iter().map(query));
+
+        // An endpoint that was too slow to name its cluster before the command may still respond now.
+        let (mut responses, one_cluster) =
+            join(queries, self.check_one_cluster(self.flags.timeout)).await;
+        one_cluster?;
+
+        if !self.flags.cluster {
+            responses.extend(self.unresolved.iter().map(|endpoint| Response {
+                endpoint: endpoint.to_string(),
+                took: Duration::ZERO,
+                result: Err("its host name does not resolve".into()),
+                was_asked: true,
+            }));
+        }
+        Ok(responses)
     }
 
     /// Prints a row for each response, and fails if one is an error. `describe` returns the JSON fields and the cells

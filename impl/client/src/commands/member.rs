@@ -140,21 +140,17 @@ impl Context<'_> {
         self.note(&format!(
             "{server} is a learner; promoting it to a voter once it has caught up"
         ));
-        self.promote(client, server, args.wait).await
+        self.promote(client, args).await
     }
 
-    /// Promotes a learner, and retries until `wait` has passed. The leader may refuse for now, because the learner lacks
+    /// Promotes a learner, and retries until `--wait` has passed. The leader may refuse for now, because the learner lacks
     /// entries, another change is not committed yet, or the leader has not committed an entry of its own term.
-    async fn promote(
-        &self,
-        client: &mut Client,
-        server: &str,
-        wait: Duration,
-    ) -> Result<Members, Failure> {
+    async fn promote(&self, client: &mut Client, args: &AddArgs) -> Result<Members, Failure> {
+        let server = &args.server;
         let request = MemberRequest::Promote {
-            server: server.into(),
+            server: server.clone(),
         };
-        let deadline = Instant::now() + wait;
+        let deadline = Instant::now() + args.wait;
 
         let problem = loop {
             let reason = match client.change(&request).await {
@@ -178,7 +174,7 @@ impl Context<'_> {
                     break format!("is being promoted, but that is not committed ({reason})");
                 }
                 (Some(_), _) => {
-                    let seconds = wait.as_secs_f64();
+                    let seconds = args.wait.as_secs_f64();
                     break format!("is still a learner after {seconds} s ({reason})");
                 }
                 // The server's standing is unknown. Even if the promotion had no effect, the command has added a
@@ -189,16 +185,43 @@ impl Context<'_> {
             }
         };
 
+        // Another promotion cannot help while the leader's messages do not reach the learner.
+        let promote = self.member_command("promote", server);
+        if self.has_acknowledged_nothing(client, server).await {
+            let peer = &args.peer;
+            let remove = self.member_command("remove", server);
+            return Err(try_again(format!(
+                "{server} is a learner, but has acknowledged nothing that the leader sent to {peer}. If that address is \
+                 wrong, run `{remove}`, and add the server under a new name. Otherwise check that {server} is running, \
+                 and then run `{promote}`"
+            )));
+        }
+        Err(try_again(format!(
+            "{server} {problem}. Try again with `{promote}`"
+        )))
+    }
+
+    /// Returns whether the leader says that `server` has not acknowledged any entry.
+    async fn has_acknowledged_nothing(&self, client: &Client, server: &str) -> bool {
+        let Ok(leader) = self.server(client.server()).status().await else {
+            return false;
+        };
+        let mut peers = leader.peers.iter();
+        peers.any(|peer| peer.server == server && peer.matched == 0)
+    }
+
+    /// Returns the command line that applies `action` to a member, with the endpoints of this command.
+    fn member_command(&self, action: &str, server: &str) -> ShellCommand {
         let endpoints: Vec<String> = self.endpoints.iter().map(ToString::to_string).collect();
-        let mut retry = ShellCommand::new("raftlab client member promote")
+        let command = ShellCommand::new("raftlab client member")
+            .word(action)
             .word(server)
             .flag("--endpoints", endpoints.join(","));
         if self.flags.no_redirect {
-            retry = retry.word("--no-redirect");
+            command.word("--no-redirect")
+        } else {
+            command
         }
-        Err(try_again(format!(
-            "{server} {problem}. Try again with `{retry}`"
-        )))
     }
 
     /// Transfers leadership, and waits until it has moved. This replaces a transfer in progress, or cancels it if `to`

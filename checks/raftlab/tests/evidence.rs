@@ -4,11 +4,11 @@
 //! `UPDATE_GOLDENFILES=1` rewrites the report and the charts, but of a quotation only the time. So a lost claim cannot be
 //! regenerated away.
 
+mod charts;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use raftlab_course::hand_in::pictures;
-use raftlab_course::observed::Observed;
 use raftlab_runner::report::Check;
 use raftlab_runner::{Report, Setup, Verdict, simulate};
 use raftlab_scenario::library::built_in;
@@ -48,16 +48,13 @@ fn each_simulated_recording_shows_its_claim() {
 #[test]
 fn the_charts_are_drawn_from_their_run() {
     let run = simulate(Setup::new(built_in("minority-5").unwrap())).unwrap();
-    let report = Report::new(run.record, &run.journals);
-    let observed = Observed::new(&report, report.stream());
+    let stream = Report::new(run.record, &run.journals).stream();
 
-    let applied = pictures::server_chart(&observed, "last applied index", |state| state.applied);
+    let applied = charts::server_chart(&stream, "last applied index", |state| state.applied);
+    let terms = charts::server_chart(&stream, "term of each server", |state| state.disk.term);
     assert_saved(dir().join("applied.svg"), &applied);
-    assert_saved(dir().join("terms.svg"), &pictures::term_chart(&observed));
-    assert_saved(
-        dir().join("commits.svg"),
-        &pictures::commit_chart(&observed),
-    );
+    assert_saved(dir().join("terms.svg"), &terms);
+    assert_saved(dir().join("commits.svg"), &charts::commit_chart(&stream));
 }
 
 /// Runs `raftlab`, which must succeed, and returns its report as text.

@@ -7,11 +7,9 @@
 //! | [`live`] | `demo`, `up`, and the commands that control a running cluster |
 //! | `help` | the help text, and suggestions for words that are not commands |
 
-mod assignment;
 pub(crate) mod clean;
 mod compare;
 mod drill;
-mod grade;
 mod help;
 pub mod live;
 mod report;
@@ -61,12 +59,6 @@ enum Command {
     Demo(live::DemoArgs),
     /// Compare the runs of two scenarios, or of two settings
     Compare(compare::CompareArgs),
-    /// Write a sample hand-in (course submission), or add a run to yours
-    #[command(after_help = assignment::EXAMPLES)]
-    Assignment(assignment::AssignmentArgs),
-    /// Grade one student's course submission, or those of a whole class
-    #[command(after_help = grade::EXAMPLES)]
-    Grade(grade::GradeArgs),
     /// Start a cluster of real processes, with a live web dashboard
     Up(live::UpArgs),
     /// Inject a fault, start client load, or add or remove a server
@@ -124,8 +116,6 @@ pub fn main() -> Result<u8, Failure> {
         Command::Run(args) => run::run(&args, common, console),
         Command::Demo(args) => live::demo(&args, common, console),
         Command::Compare(args) => compare::compare(&args, common, console),
-        Command::Assignment(args) => assignment::assignment(&args, common, console),
-        Command::Grade(args) => grade::grade(&args, common, console),
         Command::Other(words) if words[0] == "test" => {
             Err(raftlab_terminal::help::moved_to_annex("test"))
         }

@@ -1,6 +1,5 @@
 //! Integration tests of `raftlab`. Tests of live clusters are in `live/main.rs`, a program of its own.
 
-mod assignment;
 mod clean;
 mod control;
 mod directory;

@@ -498,7 +498,7 @@ fn shards_share_all_seeds() {
 #[test]
 fn help_fits_on_two_screens_and_the_manual_has_the_rest() {
     let program = env!("CARGO_BIN_EXE_raftlab");
-    let commands = "serve assignment grade run compare random demo up do status down client drill report clean";
+    let commands = "serve run compare random demo up do status down client drill report clean";
     raftlab_testing::assert_brief_help(program, &[]);
     for command in commands.split(' ') {
         raftlab_testing::assert_brief_help(program, &[command]);

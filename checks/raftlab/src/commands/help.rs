@@ -11,10 +11,7 @@ use crate::scenario::{Syntax, library, syntax};
 
 /// Headings of the help text with their commands, the most used first.
 const GROUPS: [(&str, &[&str]); 4] = [
-    (
-        "Learn and teach",
-        &["serve", "drill", "assignment", "grade"],
-    ),
+    ("Learn", &["serve", "drill"]),
     ("Scenarios", &["run", "compare", "random"]),
     (
         "Live cluster",

@@ -175,14 +175,6 @@ fn padded(name: &str) -> String {
 }
 
 impl Variant {
-    /// Returns the variant that changes no setting.
-    pub fn plain(on: BackendKind) -> Variant {
-        Variant {
-            on,
-            settings: Settings::default(),
-        }
-    }
-
     /// Prepares the run of a built-in scenario, or of a file.
     pub fn named(&self, name: &str, seed: Option<u64>) -> Result<Start, Failure> {
         let command = format!(

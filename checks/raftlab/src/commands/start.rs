@@ -260,11 +260,10 @@ impl Start {
         result
     }
 
-    /// Deletes the long recordings of a run that is verified and large, unless a hand-in may need them.
+    /// Deletes the long recordings of a run that is verified and large.
     pub(super) fn trim(&self, dir: &Path, report: &Report) {
         if !self.keeps_data
             && report.verdict.verdict == Verdict::Verified
-            && !crate::live::control::is_for_hand_in(report)
             && directory::size(dir) > RUN_BYTES_MAX
         {
             // An error is ignored, because its only consequence is that the files take more disk space.

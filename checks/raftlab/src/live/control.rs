@@ -24,7 +24,6 @@ use tokio::net::TcpListener;
 pub use self::server::{ControlContext, serve};
 use crate::live::directory::{PAGE, entries};
 use crate::live::secret;
-use raftlab_course::hand_in::Recording;
 use raftlab_runner::{Report, Verdict};
 use raftlab_scenario::Command;
 
@@ -102,7 +101,7 @@ impl Ended {
                 exit: report.verdict.verdict.exit(),
                 verdict: report.verdict.verdict,
                 message: report.verdict.summary(),
-                results: closing_words(report, dir),
+                results: report.closing_summary(),
                 report: dir.join(PAGE),
             },
             Err(Failure { exit, message }) => Ended {
@@ -119,27 +118,6 @@ impl Ended {
     pub fn line(&self) -> String {
         self.verdict.line(&self.message, self.exit)
     }
-}
-
-/// Returns whether a run ends with the advice to hand it in. A violation can be the aim of a task: a stale read.
-pub fn is_for_hand_in(report: &Report) -> bool {
-    let has_result = matches!(
-        report.verdict.verdict,
-        Verdict::Verified | Verdict::Violated
-    );
-    has_result && report.record.setup.scenario.is_none() && Recording::fits(&report.record)
-}
-
-/// Returns the summary of a run, and how to hand it in.
-fn closing_words(report: &Report, dir: &Path) -> Vec<String> {
-    let mut sentences = report.closing_summary();
-    if is_for_hand_in(report) {
-        let here = std::env::current_dir().unwrap_or_default();
-        let run = os::quoted(&dir.strip_prefix(here).unwrap_or(dir).to_string_lossy());
-        sentences.push("To add the run to a hand-in that you have saved:".into());
-        sentences.push(format!("`raftlab assignment hand-in.html --import {run}`"));
-    }
-    sentences
 }
 
 /// Status of a cluster.

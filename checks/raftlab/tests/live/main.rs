@@ -2,7 +2,6 @@
 
 mod demo;
 mod etcd;
-mod hand_in;
 mod hashicorp;
 mod language;
 #[cfg(unix)]

@@ -148,3 +148,32 @@ fn what_was_not_observed_neither_passes_nor_fails() {
         );
     }
 }
+
+#[cfg(unix)]
+#[test]
+#[ignore = "slow"]
+fn a_kill_from_outside_is_a_crash_but_an_abort_is_an_error() {
+    for (signal, exit) in [("-KILL", 0), ("-TERM", 0), ("-ABRT", 70)] {
+        let mut lab = Lab::up(&format!("outside{signal}"));
+        lab.run_ok(&["move-leader", "n1"]);
+        lab.run_ok(&["put", "x", "1"]);
+        let pid = lab.pids()[0].to_string();
+        std::process::Command::new("sh")
+            .args(["-c", &format!("kill {signal} {pid}")])
+            .status()
+            .expect("a shell");
+        for line in [
+            "expect n1 down within 30s",
+            "expect leader within 30s",
+            "put x 2",
+            "start n1",
+            "expect all caught up within 30s",
+        ] {
+            lab.run_ok(&["do", line]);
+        }
+
+        let end = lab.run(&["down"]);
+        assert_eq!(end.status.code(), Some(exit), "{}", all_output(&end));
+        lab.child.wait().expect("the run ends");
+    }
+}

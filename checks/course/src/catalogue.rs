@@ -7,8 +7,6 @@ use raftlab_scenario::{Command, Load, Scenario, Syntax, lesson};
 use raftlab_worlds::gallery::{self, Code, Counterexample};
 use serde::Serialize;
 
-use crate::guarantee::Guarantee;
-use crate::hand_in::REQUIRED;
 use crate::lesson::{BASIC_LESSONS, COURSE, Lesson};
 use crate::puzzle::{self, Puzzle};
 
@@ -33,8 +31,6 @@ pub struct Catalogue {
     pub course: Vec<CourseEntry>,
     /// The levels, exercises and incidents.
     pub puzzles: Vec<Puzzle>,
-    /// The guarantees from which a learner chooses: each with its name and its meaning.
-    guarantees: [(Guarantee, &'static str, &'static str); 5],
     /// Everything that can be typed, under headings.
     #[cfg_attr(test, ts(type = "[string, [string, string][]][]"))]
     syntax: Vec<(&'static str, Vec<Syntax>)>,
@@ -58,8 +54,6 @@ pub struct CourseEntry {
     pub minutes: usize,
     /// True for a basic lesson, and false for an advanced one.
     pub is_basic: bool,
-    /// True if the assignment requires its task.
-    pub is_required: bool,
 }
 
 /// A built-in scenario.
@@ -115,8 +109,6 @@ pub fn catalogue() -> Catalogue {
     Catalogue {
         course,
         puzzles: puzzle::all(),
-        guarantees: Guarantee::ALL
-            .map(|guarantee| (guarantee, guarantee.name(), guarantee.meaning())),
         syntax,
         stories,
         rules: gallery::all().map(gallery_entry).collect(),
@@ -132,7 +124,6 @@ fn course_entry(position: usize, name: &'static str) -> Option<CourseEntry> {
         summary: lesson.summary,
         minutes: seconds.div_ceil(60),
         is_basic: position < BASIC_LESSONS,
-        is_required: REQUIRED.contains(&name),
     })
 }
 

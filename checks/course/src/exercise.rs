@@ -8,10 +8,10 @@ mod server;
 
 use raftlab_engine::walk::Rng;
 use raftlab_viewer::decision::Decision;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use crate::puzzle::Puzzle;
-use crate::{Cancel, Refused, hand_in};
+use crate::{Refused, seed};
 
 /// A log, as the terms of its entries.
 pub type Terms = Vec<u64>;
@@ -63,7 +63,7 @@ pub enum Matter {
 }
 
 /// The decision about a [`Matter`].
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub enum Answer {
@@ -81,27 +81,15 @@ pub enum Answer {
 pub struct Round {
     /// The cases, in the order in which they are asked.
     pub cases: Vec<Case>,
-    /// The core's answers.
-    pub solution: AnswerSheet,
+    /// For each case, the core's answer.
+    pub answers: Vec<Answer>,
     /// For each case, what the core has compared.
     #[cfg_attr(test, ts(type = "Decision[][]"))]
     pub decisions: Vec<Vec<Decision>>,
 }
 
-/// The answers to a round. A hand-in contains them as JSON.
-#[derive(Debug, Serialize, Deserialize)]
-#[cfg_attr(test, derive(ts_rs::TS))]
-pub struct AnswerSheet {
-    /// Number of the round.
-    pub round: u32,
-    /// Seed of its cases. Without it, another learner's yes and no could fit by chance.
-    pub seed: u64,
-    /// One answer for each case.
-    pub answers: Vec<Answer>,
-}
-
 /// Returns the three exercises.
-pub fn puzzles() -> Vec<Puzzle> {
+pub(crate) fn puzzles() -> Vec<Puzzle> {
     let puzzle = |name: &str, title: &str, lesson| Puzzle {
         name: name.into(),
         title: title.into(),
@@ -124,37 +112,13 @@ pub fn puzzles() -> Vec<Puzzle> {
 ///
 /// If there is no such exercise.
 pub fn round(id: &str, round: u32, learner_seed: u64) -> Result<Round, Refused> {
-    let seed = hand_in::seed(&format!("{learner_seed} {id} {round}"));
+    let seed = seed::from_text(&format!("{learner_seed}{id}{round}"));
     let cases = cases::generate(id, &mut Rng::for_walk(seed, 0))
         .ok_or_else(|| Refused::new("The exercises are `append`, `vote` and `commit`."))?;
     let (answers, decisions) = cases.iter().map(server::answer).unzip();
     Ok(Round {
         cases,
+        answers,
         decisions,
-        solution: AnswerSheet {
-            round,
-            seed,
-            answers,
-        },
     })
-}
-
-/// Compares an [`AnswerSheet`] with the core's answers, and returns a line of evidence.
-///
-/// # Errors
-///
-/// The reason why the answers do not count, as a clause for people.
-pub fn repeat(id: &str, answer: &str, seed: u64, _: &Cancel) -> Result<String, String> {
-    let sheet: AnswerSheet = serde_json::from_str(answer).map_err(|_| "the answers are damaged")?;
-    let Round {
-        cases, solution, ..
-    } = round(id, sheet.round, seed).map_err(|refused| refused.error)?;
-
-    if sheet.seed != solution.seed {
-        return Err("the cases were made for another name".into());
-    }
-    if sheet.answers != solution.answers {
-        return Err("an answer is wrong or missing".into());
-    }
-    Ok(format!("{} right answers in a row", cases.len()))
 }

@@ -13,9 +13,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Cancel, Refused, session};
 
-/// Style sheet of the charts, for the page and for the hand-in.
-pub(crate) const STYLE: &str = include_str!("page/bars.css");
-
 /// A scenario with two knobs, and what is measured in it.
 #[derive(Debug, Serialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
@@ -54,7 +51,6 @@ type Quantity = (&'static str, fn(&Record) -> u64);
 
 /// Positions of the two knobs, from 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub struct Setting {
     /// Position of the first knob.
     pub column: usize,
@@ -66,7 +62,7 @@ pub struct Setting {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trial {
     setting: Setting,
-    pub(crate) scenario: String,
+    scenario: String,
     /// A value for each quantity.
     values: Vec<u64>,
     /// The values with their titles, as sentences for the learner.
@@ -163,7 +159,7 @@ impl Experiment {
         })
     }
 
-    pub(crate) fn is_shown_by(&self, trial: &Trial) -> bool {
+    fn is_shown_by(&self, trial: &Trial) -> bool {
         trial.values[0] >= self.threshold
     }
 
@@ -193,7 +189,7 @@ impl Experiment {
         )
     }
 
-    /// Returns the bar chart of one quantity. It is a table, so screen readers and graders can quote its numbers.
+    /// Returns the bar chart of one quantity. It is a table, so screen readers can read its numbers.
     fn chart(&self, trials: &[Trial], quantity: usize) -> String {
         let (title, _) = self.quantities[quantity];
         let values = trials.iter().map(|trial| trial.values[quantity]);

@@ -17,14 +17,14 @@ use raftlab_runner::record::Samples;
 use raftlab_scenario::template::fill;
 use raftlab_viewer::stream::Curve;
 use raftlab_workload::operation::{Action, Outcome};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use self::causes::{CAUSES, Cause, DO_NOTHING, REMEDIES, Remedy};
 use crate::puzzle::Puzzle;
-use crate::{Cancel, Refused, hand_in, session};
+use crate::{Cancel, Refused, seed, session};
 
 /// Number of incidents in a round. It has every cause, and some twice, so that the last cannot be told by elimination.
-/// The first round counts for the hand-in.
+/// The course tracks the learner's progress through the first round.
 pub const ROUND: usize = 8;
 
 // The comments that divide a template.
@@ -99,57 +99,14 @@ pub enum Effect {
     Useless(String),
 }
 
-/// A learner's choices. The hand-in has them as JSON.
-#[derive(Deserialize)]
-struct Answer {
-    cause: usize,
-    server: String,
-    chart: String,
-    time: u64,
-    remedy: usize,
-    #[serde(default)]
-    mistakes: u32,
-}
-
-/// Returns the incidents that count for the hand-in.
-pub fn puzzles() -> Vec<Puzzle> {
+/// Returns the incidents of the first round.
+pub(crate) fn puzzles() -> Vec<Puzzle> {
     let puzzle = |number| Puzzle {
         name: format!("incident-{number}"),
         title: format!("Be on call: incident {number}"),
         lesson: "bypassed",
     };
     (1..=ROUND).map(puzzle).collect()
-}
-
-/// Checks a learner's answer, and applies its remedy again. Returns one line of evidence.
-///
-/// # Errors
-///
-/// A clause that says why the answer does not count.
-pub fn repeat(id: &str, answer: &str, seed: u64, cancel: &Cancel) -> Result<String, String> {
-    let number = id.parse().map_err(|_| "there is no such incident")?;
-    let answer: Answer = serde_json::from_str(answer).map_err(|_| "the answer cannot be read")?;
-    let incident = Incident::new(seed, number, cancel).map_err(|refused| refused.error)?;
-
-    let Cause { name, evidence, .. } = CAUSES[incident.cause];
-    if answer.cause != incident.cause || answer.server != incident.server {
-        return Err("it names the wrong cause or server".into());
-    }
-    if !evidence.contains(&answer.chart.as_str()) || !incident.evidence.contains(&answer.time) {
-        return Err("it does not point to the evidence".into());
-    }
-
-    let aftermath = incident
-        .apply(answer.remedy, cancel)
-        .map_err(|refused| refused.error)?;
-    if aftermath.effect != Effect::Right {
-        return Err("its remedy does not help".into());
-    }
-    let line = format!(
-        "{name} at $a. {}. Confirmed writes lost: {}. Wrong answers: {}.",
-        REMEDIES[answer.remedy].name, aftermath.lost_writes, answer.mistakes
-    );
-    Ok(line.replace("$a", &incident.server))
 }
 
 /// Returns the position in [`CAUSES`] of the cause of a learner's incident. Numbers begin at 1.
@@ -159,15 +116,15 @@ pub fn cause_of(seed: u64, number: usize) -> usize {
 
     // Shuffle a deck with one card for each incident. The offset decides which causes have two cards.
     let mut deck: Vec<_> = (0..ROUND).collect();
-    deck.sort_by_key(|card| draw(seed, &format!("round {round} card {card}")));
-    let offset = draw(seed, &format!("round {round}"));
+    deck.sort_by_key(|card| draw(seed, &format!("round{round}card{card}")));
+    let offset = draw(seed, &format!("round{round}"));
     (deck[position % ROUND] + offset) % CAUSES.len()
 }
 
 /// Returns a random number that depends only on a seed and on its purpose.
 #[expect(clippy::cast_possible_truncation, reason = "a seed has nine digits")]
 fn draw(seed: u64, purpose: &str) -> usize {
-    hand_in::seed(&format!("{seed} {purpose}")) as usize
+    seed::from_text(&format!("{seed}{purpose}")) as usize
 }
 
 impl Incident {
@@ -178,7 +135,7 @@ impl Incident {
     /// If the call is cancelled.
     pub fn new(seed: u64, number: usize, cancel: &Cancel) -> Result<Incident, Refused> {
         let cause = cause_of(seed, number);
-        let details = draw(seed, &format!("incident {number}"));
+        let details = draw(seed, &format!("incident{number}"));
         let templates = CAUSES[cause].templates.replace('\r', "");
         let templates: Vec<_> = templates.split("\n\n").collect();
         let mut servers = ["n1", "n2", "n3"];

@@ -15,7 +15,6 @@ pub use self::introductions::{ACTIONS, SYMBOLS};
 pub use self::scene::Scene;
 use crate::experiment::Experiment;
 use crate::goal::{self, Advice, Advised, Conditions, Goal, Reached};
-use crate::guarantee::Guarantee;
 use crate::observed::Observed;
 use crate::session::{self, Session};
 use crate::{Cancel, Refused, TEXT_BYTES_MAX};
@@ -37,6 +36,9 @@ pub const BASIC_LESSONS: usize = 10;
 /// Maximum number of slides. Each has a copy of the commands before it.
 const SLIDES_MAX: usize = 100;
 
+/// Number of seeds that are tried for a task in which a certain server must lead.
+const SEEDS_TRIED: u64 = 64;
+
 /// A parsed lesson.
 #[derive(Debug, Default, Serialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
@@ -47,15 +49,9 @@ pub struct Lesson {
     pub summary: String,
     /// Slides, in order. If there is a task, it is the last.
     pub slides: Vec<Slide>,
-    /// The behaviour that a solution of the task shows. By default, this is the title.
-    pub behaviour: String,
-    /// Guarantees that explain the behaviour. If there are none, the task is not part of a hand-in.
-    pub guarantees: Vec<Guarantee>,
-    /// Help for a learner who has chosen another guarantee.
-    pub guarantee_hint: String,
     /// Goals of the task, in the order in which they must be reached.
     pub goals: Vec<Goal>,
-    /// The experiment that the page sets as the task. The goals are then for runs that were made elsewhere.
+    /// The experiment that the page sets as the task. The goals then apply only to an edited copy of the lesson.
     pub experiment: Option<&'static Experiment>,
     /// Hints that fit only in certain situations.
     #[serde(skip)]
@@ -137,7 +133,6 @@ impl Lesson {
         let mut lesson = Lesson {
             title: title.into(),
             summary: summary.trim().replace('\n', " "),
-            behaviour: title.into(),
             experiment: Experiment::of(source),
             sizes: vec![3, 5],
             text: text.into(),
@@ -218,26 +213,10 @@ impl Lesson {
         };
 
         match kind {
-            Line::Sizes
-            | Line::Shows
-            | Line::Guarantee
-            | Line::Goal
-            | Line::Also
-            | Line::Hint
-            | Line::Then
-                if !is_in_task =>
-            {
+            Line::Sizes | Line::Goal | Line::Also | Line::Hint | Line::Then if !is_in_task => {
                 return Err("this line belongs below a `task`".into());
             }
             Line::Sizes => self.sizes = parse_sizes(text)?,
-            Line::Shows => self.behaviour = text.into(),
-            Line::Guarantee => {
-                let (names, hint) = text.split_once('|').unwrap_or((text, ""));
-                for name in names.split(',') {
-                    self.guarantees.push(Guarantee::named(name.trim())?);
-                }
-                self.guarantee_hint = hint.trim().into();
-            }
             Line::Goal | Line::Also => {
                 let rank = match self.goals.last() {
                     None => 1,
@@ -339,8 +318,7 @@ impl Lesson {
         Ok(())
     }
 
-    /// Gives the cluster of the task the seed of a learner, so that its elections and delays are
-    /// theirs alone.
+    /// Gives the cluster of the task the seed of a learner, which decides its elections and delays.
     ///
     /// A task that begins with `move-leader` gets the next seed with which that server leads anyway. A second election would
     /// shift the terms and indexes, which should be those of the slides.
@@ -362,7 +340,7 @@ impl Lesson {
             transfer.is_none_or(|line| stays_in_first_term(&format!("{up}\nseed {seed}\n{line}")))
         };
 
-        let seed = seeds_from(seed).find(fits).unwrap_or(seed);
+        let seed = (seed..seed + SEEDS_TRIED).find(fits).unwrap_or(seed);
         task.scenario = format!("{up}\nseed {seed}\n{rest}");
         self
     }
@@ -397,7 +375,7 @@ impl Lesson {
     }
 
     /// Returns the scenario with which the task starts.
-    pub(crate) fn task(&self) -> Option<Scenario> {
+    fn task(&self) -> Option<Scenario> {
         Scenario::parse("task", &self.slides.last()?.scenario).ok()
     }
 
@@ -415,11 +393,6 @@ impl Lesson {
             .find(|line| scripted.next() != Some(&line.statement.command))?;
         Some(first_by_learner.span.from_us)
     }
-}
-
-/// Returns the seeds that the tasks of a learner with this seed can have.
-pub(crate) fn seeds_from(seed: u64) -> Range<u64> {
-    seed..seed + 64
 }
 
 fn stays_in_first_term(scenario: &str) -> bool {

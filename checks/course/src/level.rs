@@ -107,31 +107,13 @@ pub enum Hint {
 }
 
 /// Returns the levels as puzzles.
-pub fn puzzles() -> Vec<Puzzle> {
+pub(crate) fn puzzles() -> Vec<Puzzle> {
     let puzzle = |(number, level): (usize, &Level)| Puzzle {
         name: format!("level-{number}"),
         title: format!("Level {number}: {}", level.title),
         lesson: level.lesson,
     };
     (1..).zip(LEVELS.iter()).map(puzzle).collect()
-}
-
-/// Takes a learner's steps again, and returns a line of evidence. In the last level, any attempt counts.
-///
-/// # Errors
-///
-/// The reason why the steps do not count, as a clause.
-pub fn repeat(number: &str, steps: &str, _seed: u64, _: &Cancel) -> Result<String, String> {
-    let game = Game::new(number, steps).map_err(|_| "its steps are not possible")?;
-    let count = steps.lines().count();
-    match violated(&game.model, game.execution.last()) {
-        Some(property) => Ok(format!(
-            "violates “{}” in {count} steps (par {})",
-            property.name, game.level.par
-        )),
-        None if game.entry.is_none() && count > 0 => Ok(format!("given up after step {count}")),
-        None => Err("its steps do not reach the goal".into()),
-    }
 }
 
 impl Level {

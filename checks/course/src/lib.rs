@@ -20,20 +20,16 @@
 //! | [`exercise`] | cases that the learner decides in place of a server |
 //! | [`experiment`] | the tasks with knobs and charts |
 //! | [`incident`] | the end of the course: charts from which the learner finds a cause and its remedy |
-//! | [`observed`] | what goals and evidence know of a run, on any backend |
-//! | [`hand_in`], [`guarantee`] | the file with a learner's solutions, and its check |
-//! | [`puzzle`] | levels, exercises and incidents, as parts of a hand-in |
-//! | [`example`] | a model solution of each task |
+//! | [`observed`] | what goals know of a run |
+//! | [`puzzle`] | the list of all levels, exercises and incidents |
+//! | [`seed`] | derives the seeds of exercises and incidents from that of the learner |
 //! | `page/` | HTML, CSS and JavaScript, around `raftlab-viewer`; start with `session.js` and `lab.js` |
 
 pub mod catalogue;
 mod code;
-pub mod example;
 pub mod exercise;
 pub mod experiment;
 pub mod goal;
-pub mod guarantee;
-pub mod hand_in;
 pub mod incident;
 pub mod lesson;
 pub mod level;
@@ -42,6 +38,7 @@ mod notice;
 pub mod observed;
 pub mod puzzle;
 pub mod search;
+pub mod seed;
 pub mod session;
 mod snapshots;
 #[cfg(target_family = "wasm")]
@@ -55,9 +52,6 @@ use raftlab_viewer as viewer;
 use serde::{Deserialize, Serialize};
 
 use crate::experiment::{Experiment, Setting, Trial};
-use crate::hand_in::HandIn;
-use crate::hand_in::checklist::Checklist;
-use crate::hand_in::review::Review;
 use crate::incident::Incident;
 use crate::level::Game;
 
@@ -65,7 +59,7 @@ use crate::level::Game;
 pub const TEXT_BYTES_MAX: usize = 64 << 10;
 
 /// Maximum length of a [`Question`] in bytes, as JSON. The host enforces it.
-pub const QUESTION_BYTES_MAX: usize = hand_in::BYTES_MAX;
+pub const QUESTION_BYTES_MAX: usize = 1 << 20;
 
 /// The page's JavaScript modules, besides those of the viewer.
 const MODULES: &[viewer::Module] = &[
@@ -79,7 +73,6 @@ const MODULES: &[viewer::Module] = &[
     ("#page/exercise.js", include_str!("page/exercise.js")),
     ("#page/experiment.js", include_str!("page/experiment.js")),
     ("#page/forms.js", include_str!("page/forms.js")),
-    ("#page/hand-in.js", include_str!("page/hand-in.js")),
     ("#page/home.js", include_str!("page/home.js")),
     (
         "#page/incident-charts.js",
@@ -131,14 +124,6 @@ pub enum Call {
     Incident,
     /// [`Incident::apply`]
     Remedy,
-    /// [`Checklist::of`]
-    Checklist,
-    /// [`Checklist::write_up`]
-    WriteUp,
-    /// [`hand_in::page::write`]
-    WriteHandIn,
-    /// [`hand_in::page::read`]
-    ReadHandIn,
     /// [`session::play`], with the goals of the lesson that it has [reached](lesson::Lesson::reached), and the
     /// [scenes](lesson::Lesson::scenes) of its slides.
     Play,
@@ -186,14 +171,8 @@ pub struct Question {
     pub incident: usize,
     /// Position of a remedy for it.
     pub remedy: usize,
-    /// Name of the learner.
-    pub name: String,
-    /// The learner's work.
-    pub hand_in: HandIn,
-    /// An earlier answer, with the learner's later choices and words.
-    pub checklist: Checklist,
-    /// Text of a saved hand-in.
-    pub file: String,
+    /// Seed of tasks, exercises and incidents.
+    pub seed: u32,
     /// A picture of logs.
     pub picture: logs::Query,
 }
@@ -216,7 +195,7 @@ pub struct Refused {
 pub fn page() -> String {
     let style = [
         viewer::STYLE,
-        experiment::STYLE,
+        include_str!("page/bars.css"),
         include_str!("page/lab.css"),
     ]
     .concat();
@@ -252,45 +231,27 @@ pub fn answer(
         trials,
         incident,
         remedy,
-        name,
-        hand_in,
-        checklist,
-        file,
+        seed,
         picture,
     } = question;
+    let seed = u64::from(*seed);
 
     // Serialize with `to_string`, because that reuses code of the viewer's crate, which is optimized even in debug
     // builds.
     let json = match call {
         Call::Catalogue => serde_json::to_string(&catalogue::catalogue()),
-        Call::Lesson => {
-            serde_json::to_string(&lesson::Lesson::open(lesson)?.seeded(hand_in::seed(name)))
-        }
-        Call::Exercise => {
-            serde_json::to_string(&exercise::round(exercise, *round, hand_in::seed(name))?)
-        }
+        Call::Lesson => serde_json::to_string(&lesson::Lesson::open(lesson)?.seeded(seed)),
+        Call::Exercise => serde_json::to_string(&exercise::round(exercise, *round, seed)?),
         Call::Experiment => {
             let experiment =
                 Experiment::of(lesson).ok_or_else(|| Refused::bug("the task is no experiment"))?;
-            serde_json::to_string(&experiment.run(settings, trials, hand_in::seed(name), cancel)?)
+            serde_json::to_string(&experiment.run(settings, trials, seed, cancel)?)
         }
-        Call::Incident => {
-            serde_json::to_string(&Incident::new(hand_in::seed(name), *incident, cancel)?)
-        }
+        Call::Incident => serde_json::to_string(&Incident::new(seed, *incident, cancel)?),
         Call::Remedy => {
-            let incident = Incident::new(hand_in::seed(name), *incident, cancel)?;
+            let incident = Incident::new(seed, *incident, cancel)?;
             serde_json::to_string(&incident.apply(*remedy, cancel)?)
         }
-        Call::Checklist => {
-            let review = Review::of(hand_in, cancel)?;
-            let required = hand_in::required(&hand_in.required)?;
-            serde_json::to_string(&Checklist::of(&review, &required))
-        }
-        Call::WriteUp => serde_json::to_string(&checklist.clone().write_up()),
-        Call::WriteHandIn => {
-            serde_json::to_string(&hand_in::page::write(&Review::of(hand_in, cancel)?))
-        }
-        Call::ReadHandIn => serde_json::to_string(&hand_in::page::read(file)?),
         Call::Play => {
             let mut session = session::play(scenario, cancel)?;
             if !lesson.is_empty() {
@@ -369,7 +330,6 @@ fn the_page_has_the_types_of_the_answers() {
         exercise::Round,
         level::ShownGame,
         (Incident, incident::Aftermath),
-        (HandIn, Checklist, hand_in::checklist::WriteUp),
     );
     let types = raftlab_testing::typescript::<Answers>();
     let imports = r##"import { Curve, Decision, Stream } from "#viewer/stream.js";"##;

@@ -1,18 +1,14 @@
-//! Observations of a run, in the same form for every backend.
-//!
-//! Goals and evidence are computed from these observations alone. So a session in the course, a run on real processes and a run on
-//! etcd are all held to the same standard.
+//! Observations of a simulated run, from which goals and hints are computed.
 
 use std::collections::BTreeMap;
 
-use raftlab_judge::journals::Figures;
 use raftlab_runner::record::{Change, ChangeKind, Fact};
 use raftlab_runner::report::configurations::Members;
 use raftlab_runner::{Record, Report};
 use raftlab_scenario::Fault;
 use raftlab_viewer::stream::{Event, ServerState, Stream};
 use raftlab_workload::operation::Action;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 /// Defaults of the flags that the goals of the course ask about.
 const DEFAULT_FLAGS: [&str; 3] = [
@@ -25,13 +21,9 @@ const DEFAULT_FLAGS: [&str; 3] = [
 pub type States<'a> = BTreeMap<&'a String, &'a ServerState>;
 
 /// The observations of one run. All times are microseconds since its start.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub struct Observed {
-    /// Name and version of the system, unless the servers are raftlab's own.
-    pub system: Option<String>,
-    /// True if a load has run. Most of its steps then have no event.
-    pub is_loaded: bool,
     /// Events, with the states of the servers.
     #[cfg_attr(test, ts(type = "Stream"))]
     pub stream: Stream,
@@ -43,20 +35,15 @@ pub struct Observed {
     pub crashes: Vec<Incident>,
     /// Logs that were moved to a fast disk.
     pub moves: Vec<Incident>,
-    /// Disks that were emptied, or replaced by an old copy. Raft assumes that this never happens.
-    pub replaced_disks: Vec<Incident>,
     /// Configurations of the cluster, in the order in which they were first seen.
     #[cfg_attr(test, ts(skip))]
     pub configurations: Vec<Configuration>,
-    /// The terms of each server, and the advances of commitIndex.
-    #[cfg_attr(test, ts(skip))]
-    pub figures: Figures,
     /// Results of the `measure` commands.
     pub measurements: Vec<Measurement>,
 }
 
 /// The speed of reads under a load.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub struct Measurement {
     /// Time at which the load ended.
@@ -72,7 +59,7 @@ pub struct Measurement {
 }
 
 /// Flags with which a server was started.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub struct Settings {
     /// Time of the start.
@@ -82,7 +69,7 @@ pub struct Settings {
 }
 
 /// A write whose client was told that it is done.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub struct ConfirmedWrite {
     /// Time of the confirmation.
@@ -92,7 +79,7 @@ pub struct ConfirmedWrite {
 }
 
 /// Something that was done to one server.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(test, derive(ts_rs::TS), ts(rename = "ServerIncident"))]
 pub struct Incident {
     /// Time at which it was done.
@@ -102,10 +89,8 @@ pub struct Incident {
 }
 
 /// A configuration of the cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Configuration {
-    /// Time at which a server first used it.
-    pub at: u64,
     /// Time at which a server first knew it to be committed. `None` if none ever did.
     pub committed_at: Option<u64>,
     /// Its voters and learners.
@@ -129,17 +114,7 @@ impl Observed {
     /// Collects the observations of a judged run. `stream` is the report's stream, or the part of it that matters.
     pub fn new(report: &Report, stream: Stream) -> Observed {
         let record = &report.record;
-        let mut figures = match &report.replay {
-            Some(replay) => replay.figures.clone(),
-            None => Figures::default(),
-        };
-        for commit in &mut figures.commits {
-            commit.at_us = record.since_start(commit.at_us);
-        }
-
         let mut observed = Observed {
-            system: record.setup.system.clone(),
-            is_loaded: !record.monitoring.load.is_empty(),
             settings: settings(record),
             confirmed: confirmed_writes(report),
             crashes: incidents(record, |change| {
@@ -148,9 +123,7 @@ impl Observed {
             moves: incidents(record, |change| {
                 matches!(change.fault(), Some(Fault::MoveLog { .. }))
             }),
-            replaced_disks: incidents(record, Change::replaces_disk),
             configurations: configurations(record, &stream),
-            figures,
             stream,
             measurements: Vec::new(),
         };
@@ -181,15 +154,6 @@ impl Observed {
     /// Calls `visit` for each event, in order.
     pub fn for_each_transition(&self, visit: impl FnMut(Transition<'_>)) {
         for_each_transition(&self.stream, visit);
-    }
-
-    /// Returns the states of all servers after the event at `position`.
-    pub fn states_after(&self, position: usize) -> States<'_> {
-        let mut states = States::from_iter(&self.stream.initial);
-        for event in self.stream.events.iter().take(position + 1) {
-            states.extend(&event.after);
-        }
-        states
     }
 
     /// Returns the value that a flag of the servers, such as `--read-mode`, has at the time `at`.
@@ -273,47 +237,24 @@ fn incidents(record: &Record, is_wanted: fn(&Change) -> bool) -> Vec<Incident> {
 /// Returns the initial configuration, and each other one that a server has reported.
 fn configurations(record: &Record, stream: &Stream) -> Vec<Configuration> {
     let founders = (1..=record.setup.initial_voters).map(|number| format!("n{number}"));
-    let initial = Members::initial(founders);
     let mut all = vec![Configuration {
-        at: 0,
         committed_at: Some(0),
-        members: initial.clone(),
+        members: Members::initial(founders),
     }];
 
-    let mut last_reported = BTreeMap::new();
-    for line in &record.monitoring.events {
-        let Some(members) = Members::of(&line.event) else {
-            continue;
-        };
-        let previous = last_reported.insert(&line.event.server, members.clone());
-        if !is_new(&members, previous.as_ref().unwrap_or(&initial), &all) {
-            continue;
+    let events = record.monitoring.events.iter();
+    for members in events.filter_map(|line| Members::of(&line.event)) {
+        // The initial configuration has the index 0.
+        if let Some(index @ 1..) = members.since
+            && all.iter().all(|known| known.members != members)
+        {
+            all.push(Configuration {
+                committed_at: commit_time(stream, &members, index),
+                members,
+            });
         }
-
-        let at = record.since_start(line.at_us);
-        let committed_at = match members.since {
-            // Such a system reports a configuration only when it applies it, and so after the commit.
-            None => Some(at),
-            Some(index) => commit_time(stream, &members, index),
-        };
-        all.push(Configuration {
-            at,
-            committed_at,
-            members,
-        });
     }
     all
-}
-
-/// Returns whether a server that goes from the configuration `previous` to `members` is the first to do so.
-fn is_new(members: &Members, previous: &Members, known: &[Configuration]) -> bool {
-    let is_same = |a: &Members, b: &Members| a.voters == b.voters && a.learners == b.learners;
-    match (members.since, known) {
-        // Without indexes, only the order tells a new configuration from an old one that has the same members.
-        (None, [.., last]) => is_same(previous, &last.members) && !is_same(members, previous),
-        (Some(0), _) => false,
-        _ => known.iter().all(|other| other.members != *members),
-    }
 }
 
 /// Returns the time at which a server with the configuration `members` at `index` first knew that it is committed.

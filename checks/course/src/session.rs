@@ -23,7 +23,7 @@ use crate::{Cancel, Refused, notice};
 const RECENT_US: u64 = 7_000_000;
 
 /// A time later than the end of any session, in microseconds: "never". JavaScript can represent it exactly.
-pub(crate) const NEVER_US: u64 = 1 << 50;
+const NEVER_US: u64 = 1 << 50;
 
 /// Maximum number of [steps](Limits::steps_max) of the simulator in a session. More would take seconds.
 const STEPS_MAX: u64 = 250_000;

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::iter::zip;
 
-use raftlab_course::Cancel;
 use raftlab_course::exercise::{self, Answer, Case, Matter, Terms};
 
 const SEEDS: u64 = 100;
@@ -135,31 +134,19 @@ impl Idea {
         }
     }
 
-    /// Returns what this program hands in for the first round.
-    fn sheet(self, id: &str, seed: u64) -> String {
+    /// Returns whether this program agrees with the core in all cases of the first round.
+    fn solves(self, id: &str, seed: u64) -> bool {
         let round = exercise::round(id, 0, seed).expect(id);
-        let mut sheet = round.solution;
-        sheet.answers = round.cases.iter().map(|case| self.answer(case)).collect();
-        serde_json::to_string(&sheet).expect("JSON")
+        let answers = round.cases.iter().map(|case| self.answer(case));
+        answers.eq(round.answers)
     }
 }
 
-/// Returns the answer that solves an exercise for the learner with this seed.
-pub fn solution(id: &str, seed: u64) -> String {
-    Idea::Figure2.sheet(id, seed)
-}
-
-fn counts(id: &str, sheet: &str, seed: u64) -> bool {
-    exercise::repeat(id, sheet, seed, &Cancel::default()).is_ok()
-}
-
 #[test]
-fn the_core_agrees_with_figure_2_and_the_answers_count_for_no_other_learner() {
+fn the_core_agrees_with_figure_2() {
     for id in EXERCISES {
         for seed in 0..10 * SEEDS {
-            let sheet = solution(id, seed);
-            assert!(counts(id, &sheet, seed), "{id}, seed {seed}");
-            assert!(!counts(id, &sheet, seed + 1), "{id}, seed {seed}");
+            assert!(Idea::Figure2.solves(id, seed), "{id}, seed {seed}");
         }
     }
 }
@@ -168,7 +155,7 @@ fn the_core_agrees_with_figure_2_and_the_answers_count_for_no_other_learner() {
 fn each_wrong_idea_fails_on_every_seed() {
     let check = |id, ideas: &[Idea]| {
         for idea in [ideas, &[Idea::AlwaysYes, Idea::AlwaysNo]].concat() {
-            let passed = (0..SEEDS).find(|seed| counts(id, &idea.sheet(id, *seed), *seed));
+            let passed = (0..SEEDS).find(|seed| idea.solves(id, *seed));
             assert_eq!(passed, None, "{id}: {idea:?}");
         }
     };

@@ -1,7 +1,7 @@
 //! The tasks with knobs.
 
 use raftlab_course::experiment::{Experiment, Setting};
-use raftlab_course::{Cancel, hand_in};
+use raftlab_course::{Cancel, seed};
 
 /// For each row, the findings that agree with the lesson.
 const FINDINGS: [(&str, &[&[&str]]); 4] = [
@@ -32,17 +32,17 @@ const FINDINGS: [(&str, &[&[&str]]); 4] = [
     ),
 ];
 
-fn check_findings(names: &[String]) {
+fn check_findings(seeds: &[u64]) {
     let mut wrong = Vec::new();
     for (lesson, rows) in FINDINGS {
         let experiment = Experiment::of(lesson).expect(lesson);
         let settings: Vec<_> = experiment.settings().collect();
-        for name in names {
-            let results = experiment.run(&settings, &[], hand_in::seed(name), &Cancel::default());
+        for &seed in seeds {
+            let results = experiment.run(&settings, &[], seed, &Cancel::default());
             for (finding, endings) in results.expect(lesson).findings.into_iter().zip(rows) {
                 let finding = finding.expect("all settings were tried");
                 if !endings.iter().any(|ending| finding.ends_with(ending)) {
-                    wrong.push(format!("{name}: {finding}"));
+                    wrong.push(format!("seed {seed}: {finding}"));
                 }
             }
         }
@@ -53,16 +53,16 @@ fn check_findings(names: &[String]) {
 #[test]
 #[ignore = "slow"]
 fn the_findings_agree_with_the_lessons() {
-    check_findings(&["Tom".into(), "Pat".into()]);
+    check_findings(&[9_736_866, 250_758_149]);
 }
 
 #[test]
 #[ignore = "takes minutes"]
 fn the_findings_of_a_hundred_learners_agree_with_the_lessons() {
-    let names: Vec<_> = (1..=100)
-        .map(|number| format!("Learner {number}"))
+    let seeds: Vec<_> = (1..=100)
+        .map(|number| seed::from_text(&format!("learner{number}")))
         .collect();
-    check_findings(&names);
+    check_findings(&seeds);
 }
 
 #[test]

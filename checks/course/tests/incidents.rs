@@ -4,10 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raftlab_course::Cancel;
 use raftlab_course::incident::causes::{CAUSES, REMEDIES};
-use raftlab_course::incident::{Effect, Incident, ROUND, cause_of, repeat};
+use raftlab_course::incident::{Effect, Incident, ROUND, cause_of};
 use raftlab_testing::{Share, long_test};
 use raftlab_viewer::stream::Curve;
-use serde_json::json;
 
 const SEEDS: u64 = 200;
 const SECOND_US: u64 = 1_000_000;
@@ -136,14 +135,11 @@ impl Charts<'_> {
     }
 }
 
-/// Returns the number of a learner's first incident with a cause, and that incident.
-fn incident_with(cause: &str, seed: u64) -> (usize, Incident) {
+/// Returns a learner's first incident with a cause.
+fn incident_with(cause: &str, seed: u64) -> Incident {
     let has_cause = |number: &usize| CAUSES[cause_of(seed, *number)].name == cause;
     let number = (1..=ROUND).find(has_cause).expect("a round has all causes");
-    (
-        number,
-        Incident::new(seed, number, &Cancel::default()).expect("an incident"),
-    )
+    Incident::new(seed, number, &Cancel::default()).expect("an incident")
 }
 
 /// Returns the position of the remedy that an expert would choose.
@@ -219,7 +215,7 @@ fn each_incident_shows_its_symptom_and_only_its_evidence_and_its_remedy_helps(sh
     let mut all = Vec::new();
     for seed in share.of_many(0..SEEDS) {
         for cause in CAUSES {
-            let (_, incident) = incident_with(cause.name, seed);
+            let incident = incident_with(cause.name, seed);
             for flaw in flaws(&incident) {
                 all.push(format!("seed {seed}: {flaw}: {}", incident.story));
             }
@@ -235,7 +231,7 @@ long_test!(
 fn every_other_remedy_is_carried_out_and_replayed_but_does_not_help(share: Share) {
     for seed in share.of_many(0..20) {
         for cause in CAUSES {
-            let (_, incident) = incident_with(cause.name, seed);
+            let incident = incident_with(cause.name, seed);
             for remedy in 0..REMEDIES.len() {
                 let aftermath = incident.apply(remedy, &Cancel::default()).expect("a run");
                 let scenario = &aftermath.scenario;
@@ -262,39 +258,5 @@ fn each_learner_meets_all_causes_and_no_number_tells_one() {
     for number in 1..=ROUND {
         let causes: BTreeSet<_> = (0..SEEDS).map(|seed| cause_of(seed, number)).collect();
         assert_eq!(causes.len(), CAUSES.len());
-    }
-}
-
-#[test]
-fn grading_accepts_an_answer_only_if_every_part_is_right() {
-    let (number, incident) = incident_with(BYPASS, 1);
-    let grade = |answer: &str, seed| repeat(&number.to_string(), answer, seed, &Cancel::default());
-    let right = json!({
-        "cause": incident.cause,
-        "server": incident.server,
-        "chart": "commitIndex",
-        "time": incident.evidence.end(),
-        "remedy": right_remedy(&incident),
-    });
-    assert!(
-        grade(&right.to_string(), 1)
-            .expect("evidence")
-            .starts_with(BYPASS)
-    );
-    assert!(grade(&right.to_string(), 2).is_err(), "a copy counts");
-
-    for (field, value) in [
-        ("cause", json!(99)),
-        ("server", json!("n4")),
-        ("chart", json!("Who claims to be the leader")),
-        ("time", json!(0)),
-        ("time", json!(incident.now)),
-        ("time", json!(null)),
-        ("remedy", json!(0)),
-        ("remedy", json!(99)),
-    ] {
-        let mut wrong = right.clone();
-        wrong[field] = value;
-        assert!(grade(&wrong.to_string(), 1).is_err(), "{wrong}");
     }
 }

@@ -1,8 +1,6 @@
 //! The slides of the course, and the language of lessons.
 
 use raftlab_course::catalogue::catalogue;
-use raftlab_course::guarantee::Guarantee;
-use raftlab_course::hand_in::REQUIRED;
 use raftlab_course::lesson::{ACTIONS, COURSE, Lesson, SYMBOLS, Scene, Slide, SlideKind};
 use raftlab_course::session::Session;
 use raftlab_runner::Verdict;
@@ -10,7 +8,7 @@ use raftlab_scenario::Command;
 use raftlab_viewer::stream::{Event, Kind, ServerState};
 
 use crate::tasks::BUTTONS;
-use crate::{events, play, verdict};
+use crate::{events, play, states_after, verdict};
 
 /// Maximum length of a caption. On a projector, more would need a third line.
 const CAPTION_CHARS_MAX: usize = 165;
@@ -69,11 +67,6 @@ fn every_lesson_asks_concludes_and_sets_a_task() {
                 goal.text
             );
         }
-
-        let is_in_hand_in = name != "why";
-        assert_eq!(!lesson.guarantees.is_empty(), is_in_hand_in, "{name}");
-        assert_eq!(!lesson.guarantee_hint.is_empty(), is_in_hand_in, "{name}");
-        assert_eq!(lesson.behaviour != lesson.title, is_in_hand_in, "{name}");
     }
 }
 
@@ -244,32 +237,7 @@ fn needed_by(text: &str) -> Vec<&'static str> {
 }
 
 #[test]
-fn a_guarantee_is_taught_by_name_before_a_task_needs_it_but_no_conclusion_gives_it_away() {
-    let mut taught = Vec::new();
-    for (name, lesson) in course() {
-        for slide in &lesson.slides {
-            let is_named = |guarantee: &Guarantee| slide.text.contains(guarantee.name());
-            let named: Vec<_> = Guarantee::ALL.into_iter().filter(is_named).collect();
-            assert!(
-                named.is_empty() || slide.kind == SlideKind::Say,
-                "{}",
-                slide.text
-            );
-            taught.extend(named);
-        }
-        // The other guarantees are accepted from a learner who knows them already.
-        let best = lesson.guarantees.first();
-        assert!(best.is_none_or(|best| taught.contains(best)), "{name}");
-    }
-    assert!(
-        Guarantee::ALL
-            .iter()
-            .all(|guarantee| taught.contains(guarantee))
-    );
-}
-
-#[test]
-fn the_catalogue_summarizes_each_lesson_and_the_required_ones_are_basic() {
+fn the_catalogue_summarizes_each_lesson() {
     let course = catalogue().course;
     assert_eq!(course.len(), COURSE.len());
     for entry in &course {
@@ -279,14 +247,6 @@ fn the_catalogue_summarizes_each_lesson_and_the_required_ones_are_basic() {
             entry.name
         );
     }
-
-    let required = course
-        .iter()
-        .filter(|entry| entry.is_required && entry.is_basic);
-    assert_eq!(
-        required.map(|entry| entry.name).collect::<Vec<_>>(),
-        REQUIRED
-    );
 }
 
 /// The no-op at n2 in (c) is not in the paper: n1 learns that n2 has index 2 only from its answer to index 3.
@@ -313,7 +273,7 @@ fn figure_8_has_the_logs_of_the_paper() {
             .iter()
             .position(|slide| slide.text.starts_with(part));
         let (session, scene) = play_slide(&lesson, index.expect(part));
-        let states = session.observed.states_after(scene.to - 1);
+        let states = states_after(&session, scene.to);
 
         let actual: Vec<_> = states.into_values().map(terms).collect();
         assert_eq!(actual.join(" "), logs, "{part}");

@@ -3,7 +3,7 @@
 use std::sync::atomic::AtomicBool;
 
 use raftlab_course::Cancel;
-use raftlab_course::level::{Game, Hint, LEVELS, Level, repeat};
+use raftlab_course::level::{Game, Hint, LEVELS, Level};
 use raftlab_engine::walk::Rng;
 use raftlab_worlds::main_checks::MAIN_CHECKS;
 
@@ -84,7 +84,7 @@ fn the_levels_cover_the_main_rules() {
 }
 
 #[test]
-fn the_par_is_the_shortest_win_and_only_a_win_is_graded() {
+fn the_par_is_the_shortest_win() {
     for (number, level) in winnable() {
         let steps = way(number, &[]).expect(level.title);
         assert_eq!(steps.len(), level.par, "{}", level.title);
@@ -97,17 +97,8 @@ fn the_par_is_the_shortest_win_and_only_a_win_is_graded() {
         let reasons = reasons_of_stop(number, &steps);
         assert!(reasons.contains(STOPS[number - 1]), "{number}: {reasons}");
 
-        let grade = |steps: &[String]| {
-            repeat(
-                &number.to_string(),
-                &steps.join("\n"),
-                0,
-                &Cancel::default(),
-            )
-        };
-        assert!(grade(&steps).is_ok());
-        assert!(grade(&steps[1..]).is_err());
-        assert!(grade(&steps[..level.par - 1]).is_err());
+        assert!(game(number, &steps).is_won());
+        assert!(!game(number, &steps[..level.par - 1]).is_won());
     }
 }
 

@@ -1,11 +1,11 @@
 //! The tasks of the course: what solves them with any seed, and what comes close but does not.
 
-use raftlab_course::example::{self, Example};
-use raftlab_course::hand_in;
 use raftlab_course::lesson::{COURSE, Lesson};
+use raftlab_course::seed;
 use raftlab_course::session::Session;
 
-use crate::play;
+use crate::example::{self, Example};
+use crate::{play, states_after};
 
 /// Number of learners who try each model solution.
 const LEARNERS: usize = 20;
@@ -56,7 +56,7 @@ struct Task {
 
 impl Task {
     fn new(name: &str, learner: usize) -> Task {
-        let seed = hand_in::seed(&format!("Learner {learner}"));
+        let seed = seed::from_text(&format!("learner{learner}"));
         let lesson = Lesson::open(name).expect(name).seeded(seed);
         let start = lesson.slides.last().expect("a task").scenario.clone();
         Task { lesson, start }
@@ -72,7 +72,7 @@ impl Task {
     /// Plays the task with these lines, which may also be separated by semicolons.
     fn attempt(&self, lines: &str) -> Session {
         let lines = lines.replace("OVERWRITE", OVERWRITE).replace("; ", "\n");
-        play(&example::continued(&self.start, &lines).expect(&lines))
+        play(&example::continued(&self.start, &lines))
     }
 
     /// Returns the number of goals that stay open after these lines.
@@ -96,28 +96,22 @@ impl Task {
     }
 }
 
-/// Returns the model solutions, and one of the opening task, which is in no hand-in.
+/// Returns the model solutions, and one of the opening task.
 fn solutions() -> impl Iterator<Item = Example> {
     let opening = Example {
         lesson: "why",
-        words: String::new(),
         steps: vec![
             "kill n1\nput x 1 to leader\nwait 1s".into(),
             "kill n2\nput x 2\nwait 4s".into(),
         ],
     };
-    example::all().chain([opening])
+    std::iter::once(opening).chain(example::all())
 }
 
 #[test]
-fn every_task_of_a_hand_in_has_an_example_with_an_explanation() {
+fn every_task_has_a_model_solution() {
     let names = COURSE.iter().map(|(name, _)| *name);
-    let in_hand_in = names.filter(|name| !Lesson::open(name).expect(name).guarantees.is_empty());
-    assert!(in_hand_in.eq(example::all().map(|example| example.lesson)));
-
-    for Example { words, .. } in example::all() {
-        assert!((100..=280).contains(&words.chars().count()), "{words}");
-    }
+    assert!(names.eq(solutions().map(|example| example.lesson)));
 }
 
 #[test]
@@ -135,7 +129,7 @@ fn the_examples_solve_their_tasks_for_every_learner() {
 #[test]
 #[ignore = "slow"]
 fn at_each_step_of_an_example_the_hint_advises_that_step_and_no_other() {
-    for Example { lesson, steps, .. } in solutions() {
+    for Example { lesson, steps } in solutions() {
         let task = Task::new(lesson, 0);
         if task.lesson.experiment.is_some() {
             continue;
@@ -209,7 +203,7 @@ fn an_example_solves_no_task_whose_behaviour_it_does_not_show() {
 
     let mut also_solved = Vec::new();
     for example in example::all() {
-        let session = play(&example.scenario(1).expect(example.lesson));
+        let session = play(&example.scenario(1));
         for task in tasks().filter(|task| *task != example.lesson) {
             let lesson = Lesson::open(task).expect(task);
             if !lesson.reached_from(&session.observed, 0).contains(&None) {
@@ -281,18 +275,6 @@ fn a_near_miss_solves_no_task() {
             );
         }
     }
-}
-
-#[test]
-fn a_slow_disk_counts_although_all_entries_are_durable_as_on_a_real_server() {
-    let task = Task::new("slow-disk", 0);
-    let mut session = task.attempt("slow-disk leader 2500ms; put x 1 to leader; wait 6s");
-    for event in &mut session.observed.stream.events {
-        for entry in event.after.values_mut().flat_map(|state| &mut state.log) {
-            entry.durable = true;
-        }
-    }
-    assert!(!task.lesson.reached(&session).contains(&None));
 }
 
 #[test]
@@ -422,8 +404,8 @@ fn waiting_reaches_no_goal_and_neither_does_a_cluster_with_other_rules() {
 #[test]
 fn the_task_of_figure_8_starts_with_the_terms_and_indexes_of_its_slides() {
     for learner in 0..5 {
-        let observed = play(&Task::new("figure-8", learner).start).observed;
-        let states = observed.states_after(observed.stream.events.len());
+        let session = play(&Task::new("figure-8", learner).start);
+        let states = states_after(&session, session.observed.stream.events.len());
         let logs = states
             .values()
             .map(|state| state.log.iter().map(|entry| entry.term).collect());

@@ -1,7 +1,7 @@
-//! The facts behind the behaviours that the assignment requires.
+//! The facts behind the tasks of the basic lessons.
 //!
-//! They must also be recognized in runs on real servers, where fewer states are observed than in the simulator. So they
-//! rely on elections, truncations and the answers to clients wherever they can.
+//! A session with a load leaves out most states. So these facts rely on elections, truncations and the answers to clients
+//! wherever they can.
 
 use raftlab_viewer::stream::{Event, LogEntry, Mark, Request, Role, ServerState};
 
@@ -72,7 +72,7 @@ fn previous_election<'a>(now: &Moment<'a>, term: u64) -> Option<&'a Election> {
 pub fn leader_crashes_with_uncommitted_write(now: &Moment<'_>) -> Option<String> {
     let LeaderCrash { leader, state, .. } = leader_crash(now)?;
 
-    // The last observed state of a real server may be older than the write. But only this leader can have created an
+    // Under load, the last observed state may be older than the write. But only this leader can have created an
     // entry of its term, so a later truncation of such an entry proves that it had one.
     let mut lost_writes = now.milestones.lost_writes.iter().map(|lost| &lost.entry);
     let entry = writes(state)

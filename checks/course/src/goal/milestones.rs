@@ -62,7 +62,6 @@ impl Milestones {
             position, event, ..
         } = transition;
 
-        // Look at states and not at marks, because the first election of real servers may precede their first sample.
         for (name, state) in &event.after {
             let leads = state.role == Role::Leader && state.status != Status::Down;
             for election in &mut self.elections {

@@ -1,4 +1,4 @@
-//! The facts behind the optional parts of the assignment.
+//! The facts behind the tasks of the advanced lessons.
 
 use raftlab_common::format::{float, latency};
 use raftlab_viewer::stream::{Role, Status};
@@ -28,8 +28,7 @@ pub fn timeout_during_slow_sync(now: &Moment<'_>) -> Option<String> {
         .filter(|ran_us| *ran_us >= SILENCE_MIN_US)?;
     let follower = now.actor()?.name;
 
-    // A real leader can also wait for its disk when all its entries are durable, so its state does not tell. The disk
-    // is to blame unless another fault explains the silence.
+    // The disk is to blame unless another fault explains the silence.
     let silent_since = now.event.at.saturating_sub(ran_us);
     let mut recent = now
         .ended_faults()
@@ -189,8 +188,8 @@ fn measured_reads(now: &Moment<'_>, read_mode: &str, manner: &str) -> Option<Str
     ))
 }
 
-/// Returns the lowest median so far of the read-heavy loads with the fewest clients. On a real machine, other clients
-/// and other programs add delays that can hide the cost of the read mode.
+/// Returns the lowest median so far of the read-heavy loads with the fewest clients. Other clients add delays
+/// that can hide the cost of the read mode.
 fn best_median_ms(now: &Moment<'_>, read_mode: &str) -> Option<f64> {
     let counts = |measurement: &&Measurement| {
         let (reads, writes) = measurement.reads;

@@ -14,8 +14,6 @@ declare module "#page/answers.js" {
     /** The open slide, and its number from 1. */
     slide: Slide;
     number: number;
-    /** The name from which the seed of the task was made. */
-    learnerName: string;
   }
 
   /** The `News` of a live cluster, which `raftlab demo` and `raftlab up` send. */

@@ -13,11 +13,6 @@ scenario: string, }
 
 export type Answer = boolean | Array<number> | null | number;
 
-export interface AnswerSheet {
-round: number,
-seed: number,
-answers: Array<Answer>, }
-
 export interface BuiltInScenario {
 name: string, title: string, about: string,
 scenario: string, }
@@ -31,7 +26,6 @@ is_figure_7: boolean, }
 export interface Catalogue {
 course: Array<CourseEntry>,
 puzzles: Array<Puzzle>,
-guarantees: [[Guarantee, string, string], [Guarantee, string, string], [Guarantee, string, string], [Guarantee, string, string], [Guarantee, string, string]],
 syntax: [string, [string, string][]][],
 stories: Array<BuiltInScenario>,
 rules: Array<Rule>, }
@@ -43,14 +37,6 @@ sign: string,
 question: string,
 evidence: Array<string>,
 hint: string, }
-
-export interface Checklist {
-name: string,
-seed: number,
-tasks: Array<TaskItem>,
-puzzles: Array<PuzzleItem>,
-needed: Array<Guarantee>,
-invariants: Array<InvariantItem>, }
 
 export interface Choices {
 moves: Array<Move>,
@@ -65,8 +51,7 @@ name: string,
 title: string,
 summary: string,
 minutes: number,
-is_basic: boolean,
-is_required: boolean, }
+is_basic: boolean, }
 
 export type Effect = { "kind": "right" } | { "kind": "needless" } | { "kind": "useless", "trouble": string };
 
@@ -95,15 +80,6 @@ text: string,
 hint: string,
 rank: number, }
 
-export type Guarantee = "quorum-overlap" | "log-matching" | "leader-completeness" | "current-term-commit" | "cp-trade-off";
-
-export interface HandIn {
-version: string,
-name: string,
-required: Array<string>,
-solutions: Array<Solution>,
-puzzles: { [key in string]: string }, }
-
 export interface Incident {
 curves: Curve[], causes: Array<Cause>, remedies: Array<Remedy>,
 cause: number,
@@ -112,11 +88,6 @@ evidence: { start: number, end: number, },
 now: number,
 story: string, }
 
-export interface InvariantItem {
-statement: string,
-runs: number,
-lacking: Array<string>, }
-
 export interface Knob { name: string,
 positions: Array<[string, string]>, }
 
@@ -124,9 +95,6 @@ export interface Lesson {
 title: string,
 summary: string,
 slides: Array<Slide>,
-behaviour: string,
-guarantees: Array<Guarantee>,
-guarantee_hint: string,
 goals: Array<Goal>,
 experiment: Experiment | null,
 sizes: Array<number>, text: string, }
@@ -178,13 +146,6 @@ name: string,
 title: string,
 lesson: string, }
 
-export interface PuzzleItem {
-name: string,
-title: string,
-is_required: boolean,
-status: Status,
-evidence: string, }
-
 export interface Reached {
 at: number,
 position: number,
@@ -203,7 +164,7 @@ result: string, }
 
 export interface Round {
 cases: Array<Case>,
-solution: AnswerSheet,
+answers: Array<Answer>,
 decisions: Decision[][], }
 
 export interface Rule {
@@ -221,14 +182,11 @@ refusal: Refused | null,
 reached: Array<Reached | null>,
 advised: Array<Advised>,
 scenes: Array<Scene | null>,
-system: string | null,
-is_loaded: boolean,
 stream: Stream,
 settings: Array<Settings>,
 confirmed: Array<ConfirmedWrite>,
 crashes: Array<ServerIncident>,
 moves: Array<ServerIncident>,
-replaced_disks: Array<ServerIncident>,
 measurements: Array<Measurement>, }
 
 export interface Scene {
@@ -238,10 +196,6 @@ to: number, }
 export interface ServerIncident {
 at: number,
 server: string, }
-
-export interface Setting {
-column: number,
-row: number, }
 
 export interface Settings {
 at: number,
@@ -263,39 +217,5 @@ is_right: boolean,
 reason: string, }
 
 export type SlideKind = "say" | "ask" | "conclude" | "task";
-
-export interface Solution {
-lesson: string,
-run: Source,
-guarantee: Guarantee | null,
-explanation: string, }
-
-export type Source = { "session": string } | { "experiment": [number, Array<Setting>] } | { "recorded": object };
-
-export type Status = { "kind": "shown" } | { "kind": "missing" } | { "kind": "rejected", "why": string };
-
-export interface TaskItem {
-lesson: string,
-slide: number,
-is_of_course: boolean,
-behaviour: string,
-is_required: boolean,
-status: Status,
-recorded_on: string | null,
-is_scripted: boolean | null,
-commands: [string, string] | null,
-goals: Array<string>,
-evidence: Array<string>,
-accepted: Array<Guarantee>,
-hint: string,
-guarantee: Guarantee | null,
-explanation: string,
-is_repeated: boolean, }
-
-export interface WriteUp {
-mapped: number,
-explained: number,
-next_steps: Array<string | null>,
-unused: Array<Guarantee>, }
 
 import { Curve, Decision, Stream } from "#viewer/stream.js";

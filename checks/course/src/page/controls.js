@@ -42,7 +42,6 @@ const OTHER_BUTTONS = {
   link: (lab) => lab.inTurn(() => copyLink(lab)),
   save: saveScenario,
   share: (lab) => lab.inTurn(() => saveReport(lab)),
-  handIn: (lab) => lab.addressBar.visit({ "hand-in": "" }),
 };
 
 /**

@@ -22,12 +22,8 @@ export async function openExercise(lab, id) {
   const round = await lab.engine.call("exercise", {
     exercise: id,
     round: learner.roundOf(id),
-    name: learner.name,
+    seed: learner.seed,
   });
-  if (learner.needsName) {
-    lab.askForName();
-    return;
-  }
 
   lab.session.close();
   lab.reset("exercise");
@@ -68,7 +64,7 @@ class RoundView {
   }
 
   get #rightAnswer() {
-    return this.#round.solution.answers[this.#position];
+    return this.#round.answers[this.#position];
   }
 
   /** Shows the first case that has no answer. */
@@ -107,12 +103,12 @@ class RoundView {
   }
 
   #isRight(position) {
-    return String(this.#answers[position]) === String(this.#round.solution.answers[position]);
+    return String(this.#answers[position]) === String(this.#round.answers[position]);
   }
 
   #judge(answer) {
     const { learner } = this.#lab;
-    const { cases, solution } = this.#round;
+    const { cases } = this.#round;
     this.#answers.push(answer);
     const isRight = this.#isRight(this.#position);
 
@@ -121,15 +117,10 @@ class RoundView {
     if (!isRight) {
       // The answer is revealed now, so even a reload must not bring these cases back.
       learner.endRound(this.#id);
-      nextSteps = [
-        this.#newRoundButton("Try again with new cases", "main"),
-        "Mistakes do not go into your hand-in.",
-      ];
+      nextSteps = [this.#newRoundButton("Try again with new cases", "main")];
     } else if (this.#answers.length === cases.length) {
       learner.endRound(this.#id);
-      if (learner.name) {
-        learner.solvePuzzle(this.#name, JSON.stringify({ ...solution, answers: this.#answers }));
-      }
+      learner.solve(this.#name);
       nextSteps = this.#stepsAfterSolving();
     }
 
@@ -157,11 +148,7 @@ class RoundView {
       ({ name }) => name.startsWith("exercise-") && !learner.hasSolved(name),
     );
     return [
-      html(
-        "b",
-        { class: "right" },
-        `✓ Exercise solved${learner.name && ", and added to your hand-in"}.`,
-      ),
+      html("b", { class: "right" }, "✓ Exercise solved."),
       html(
         "a",
         { class: "main", href: address({ lesson: nextLesson.name }) },

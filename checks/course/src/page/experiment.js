@@ -4,7 +4,6 @@
 /** @import { Lesson } from "#page/answers.js" */
 /** @import { Lab } from "#page/lab.js" */
 import { address } from "#page/address.js";
-import { seedOf } from "#page/scenario.js";
 import { simulate } from "#page/session.js";
 import { Turns } from "#page/turns.js";
 import { button, find, showError } from "#page/widgets.js";
@@ -14,7 +13,7 @@ import { Introduced } from "#viewer/introduced.js";
 import { Strip } from "#viewer/strip.js";
 import { Timeline } from "#viewer/timeline.js";
 
-/** The predictions and trials of each experiment and learner, which outlast a visit elsewhere. */
+/** The predictions and trials of each experiment, which outlast a visit elsewhere. */
 const notebooks = new Map();
 
 export class ExperimentView {
@@ -41,12 +40,11 @@ export class ExperimentView {
     this.#lesson = lesson;
     this.#onFindings = onFindings;
 
-    const key = `${lesson.source} ${lesson.learnerName}`;
     const isRestart = "restart" in lab.addressBar.parts;
-    if (isRestart || !notebooks.has(key)) {
-      notebooks.set(key, { predictions: [], trials: [], setting: { row: 0, column: 0 } });
+    if (isRestart || !notebooks.has(lesson.source)) {
+      notebooks.set(lesson.source, { predictions: [], trials: [], setting: { row: 0, column: 0 } });
     }
-    this.#notebook = notebooks.get(key);
+    this.#notebook = notebooks.get(lesson.source);
 
     const { rows, columns } = lesson.experiment;
     const { row, column } = this.#notebook.setting;
@@ -99,22 +97,19 @@ export class ExperimentView {
   async #measure(setting) {
     if (!this.#chart.isConnected || setting !== this.#notebook.setting) return;
     const { engine, learner } = this.#lab;
-    const { source, slide, learnerName: name } = this.#lesson;
+    const { source } = this.#lesson;
     const { row, column } = setting;
 
     const known = this.#notebook.trials;
     const passed = Array.from({ length: column + 1 }, (_, index) => ({ row, column: index }));
     const { trials, findings, charts } = await engine.call("experiment", {
       lesson: source,
-      name,
+      seed: learner.seed,
       settings: [...known.map((trial) => trial.setting), ...passed],
       trials: known,
     });
     this.#notebook.trials = trials;
-    if (findings.every(Boolean)) {
-      const settings = trials.map((trial) => trial.setting);
-      learner.solve(this.#lesson, { experiment: [Number(seedOf(slide.scenario)), settings] });
-    }
+    if (findings.every(Boolean)) learner.solve(source);
     this.#onFindings(findings);
 
     this.#chart.innerHTML = charts;

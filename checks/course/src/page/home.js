@@ -49,14 +49,7 @@ export function drawHome(catalogue, learner, runs) {
   const sizes = [3, 5, 7].map((size) => link({ scenario: newCluster(size) }, size));
   find("#sizes").replaceChildren(...sizes);
 
-  // A teacher's link may have named other tasks than those of the assignment.
-  const required = learner.requiredOf(catalogue.course);
-  const course = catalogue.course.map((lesson) => ({
-    ...lesson,
-    is_required: required.includes(lesson.name),
-  }));
-  drawProgress(required, learner);
-  drawCourse(course, learner);
+  drawCourse(catalogue.course, learner);
   drawPuzzles(catalogue.puzzles, learner);
   drawCounterexamples(catalogue.rules);
   drawScenarios(catalogue.stories);
@@ -68,7 +61,7 @@ function drawCourse(course, learner) {
   const firstUnsolved = course.find(({ name }) => !learner.hasSolved(name)) ?? course[0];
   const start = find("#start");
   start.href = address({ lesson: firstUnsolved.name });
-  start.textContent = Object.keys(learner.solved).length
+  start.textContent = course.some(({ name }) => learner.hasSolved(name))
     ? "Continue the course"
     : "Start the course";
 
@@ -89,22 +82,12 @@ function drawCourse(course, learner) {
   );
 }
 
-/** @param {Learner} learner */
-function drawProgress(required, learner) {
-  const solvedCount = required.filter((name) => learner.hasSolved(name)).length;
-  find("#progress").textContent =
-    solvedCount === required.length
-      ? "You have solved all required tasks."
-      : `You have solved ${solvedCount} of the ${required.length} required tasks.`;
-}
-
 /** @param {CourseEntry} lesson */
-function lessonCard({ name, title, summary, minutes, is_required: isRequired }, number, isSolved) {
+function lessonCard({ name, title, summary, minutes }, number, isSolved) {
   const badges = html(
     "small",
     {},
     `${minutes} min`,
-    isRequired && html("b", { class: "required" }, "task required"),
     isSolved && html("b", { class: "solved" }, "✓ solved"),
   );
   return card(address({ lesson: name }), `${number}. ${title}`, summary, badges);

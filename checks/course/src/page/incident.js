@@ -1,6 +1,6 @@
 // The end of the course: the learner sees the charts of an incident, names its cause and its server,
-// points to the evidence, and applies a remedy. The address holds the answer so far, and the step
-// follows from that, so the back button and a reload lose nothing.
+// points to the evidence, and applies a remedy. The address holds the seed and the answer so far,
+// and the step follows from that. So a link shows the same incident, and a reload loses nothing.
 
 /** @import { Aftermath, Incident } from "#page/answers.js" */
 /** @import { Lab } from "#page/lab.js" */
@@ -19,19 +19,17 @@ const STEPS = ["Cause", "Server", "Evidence", "Remedy", "Result"];
  * @param {Lab} lab
  */
 export async function openIncident(lab, parts) {
-  if (!/^\d{0,9}$/.test(parts.incident)) {
-    throw new Error("An incident has a number of at most nine digits.");
+  if (![parts.incident, parts.seed ?? ""].every((text) => /^\d{0,9}$/.test(text))) {
+    throw new Error("The number and the seed of an incident have at most nine digits.");
   }
   const { learner, engine } = lab;
-  if (learner.needsName) {
-    lab.askForName();
-    return;
-  }
-
   const number = Number(parts.incident) || firstUnsolved(learner);
-  const incident = await engine.call("incident", { incident: number, name: learner.name });
-  const answer = parseAnswer(parts.answer ?? learner.puzzles[`incident-${number}`]);
-  await new IncidentView(lab, number, incident, answer).open("replay" in parts);
+  const seed = Number(parts.seed || learner.seed);
+  const incident = await engine.call("incident", { incident: number, seed });
+
+  const earlierAnswer = seed === learner.seed ? learner.answerTo(`incident-${number}`) : undefined;
+  const answer = parseAnswer(parts.answer ?? earlierAnswer);
+  await new IncidentView(lab, { number, seed }, incident, answer).open("replay" in parts);
 }
 
 function firstUnsolved(learner) {
@@ -52,6 +50,7 @@ function parseAnswer(text) {
 class IncidentView {
   #lab;
   #number;
+  #seed;
   #incident;
   /** The `cause`, `server`, `chart`, `time` and `remedy` so far, and the number of `mistakes`. */
   #answer;
@@ -62,12 +61,13 @@ class IncidentView {
 
   /**
    * @param {Lab} lab
-   * @param {number} number
+   * @param {{ number: number, seed: number }} origin
    * @param {Incident} incident
    */
-  constructor(lab, number, incident, answer) {
+  constructor(lab, { number, seed }, incident, answer) {
     this.#lab = lab;
     this.#number = number;
+    this.#seed = seed;
     this.#incident = incident;
     this.#answer = { mistakes: 0, ...answer };
   }
@@ -88,11 +88,12 @@ class IncidentView {
   /** The parts of the address that leads back to this step. */
   get #parts() {
     const answer = this.#step === "Cause" ? undefined : JSON.stringify(this.#answer);
-    return { incident: this.#number, answer };
+    return { incident: this.#number, seed: this.#seed, answer };
   }
 
-  /** The incidents that count for the hand-in. */
+  /** The incidents that count for the learner's progress. Those of another seed do not. */
   get #counted() {
+    if (this.#seed !== this.#lab.learner.seed) return [];
     return this.#lab.catalogue.puzzles.filter(({ name }) => name.startsWith("incident-"));
   }
 
@@ -124,13 +125,13 @@ class IncidentView {
   /** Has the simulator carry out a remedy. If it is right, the incident is solved. */
   async #apply(remedy) {
     const { engine, learner } = this.#lab;
-    const question = { incident: this.#number, name: learner.name, remedy };
+    const question = { incident: this.#number, seed: this.#seed, remedy };
     this.#aftermath = await engine.call("remedy", question);
     this.#answer.remedy = remedy;
 
     const puzzle = this.#counted[this.#number - 1];
-    if (puzzle && learner.name && this.#aftermath.effect.kind === "right") {
-      learner.solvePuzzle(puzzle.name, JSON.stringify(this.#answer));
+    if (puzzle && this.#aftermath.effect.kind === "right") {
+      learner.solve(puzzle.name, JSON.stringify(this.#answer));
     }
   }
 

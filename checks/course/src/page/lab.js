@@ -14,7 +14,6 @@ import { Editor } from "#page/editor.js";
 import { isAbandoned, throwForAuthor } from "#page/engine.js";
 import { openExercise } from "#page/exercise.js";
 import { ExperimentView } from "#page/experiment.js";
-import { HandInPage } from "#page/hand-in.js";
 import { DEMO, drawHome } from "#page/home.js";
 import { openIncident } from "#page/incident.js";
 import { drawLatencies } from "#page/latencies.js";
@@ -29,7 +28,6 @@ import { openRules } from "#page/rules.js";
 import { disabledRule, lastActionTime, withoutRule, withoutWaiting } from "#page/scenario.js";
 import { Screen, canUpdate } from "#page/screen.js";
 import { EXTENSION_US, Session, simulate } from "#page/session.js";
-import { NAME_QUESTION, nameForm } from "#page/task.js";
 import { Turns } from "#page/turns.js";
 import {
   button,
@@ -57,7 +55,7 @@ const OTHER_COURSE_NOTICE =
   "The rules cannot be changed in this session, because it would take another course, in which " +
   "one of its actions is impossible. Undo your last actions, or start a new cluster.";
 const UNSAVED_NOTICE =
-  "This browser cannot store your solutions. Save your hand-in before you close the page.";
+  "This browser cannot store your progress, so it will be lost when you close the page.";
 
 /**
  * The options of the viewer, and what lets the user choose the next steps from the present moment.
@@ -83,7 +81,6 @@ export class Lab {
   #slideView = null;
   /** @type {number | null} The time on the stage that the notice is about, if it is about any. */
   #noticeTime = null;
-  #handInPage;
   /** The buttons below the stage. They are not in the document while no run is shown. */
   #tools = find("#tools");
 
@@ -96,7 +93,6 @@ export class Lab {
     this.engine = engine;
     this.addressBar = addressBar;
     this.catalogue = catalogue;
-    this.#handInPage = new HandInPage(this.learner, engine, catalogue);
     this.editor = new Editor(catalogue.syntax);
     this.session = new Session({
       engine,
@@ -177,8 +173,6 @@ export class Lab {
     if (parts.run) return openRecordedRun(this, parts.run);
     if ("live" in parts) return openLivePage(this, this.addressBar.takeToken());
     if ("incident" in parts) return openIncident(this, parts);
-    if ("hand-in" in parts) return this.#openHandIn(parts["hand-in"]);
-    if (parts.require) return this.#requireTasks(parts.require.split(","));
     if (this.addressBar.isEmpty) return this.#openHome();
     throw new Error("It names no lesson and no session.");
   }
@@ -196,42 +190,6 @@ export class Lab {
     this.screen.showDemo(demo.stream, (at) => this.addressBar.visit({ scenario: DEMO, at }));
   }
 
-  /** Opens the hand-in at the task of a lesson. */
-  async #openHandIn(lesson) {
-    await this.#handInPage.draw();
-    this.session.close();
-    this.reset("hand-in");
-    closePanel();
-    document.title = "Your hand-in · raftlab";
-    this.#handInPage.reveal(lesson);
-  }
-
-  /** Follows a teacher's link that names the required tasks and puzzles. */
-  async #requireTasks(names) {
-    // The engine refuses an unknown name, and knows what a group such as `levels` stands for.
-    const { tasks, puzzles } = await this.engine.call("checklist", {
-      hand_in: { required: names },
-    });
-    const required = [...tasks, ...puzzles].filter((item) => item.is_required);
-    this.learner.require(required.map((item) => item.lesson ?? item.name));
-    await this.#openHome();
-  }
-
-  /** Asks for the learner's name in place of a puzzle that needs it, and then opens that puzzle. */
-  askForName() {
-    this.session.close();
-    this.reset("naming");
-    closePanel();
-    const form = nameForm((name) => this.#continueAs(name));
-    find("#naming div").replaceChildren(html("h1", {}, NAME_QUESTION), ...form);
-    find("#naming input").focus();
-  }
-
-  #continueAs(name) {
-    this.learner.rename(name);
-    this.followAddress();
-  }
-
   /** Opens a scenario or a slide, given the parts of its address. */
   async openSession(parts) {
     await this.session.open(parts);
@@ -244,7 +202,7 @@ export class Lab {
       this.screen.showTitle(run.stream);
     }
 
-    if (lesson?.experiment && lesson.slide.kind === "task" && !this.session.needsName) {
+    if (lesson?.experiment && lesson.slide.kind === "task") {
       this.session.close();
       closePanel();
       new ExperimentView(this, lesson, (findings) => this.#slideView.drawFindings(findings)).open();
@@ -436,7 +394,6 @@ export class Lab {
   reset(page) {
     this.#slideView?.endReading();
     this.screen.reset(page);
-    find("#viewer").inert = this.session.needsName;
     this.#shownRun = null;
     this.#slideView = null;
   }
@@ -471,10 +428,8 @@ export class Lab {
     this.#slideView = new SlideView(this.session, {
       learner: this.learner,
       addressBar: this.addressBar,
-      required: this.learner.requiredOf(course),
       puzzles: this.catalogue.puzzles.filter((puzzle) => puzzle.lesson === lesson.source),
       next: isInCourse ? afterLesson(course, index) : null,
-      onName: (name) => this.#continueAs(name),
     });
   }
 

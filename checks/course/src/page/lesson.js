@@ -6,7 +6,7 @@
 /** @import { Session } from "#page/session.js" */
 /** @import { Viewer } from "#viewer/main.js" */
 import { readingTime } from "#page/reading.js";
-import { NAME_QUESTION, TaskView, nameForm, offers } from "#page/task.js";
+import { TaskView, offers } from "#page/task.js";
 import { button, find } from "#page/widgets.js";
 import { html, withCode } from "#viewer/dom.js";
 import { withNames } from "#viewer/pointing.js";
@@ -31,12 +31,10 @@ export class SlideView {
    * @param {object} surroundings
    * @param {Learner} surroundings.learner
    * @param {AddressBar} surroundings.addressBar
-   * @param {string[]} surroundings.required The lessons whose tasks the learner must solve.
    * @param {Puzzle[]} surroundings.puzzles The puzzles that are offered after this lesson.
    * @param {{ label: string, parts: object } | null} surroundings.next What follows in the course.
-   * @param {(name: string) => void} surroundings.onName Is called with the learner's name.
    */
-  constructor(session, { learner, addressBar, required, puzzles, next, onName }) {
+  constructor(session, { learner, addressBar, puzzles, next }) {
     const { lesson } = session;
     this.#session = session;
     this.#lesson = lesson;
@@ -47,10 +45,8 @@ export class SlideView {
     // Slide numbers count from 1, so `number` is the index of the next one.
     this.#section.classList.toggle("before-ask", lesson.slides[lesson.number]?.kind === "ask");
 
-    if (session.needsName) {
-      this.#drawNameQuestion(onName);
-    } else if (lesson.slide.kind === "task") {
-      this.#task = new TaskView(lesson, { learner, addressBar, required, puzzles });
+    if (lesson.slide.kind === "task") {
+      this.#task = new TaskView(lesson, { learner, addressBar, puzzles });
       const caption = [html("b", {}, "Your turn. "), withCode(lesson.slide.text)];
       this.#draw(caption, this.#task.content, this.#task.buttons);
     } else {
@@ -116,16 +112,20 @@ export class SlideView {
     const wasSolved = this.#task.isSolved;
     this.#task.draw(this.#session, viewer);
     const { isSolved } = this.#task;
-    const goesOn = isSolved && this.#lesson.guarantees.length === 0;
-    this.#nextButton.className = goesOn ? "main" : "";
-    this.#section.classList.toggle("solved", isSolved);
-    if (isSolved && !wasSolved) find("#lesson .main")?.focus({ preventScroll: true });
+    this.#showWhetherSolved();
+    if (isSolved && !wasSolved) this.#nextButton.focus({ preventScroll: true });
   }
 
   /** Updates the task for what its experiment has shown. The focus stays on the knob. */
   drawFindings(findings) {
     this.#task.drawFindings(findings);
-    this.#section.classList.toggle("solved", this.#task.isSolved);
+    this.#showWhetherSolved();
+  }
+
+  #showWhetherSolved() {
+    const { isSolved } = this.#task;
+    this.#nextButton.className = isSolved ? "main" : "";
+    this.#section.classList.toggle("solved", isSolved);
   }
 
   /** Responds to an action of the learner, which is expected only in the task. */
@@ -158,12 +158,6 @@ export class SlideView {
 
     // "Next" stands out only if the slide asks nothing of the learner.
     if (!question) this.#emphasizeNext();
-  }
-
-  #drawNameQuestion(onName) {
-    this.#section.classList.add("naming");
-    this.#draw([NAME_QUESTION], nameForm(onName), []);
-    find("#lesson input").focus({ preventScroll: true });
   }
 
   /** Draws a caption with `content` below it. `extras` go below the buttons "Back" and "Next". */

@@ -171,7 +171,7 @@ class LevelView {
 
   #advice() {
     const { level, execution } = this.#game;
-    const solution = this.#lab.learner.puzzles[this.#name];
+    const solution = this.#lab.learner.answerTo(this.#name);
     if (this.#stepCount === 0 && solution && level.rule) {
       const href = address({ ...this.#position, steps: solution });
       return [level.position, html("a", { href }, "Show your solution")];
@@ -212,11 +212,11 @@ class LevelView {
 
   // Winning
 
-  /** Puts the steps into the hand-in, unless it has a shorter solution. */
+  /** Keeps the steps as the learner's solution, unless an earlier one is shorter. */
   #keepSolution() {
     const { learner } = this.#lab;
-    const best = learner.puzzles[this.#name]?.split("\n").length ?? Infinity;
-    if (this.#stepCount <= best) learner.solvePuzzle(this.#name, this.#position.steps);
+    const best = learner.answerTo(this.#name)?.split("\n").length ?? Infinity;
+    if (this.#stepCount <= best) learner.solve(this.#name, this.#position.steps);
   }
 
   #celebrate() {

@@ -26,11 +26,6 @@ export function resizedCluster(text, size) {
   return text.replace(/^up\s+\d+/m, `up ${size}`);
 }
 
-/** Returns the seed that a scenario sets, if any. */
-export function seedOf(text) {
-  return /^seed\s+(\d+)/m.exec(text)?.[1];
-}
-
 /** Returns whether a text has captions, which make a scenario a lesson. */
 export function isLesson(text) {
   return /^\s*(say|ask|conclude|task)\b/m.test(text);

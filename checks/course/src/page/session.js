@@ -16,7 +16,6 @@ import {
   flagAt,
   isLesson,
   lastActionTime,
-  seedOf,
   upTo,
   withoutWaiting,
 } from "#page/scenario.js";
@@ -58,7 +57,7 @@ export class Session {
    * @param {object} surroundings
    * @param {Pick<Engine, "call" | "abandon">} surroundings.engine
    * @param {AddressBar} surroundings.addressBar
-   * @param {Pick<Learner, "name" | "needsName" | "solve">} surroundings.learner
+   * @param {Pick<Learner, "seed" | "solve">} surroundings.learner
    * @param {() => number} surroundings.now Returns the time on the stage, in microseconds.
    * @param {(text: string | null) => void} surroundings.notify Shows a notice, or removes it.
    */
@@ -90,25 +89,14 @@ export class Session {
     return sceneOf(this.#run, this.#lesson);
   }
 
-  /** True if the open slide is a task that cannot begin, because its seed comes from the name. */
-  get needsName() {
-    return isTask(this.#lesson) && this.isScripted && this.#learner.needsName;
-  }
-
-  /**
-   * The way in which the run differs from the task's cluster, so that it cannot be a solution.
-   * @returns {"rules" | "seed" | null}
-   */
-  get obstacle() {
-    const { text } = this.#run;
-    const { scenario } = this.#lesson.slide;
-    if (disabledRule(text) !== disabledRule(scenario)) return "rules";
-    return seedOf(text) === seedOf(scenario) ? null : "seed";
+  /** True if the run has other rules than the task's cluster, so that it cannot be a solution. */
+  get hasOtherRules() {
+    return disabledRule(this.#run.text) !== disabledRule(this.#lesson.slide.scenario);
   }
 
   get #isSolution() {
     if (!this.#run || !isTask(this.#lesson)) return false;
-    return !this.obstacle && this.#run.reached.every(Boolean);
+    return !this.hasOtherRules && this.#run.reached.every(Boolean);
   }
 
   /** The time of the user's next action: one microsecond after everything that is shown. */
@@ -156,16 +144,13 @@ export class Session {
   }
 
   /**
-   * Goes on with a run. If it solves the task, the learner keeps it at once: they may leave before
-   * playback gets to the last goal. A solution is not replaced by one that only waits longer.
+   * Goes on with a run. If it solves the task, that is recorded at once: the learner may leave before
+   * playback gets to the last goal.
    * @param {Run} run
    */
-  #setRun(run, { isExtension = false } = {}) {
-    const addsOnlyIdleTime = isExtension && this.#isSolution;
+  #setRun(run) {
     this.#run = untilRest(run, this.#lesson);
-    if (this.#isSolution && !addsOnlyIdleTime) {
-      this.#learner.solve(this.#lesson, { session: run.text });
-    }
+    if (this.#isSolution) this.#learner.solve(this.#lesson.source);
 
     // A lesson waits for the learner, but not in the middle of an election that their task has
     // caused. Any other cluster keeps running for a while.
@@ -182,15 +167,14 @@ export class Session {
       throw new Error("Its end is cut off. Ask the sender for the whole link.");
     }
 
-    const { name } = this.#learner;
-    const isOpen = source === this.#lesson?.source && name === this.#lesson.learnerName;
+    const isOpen = source === this.#lesson?.source;
     const lesson = isOpen
       ? this.#lesson
-      : await this.#engine.call("lesson", { lesson: source, name });
+      : await this.#engine.call("lesson", { lesson: source, seed: this.#learner.seed });
     const number = Number(slideNumber ?? 1);
     const slide = lesson.slides[number - 1];
     if (!slide) throw new Error(`This lesson has the slides 1 to ${lesson.slides.length}.`);
-    return { ...lesson, source, slide, number, learnerName: name };
+    return { ...lesson, source, slide, number };
   }
 
   // Actions of the user
@@ -312,7 +296,7 @@ export class Session {
     try {
       const longer = await simulate(this.#engine, extended(run, EXTENSION_US), this.#lesson);
       if (this.#run !== run) return false;
-      this.#setRun(longer, { isExtension: true });
+      this.#setRun(longer);
       return true;
     } catch (error) {
       if (isAbandoned(error) || this.#run !== run) return false;

@@ -5,47 +5,14 @@
 /** @import { Learner } from "#page/learner.js" */
 /** @import { Session } from "#page/session.js" */
 /** @import { Viewer } from "#viewer/main.js" */
-import { address, puzzleAddress } from "#page/address.js";
+import { puzzleAddress } from "#page/address.js";
 import { clusterSize, resizedCluster } from "#page/scenario.js";
 import { button } from "#page/widgets.js";
 import { html, withCode } from "#viewer/dom.js";
 
-/** The sentence for each reason why an attempt cannot count. */
-const OBSTACLES = {
-  rules: "An attempt counts only with the same rules as the lesson. Enable the rule again.",
-  seed: "This cluster was made for another name, so it does not count for you. Press “Start over”.",
-};
+const OTHER_RULES_NOTE =
+  "An attempt counts only with the same rules as the lesson. Enable the rule again.";
 const CLOCK_NOTE = "The cluster is waiting for your next step.";
-
-export const NAME_QUESTION = "Before your first task: what is your name?";
-const NAME_REASON =
-  "It goes on the file that you hand in, and is not sent anywhere. " +
-  "Work without a name does not count for that file.";
-
-/**
- * Returns the reason for asking for the learner's name, and the form that does so.
- * @param {(name: string) => void} onSubmit
- */
-export function nameForm(onSubmit) {
-  const input = html("input", {
-    "aria-label": "Your name",
-    placeholder: "Your full name",
-    autocomplete: "name",
-    maxlength: 40,
-    required: true,
-    pattern: ".*[\\p{L}\\p{N}].*",
-  });
-  const onsubmit = (event) => {
-    event.preventDefault();
-    onSubmit(input.value.trim());
-  };
-  const submit = html("button", { class: "main" }, "Start the task");
-  const skip = button("Try it without a name", () => onSubmit(""));
-  return [
-    html("p", {}, NAME_REASON),
-    html("form", { class: "tools", onsubmit }, input, submit, skip),
-  ];
-}
 
 /**
  * Returns links to puzzles after some words, or nothing if there are none.
@@ -69,9 +36,7 @@ export class TaskView {
   buttons;
 
   #lesson;
-  #learner;
   #addressBar;
-  #required;
   #puzzles;
   #wasSolvedBefore;
   #goals;
@@ -80,7 +45,13 @@ export class TaskView {
   #hintButton = button("Hint", () => this.#showHint());
 
   /** What the stage shows. `openGoal` is the index of the first open goal, or -1. */
-  #status = { openGoal: 0, obstacle: null, advice: null, hasActed: false, hasClockStopped: false };
+  #status = {
+    openGoal: 0,
+    hasOtherRules: false,
+    advice: null,
+    hasActed: false,
+    hasClockStopped: false,
+  };
   /** Number of servers with which the present attempt has started. */
   #size = 0;
   /** True from a click on "Hint" until the next goal. */
@@ -93,14 +64,11 @@ export class TaskView {
    * @param {object} surroundings
    * @param {Learner} surroundings.learner
    * @param {AddressBar} surroundings.addressBar
-   * @param {string[]} surroundings.required
    * @param {Puzzle[]} surroundings.puzzles
    */
-  constructor(lesson, { learner, addressBar, required, puzzles }) {
+  constructor(lesson, { learner, addressBar, puzzles }) {
     this.#lesson = lesson;
-    this.#learner = learner;
     this.#addressBar = addressBar;
-    this.#required = required;
     // The incidents are behind the button that leaves the last lesson.
     this.#puzzles = puzzles.filter(({ name }) => !name.startsWith("incident-"));
     this.#wasSolvedBefore = learner.hasSolved(lesson.source);
@@ -121,8 +89,8 @@ export class TaskView {
    * @param {Session} session
    * @param {Viewer} viewer
    */
-  draw({ run, obstacle }, viewer) {
-    const areReached = run.reached.map((goal) => !obstacle && goal?.position < viewer.moment);
+  draw({ run, hasOtherRules }, viewer) {
+    const areReached = run.reached.map((goal) => !hasOtherRules && goal?.position < viewer.moment);
     for (const [index, item] of this.#goalItems.entries()) {
       item.className = areReached[index] ? "right" : "";
       item.title = areReached[index] ? run.reached[index].evidence : "";
@@ -133,7 +101,7 @@ export class TaskView {
     const advice = run.advised.findLast(({ position }) => position < viewer.moment);
     const hasActed = run.lines.length > this.#lesson.slide.scenario.split("\n").length;
     const hasClockStopped = hasActed && viewer.isAtEnd && !viewer.isPlaying;
-    this.#status = { openGoal, obstacle, advice, hasActed, hasClockStopped };
+    this.#status = { openGoal, hasOtherRules, advice, hasActed, hasClockStopped };
     this.#size = clusterSize(run.text);
 
     this.#hintButton.disabled = !advice?.text && !this.#goals[openGoal]?.hint;
@@ -165,14 +133,10 @@ export class TaskView {
   }
 
   #responseParts() {
-    const { openGoal, obstacle, advice, hasActed, hasClockStopped } = this.#status;
-    if (obstacle) return [OBSTACLES[obstacle]];
+    const { openGoal, hasOtherRules, advice, hasActed, hasClockStopped } = this.#status;
+    if (hasOtherRules) return [OTHER_RULES_NOTE];
     if (this.isSolved) {
-      return [
-        html("b", { class: "right" }, this.#solvedText),
-        ...this.#handInLink("main"),
-        ...offers("Play it:", this.#puzzles),
-      ];
+      return [html("b", { class: "right" }, "Solved."), ...offers("Play it:", this.#puzzles)];
     }
 
     // A warning comes unasked, but only once the cluster has settled.
@@ -183,27 +147,9 @@ export class TaskView {
     if (hasClockStopped) return [CLOCK_NOTE];
 
     const history = this.#wasSolvedBefore
-      ? [
-          "You have solved this task before.",
-          ...this.#handInLink(),
-          ...offers("Play it:", this.#puzzles),
-        ]
+      ? ["You have solved this task before.", ...offers("Play it:", this.#puzzles)]
       : [];
     return hasActed ? history : [...history, ...this.#otherSizeButtons()];
-  }
-
-  get #solvedText() {
-    const isRequired = this.#required.includes(this.#lesson.source);
-    const isComplete = isRequired && this.#required.every((name) => this.#learner.hasSolved(name));
-    return isComplete ? "Solved. All required tasks are done." : "Solved.";
-  }
-
-  /** Returns the link to this task's place in the hand-in, if it has one. */
-  #handInLink(look = "") {
-    const { guarantees, source } = this.#lesson;
-    if (guarantees.length === 0 || !this.#learner.name) return [];
-    const href = address({ "hand-in": source });
-    return [" ", html("a", { class: look, href }, "Explain it in your hand-in")];
   }
 
   #otherSizeButtons() {

@@ -61,11 +61,11 @@ export function expireNotice() {
 
 /**
  * Moves the notice to where it is in sight and covers nothing: into an open panel, or else into the
- * column of the logs or of the checklist, or else to the top of the page.
+ * column of the logs, or else to the top of the page.
  */
 export function placeNotice() {
   const notice = find("#notice");
-  const place = find("dialog[open]") ?? find("#lab .rv-side, #hand-in:not([hidden]) aside");
+  const place = find("dialog[open]") ?? find("#lab .rv-side");
   if (!place) {
     document.body.prepend(notice);
   } else if (notice.parentElement !== place) {

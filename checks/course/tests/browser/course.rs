@@ -8,9 +8,6 @@ use serde_json::json;
 use crate::in_window;
 use crate::page::{END, ENTER, LAPTOP, LEFT, Lab, PHONE, PROJECTOR, Page, RIGHT, TAB};
 
-/// Name of the learner. It is as long as a name may be, and must be escaped in HTML.
-pub const NAME: &str = "Augusta Ada King, Countess of <Lovelace>";
-
 /// Two attempts at the task of a lesson, as actions that are separated by commas.
 ///
 /// `Follower > Crash` uses the menu of the first server in that role, `Sweep 2` solves two rows of an experiment, and
@@ -106,7 +103,7 @@ const ATTEMPTS: [Attempts; COURSE.len()] = [
 
 /// How a test goes through the lessons.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Pace {
+enum Pace {
     /// Skips to the end of each slide, and looks at it in one window.
     Quick,
     /// Watches each slide until it stops, and looks at it in windows of all sizes.
@@ -210,16 +207,8 @@ fn skip_to_end(page: &Page) {
     page.press(END);
 }
 
-/// Answers the question that precedes a learner's first task.
-fn give_name(page: &Page) {
-    page.see("what is your name?");
-    page.fill("Your name", NAME);
-    page.click("Start the task");
-    page.see("Your turn");
-}
-
 /// Takes the first `count` lessons, and solves their tasks at the second attempt.
-pub fn take_lessons(page: &Page, count: usize, tempo: Pace) {
+fn take_lessons(page: &Page, count: usize, tempo: Pace) {
     page.click("Start the course");
     page.see("1 of");
     // The first slide shows nothing that has not been introduced.
@@ -231,9 +220,6 @@ pub fn take_lessons(page: &Page, count: usize, tempo: Pace) {
     for (index, attempts) in ATTEMPTS[..count].iter().enumerate() {
         let lesson = Lesson::open(attempts.lesson).expect(attempts.lesson);
         watch_slides(page, &lesson, tempo);
-        if index == 0 {
-            give_name(page);
-        }
         page.see(&lesson.slides.last().expect("a task").text);
         tempo.check(page);
 
@@ -278,7 +264,7 @@ fn watch_slides(page: &Page, lesson: &Lesson, tempo: Pace) {
 }
 
 /// Goes straight to the task of each advanced lesson, and solves it.
-pub fn solve_advanced_tasks(page: &Page) {
+fn solve_advanced_tasks(page: &Page) {
     for attempts in &ATTEMPTS[BASIC_LESSONS..] {
         open_task(page, attempts.lesson);
         attempt(page, attempts.solution);
@@ -287,7 +273,7 @@ pub fn solve_advanced_tasks(page: &Page) {
     }
 }
 
-/// Follows a link to the task of a lesson, for a learner who has given their name.
+/// Follows a link to the task of a lesson.
 fn open_task(page: &Page, name: &str) {
     let slides = Lesson::open(name).expect(name).slides;
     page.link(&json!({ "lesson": name, "slide": slides.len() }));
@@ -295,11 +281,28 @@ fn open_task(page: &Page, name: &str) {
 }
 
 #[test]
-fn a_run_of_an_experiment_can_be_watched_and_its_findings_reach_the_hand_in() {
+fn all_tasks_are_solved_without_a_network_and_the_browser_remembers_them() {
+    in_window(PROJECTOR, &Lab::file(), |lab, page| {
+        take_lessons(page, BASIC_LESSONS, Pace::Quick);
+        solve_advanced_tasks(page);
+        let requests = "performance.getEntriesByType('resource').filter(({ name }) => /^(http|file)/.test(name))";
+        assert_eq!(page.evaluate(requests), json!([]));
+
+        page.visit("about:blank");
+        page.visit(&lab.url);
+        page.see("Continue the course");
+        assert_eq!(page.text().matches("✓ solved").count(), COURSE.len());
+        open_task(page, "write");
+        page.see("You have solved this task before.");
+    });
+}
+
+#[test]
+fn a_run_of_an_experiment_can_be_watched_and_its_findings_are_kept() {
     in_window(PROJECTOR, &Lab::file(), |_, page| {
         let slides = Lesson::open("flapping").expect("a lesson").slides;
         page.link(&json!({ "lesson": "flapping", "slide": slides.len() }));
-        give_name(page);
+        page.see("Your turn");
         sweep(page, 3);
         page.check_screen();
 
@@ -309,8 +312,6 @@ fn a_run_of_an_experiment_can_be_watched_and_its_findings_reach_the_hand_in() {
         page.click("Restart with these");
         page.until("location.hash.includes('pre-vote+true')");
         page.evaluate("history.go(-2)");
-        page.click("Explain it in your hand-in");
-        page.see("Save the hand-in");
         page.see("5 s timeout: no flapping seen up to 5 s");
     });
 }
@@ -393,10 +394,6 @@ fn a_task_is_solved_with_five_servers_and_the_keyboard_alone() {
             enter("Next");
         }
 
-        page.see("what is your name?");
-        for key in ["A", "d", "a", ENTER] {
-            page.press(key);
-        }
         page.see("Your turn");
         enter("Use 5 servers instead");
         page.wait("five servers", || (page.servers().len() == 5).then_some(()));
@@ -412,8 +409,8 @@ fn a_task_is_solved_with_five_servers_and_the_keyboard_alone() {
             skip_to_end(page);
         }
         page.see("Solved.");
-        enter("Explain it in your hand-in");
-        page.see("Required tasks solved 1 of 7");
+        enter("Next lesson");
+        page.see(&Lesson::open("election").expect("a lesson").slides[0].text);
     });
 }
 
@@ -443,7 +440,7 @@ fn a_teacher_shares_a_lesson_and_a_session_survives_damaged_links() {
         page.visit(&link);
         page.see("<b>Watch</b>.");
         page.click("Next");
-        give_name(page);
+        page.see("Your turn");
         attempt(page, "n2 > Crash");
         page.see("Solved.");
 
@@ -485,7 +482,7 @@ fn a_teacher_shares_a_lesson_and_a_session_survives_damaged_links() {
 fn a_refused_change_is_explained_and_a_new_partition_replaces_the_old_one() {
     in_window(LAPTOP, &Lab::file(), |_, page| {
         page.link(&json!({ "lesson": "minority", "slide": 10 }));
-        give_name(page);
+        page.see("Your turn");
         attempt(page, "Split off n1 n2");
         page.see("n1 n2: 2 of 5, no quorum");
         attempt(page, "Split off n1 n4");

@@ -1,22 +1,15 @@
 //! The incident at the end of the course, and the accessibility of each kind of page.
 
+use raftlab_course::Cancel;
 use raftlab_course::incident::causes::CAUSES;
 use raftlab_course::incident::{Incident, cause_of};
-use raftlab_course::{Cancel, hand_in};
 use serde_json::json;
 
 use crate::in_window;
 use crate::page::{Lab, PROJECTOR, Page};
 
-const NAME: &str = "Ada Example";
-
-/// Opens the first incident, as a new learner does.
-fn begin(page: &Page) {
-    page.click("Be on call");
-    page.fill("Your name", NAME);
-    page.click("Start the task");
-    page.see("Incident 1 of 8");
-}
+/// Seed of the learner. The times to which the test points fit this seed's incident.
+const SEED: u64 = 447_882_049;
 
 /// Moves the cursor of a chart by some seconds, and points to that place, all with the keyboard.
 fn point(page: &Page, chart: &str, seconds: i64) {
@@ -33,13 +26,14 @@ fn point(page: &Page, chart: &str, seconds: i64) {
 #[test]
 fn an_incident_is_solved_step_by_step_and_stays_solved() {
     in_window(PROJECTOR, &Lab::file(), |_, page| {
-        let seed = hand_in::seed(NAME);
         let is_bypass =
-            |number: &usize| CAUSES[cause_of(seed, *number)].name == "A bypassed membership";
+            |number: &usize| CAUSES[cause_of(SEED, *number)].name == "A bypassed membership";
         let number = (1..=8).find(is_bypass).expect("a bypass");
-        let incident = Incident::new(seed, number, &Cancel::default()).expect("an incident");
+        let incident = Incident::new(SEED, number, &Cancel::default()).expect("an incident");
 
-        begin(page);
+        page.start_with_seed(SEED);
+        page.click("Be on call");
+        page.see("Incident 1 of 8");
         page.link(&json!({ "incident": number }));
         page.see(&format!("Incident {number} of 8"));
         page.click("A partition");
@@ -76,8 +70,16 @@ fn an_incident_is_solved_step_by_step_and_stays_solved() {
         page.see("What has happened?");
         page.link(&json!({ "incident": number }));
         page.see("Repaired, after 6 wrong answers.");
-        page.link(&json!({ "hand-in": "" }));
-        page.see("Solved: A bypassed membership");
+        let link = page.evaluate("location.href");
+        page.click("← Course");
+        page.see("1 of 8 incidents solved");
+
+        // The link shows the same incident to a learner with another seed, but does not solve theirs.
+        page.start_with_seed(1);
+        page.visit(link.as_str().expect("a link"));
+        page.see("Repaired, after 6 wrong answers.");
+        page.click("← Course");
+        page.see("0 of 8 incidents solved");
     });
 }
 
@@ -93,8 +95,7 @@ fn no_kind_of_page_has_a_serious_flaw_of_accessibility() {
                 json!({ "counterexample": "persist-vote", "at": 99 }),
                 "is violated",
             ),
-            (json!({ "hand-in": "" }), "Still missing"),
-            (json!({ "incident": 1 }), "what is your name?"),
+            (json!({ "incident": 1 }), "What has happened?"),
         ] {
             page.link(&link);
             page.see(text);

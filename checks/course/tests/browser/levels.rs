@@ -8,7 +8,7 @@ use crate::in_window;
 use crate::page::{END, ENTER, Lab, PHONE, PROJECTOR, Page, TAB};
 
 #[test]
-fn every_level_is_won_at_par_by_following_its_hints_and_is_graded() {
+fn every_level_is_won_at_par_by_following_its_hints_and_stays_solved() {
     in_window(PROJECTOR, &Lab::file(), |lab, page| {
         page.click("Break it yourself");
         for level in &LEVELS[..LEVELS.len() - 1] {
@@ -30,12 +30,9 @@ fn every_level_is_won_at_par_by_following_its_hints_and_is_graded() {
         page.click("Give up");
         page.see("states, and every guarantee holds in each. cargo run --bin check");
 
-        page.click("Hand-in");
-        page.fill("Your name", &format!("Ada Example{ENTER}"));
-        page.click("Save the hand-in");
-        lab.saved(page, "hand-in.html");
-        let (code, output) = lab.run(&["grade", "hand-in.html", "--require", "levels"]);
-        assert_eq!(code, Some(0), "{output}");
+        page.visit("about:blank");
+        page.visit(&lab.url);
+        page.see(&format!("{0} of {0} levels solved", LEVELS.len()));
     });
 }
 

@@ -1,7 +1,6 @@
 //! Typical use of the course in Chromium, at the width of a laptop and of a phone. The tests open the single file from
 //! disk, unless they are about what `raftlab serve` adds.
 
-mod assignment;
 mod course;
 mod exercise;
 mod incident;

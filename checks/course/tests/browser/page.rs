@@ -8,7 +8,6 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -19,6 +18,9 @@ pub const LEFT: &str = "\u{e012}";
 pub const RIGHT: &str = "\u{e014}";
 pub const TAB: &str = "\u{e004}";
 pub const ENTER: &str = "\u{e007}";
+
+/// Seed of the learner's tasks, exercises and incidents, unless a test sets another.
+pub const SEED: u64 = 402_165_364;
 const SELECT_ALL: &str = "\u{e009}a\u{e000}";
 
 /// Size of a browser's window, in CSS pixels.
@@ -225,7 +227,16 @@ impl Page {
             started["sessionId"].as_str().expect("a session")
         );
         page.visit(&lab.url);
+        page.start_with_seed(SEED);
         page
+    }
+
+    /// Makes the browser that of a new learner with this seed. Otherwise the page would draw a random one.
+    pub fn start_with_seed(&self, seed: u64) {
+        let progress = json!({ "seed": seed, "solved": {} });
+        self.evaluate(&format!(
+            "localStorage.setItem('raftlab-progress', JSON.stringify({progress}))"
+        ));
     }
 
     /// Goes to an address.
@@ -314,14 +325,6 @@ impl Page {
         }
     }
 
-    /// Prints the page on paper whose size is given in inches, and returns the PDF file.
-    pub fn print(&self, width: f64, height: f64) -> Vec<u8> {
-        let paper = json!({ "paperWidth": width, "paperHeight": height });
-        let printed = self.devtools("Page.printToPDF", &paper);
-        let encoded = printed["data"].as_str().expect("a PDF file");
-        BASE64_STANDARD.decode(encoded).expect("base64")
-    }
-
     /// Sends a command of the session to the driver, and returns its value or its error.
     fn command(&self, method: &str, path: &str, body: &str) -> Result<Value, Value> {
         // No panic here: `drop` sends a command, also after the driver has ended.
@@ -389,18 +392,10 @@ impl Page {
     /// Waits until an element with this text or label can be clicked, and clicks it. A server's description starts with its
     /// name.
     pub fn click(&self, name: &str) {
-        self.click_in("", name);
-    }
-
-    /// Like [`Page::click`], but only inside the element that the `XPath` `container` finds.
-    pub fn click_in(&self, container: &str, name: &str) {
         let clickable = "self::a or self::button or self::summary or @role='button'";
         let label = format!("@aria-label={name:?} or starts-with(@aria-description, \"{name}: \")");
         let text = format!("normalize-space()={name:?} or strong={name:?}");
-        self.on(
-            &format!("{container}//*[{clickable}][{label} or {text}]"),
-            None,
-        );
+        self.on(&format!("//*[{clickable}][{label} or {text}]"), None);
         self.check_width();
     }
 
@@ -421,24 +416,6 @@ impl Page {
     pub fn paste(&self, label: &str, text: &str) {
         self.fill(label, "");
         self.devtools("Input.insertText", &json!({ "text": text }));
-    }
-
-    /// Clicks a button that asks for a file, and chooses this one.
-    pub fn upload(&self, button: &str, file: &Path) {
-        // The driver cannot use the browser's dialog. So keep that closed, and fill in the field that has asked for it.
-        self.evaluate(
-            "addEventListener('click', (event) => {
-                if (event.target.type !== 'file') return;
-                event.preventDefault();
-                window.fileField = event.target;
-            })",
-        );
-        self.click(button);
-        self.until("window.fileField");
-
-        let field = element(&self.evaluate("window.fileField"));
-        self.post(&format!("{field}/value"), &json!({ "text": file }))
-            .expect("the file is chosen");
     }
 
     /// Chooses an option of the list with this label.

@@ -57,12 +57,12 @@ class FakeEngine {
     this.#controller = new AbortController();
   }
 
-  async call(name, { scenario, name: learnerName }) {
+  async call(name, { scenario, seed }) {
     const { signal } = this.#controller;
     if (name === "play") this.played.push(scenario);
     await this.gate;
     signal.throwIfAborted();
-    return name === "lesson" ? seededLesson(learnerName) : play(scenario);
+    return name === "lesson" ? seededLesson(seed) : play(scenario);
   }
 
   /** Holds back the answers to all calls from now on, until the returned function is called. */
@@ -75,9 +75,9 @@ class FakeEngine {
   }
 }
 
-/** Returns the lesson with a task whose seed is the length of the learner's name. */
-function seededLesson(name = "") {
-  const task = { kind: "task", scenario: `up 3\nseed ${name.length}\nwait 500ms` };
+/** Returns the lesson with a task that has this seed. */
+function seededLesson(seed = 0) {
+  const task = { kind: "task", scenario: `up 3\nseed ${seed}\nwait 500ms` };
   return { ...LESSON, slides: LESSON.slides.with(-1, task) };
 }
 
@@ -137,12 +137,12 @@ export async function openSession(parts) {
   const notify = (text) => {
     stage.notice = text;
   };
-  const solutions = [];
-  const learner = { name: "Ada", solve: (_, run) => solutions.push(run.session) };
+  const solved = new Set();
+  const learner = { seed: 3, solve: (name) => solved.add(name) };
   const session = new Session({ engine, addressBar, learner, now: () => stage.time, notify });
 
   addressBar.visit(parts);
   await session.open(addressBar.parts);
   addressBar.markShown();
-  return { session, addressBar, engine, stage, learner, solutions };
+  return { session, addressBar, engine, stage, solved };
 }

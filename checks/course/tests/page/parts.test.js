@@ -18,8 +18,6 @@ import { Turns } from "#page/turns.js";
 
 import { play } from "./fakes.js";
 
-const SOLUTION = { session: "up 3" };
-
 test("actions run in order, even after one has failed", async () => {
   const log = [];
   const turns = new Turns({
@@ -61,7 +59,7 @@ test("a longer caption gets more time to be read, and the fastest playback gets 
   assert.equal(readingTime("It crashes.", 12), 0);
 });
 
-test("tabs share the solutions, and a new solution keeps the explanation", () => {
+test("tabs share the seed and the solutions", () => {
   const items = new Map();
   const storage = {
     getItem: (key) => items.get(key) ?? null,
@@ -70,44 +68,11 @@ test("tabs share the solutions, and a new solution keeps the explanation", () =>
   const firstTab = new Learner(() => storage, assert.fail);
   const secondTab = new Learner(() => storage, assert.fail);
 
-  firstTab.solve({ source: "write" }, SOLUTION);
-  secondTab.explain("write", "A majority is enough.");
-  firstTab.solve({ source: "write" }, { session: "up 5" });
-  assert.equal(secondTab.solved.write.explanation, "A majority is enough.");
-  assert.equal(secondTab.solved.write.run.session, "up 5");
-});
-
-test("a saved hand-in adds its runs, and replaces the work of another learner", () => {
-  const learner = new Learner(() => ({ getItem: () => null, setItem() {} }), assert.fail);
-  learner.rename("Ada");
-  learner.solve({ source: "write" }, SOLUTION);
-  learner.solve({ source: "election" }, SOLUTION);
-  learner.choose("write", "cp-trade-off");
-  learner.choose("write", "log-matching");
-  learner.explain("write", "My newest words.");
-
-  const run = { recorded: {} };
-  const saved = { lesson: "write", run, guarantee: null, explanation: "Old words." };
-  learner.merge({ name: "Ada", solutions: [saved] });
-  assert.deepEqual(Object.keys(learner.solved), ["write", "election"]);
-  assert.deepEqual(learner.solved.write, {
-    ...saved,
-    guarantee: "log-matching",
-    explanation: "My newest words.",
-  });
-
-  learner.merge({ name: "Grace", solutions: [saved] });
-  assert.deepEqual(learner.handIn.solutions, [saved]);
-});
-
-test("puzzles that were solved without a name go to the first learner, and to no other", () => {
-  const learner = new Learner(() => ({ getItem: () => null, setItem() {} }), assert.fail);
-  learner.solvePuzzle("level-1", "here");
-  learner.merge({ name: "Ada", solutions: [], puzzles: { "level-2": "saved" } });
-  assert.deepEqual(learner.handIn.puzzles, { "level-1": "here", "level-2": "saved" });
-
-  learner.merge({ name: "Grace", solutions: [], puzzles: {} });
-  assert.ok(!learner.hasSolved("level-1"));
+  assert.equal(firstTab.seed, secondTab.seed);
+  firstTab.solve("write");
+  secondTab.solve("level-1", "timeout n1");
+  assert.ok(secondTab.hasSolved("write") && !secondTab.hasSolved("election"));
+  assert.equal(firstTab.answerTo("level-1"), "timeout n1");
 });
 
 test("without storage, solutions last as long as the page, and the learner is told once", () => {
@@ -117,8 +82,9 @@ test("without storage, solutions last as long as the page, and the learner is to
   };
   const learner = new Learner(blocked, () => warnings++);
 
-  learner.solve({ source: "write" }, SOLUTION);
-  learner.rename("Ada");
-  assert.equal(learner.solved.write.run.session, SOLUTION.session);
+  const { seed } = learner;
+  learner.solve("write");
+  assert.ok(learner.hasSolved("write"));
+  assert.equal(learner.seed, seed);
   assert.equal(warnings, 1);
 });

@@ -169,41 +169,29 @@ test("a slide shows no event after the one on which it rests, unless the learner
   assert.equal(session.run.stream.events.length, session.run.lines.length);
 });
 
-test("a task waits for a name, and then gets the cluster of that name", async () => {
-  const { session, learner } = await openSession({ lesson: "two" });
-  Object.assign(learner, { name: "", needsName: true });
-  await session.open({ lesson: "two", slide: "3" });
-  assert.equal(session.needsName, true);
-
-  Object.assign(learner, { name: "Grace", needsName: false });
-  await session.open({ lesson: "two", slide: "3" });
-  assert.equal(session.needsName, false);
-  assert.match(session.run.text, /seed 5/);
+test("a task has the learner's seed", async () => {
+  const { session } = await openSession({ lesson: "two", slide: 3 });
+  assert.match(session.run.text, /seed 3/);
 });
 
-test("a solution is kept before playback gets to it, with later actions but no idle time", async () => {
-  const { session, solutions, stage } = await openSession({ lesson: "two", slide: 3 });
+test("a task is solved before playback gets to its last goal", async () => {
+  const { session, solved, stage } = await openSession({ lesson: "two", slide: 3 });
   await session.addLine("kill n3");
-  assert.deepEqual(solutions, []);
+  assert.deepEqual([...solved], []);
 
   stage.time = 1000;
   await session.addLine("kill n2");
-  const solution = session.run.text;
-  stage.time = 2000;
-  await session.addLine("heal");
-  const healed = session.run.text;
-  await session.extend();
-  assert.deepEqual(solutions, [solution, healed]);
+  assert.deepEqual([...solved], ["two"]);
 });
 
-test("neither another learner's session nor one on an earlier slide is a solution", async () => {
-  const scenario = "up 3\nseed 99\nkill n2\nwait 1s";
-  const { session, solutions } = await openSession({ lesson: "two", slide: 3, scenario });
-  assert.equal(session.obstacle, "seed");
+test("neither a session with other rules nor one on an earlier slide is a solution", async () => {
+  const scenario = "up 3 --without persist-vote\nkill n2\nwait 1s";
+  const { session, solved } = await openSession({ lesson: "two", slide: 3, scenario });
+  assert.equal(session.hasOtherRules, true);
 
   await session.open({ lesson: "two", slide: "1" });
   await session.addLine("kill n2");
-  assert.deepEqual(solutions, []);
+  assert.deepEqual([...solved], []);
 });
 
 test("the clock of a task stops after an action, unless an election is still to come", async () => {

@@ -16,7 +16,7 @@ use raftlab_core::ServerId;
 use raftlab_monitoring::{EventLine, Monitoring, Sample, Second, Span, seconds};
 use raftlab_replica::api::Consistency;
 use raftlab_replica::chaos::FaultCount;
-use raftlab_scenario::{Command, Expect, Measure, Operate, Scenario, library};
+use raftlab_scenario::{Command, Expect, Measure, Operate, Scenario};
 use raftlab_sim::Moment;
 use raftlab_workload::operation::Operation;
 use serde::{Deserialize, Serialize};
@@ -318,38 +318,6 @@ impl Entry {
 }
 
 impl Record {
-    /// Returns the microseconds before the user first acted, or `u64::MAX` if only a script acted.
-    pub fn scripted_us(&self) -> u64 {
-        if self.setup.scenario.is_some() {
-            // Flags such as `--set` change the first line, which is `up`.
-            let is_played = |ours: Scenario| {
-                ours.statements
-                    .iter()
-                    .map(|line| &line.command)
-                    .skip(1)
-                    .eq(self.setup.commands().skip(1))
-            };
-            let mut ours = library::SCENARIOS
-                .iter()
-                .filter_map(|(name, _)| library::built_in(name));
-            return if ours.any(is_played) { u64::MAX } else { 0 };
-        }
-
-        let Some(story_end) = self
-            .log
-            .iter()
-            .rposition(|entry| matches!(entry.fact, Fact::Story(_)))
-        else {
-            return 0;
-        };
-        let is_action =
-            |entry: &&Entry| matches!(entry.fact, Fact::Change(_) | Fact::Request(..) | Fact::Load);
-        self.log[story_end..]
-            .iter()
-            .find(is_action)
-            .map_or(u64::MAX, |entry| self.since_start(entry.at_us))
-    }
-
     /// Creates the record of a run that starts at this time, in microseconds.
     pub fn new(setup: Setup, start_us: u64) -> Record {
         Record {

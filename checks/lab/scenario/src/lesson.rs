@@ -16,8 +16,6 @@ pub enum Line {
     Conclude,
     Task,
     Sizes,
-    Shows,
-    Guarantee,
     Goal,
     Also,
     Hint,
@@ -25,7 +23,7 @@ pub enum Line {
 }
 
 /// Kind, usage and help text of each line.
-pub const LINES: [(Line, &str, &str); 18] = [
+pub const LINES: [(Line, &str, &str); 16] = [
     (
         Line::Say,
         "say TEXT",
@@ -81,16 +79,6 @@ pub const LINES: [(Line, &str, &str); 18] = [
         Line::Sizes,
         "sizes 3, 5",
         "the numbers of servers with which the task can be started over; 3 and 5 by default",
-    ),
-    (
-        Line::Shows,
-        "shows TEXT",
-        "the behaviour that a solution shows; its title in the hand-in",
-    ),
-    (
-        Line::Guarantee,
-        "guarantee NAME, NAME | HINT",
-        "puts the task into the hand-in: the guarantees that explain it, and a hint after a wrong choice",
     ),
     (
         Line::Goal,

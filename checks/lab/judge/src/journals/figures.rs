@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hasher;
 
 use raftlab_core::{Entry, Index, Raft, ServerId, Term};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use siphasher::sip::SipHasher13;
 
 use super::server::ReplayedServer;
@@ -14,7 +14,7 @@ use super::server::ReplayedServer;
 const FIRST_ADVANCES: usize = 20;
 
 /// Numbers from a replay. The field names are those of the JSON report.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Figures {
     /// Numbers by server.
     pub servers: BTreeMap<String, ServerFigures>,
@@ -37,7 +37,7 @@ pub struct Figures {
 }
 
 /// Numbers for one server, over all its incarnations.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct ServerFigures {
     /// Terms in which the server was, in order.
     pub terms: Vec<u64>,
@@ -50,7 +50,7 @@ pub struct ServerFigures {
 }
 
 /// One advance of a leader's commitIndex.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Commit {
     /// Time in microseconds, on the clock of the run.
     pub at_us: u64,

@@ -6,12 +6,12 @@
 use std::fmt;
 
 use raftlab_replica::event::{Event, EventKind};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use crate::record::Record;
 
 /// The members of a cluster, by name.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Members {
     /// Servers that vote.
     pub voters: Vec<String>,

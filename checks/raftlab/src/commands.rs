@@ -51,12 +51,12 @@ const DIR_HELP: &str =
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Open the course, where you break a simulated cluster by hand
-    Serve(ServeArgs),
-    /// Run a scenario (a scripted test), or list the built-in ones
-    Run(run::RunArgs),
     /// Watch real servers survive faults, then inject your own
     Demo(live::DemoArgs),
+    /// Run a scenario (a scripted test), or list the built-in ones
+    Run(run::RunArgs),
+    /// Open the course, where you break a simulated cluster by hand
+    Serve(ServeArgs),
     /// Compare the runs of two scenarios, or of two settings
     Compare(compare::CompareArgs),
     /// Start a cluster of real processes, with a live web dashboard

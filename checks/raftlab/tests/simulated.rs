@@ -504,3 +504,11 @@ fn help_fits_on_two_screens_and_the_manual_has_the_rest() {
         raftlab_testing::assert_brief_help(program, &[command]);
     }
 }
+
+#[test]
+fn help_begins_with_demo_and_run() {
+    let help = all_output(&lab(&["--help"]));
+    let entries = help.lines().filter_map(|line| line.strip_prefix("  "));
+    let names = entries.filter_map(|entry| entry.split(' ').next());
+    assert_eq!(names.take(2).collect::<Vec<_>>(), ["demo", "run"], "{help}");
+}

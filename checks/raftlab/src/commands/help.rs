@@ -10,21 +10,19 @@ use raftlab_terminal::console::{fit, wrap_words};
 use crate::scenario::{Syntax, library, syntax};
 
 /// Headings of the help text with their commands, the most used first.
-const GROUPS: [(&str, &[&str]); 4] = [
+const GROUPS: [(&str, &[&str]); 5] = [
+    ("Start here", &["demo", "run"]),
     ("Learn", &["serve", "drill"]),
-    ("Scenarios", &["run", "compare", "random"]),
-    (
-        "Live cluster",
-        &["demo", "up", "do", "status", "down", "client"],
-    ),
+    ("Experiment", &["compare", "random"]),
+    ("Live cluster", &["up", "do", "status", "down", "client"]),
     ("Old runs", &["report", "clean"]),
 ];
 
 const EXAMPLES: &str = "\
 Examples:
-  raftlab serve           Break a cluster in your browser
-  raftlab run truncated   See a leader lose an uncommitted entry
   raftlab demo            Watch real servers survive a crash
+  raftlab run truncated   See a leader lose an uncommitted entry
+  raftlab serve           Break a cluster in your browser
 
 The model checker is the program `check`. `raftlab man` prints the manual.";
 

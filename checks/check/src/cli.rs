@@ -107,13 +107,6 @@ pub enum Command {
     /// ends without an answer.
     #[command(after_help = LOGS_EXAMPLES)]
     Logs(LogsArgs),
-    /// This command has moved to the program `raftlab-others`
-    #[command(hide = true, disable_help_flag = true)]
-    Node {
-        /// Ignored.
-        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
-        arguments: Vec<String>,
-    },
     /// Replay a recorded counterexample and draw it
     Replay(ReplayArgs),
     /// Browse states and counterexamples in stateright's web Explorer

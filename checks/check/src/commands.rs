@@ -46,7 +46,6 @@ pub(crate) fn dispatch(Cli { command, common }: Cli, flags: String) -> Result<u8
         Some(Command::Weaken(args)) => return weaken::weaken(&args, context),
         Some(Command::Prove(args)) => return prove::prove(&args, context),
         Some(Command::Logs(args)) => return logs::logs(&args, context),
-        Some(Command::Node { .. }) => return Err(help::moved_to_annex("node")),
         Some(Command::Replay(args)) => return replay::replay(&args, context),
         Some(Command::Explore(args)) => explore::explore(&args, context)?,
         Some(Command::List { what }) => list::list(what, context),

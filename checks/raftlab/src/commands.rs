@@ -116,9 +116,6 @@ pub fn main() -> Result<u8, Failure> {
         Command::Run(args) => run::run(&args, common, console),
         Command::Demo(args) => live::demo(&args, common, console),
         Command::Compare(args) => compare::compare(&args, common, console),
-        Command::Other(words) if words[0] == "test" => {
-            Err(raftlab_terminal::help::moved_to_annex("test"))
-        }
         Command::Up(args) => live::up(&args, common, console),
         Command::Do { line } | Command::Other(line) => live::execute(&line, common, console),
         Command::Status => live::send(crate::live::control::STATUS, common, console),

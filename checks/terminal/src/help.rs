@@ -68,10 +68,3 @@ fn sections(command: &Command) -> io::Result<String> {
     }
     Ok(String::from_utf8_lossy(&roff).into_owned())
 }
-
-/// Returns the error for a command that `raftlab-others` has taken over in version 0.5.0.
-pub fn moved_to_annex(command: &str) -> raftlab_common::Failure {
-    raftlab_common::Failure::usage(format!(
-        "`{command}` has moved to a separate program, with the same arguments: run `cargo run -p raftlab-others -- {command}`"
-    ))
-}

@@ -20,7 +20,7 @@ pub use self::system::*;
 use crate::{Failure, exit};
 
 /// Size of the stack on which a program runs, in bytes. Windows gives a main thread only an eighth of it.
-pub const STACK_BYTES: usize = 8 << 20;
+const STACK_BYTES: usize = 8 << 20;
 
 /// Text that continues a command of the user's shell on the next line. cmd and PowerShell have none in common.
 pub const LINE_CONTINUATION: Option<&str> = if cfg!(windows) { None } else { Some(" \\\n") };

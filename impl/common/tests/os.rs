@@ -1,12 +1,12 @@
 //! Behaviour that must be the same on every operating system.
 
-use std::io::{self, BufRead, BufReader, Write};
+use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 use std::{env, fs, thread};
 
-use raftlab_common::os::{self, ProcessGroup, Signal, memory};
+use raftlab_common::os::{self, Signal, memory};
 
 /// Returns an empty directory whose path is longer than the 260 characters that Windows allows by default.
 fn long_dir(name: &str) -> PathBuf {
@@ -19,40 +19,30 @@ fn long_dir(name: &str) -> PathBuf {
     dir
 }
 
-/// Returns a command that runs [`child`] in a role.
-fn command(role: &str) -> Command {
+/// Starts [`child`], and returns it with the time that its clock has shown.
+fn start() -> (Child, u64) {
     let mut command = Command::new(os::this_program().unwrap());
     command
         .args(["--exact", "child", "--ignored", "--nocapture"])
-        .env("ROLE", role);
-    command
-}
-
-/// Starts [`child`] in a role, and returns it with the time that its clock has shown.
-fn start(role: &str) -> (Child, Option<ProcessGroup>, u64) {
-    let mut command = command(role);
-    command.stdout(Stdio::piped());
+        .env("IS_CHILD", "true")
+        .stdout(Stdio::piped());
     let mut child = os::in_own_group(&mut command).spawn().unwrap();
-    let group = ProcessGroup::of(&child);
 
     let mut lines = BufReader::new(child.stdout.as_mut().unwrap()).lines();
     let time = lines.find_map(|line| line.ok()?.split_once("time ")?.1.parse().ok());
-    (child, group, time.unwrap())
+    (child, time.unwrap())
 }
 
 #[test]
 #[ignore = "the other tests start it"]
 fn child() {
-    match env::var("ROLE").as_deref() {
-        Ok("parent") => _ = command("waits").status(),
-        Ok(_) => {
-            os::on_interrupt(|_| std::process::exit(7)).unwrap();
-            println!("time {}", os::monotonic_micros());
-            thread::sleep(Duration::from_secs(20));
-            println!("nothing has ended this process");
-        }
-        Err(_) => {}
+    if env::var_os("IS_CHILD").is_none() {
+        return;
     }
+
+    os::on_interrupt(|_| std::process::exit(7)).unwrap();
+    println!("time {}", os::monotonic_micros());
+    thread::sleep(Duration::from_secs(20));
 }
 
 #[test]
@@ -93,7 +83,7 @@ fn a_directory_of_the_system_is_not_private() {
 #[test]
 fn another_process_has_the_same_clock_and_can_be_killed() {
     let before = os::monotonic_micros();
-    let (mut child, _group, time) = start("waits");
+    let (mut child, time) = start();
     assert!((before..=os::monotonic_micros()).contains(&time));
 
     assert!(os::is_running(child.id()));
@@ -104,20 +94,9 @@ fn another_process_has_the_same_clock_and_can_be_killed() {
 
 #[test]
 fn an_interrupt_reaches_its_handler() {
-    let (mut child, _group, _) = start("waits");
+    let (mut child, _) = start();
     assert!(os::send(Signal::Interrupt, child.id()));
     assert_eq!(child.wait().unwrap().code(), Some(7));
-}
-
-#[test]
-fn a_group_ends_with_the_children_of_its_children() {
-    let (mut child, group, _) = start("parent");
-    drop(group.unwrap());
-    child.wait().unwrap();
-
-    // The pipe closes only when both processes have ended.
-    let rest = io::read_to_string(child.stdout.unwrap()).unwrap();
-    assert_eq!(rest, "");
 }
 
 #[test]

@@ -31,8 +31,6 @@ const HARMLESS: &[&str] = &[
     "sync-latency",
     "pin-clients",
     "buggify",
-    // Only `raftlab-others test` knows this one.
-    "lenient",
     "max-inputs",
     "fsync",
     "log-level",

@@ -89,30 +89,14 @@ impl Scenario {
     /// All lines that cannot be parsed. If there are none, all commands in a wrong place, with servers that do not
     /// exist, or that name a program or a path.
     pub fn parse(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
-        let scenario = Scenario::parse_recorded(file, text)?;
-        let mistakes = check::harmless(&scenario.statements);
-        if mistakes.is_empty() {
-            Ok(scenario)
-        } else {
-            Err(ScenarioError {
-                file: file.to_string(),
-                mistakes,
-            })
-        }
-    }
-
-    /// Parses the scenario of a past run, to which the command line may have added programs and paths. It must not be
-    /// played.
-    ///
-    /// # Errors
-    ///
-    /// As [`Scenario::parse`], except for programs and paths.
-    pub fn parse_recorded(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
         // The lines are checked against each other only if all of them could be parsed.
         let (statements, mut mistakes) = parse_lines(text);
         if mistakes.is_empty() {
             mistakes.extend(check::order(&statements));
             mistakes.extend(check::servers(&statements));
+        }
+        if mistakes.is_empty() {
+            mistakes = check::harmless(&statements);
         }
         if !mistakes.is_empty() {
             return Err(ScenarioError {

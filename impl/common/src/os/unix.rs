@@ -4,7 +4,7 @@ use std::fs::{DirBuilder, File, Metadata, OpenOptions};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::Path;
-use std::process::{Child, Command, ExitStatus};
+use std::process::{Command, ExitStatus};
 use std::{io, thread};
 
 use rustix::process::{self, Pid, Resource};
@@ -193,22 +193,4 @@ pub fn exec_until_end_of(parent: u32, program: &mut Command) -> io::Error {
         return io::Error::other("its parent has ended");
     }
     program.exec()
-}
-
-/// A child process and all that it starts. They are killed when this value is dropped.
-#[derive(Debug)]
-pub struct ProcessGroup(Pid);
-
-impl ProcessGroup {
-    /// Returns the group of a child that has just been started [in its own](in_own_group). `None` if the system refuses.
-    pub fn of(child: &Child) -> Option<ProcessGroup> {
-        to_pid(child.id()).map(ProcessGroup)
-    }
-}
-
-impl Drop for ProcessGroup {
-    fn drop(&mut self) {
-        // This fails if all of them have ended.
-        let _ = process::kill_process_group(self.0, process::Signal::KILL);
-    }
 }

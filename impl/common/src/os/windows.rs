@@ -10,7 +10,7 @@ use std::os::windows::io::HandleOrNull;
 use std::os::windows::prelude::*;
 use std::os::windows::process::CommandExt;
 use std::path::Path;
-use std::process::{Child, Command, ExitStatus};
+use std::process::{Command, ExitStatus};
 use std::ptr::null_mut;
 
 use sysinfo::{Pid, ProcessRefreshKind, ProcessesToUpdate, System, UpdateKind};
@@ -280,20 +280,6 @@ pub fn is_root() -> bool {
 
 pub fn exec_until_end_of(_parent: u32, _program: &mut Command) -> io::Error {
     io::ErrorKind::Unsupported.into()
-}
-
-#[derive(Debug)]
-pub struct ProcessGroup {
-    _job: win32job::Job,
-}
-
-impl ProcessGroup {
-    pub fn of(child: &Child) -> Option<ProcessGroup> {
-        let mut limits = win32job::ExtendedLimitInfo::new();
-        let job = win32job::Job::create_with_limit_info(limits.limit_kill_on_job_close()).ok()?;
-        job.assign_process(child.as_raw_handle() as isize).ok()?;
-        Some(ProcessGroup { _job: job })
-    }
 }
 
 // Arguments and results of calls

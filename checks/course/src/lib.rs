@@ -56,7 +56,7 @@ use crate::incident::Incident;
 use crate::level::Game;
 
 /// Maximum length of a scenario or a lesson, in bytes.
-pub const TEXT_BYTES_MAX: usize = 64 << 10;
+pub(crate) const TEXT_BYTES_MAX: usize = 64 << 10;
 
 /// Maximum length of a [`Question`] in bytes, as JSON. The host enforces it.
 pub const QUESTION_BYTES_MAX: usize = 1 << 20;

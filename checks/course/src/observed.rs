@@ -152,7 +152,7 @@ impl Observed {
     }
 
     /// Calls `visit` for each event, in order.
-    pub fn for_each_transition(&self, visit: impl FnMut(Transition<'_>)) {
+    pub(crate) fn for_each_transition(&self, visit: impl FnMut(Transition<'_>)) {
         for_each_transition(&self.stream, visit);
     }
 

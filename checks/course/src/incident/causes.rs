@@ -99,7 +99,7 @@ pub const CAUSES: &[Cause] = &[
 ];
 
 /// Position of the remedy that does nothing.
-pub const DO_NOTHING: usize = 0;
+pub(crate) const DO_NOTHING: usize = 0;
 
 /// All remedies.
 pub const REMEDIES: &[Remedy] = &[

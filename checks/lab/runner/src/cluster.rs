@@ -31,7 +31,7 @@ use crate::simulated::spec;
 pub const LOOKS_EVERY: Duration = Duration::from_millis(20);
 
 /// Timeout for the election of a leader after all servers have started.
-pub const ELECTED_WITHIN: Duration = Duration::from_secs(20);
+pub(crate) const ELECTED_WITHIN: Duration = Duration::from_secs(20);
 
 /// A cluster and its recording.
 #[derive(Debug)]
@@ -132,7 +132,7 @@ impl Cluster {
     }
 
     /// Returns the status of all running servers. Those that have not answered in time count as silent.
-    pub async fn look_within(&self, timeout: Duration) -> View {
+    pub(crate) async fn look_within(&self, timeout: Duration) -> View {
         let running = self.running();
         let ask = |server: &ServerId| self.backend.status(*server, timeout);
         let statuses = join_all(running.iter().map(ask)).await;
@@ -322,7 +322,7 @@ impl Cluster {
     /// # Errors
     ///
     /// If the flags are invalid. Nothing has changed then.
-    pub fn change_flags(&self, new: &[String]) -> Result<(), Failure> {
+    pub(crate) fn change_flags(&self, new: &[String]) -> Result<(), Failure> {
         let mut flags = self.flags.lock();
         let replaced = replace_flags(&flags, new);
         self.backend.set_flags(&replaced)?;

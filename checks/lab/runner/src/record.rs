@@ -435,7 +435,7 @@ impl Record {
     }
 
     /// Returns whether the run was shut down in order.
-    pub fn is_ended(&self) -> bool {
+    pub(crate) fn is_ended(&self) -> bool {
         self.fired.is_some()
     }
 
@@ -453,7 +453,7 @@ impl Record {
     }
 
     /// Returns the injected faults that never took effect. Empty until the run has ended.
-    pub fn idle_faults(&self) -> Vec<&str> {
+    pub(crate) fn idle_faults(&self) -> Vec<&str> {
         let idle = self.fired.iter().flatten().filter(|count| count.fired == 0);
         idle.map(|count| count.fault.as_str()).collect()
     }
@@ -488,7 +488,7 @@ impl Record {
     }
 
     /// Returns false only if the run follows a scenario that sends no client requests, and no person sent any.
-    pub fn has_clients(&self) -> bool {
+    pub(crate) fn has_clients(&self) -> bool {
         let has_load = self
             .setup
             .commands()

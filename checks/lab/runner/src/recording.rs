@@ -121,7 +121,7 @@ impl Recording {
     }
 
     /// Notes that a server has left the cluster.
-    pub fn remove_server(&self, name: ServerId) {
+    pub(crate) fn remove_server(&self, name: ServerId) {
         self.state.lock().servers.remove(&name);
     }
 

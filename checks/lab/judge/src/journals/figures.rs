@@ -187,7 +187,7 @@ impl Figures {
     }
 
     /// Stores the last index that a server's state machine applied, and the digest of all entries up to it.
-    pub fn set_applied(&mut self, server: ServerId, applied: Index, digest: Digest) {
+    pub(crate) fn set_applied(&mut self, server: ServerId, applied: Index, digest: Digest) {
         let figures = self.servers.entry(server.to_string()).or_default();
         figures.applied = applied.0;
         figures.digest = digest.to_string();

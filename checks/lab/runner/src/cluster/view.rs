@@ -38,7 +38,7 @@ impl View {
 
     /// Returns how many servers are leaders and heard from a majority of the voters that they know during the last
     /// `period`.
-    pub fn leaders_heard_within(&self, period: Duration) -> usize {
+    pub(crate) fn leaders_heard_within(&self, period: Duration) -> usize {
         self.statuses()
             .filter(|status| status.role == Role::Leader && hears_majority(status, period))
             .count()
@@ -83,7 +83,7 @@ impl View {
     }
 
     /// Returns the status of the leader.
-    pub fn of_leader(&self) -> Option<&StatusDocument> {
+    pub(crate) fn of_leader(&self) -> Option<&StatusDocument> {
         self.0.get(&self.leader()?)?.as_ref()
     }
 

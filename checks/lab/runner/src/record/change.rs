@@ -119,7 +119,7 @@ impl Change {
     }
 
     /// Returns whether a process was stopped in order.
-    pub fn is_stop(&self) -> bool {
+    pub(crate) fn is_stop(&self) -> bool {
         matches!(
             self.kind,
             ChangeKind::Injected(Fault::Stop(_), _) | ChangeKind::Left
@@ -149,7 +149,7 @@ impl Change {
     }
 
     /// Returns whether the change can harm the cluster: it is not a start, repair, reconfiguration or procedure.
-    pub fn is_harmful(&self) -> bool {
+    pub(crate) fn is_harmful(&self) -> bool {
         !(self.is_start()
             || self.is_repair()
             || self.is_reconfiguration()

@@ -40,7 +40,7 @@ pub struct FaultWindow {
 impl Change {
     /// Returns the part of a server that a fault affects. `None` for changes that open no fault window: repairs such as
     /// `start` and `heal`, and changes such as `edit-cluster`.
-    pub fn fault_kind(&self) -> Option<FaultKind> {
+    pub(crate) fn fault_kind(&self) -> Option<FaultKind> {
         let fault = match &self.kind {
             ChangeKind::Injected(fault, _) => fault,
             ChangeKind::Left
@@ -128,7 +128,7 @@ pub fn fault_windows(record: &Record) -> Vec<FaultWindow> {
 impl FaultWindow {
     /// Returns whether a later change ends this window. Faults of links and clocks outlast a restart: the backend
     /// injects them again.
-    pub fn is_ended_by(&self, later: &Change) -> bool {
+    pub(crate) fn is_ended_by(&self, later: &Change) -> bool {
         let is_same_server = self.change.server == later.server;
         let replaces = is_same_server && later.fault_kind() == Some(self.kind);
         let heals = later.is_repair() && (is_same_server || later.server.is_none());
@@ -144,7 +144,7 @@ impl FaultWindow {
     }
 
     /// Returns the links that the fault cuts: sender and receiver.
-    pub fn cut_links(&self, record: &Record) -> Vec<(String, String)> {
+    pub(crate) fn cut_links(&self, record: &Record) -> Vec<(String, String)> {
         self.cut_ids(record)
             .iter()
             .map(|(from, to)| (from.to_string(), to.to_string()))

@@ -84,7 +84,7 @@ impl Recording {
     }
 
     /// Returns the latest start of an operation that has succeeded, in microseconds.
-    pub fn last_done_start_us(&self) -> u64 {
+    pub(crate) fn last_done_start_us(&self) -> u64 {
         self.clients.lock().last_done_start_us
     }
 
@@ -104,7 +104,7 @@ impl Recording {
 
     /// Opens or closes the window of a measurement, and returns the previous one. While one is open, the operations of
     /// a load are counted in it, and not recorded.
-    pub fn swap_window(&self, window: Option<Report>) -> Option<Report> {
+    pub(crate) fn swap_window(&self, window: Option<Report>) -> Option<Report> {
         std::mem::replace(&mut self.clients.lock().window, window)
     }
 
@@ -142,7 +142,7 @@ impl Recording {
     /// # Errors
     ///
     /// If clients are already working.
-    pub fn begin_load(&self, listener: LoadListener) -> Result<(), Failure> {
+    pub(crate) fn begin_load(&self, listener: LoadListener) -> Result<(), Failure> {
         let mut clients = self.clients.lock();
         if clients.load.is_some() {
             return Err(Failure::data(
@@ -248,7 +248,7 @@ impl Recording {
     }
 
     /// Ends all single requests in progress: reads as failed, and others with an unknown outcome.
-    pub fn abandon_requests(&self) {
+    pub(crate) fn abandon_requests(&self) {
         let mut outcomes = Vec::new();
         for (number, request) in &self.clients.lock().in_progress {
             // A read changes nothing, so without a response it counts as failed, not as unknown.

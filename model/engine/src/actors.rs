@@ -3,8 +3,7 @@
 //! | modules | purpose |
 //! |---|---|
 //! | `expand`, `cache`, `evaluator` | the hot path: expanding states, and evaluating properties on the new ones |
-//! | `network` | what a verdict assumes about the network |
-//! | `path`, `trace` | from stored paths to actions, and from those to the viewer |
+//! | `path` | from stored paths to actions |
 //! | `checkpoint` | the model's part of a checkpoint |
 //! | `witness`, `steps` | what the processes of a distributed search tell each other at its end |
 
@@ -12,41 +11,32 @@ mod cache;
 mod checkpoint;
 mod evaluator;
 mod expand;
-mod network;
 mod path;
 #[cfg(feature = "distributed")]
 mod steps;
-mod trace;
 #[cfg(feature = "distributed")]
 mod witness;
 
-use raftlab_viewer::stream::Stream;
-use stateright::Expectation;
-
 use crate::api::error::{ACTORS_MAX, Error};
 use crate::api::exploration::{Explorable, Exploration};
-use crate::api::notes::{Assumption, applicable};
 use crate::api::reductions::Reductions;
-use crate::api::report::{Claim, Discovery, Ending, Limit, PANIC, Report};
+use crate::api::report::{Limit, Report};
 #[cfg(feature = "distributed")]
 use crate::api::settings::Cluster;
 use crate::api::settings::Settings;
-use crate::api::symmetric::Rewrites;
 use crate::api::symmetry::Permutation;
-use crate::api::system::{Action, Condition, Erased, Property, Reads, System};
-use crate::compile::inbox::Ignored;
+use crate::api::system::{Action, Erased, Property, System};
 use crate::compile::machine::Machine;
 use crate::compile::property::Properties;
 use crate::compile::typed::{DroppedTest, TypedModel};
 use crate::platform::Instant;
 use crate::search::result::Numbered;
 use crate::search::{Search, growth};
-use crate::walk;
 
 /// Maximum number of states that are visited to find a violation again without reductions.
 const FIND_AGAIN_STATES_MAX: u64 = 10_000_000;
 
-/// Configures an exploration of an `ActorModel` or of another [`System`], on all cores.
+/// Configures an exploration of a [`System`] of actors, on all cores.
 /// [`Exploration::run`] starts it. Other models need [`explore_model`](crate::explore_model).
 pub fn explore<S: System>(system: &S) -> Exploration<'_, S> {
     Exploration::new(system)
@@ -55,79 +45,15 @@ pub fn explore<S: System>(system: &S) -> Exploration<'_, S> {
 impl<S: System> Explorable for S {
     type Model = S;
     type Action = Action<S>;
-    type Condition = Condition<S>;
-    type Symmetry = Rewrites<S::Actor, S::History>;
+    type Symmetry = ();
 
-    fn claims(system: &S) -> Vec<(&'static str, Claim)> {
-        system.properties().iter().map(Property::claim).collect()
+    fn property_names(system: &S) -> Vec<&'static str> {
+        let properties = system.properties();
+        properties.iter().map(|property| property.name).collect()
     }
 
     fn search(exploration: &Exploration<S>) -> Result<Report<S>, Error> {
-        let model = exploration.compile()?;
-        let mut report = match exploration.settings.walks {
-            Some((_, seed)) => exploration.walk(&model, seed)?,
-            None => exploration.exhaust(&model)?,
-        };
-
-        // If the system has guessed wrongly which messages are dead, states were missed. `corrects_dead` then corrects
-        // the guess, and the search starts again with empty tables. So it does if the system asks for that.
-        let has_missed_states = matches!(report.limit, None | Some(Limit::Violation))
-            && (model.corrects_dead() || exploration.system.needs_another_search());
-        exploration.add_network_notes(&model, &mut report);
-        // A further search builds its own tables, so those of the first search are freed before it starts.
-        let needs_second_search = report.is_complete() && exploration.may_depend_on_ignored(&model);
-        drop(model);
-
-        if has_missed_states {
-            if exploration.settings.resume.is_some() || exploration.settings.cluster.is_some() {
-                return Err(Error::NotDead(
-                    "search again in one process, and without `resume`".into(),
-                ));
-            }
-
-            // A violation is real, whatever was missed. So it stands if a limit ends the new search before it gets there.
-            let again = Self::search(exploration)?;
-            let is_stopped_early = !again.is_complete() && again.violations().next().is_none();
-            if !is_stopped_early || report.violations().next().is_none() {
-                return Ok(again);
-            }
-            report.limit = Some(Limit::Violation);
-        } else if needs_second_search {
-            exploration.test_ignored_deliveries(&mut report)?;
-        }
-
-        let (tested, all) = report.premise_pairs;
-        report.assumptions.extend(applicable([
-            (Assumption::Symmetry, report.symmetry > 1),
-            (Assumption::TermOrder { tested, all }, tested < all),
-        ]));
-        report.assumptions.extend(exploration.system.assumptions());
-
-        report.find_unchecked(exploration.system);
-        name_precisely(&mut report, exploration.system);
-        let has_fairness = exploration.fairness.is_some();
-        let fairness = if has_fairness {
-            Assumption::DeclaredFairness
-        } else {
-            Assumption::FairActors
-        };
-        report.add_common_notes(fairness);
-        Ok(report)
-    }
-
-    fn action_text(system: &S, action: &Action<S>) -> String {
-        system.describe(action).1
-    }
-
-    fn events(system: &S, discovery: &Discovery<S>) -> Stream {
-        trace::of_actors::<Erased<S>>(system, &discovery.path)
-    }
-
-    fn test_source(system: &S, violation: &Discovery<S>) -> Option<String> {
-        if violation.ending != Ending::Open {
-            return None;
-        }
-        system.regression_test(violation)
+        exploration.exhaust(&exploration.compile()?)
     }
 }
 
@@ -143,7 +69,7 @@ impl<S: System> Exploration<'_, S> {
     ///
     /// This implies [`Mode::Fingerprints`](crate::Mode::Fingerprints), because the numbers that stand for states differ
     /// between processes. Every process reports the combined results, but only its own memory. Each writes its own
-    /// checkpoints, which need a [`model_id`](Exploration::model_id) to be resumed.
+    /// checkpoints.
     #[must_use]
     #[cfg(feature = "distributed")]
     pub fn distributed(mut self, cluster: Cluster) -> Self {
@@ -155,71 +81,27 @@ impl<S: System> Exploration<'_, S> {
     fn compile(&self) -> Result<TypedModel<'_, Erased<'_, S>>, Error> {
         let system = self.system;
         let settings = &self.settings;
-        // The properties can depend on what the audit has seen.
-        system.audit()?;
-        let properties = self.properties()?;
+        let properties = system.properties().into_iter().map(Property::erased);
+        let properties = Properties::new(properties.collect())?;
         let actors = system.model().actors.len();
         if actors > ACTORS_MAX {
             return Err(Error::TooManyActors(actors));
         }
 
-        // Liveness properties allow neither symmetry nor reductions: renaming actors would mix up the fairness classes,
-        // and reductions leave out steps of the state graph.
-        let needs_graph = properties.facts.needs_graph();
-        let group = if !settings.symmetry || needs_graph {
-            vec![Permutation::identity(actors)]
-        } else if let Some(rewrites) = &self.symmetry {
-            rewrites.group.clone()
-        } else {
+        let group = if settings.symmetry {
             system.symmetries()
+        } else {
+            vec![Permutation::identity(actors)]
         };
         Permutation::check_group(&group, actors).map_err(Error::NotSymmetric)?;
 
-        let reads_states = properties.facts.reads_states() || needs_graph;
+        let reads_states = properties.facts.reads_states();
         let reductions = settings.reductions.possible_for(system, reads_states);
 
-        let rewrites = self.symmetry.as_ref();
-        let mut model = TypedModel::<Erased<S>>::new(
-            system,
-            rewrites,
-            properties,
-            group,
-            reductions,
-            settings.seed(),
-        );
-        model.fairness = self.fairness.as_deref();
-        if settings.takes_ignored == Some(true) {
-            model.tables.ignored = Ignored::Recorded;
-        }
-        Ok(model)
-    }
-
-    /// Returns the properties to check: the system's own, those that were added to the engine, and the preconditions.
-    fn properties<'s>(&self) -> Result<Properties<Erased<'s, S>>, Error> {
-        let mut properties = self.system.properties();
-        for &(name, _, holds) in &self.goals {
-            properties.push(Property {
-                expectation: Expectation::Eventually,
-                name,
-                reads: Reads::State(holds),
-            });
-        }
-        properties.extend(self.system.preconditions());
-        if self.settings.is_safety_only {
-            properties.retain(|property| property.expectation != Expectation::Eventually);
-        }
-
-        let erased = properties.into_iter().map(Property::erased).collect();
-        Properties::new(erased, self.claims())
-    }
-
-    /// Takes random walks instead of a search.
-    fn walk(&self, model: &TypedModel<Erased<S>>, seed: u64) -> Result<Report<S>, Error> {
-        let properties = &model.tables.properties;
-        match self.system.guide(seed) {
-            Some(mut guide) => walk::run_guided(&mut *guide, properties, &self.settings),
-            None => Ok(walk::run(model, properties, &self.settings)),
-        }
+        let seed = settings.seed();
+        Ok(TypedModel::<Erased<S>>::new(
+            system, properties, group, reductions, seed,
+        ))
     }
 
     /// Searches the model, and confirms each discovery with stateright's own model.
@@ -279,12 +161,12 @@ impl<S: System> Exploration<'_, S> {
             reductions,
             premise_pairs,
             dropped_pairs: dropped.pairs,
-            ..numbered.report(&machine.properties, discoveries)
+            ..numbered.report(discoveries)
         })
     }
 
     /// Finds a violation of a reduced search again without reductions, and returns the actions of the new path.
-    /// `property` is the name of the violated property, or [`PANIC`]. `guide` has the actions of the
+    /// `property` is the name of the violated property, or [`PANIC`](crate::PANIC). `guide` has the actions of the
     /// reduced search's path, and keeps the new search near that path.
     fn find_again(&self, property: &str, guide: Vec<Action<S>>) -> Result<Vec<Action<S>>, Error> {
         // Of the user's settings, only the threads and the memory limit apply. In particular, this search ignores the
@@ -301,12 +183,10 @@ impl<S: System> Exploration<'_, S> {
             .properties()
             .into_iter()
             .filter(|other| other.name == property);
-        let properties = Properties::new(wanted.map(Property::erased).collect(), Vec::new())?;
+        let properties = Properties::new(wanted.map(Property::erased).collect())?;
         let no_symmetry = vec![Permutation::identity(system.model().actors.len())];
-        let no_rewrites = None;
         let mut model = TypedModel::<Erased<S>>::new(
             system,
-            no_rewrites,
             properties,
             no_symmetry,
             Reductions::NONE,
@@ -326,24 +206,6 @@ impl<S: System> Exploration<'_, S> {
         let actions = model.actions(&model.machine().follow(&found.hops)?);
         model.confirm(&found, &actions)?;
         Ok(actions)
-    }
-}
-
-/// Gives each violation its [precise name](System::precise_name), and lists that name among the properties.
-fn name_precisely<S: System>(report: &mut Report<S>, system: &S) {
-    let violations = report.discoveries.iter_mut();
-    for violation in violations.filter(|found| found.is_violation) {
-        let listed = (violation.property, Claim::Always);
-        if let Some(name) = system.precise_name(violation) {
-            violation.property = name;
-            report.properties.retain(|claim| *claim != listed);
-        }
-
-        let claim = (violation.property, Claim::Always);
-        let is_listed = report.properties.iter().any(|(name, _)| *name == claim.0);
-        if !is_listed && violation.property != PANIC {
-            report.properties.push(claim);
-        }
     }
 }
 

@@ -6,7 +6,7 @@
 //! | `typed`, `property` | the values behind the numbers in the tables, and the model's code |
 //! | `typed/audit` | tests whether a model is deterministic, hashed correctly, and symmetric |
 //! | `typed/dropped` | tests that dropped messages have no effect |
-//! | `typed/direct` | stateright's own model, for confirmations and random walks |
+//! | `typed/direct` | stateright's own model, which confirms what the tables have found |
 //! | `machine/reductions`, `typed/term_order` | replies that are sent at once; term order and its premises |
 //! | `fingerprint` | fingerprints of states, also under symmetry |
 //! | `decode`, `typed/state_builder` | from numbers back to actions and states |

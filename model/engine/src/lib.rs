@@ -1,54 +1,12 @@
-//! Finds the shortest execution that breaks a distributed system, by visiting every state that a small cluster can
-//! reach.
+//! The search engine of `check`: finds the shortest execution that violates a property, by visiting every state that a
+//! small model can reach.
 //!
-//! [`explore`] takes an [`ActorModel`](stateright::actor::ActorModel), and [`explore_model`] any other
-//! [`Model`](stateright::Model). An exploration visits every reachable state, breadth first and on all cores. States
-//! and verdicts are the same as with stateright's own search, except where that would miss a violation: the report names
-//! each such [`Difference`], and each [`Assumption`] of its verdict. The README compares the speed.
+//! [`explore`] takes a [`System`] of actors, such as a Raft cluster. [`explore_model`] takes any other
+//! [`Model`](stateright::Model), such as a single server with arbitrary inputs. Both return an [`Exploration`], which
+//! has the options: limits, threads and, for actors, checkpoints, the disk and several processes.
 //!
-//! ```
-//! use raftlab_engine::explore;
-//! use stateright::Expectation;
-//! use stateright::actor::{Actor, ActorModel, Id, Out};
-//! use std::borrow::Cow;
-//!
-//! /// Sends a payment to itself, and counts up to two payments.
-//! struct Account;
-//!
-//! impl Actor for Account {
-//!     type Msg = ();
-//!     type State = u8;
-//!     type Timer = ();
-//!     type Random = ();
-//!     type Storage = ();
-//!
-//!     fn on_start(&self, id: Id, _: &Option<()>, out: &mut Out<Self>) -> u8 {
-//!         out.send(id, ());
-//!         0
-//!     }
-//!
-//!     fn on_msg(&self, _: Id, paid: &mut Cow<u8>, _: Id, (): (), _: &mut Out<Self>) {
-//!         *paid.to_mut() = 2.min(**paid + 1);
-//!     }
-//! }
-//!
-//! // By default, the network duplicates messages.
-//! let model = ActorModel::<Account>::new((), ())
-//!     .actor(Account)
-//!     .property(Expectation::Always, "paid at most once", |_, state| *state.actor_states[0] <= 1);
-//! // With stateright: model.checker().spawn_bfs().join()
-//! let report = explore(&model).keep_going().run()?;
-//!
-//! assert_eq!(report.progress.states, 3);
-//! let violation = report.discovery("paid at most once").expect("a duplicate");
-//! assert!(violation.is_violation);
-//! println!("{:?}", violation.path); // stateright's actions, starting in the initial state
-//! # Ok::<(), raftlab_engine::Error>(())
-//! ```
-//!
-//! [`Exploration`] has the options: limits, threads, checkpoints, disk, several machines. To make a search faster still,
-//! implement [`System`] and tell the engine more about the model, or declare its actors
-//! [interchangeable](Exploration::interchangeable). For a protocol with terms, ballots or rounds, see [`Terms`].
+//! A search is breadth first, and uses all cores. Without reductions, it visits the same states as a naive search of
+//! stateright's model, which the tests verify on random systems and on published ones.
 //!
 //! # Why it is fast for actors
 //!
@@ -66,7 +24,7 @@
 //!
 //! # What it does not do
 //!
-//! - It knows neither strong fairness nor nested temporal formulas.
+//! - It checks only `always` and `sometimes` properties. The Raft model expresses liveness as a condition on states.
 //! - It does not resist deliberate hash collisions. Exact mode compares states, but the parts of states are identified
 //!   by 128 bits of `SipHash` with a fixed key.
 //!   [`Report::peak_bytes`] covers tables, but not what actor states own on the heap, nor
@@ -83,15 +41,14 @@
 //! | `plain` | explores any stateright model, one state at a time |
 //! | `actors` | explores a model of actors, by looking up its steps in tables |
 //! | `compile` | builds those tables from the model's code |
-//! | `walk` | random walks through any kind of model |
-//! | `search` | breadth-first search of any kind of model: threads, limits, liveness, checkpoints, disk, several processes |
-//! | `api` | what a user declares and configures, and the results |
+//! | `walk` | random numbers for walks, which are the same on every machine |
+//! | `search` | breadth-first search of any kind of model: threads, limits, checkpoints, disk, several processes |
+//! | `api` | what a caller declares and configures, and the results |
 //! | `watchdog` | names the model's code that does not return |
 //! | `store` | concurrent data structures |
 //! | `sort`, `panics`, `platform` | small helpers |
 //!
-//! A lower layer reaches a higher one only through a trait: `Explorable` in `api`, `Space` in `search`, and `Walkable`
-//! in `walk`.
+//! A lower layer reaches a higher one only through a trait: `Explorable` in `api`, and `Space` in `search`.
 
 mod actors;
 mod api;
@@ -106,40 +63,19 @@ mod store;
 pub mod walk;
 mod watchdog;
 
-/// Helpers for crates that present other code as a [`System`]. They can change in any version.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::api::check::file_name;
-    pub use crate::api::system::show;
-    pub use crate::compile::inbox::NetworkKind;
-    pub use crate::panics::{Print, catch};
-    pub use crate::platform::Instant;
-    pub use crate::sort::sort_short;
-    pub use crate::store::hash::{Domain, Random, content_hash};
-    pub use crate::watchdog::{Call, Watchdog, during};
-}
-
 #[cfg(target_family = "wasm")]
 pub use crate::panics::CATCHER;
 pub use actors::explore;
-pub use api::check::Vacuity;
 pub use api::error::{ACTORS_MAX, Error, PROPERTIES_MAX};
 pub use api::exploration::{Explorable, Exploration};
 pub use api::growth::Growth;
-pub use api::guide::{Guide, Tally};
-pub use api::notes::{Assumption, Difference};
 pub use api::reductions::{Reductions, Terms};
 pub use api::report::{
-    Claim, Coverage, Discovery, Distribution, Ending, Level, Limit, PANIC, Progress, RESTART,
-    Report, SharedLevel, Spilled,
+    Coverage, Discovery, Distribution, Level, Limit, PANIC, Progress, Report, SharedLevel, Spilled,
 };
 pub use api::settings::{Cluster, Mode, Spill};
 pub use api::symmetry::Permutation;
-pub use api::system::{
-    Action, Condition, Msg, OfAll, OfHistory, OfMessage, OfOne, OfPair, OfStep, Property, Random,
-    Reads, State, Storage, System, Timer,
-};
+pub use api::system::{Action, Msg, Property, Random, Reads, State, Storage, System, Timer};
 pub use panics::{catch_panic, located_panic_message, panic_message};
 pub use plain::{Plain, PlainModel, explore_model};
-pub use raftlab_common::Verdict;
 pub use search::growth::growing_fields;

@@ -15,26 +15,9 @@ pub struct Placed<V> {
     pub value: V,
 }
 
-impl Placed<String> {
-    /// Borrows the content.
-    pub fn borrowed(&self) -> Placed<&str> {
-        self.with(&self.value)
-    }
-}
-
 impl<V: PartialEq> Placed<V> {
-    /// Returns the same place with another content.
-    pub fn with<W>(&self, value: W) -> Placed<W> {
-        Placed {
-            index: self.index,
-            previous_term: self.previous_term,
-            term: self.term,
-            value,
-        }
-    }
-
     /// Returns whether both have the same index, term and content, and no different predecessors.
-    pub fn is_same(&self, other: &Placed<V>) -> bool {
+    fn is_same(&self, other: &Placed<V>) -> bool {
         let predecessors_agree = match (self.previous_term, other.previous_term) {
             (Some(term), Some(other_term)) => term == other_term,
             _ => true,

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 
 /// Setting for the panics that a thread prints.
 #[derive(Clone, Copy)]
-pub enum Print {
+pub(crate) enum Print {
     /// All of them.
     Always,
     /// Once for each place in the code. An exploration repeats a panic many times.
@@ -32,7 +32,7 @@ pub static CATCHER: std::sync::OnceLock<fn(&mut dyn FnMut()) -> String> =
     std::sync::OnceLock::new();
 
 /// A guard that holds the previous setting, and restores it when it is dropped.
-pub struct Printing(Print);
+pub(crate) struct Printing(Print);
 
 impl Print {
     /// Applies this setting to the current thread, until the result is dropped.
@@ -70,11 +70,7 @@ impl Drop for Printing {
 
 /// Calls a function. Returns the message of its panic as an error.
 #[inline]
-///
-/// # Errors
-///
-/// If the function panics.
-pub fn catch<T>(function: impl FnOnce() -> T) -> Result<T, String> {
+pub(crate) fn catch<T>(function: impl FnOnce() -> T) -> Result<T, String> {
     panic::catch_unwind(AssertUnwindSafe(function)).map_err(|panic| panic_message(&*panic))
 }
 

@@ -1,8 +1,7 @@
 //! Any [`Model`] of stateright as a state space.
 //!
 //! The search stores the fingerprint of each state, and the step that led to it. It needs the state itself only until it
-//! is expanded. After a checkpoint, or when the search continues on disk, it is computed again from its path. So states
-//! need not be serializable. The module `kept` tests that equal fingerprints mean equal states.
+//! is expanded. The module `kept` tests that equal fingerprints mean equal states.
 
 mod frontier;
 mod kept;
@@ -19,16 +18,13 @@ use self::frontier::Frontier;
 use self::kept::Kept;
 pub use self::report::{Plain, explore_model};
 use crate::api::error::Error;
-use crate::api::fairness::Fairness;
 use crate::panics::catch;
 use crate::search::candidate::{LastStep, StepId};
 use crate::search::facts::PropertyList;
 use crate::search::facts::{Facts, PropertySet};
 use crate::search::known::Fingerprinter;
-use crate::search::liveness::Edge;
 use crate::search::space::Space;
 use crate::search::worker::{LevelContext, Worker};
-use crate::store::hash::{Domain, content_hash};
 use crate::store::records::{NONE, State};
 use crate::watchdog::{self, Call};
 
@@ -68,7 +64,6 @@ struct PlainSpace<'a, M: Model> {
     initial: Vec<M::State>,
     properties: Vec<Property<M>>,
     list: PropertyList,
-    fairness: Option<&'a Fairness<'a, M::Action>>,
     representative: Option<Representative<M>>,
     hasher: FixedState,
     frontier: Frontier<M::State>,
@@ -80,9 +75,6 @@ struct PlainSpace<'a, M: Model> {
 struct Unpublished {
     states: u64,
 }
-
-/// The states on the path that a thread has repeated last, with their numbers. The next path shares most of them.
-type LastPath<M> = Vec<(u32, <M as Model>::State)>;
 
 #[expect(clippy::cast_possible_truncation, reason = "both halves are used")]
 fn words(fingerprint: u64) -> State<2> {
@@ -116,7 +108,6 @@ impl<M: PlainModel> Space<2> for PlainSpace<'_, M> {
             kinds: &[],
             symmetry: 1,
             initial_states: self.initial.len(),
-            system_words: 2,
             needs_steps: true,
             parallel_min: 512,
         }
@@ -131,20 +122,10 @@ impl<M: PlainModel> Space<2> for PlainSpace<'_, M> {
 
     fn expand(&self, worker: &mut Worker<Unpublished>, level: &LevelContext<2>) {
         let mut actions = Vec::new();
-        let mut path = Vec::new();
 
         while let Some(unit) = level.take_unit() {
             for number in unit.clone() {
-                let mut try_expand = || {
-                    // After a checkpoint or a move to disk, the frontier lacks the state, and it is computed again.
-                    let stored = self.frontier.take(number);
-                    let Some(state) = stored.or_else(|| self.recompute(level, number, &mut path))
-                    else {
-                        return false;
-                    };
-                    self.expand_state(worker, level, number, &state, &mut actions)
-                };
-                if level.is_paused() || !try_expand() {
+                if level.is_paused() || !self.try_expand(worker, level, number, &mut actions) {
                     level.unfinished.lock().push(number..unit.end);
                     break;
                 }
@@ -157,39 +138,32 @@ impl<M: PlainModel> Space<2> for PlainSpace<'_, M> {
         }
     }
 
-    fn add_deferred(&self, worker: &mut Worker<Unpublished>, level: &LevelContext<2>, new: &[u32]) {
-        let mut path = Vec::new();
-        for &number in new {
-            if let Some(state) = self.recompute(level, number, &mut path) {
-                self.check(worker, level, number, &state);
-            }
-        }
-    }
-
     fn fingerprinter(&self) -> Fingerprinter<'_, 2> {
         Box::new(|state| from_words(*state))
-    }
-
-    fn identity(&self) -> u128 {
-        let initial: Vec<u64> = self
-            .initial
-            .iter()
-            .map(|state| self.fingerprint(state))
-            .collect();
-        let options = (self.representative.is_some(), self.fairness.is_some());
-        content_hash(Domain::Summary, &(initial, &self.list.claims, options))
     }
 
     fn bytes(&self) -> usize {
         self.frontier.bytes() + self.kept.bytes()
     }
-
-    fn free_memory(&self) {
-        self.frontier.clear();
-    }
 }
 
 impl<M: PlainModel> PlainSpace<'_, M> {
+    /// Expands the state with this number. If the table must grow first, leaves it in the frontier and returns false.
+    fn try_expand(
+        &self,
+        worker: &mut Worker<Unpublished>,
+        level: &LevelContext<2>,
+        number: u32,
+        actions: &mut Vec<M::Action>,
+    ) -> bool {
+        let state = self.frontier.take(number).expect("a state of this level");
+        let is_expanded = self.expand_state(worker, level, number, &state, actions);
+        if !is_expanded {
+            self.frontier.put(number, state);
+        }
+        is_expanded
+    }
+
     /// Takes all steps from a state. Returns false if the table must grow first.
     fn expand_state(
         &self,
@@ -199,8 +173,6 @@ impl<M: PlainModel> PlainSpace<'_, M> {
         state: &M::State,
         actions: &mut Vec<M::Action>,
     ) -> bool {
-        let has_edges = level.needs_edges(number);
-        let first_edge = worker.log.edges.len();
         let generated_before = worker.tally.generated;
 
         actions.clear();
@@ -218,24 +190,16 @@ impl<M: PlainModel> PlainSpace<'_, M> {
         // `while` records it for the current action, and the next `catch` continues with the rest.
         let mut rest = actions.drain(..).enumerate();
         let mut current_index = 0;
-        let mut current_class = 0;
         let mut new_states = 0;
         while let Err(panic) = catch(|| {
             for (index, action) in &mut rest {
-                current_class = if has_edges { self.class(&action) } else { 0 };
                 current_index = index;
                 let Some(next) = self.next(state, action) else {
                     continue;
                 };
 
                 let via = |fingerprint| step_id(index, fingerprint);
-                let to = self.add(worker, level, next, number, via);
-                if has_edges && to != number {
-                    worker.log.edges.push(Edge {
-                        to,
-                        class: current_class,
-                    });
-                }
+                self.add(worker, level, next, number, via);
 
                 if worker.cache.states >= PUBLISH_EVERY {
                     publish_states(worker, level);
@@ -254,28 +218,18 @@ impl<M: PlainModel> PlainSpace<'_, M> {
                 ..last_step(level, number)
             };
             worker.record_panic(last, &panic);
-            if has_edges {
-                worker.log.edges.push(Edge {
-                    to: NONE,
-                    class: current_class,
-                });
-            }
         }
 
         // If the state must be expanded again, its steps must not count twice.
         if rest.len() > 0 {
             worker.tally.generated = generated_before;
-            worker.log.edges.truncate(first_edge);
             return false;
         }
 
-        if has_edges {
-            worker.log.close(number, first_edge);
-        }
         true
     }
 
-    /// Inserts and checks a state, unless it is known. Returns its number, or [`NONE`] if it is outside the boundary.
+    /// Inserts and checks a state, unless it is known or outside the boundary.
     #[inline]
     fn add(
         &self,
@@ -284,9 +238,9 @@ impl<M: PlainModel> PlainSpace<'_, M> {
         state: M::State,
         parent: u32,
         via: impl Fn(u64) -> StepId,
-    ) -> u32 {
+    ) {
         if !self.is_within(&state) {
-            return NONE;
+            return;
         }
 
         worker.tally.generated += 1;
@@ -298,25 +252,26 @@ impl<M: PlainModel> PlainSpace<'_, M> {
         }
 
         let Some(number) = level.reserve(&mut worker.cursor) else {
-            return NONE;
+            return;
         };
         // Only symmetry among actors needs a second fingerprint.
         let no_check = 0;
         let stored = words(fingerprint);
-        if let Some(known) = level.known.insert(fingerprint, no_check, &stored, number) {
-            return known;
+        if level
+            .known
+            .insert(fingerprint, no_check, &stored, number)
+            .is_some()
+        {
+            return;
         }
 
         worker.cursor.advance();
         worker.cache.states += 1;
         level.known.records.link(number, parent, via(fingerprint).0);
-        if !level.defers {
-            self.check(worker, level, number, &state);
-            if !level.is_last {
-                self.frontier.put(number, state);
-            }
+        self.check(worker, level, number, &state);
+        if !level.is_last {
+            self.frontier.put(number, state);
         }
-        number
     }
 
     /// Evaluates the properties in a new state.
@@ -327,19 +282,13 @@ impl<M: PlainModel> PlainSpace<'_, M> {
         number: u32,
         state: &M::State,
     ) {
-        let findings = match catch(|| self.findings(state, level.reported)) {
-            Ok(findings) => findings,
+        match catch(|| self.findings(state, level.reported)) {
+            Ok(findings) if findings.is_empty() => {}
+            Ok(findings) => worker.record(findings, &last_step(level, number)),
             Err(panic) => {
                 let message = format!("a property panicked: {panic}");
                 worker.record_panic(last_step(level, number), &message);
-                // A goal that panics must not look like one that is missed.
-                self.list.goals
             }
-        };
-
-        level.set_goals(number, findings);
-        if !findings.without(self.list.goals).is_empty() {
-            worker.record(findings, &last_step(level, number));
         }
     }
 
@@ -364,60 +313,6 @@ impl<M: PlainModel> PlainSpace<'_, M> {
             }
         }
         findings
-    }
-
-    /// Computes the state with this `number` again, by repeating the steps that led to it. `path` is the path that this
-    /// thread has repeated last: it must be empty, or end in the same level. Ends the search with an error if the model
-    /// no longer takes these steps.
-    #[cold]
-    fn recompute(
-        &self,
-        level: &LevelContext<2>,
-        number: u32,
-        path: &mut LastPath<M>,
-    ) -> Option<M::State> {
-        match self.repeat_path(level, number, path) {
-            Ok(state) => Some(state),
-            Err(error) => {
-                level.fail(error);
-                None
-            }
-        }
-    }
-
-    /// Turns `path` into the path to the state with this number, and returns that state.
-    fn repeat_path(
-        &self,
-        level: &LevelContext<2>,
-        number: u32,
-        path: &mut LastPath<M>,
-    ) -> Result<M::State, Error> {
-        // Walk back from the wanted state and from the end of `path` together, until they reach a common ancestor.
-        let mut ancestor = number;
-        let mut steps = Vec::new();
-        while ancestor != NONE && path.last().is_none_or(|(known, _)| *known != ancestor) {
-            path.pop();
-            let (parent, via) = level.known.predecessor(ancestor)?;
-            if let Some(via) = via {
-                steps.push((ancestor, StepId(via)));
-            }
-            ancestor = parent;
-        }
-
-        // Take the steps from that ancestor. If there is none, the first step's id is the index of an initial state.
-        for (reached, via) in steps.into_iter().rev() {
-            let next = match path.last() {
-                Some((_, state)) => self.step(state, via).and_then(|(_, next)| next),
-                None => self.initial.get(via.0 as usize).cloned(),
-            };
-            path.push((reached, next.ok_or(Error::Changed)?));
-        }
-
-        let (_, state) = &path[path.len() - 1];
-        if words(self.fingerprint(state)) != level.known.records.read(number) {
-            return Err(Error::Changed);
-        }
-        Ok(state.clone())
     }
 
     /// Returns the action of a step, and the next state unless the step panics.
@@ -489,11 +384,6 @@ impl<M: PlainModel> PlainSpace<'_, M> {
         watchdog::during(Call::Boundary, || self.model.within_boundary(state))
     }
 
-    /// Returns the fairness class of an action. By default, all have the same.
-    fn class(&self, action: &M::Action) -> u32 {
-        self.fairness.map_or(1, |class| class(action))
-    }
-
     #[inline]
     fn fingerprint(&self, state: &M::State) -> u64 {
         self.hash(self.representative_of(state).as_ref().unwrap_or(state))
@@ -528,14 +418,10 @@ fn is_nearly_full(level: &LevelContext<2>) -> bool {
     level.totals.words() > level.known.visited.slots() as u64 / 5 * 4
 }
 
-/// Adds the thread's new states to the totals. If they may be on disk, they count only as words in the table.
+/// Adds the thread's new states to the totals.
 fn publish_states(worker: &mut Worker<Unpublished>, level: &LevelContext<2>) {
     let states = std::mem::take(&mut worker.cache.states);
-    if level.defers {
-        level.count_words(0, states);
-    } else {
-        level.count_words(states, 0);
-    }
+    level.count_words(states, 0);
 }
 
 /// Adds the thread's new states and its steps to the totals.

@@ -2,7 +2,7 @@
 //! times out.
 
 #[cfg(not(target_family = "wasm"))]
-pub use std::time::Instant;
+pub(crate) use std::time::Instant;
 
 /// True if threads can be started.
 pub(crate) const HAS_THREADS: bool = cfg!(not(target_family = "wasm"));
@@ -10,7 +10,7 @@ pub(crate) const HAS_THREADS: bool = cfg!(not(target_family = "wasm"));
 /// A time on a clock that stands still.
 #[cfg(target_family = "wasm")]
 #[derive(Clone, Copy)]
-pub struct Instant;
+pub(crate) struct Instant;
 
 #[cfg(target_family = "wasm")]
 impl Instant {

@@ -11,7 +11,7 @@
 //! | `states`, `frontier`, `levels`, `findings`, `pool`, `tally`, `peers`, `limits` | the parts of `Search` |
 //! | `space`, `facts` | the interface to a kind of model |
 //! | `worker`, `known`, `candidate`, `partition` | what a model uses while its threads expand a level |
-//! | `liveness`, `growth`, `path` | properties of the state graph, fields without a bound, and stored paths |
+//! | `growth`, `path` | fields without a bound, and stored paths |
 //! | `spill`, `binary` | the files of a search on disk, and of a checkpoint |
 //! | `distributed` | one search by several processes, each of which drives a `Search` |
 
@@ -28,7 +28,6 @@ pub(crate) mod growth;
 pub(crate) mod known;
 mod levels;
 mod limits;
-pub(crate) mod liveness;
 // Workers always refer to a partition, but only distributed explorations create one.
 #[cfg_attr(not(feature = "distributed"), expect(dead_code))]
 pub(crate) mod partition;
@@ -55,7 +54,6 @@ use self::facts::Facts;
 use self::findings::Findings;
 use self::frontier::{Frontier, count_states, split_into_units};
 use self::levels::Levels;
-pub(crate) use self::limits::PROGRESS_INTERVAL;
 use self::limits::{Clock, Due, Limits};
 use self::partition::{Partition, QUERY_BATCH};
 use self::peers::Peers;
@@ -70,11 +68,6 @@ use crate::api::report::{Limit, Progress};
 use crate::api::settings::Settings;
 use crate::panics::{Print, catch};
 use crate::platform::{HAS_THREADS, Instant};
-
-/// Number of states at which liveness is first decided. So a search without end finds its violations too.
-const FIRST_DECISION_STATES: u64 = 1 << 14;
-/// Factor by which the number of states must grow until liveness is decided again.
-const DECISION_FACTOR: u64 = 8;
 
 /// A running search. It stores `W` words for each state, and a cache of type `C` for each thread.
 pub(crate) struct Search<'a, const W: usize, C> {
@@ -122,46 +115,12 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
         }
     }
 
-    /// Runs the search, and returns the report.
-    pub fn run(self) -> Result<Numbered, Error> {
-        let Search {
-            settings,
-            space,
-            facts,
-            ..
-        } = self;
-        let start = self.clock.start();
-        let is_untrusted = settings.resume.is_some() && !self.trusts_checkpoint();
-        let report = self.run_from(settings.resume.as_deref())?;
-
-        // The states in an untrusted checkpoint may be those of another model. A violation of safety can still be
-        // reported, because its path is replayed on the current model. But the claims that no state is left, or that a
-        // goal is never reached, depend on all old states. For those, the search is repeated from the start.
-        let goals = facts.properties.goals;
-        let violates_liveness = report
-            .discoveries
-            .iter()
-            .any(|found| goals.contains(found.property));
-        let rests_on_old_states = report.limit.is_none() || violates_liveness;
-        if !is_untrusted || !rests_on_old_states {
-            return Ok(report);
-        }
-
-        space.free_memory();
-        let mut again = Search::new(settings, space);
-        again.clock = Clock::new(start);
-        Ok(Numbered {
-            is_repeated: true,
-            ..again.run_from(None)?
-        })
-    }
-
-    /// Searches from the checkpoint in a directory, or from the initial states.
-    fn run_from(mut self, checkpoint: Option<&Path>) -> Result<Numbered, Error> {
+    /// Searches from the checkpoint that is to be resumed, or from the initial states, and returns the report.
+    pub fn run(mut self) -> Result<Numbered, Error> {
         if let Some(spill) = &self.settings.spill {
             self.states.allow_spill(&spill.directory)?;
         }
-        let remaining = if let Some(directory) = checkpoint {
+        let remaining = if let Some(directory) = &self.settings.resume {
             self.load(directory)?
         } else {
             self.begin();
@@ -183,13 +142,11 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
         self.collect_findings();
         self.check_model()?;
 
-        let deepest = self.deepest_paths()?;
-        let mut found = Numbered {
-            deepest,
-            ..self.decide_liveness()?
+        let found = Numbered {
+            deepest: self.deepest_paths()?,
+            discoveries: self.discoveries()?,
+            ..Numbered::default()
         };
-        // The discoveries in single states and steps come before those of liveness.
-        found.discoveries.splice(..0, self.discoveries()?);
         Ok(self.report(found, &self.pool.gathered().tally))
     }
 
@@ -204,21 +161,11 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
     /// Expands the `remaining` states of the current level, and then one level after another. Returns the states that
     /// a limit has left unexpanded in the last one.
     fn explore(&mut self, mut remaining: Vec<Range<u32>>) -> Result<Vec<Range<u32>>, Error> {
-        let mut next_decision = FIRST_DECISION_STATES;
         loop {
             self.check_model()?;
 
             if remaining.is_empty() {
-                // The level is finished. Decide liveness from time to time, so that an endless search finds violations
-                // too.
-                let states = self.counts().states;
                 let has_states = !self.frontier.is_empty();
-                if states >= next_decision && has_states && !self.settings.keeps_going {
-                    next_decision = states * DECISION_FACTOR;
-                    if !self.decide_liveness()?.discoveries.is_empty() {
-                        self.limits.reach(Limit::Violation);
-                    }
-                }
                 remaining = self.next_level(has_states).unwrap_or_default();
             }
 
@@ -241,21 +188,17 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
             self.limits.reach(Limit::Violation);
         }
 
-        let counts = self.counts();
         let is_deep_enough = settings
             .max_depth
             .is_some_and(|max| self.levels.depth() >= max);
-        let is_large_enough = settings
-            .enough_states
-            .is_some_and(|enough| counts.states >= enough);
-        if has_states && (is_deep_enough || is_large_enough) {
+        if has_states && is_deep_enough {
             self.limits.reach(Limit::Depth);
         }
 
         if self.limits.is_reached() || !has_states {
             return None;
         }
-        self.levels.begin(counts);
+        self.levels.begin(self.counts());
         Some(self.frontier.advance())
     }
 
@@ -310,8 +253,7 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
     /// Collects the findings of all threads. For each property, the one with the lowest fingerprint is kept.
     fn collect_findings(&mut self) {
         let worker = self.pool.gather();
-        self.findings
-            .take_from(&mut worker.found, self.facts.properties.goals);
+        self.findings.take_from(&mut worker.found);
     }
 
     /// Returns the lowest number of a state that will still be expanded or found.
@@ -369,7 +311,6 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
         let level = LevelContext {
             facts: self.facts,
             known: self.states.known(),
-            goals: self.states.goals(),
             reported: self.findings.reported(),
             units,
             next_unit: AtomicUsize::new(0),
@@ -523,7 +464,6 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
             frontier: self.levels.states_in_progress(counts.states),
             bytes: self.bytes(),
             elapsed: self.clock.start().elapsed(),
-            ..self.space.sizes()
         }
     }
 }

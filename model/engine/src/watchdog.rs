@@ -33,8 +33,7 @@ thread_local! {
 
 /// A call of the model's code.
 #[derive(Clone, Copy)]
-#[expect(missing_docs, reason = "the table below describes each variant")]
-pub enum Call {
+pub(crate) enum Call {
     Actions,
     NextState,
     Boundary,
@@ -43,27 +42,25 @@ pub enum Call {
     Timer,
     Random,
     Representative,
-    Outbox,
     /// The property with this index.
     Property(usize),
 }
 
 /// Names of the calls before the properties, in the order of their codes, from 1.
-const NAMES: [&str; 9] = [
+const NAMES: [&str; 8] = [
     "`actions`",
     "`next_state`",
     "`within_boundary`",
     "the handler of a start or restart (`on_start`)",
-    "the handler of a message (`on_msg`, `Node::deliver`)",
-    "the handler of a timer or input (`on_timeout`, `Node::input`)",
+    "the handler of a message (`on_msg`)",
+    "the handler of a timer or input (`on_timeout`)",
     "the handler of a random choice (`on_random`)",
     "`representative`",
-    "`Node::take_messages`",
 ];
 
 /// The threads of one exploration.
 #[derive(Default)]
-pub struct Watchdog(Mutex<Vec<WatchedThread>>);
+pub(crate) struct Watchdog(Mutex<Vec<WatchedThread>>);
 
 struct WatchedThread {
     /// The thread's [`ACTIVITY`], as long as it runs.
@@ -86,7 +83,6 @@ impl Call {
             Call::Timer => 6,
             Call::Random => 7,
             Call::Representative => 8,
-            Call::Outbox => 9,
             Call::Property(index) => (1 + NAMES.len() + index) as u64,
         }
     }
@@ -94,7 +90,7 @@ impl Call {
 
 /// Runs the model's code, and records that for the watchdog.
 #[inline]
-pub fn during<T>(call: Call, code: impl FnOnce() -> T) -> T {
+pub(crate) fn during<T>(call: Call, code: impl FnOnce() -> T) -> T {
     /// Restores the code of the enclosing call, also after a panic.
     struct Return(u64);
     impl Drop for Return {
@@ -189,7 +185,7 @@ impl Watchdog {
             let _ = writeln!(
                 std::io::stderr(),
                 "\nERROR the timeout has ended, but {name} does not return\n  \
-                 Look for an endless loop, such as `iter_all` on an ordered network."
+                 Look for an endless loop."
             );
             std::process::exit(EXIT_CODE);
         }
@@ -202,8 +198,5 @@ fn call_name(code: usize, properties: &[&str]) -> String {
     if let Some(name) = NAMES.get(index) {
         return (*name).to_string();
     }
-    match properties.get(index - NAMES.len()) {
-        Some(name) => format!("the property `{name}`"),
-        None => "a precondition".to_string(),
-    }
+    format!("the property `{}`", properties[index - NAMES.len()])
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::protocols::{paxos, raft};
+use crate::protocols::raft;
 use raftlab_engine::{Mode, Report, System, explore};
 use stateright::actor::Network;
 
@@ -22,22 +22,6 @@ fn path_lengths<S: System>(report: &Report<S>) -> BTreeMap<&'static str, usize> 
         .iter()
         .map(|discovery| (discovery.property, discovery.path.len()))
         .collect()
-}
-
-#[test]
-fn annotated_paxos_has_the_same_states_and_verdicts() {
-    for servers in [2, 3] {
-        let model = paxos::paxos(2, servers, Network::new_unordered_nonduplicating([]));
-        let plain = explored(&model, 99, false, Mode::Exact);
-        let annotated = explored(&paxos::Annotated(model), 99, true, Mode::Exact);
-        assert_eq!(
-            (annotated.symmetry, annotated.progress.states),
-            (1, plain.progress.states)
-        );
-        assert_eq!(annotated.levels, plain.levels);
-        assert_eq!(path_lengths(&annotated), path_lengths(&plain));
-        assert!(path_lengths(&annotated).contains_key("value chosen"));
-    }
 }
 
 #[test]

@@ -8,7 +8,7 @@ use crate::protocols::{paxos, raft, single_copy};
 use crate::support::complete::{Complete, CompleteState, PROPERTIES_MAX};
 use crate::support::lottery::lottery;
 use stateright::actor::{ActorModel, ActorModelState, Network, Timers};
-use stateright::{Checker, Expectation, Model, Path};
+use stateright::{Checker, Expectation, Model};
 
 fn hash(state: &impl Hash) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(state)
@@ -149,7 +149,7 @@ fn too_many_properties_are_rejected() {
 }
 
 #[test]
-fn wrapper_preserves_steps_and_diagrams() {
+fn wrapper_preserves_steps() {
     let model = lottery(2, false, Network::new_unordered_duplicating([]));
     let wrapped = Complete(model.clone());
     let plain = model.init_states().remove(0);
@@ -157,23 +157,10 @@ fn wrapper_preserves_steps_and_diagrams() {
     assert_eq!(complete.0, plain);
     assert_eq!(format!("{complete:?}"), format!("{plain:?}"));
 
-    let mut steps: Vec<_> = wrapped
+    let steps: Vec<_> = wrapped
         .next_steps(&complete)
         .into_iter()
         .map(|(action, next)| (action, next.0))
         .collect();
     assert_eq!(model.next_steps(&plain), steps);
-
-    let (action, _) = steps.remove(0);
-    assert_eq!(wrapped.format_action(&action), model.format_action(&action));
-    assert_eq!(
-        wrapped.format_step(&complete, action.clone()),
-        model.format_step(&plain, action.clone())
-    );
-
-    let path = Path::from_actions(&model, plain, [&action]).expect("a path");
-    let wrapped_path = Path::from_actions(&wrapped, complete, [&action]).expect("a path");
-    let picture = wrapped.as_svg(wrapped_path);
-    assert!(picture.is_some());
-    assert_eq!(picture, model.as_svg(path));
 }

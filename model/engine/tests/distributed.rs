@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::protocols::paxos::paxos;
-use crate::protocols::raft::raft;
+use crate::protocols::raft::{Annotated, raft};
 use crate::protocols::single_copy::single_copy;
 use crate::support::random_system::for_each_system;
 use crate::term_order::{BROKEN_PREMISES, Flaw, election};
@@ -107,7 +107,10 @@ impl Job {
     fn run(&self) -> Result<String, Error> {
         match self.model.as_str() {
             "paxos" => self.explore(&paxos(2, 3, Network::new_unordered_nonduplicating([]))),
-            "raft" => self.explore(&raft(3, Network::new_unordered_nonduplicating([]))),
+            "raft" => self.explore(&Annotated(raft(
+                3,
+                Network::new_unordered_nonduplicating([]),
+            ))),
             "copies" => self.explore(&single_copy(
                 3,
                 2,
@@ -122,6 +125,8 @@ impl Job {
         let abort_at = self.abort_at;
         let mut exploration = explore(model)
             .threads(self.threads)
+            // With symmetry, the Raft model could end before a test has killed one of its processes.
+            .symmetry(self.model != "raft")
             .mode(Mode::Fingerprints { seed: 7 })
             .on_progress(move |progress| {
                 if abort_at.is_some_and(|depth| progress.depth >= depth) {
@@ -141,7 +146,6 @@ impl Job {
             return exploration.run().map(|report| outcome(&report));
         }
 
-        exploration = exploration.model_id(());
         if let Some(directory) = &self.checkpoints {
             exploration = exploration.checkpoint(directory, Duration::ZERO);
             if self.resume {
@@ -477,13 +481,7 @@ fn random_systems() {
         let model = system.model();
         let mode = Mode::Fingerprints { seed: 3 };
         let failed = |error: Error| TestCaseError::fail(error.to_string());
-        // Without a choice about ignored messages, the engine refuses systems whose verdict depends on them.
-        let search = || {
-            explore(&model)
-                .take_ignored_deliveries(false)
-                .keep_going()
-                .mode(mode)
-        };
+        let search = || explore(&model).keep_going().mode(mode);
         let expected = search().run().map_err(failed)?;
 
         let processes = 2 + usize::from(expected.progress.states % 2 == 0);
@@ -539,7 +537,7 @@ fn checkpoints_of_two_runs_are_not_resumed_together() {
     let model = paxos(2, 3, Network::new_unordered_nonduplicating([]));
     let search = |cluster| {
         let alone = explore(&model).mode(Mode::Fingerprints { seed: 7 });
-        alone.model_id(()).distributed(cluster)
+        alone.distributed(cluster)
     };
 
     // Each run saves only at its limit, so counting the checkpoints cannot tell the runs apart.

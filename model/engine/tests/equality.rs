@@ -30,7 +30,7 @@ fn compare<'a>(
     name: &str,
     configure: impl Fn(Exploration<'a, TableModel>) -> Exploration<'a, TableModel>,
 ) -> Result<(), TestCaseError> {
-    let report = configure(explore(model).keep_going().take_ignored_deliveries(false)).run();
+    let report = configure(explore(model).keep_going()).run();
     let report = report.map_err(|error| TestCaseError::fail(error.to_string()))?;
     check(&report, expected, name)
 }
@@ -142,8 +142,6 @@ fn in_parts(
             .keep_going()
             .threads(1 + usize::from(parts % 2 == 1))
             .mode(mode)
-            .take_ignored_deliveries(false)
-            .model_id(())
             .checkpoint(directory_of(parts), Duration::from_secs(60))
             .max_states(part * (parts + 1));
         if parts > 0 {

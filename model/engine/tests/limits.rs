@@ -5,7 +5,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use crate::protocols::raft::{RaftActor, raft};
+use crate::protocols::raft::{Annotated, RaftActor, raft};
 use crate::support::explored::WithoutProperties;
 use raftlab_engine::{Exploration, Limit, Mode, PANIC, Progress, Report, System, explore};
 use stateright::Expectation;
@@ -219,8 +219,6 @@ fn progress_is_monotonic() {
                 progress.states,
                 progress.generated,
                 u64::from(progress.depth),
-                progress.locals.into(),
-                progress.cells.into(),
             ]
         };
         assert!(
@@ -266,9 +264,8 @@ fn reported_memory_matches_used_memory() {
 #[test]
 #[ignore = "ten million states, 1 GB"]
 fn raft_panics_after_twelve_steps() {
-    let model = without_properties();
+    let model = Annotated(raft_with_three_servers());
     let exploration = explore(&model)
-        .interchangeable(0..3)
         .keep_going()
         .mode(Mode::Fingerprints { seed: 1 })
         .max_depth(12);

@@ -14,7 +14,7 @@ use raftlab_engine::{
 };
 use stateright::Expectation;
 use stateright::actor::{
-    Actor, ActorModel, ActorModelAction, ActorModelState, Envelope, Id, Network, Out, model_timeout,
+    Actor, ActorModel, ActorModelAction, ActorModelState, Id, Network, Out, model_timeout,
 };
 
 /// A bug in [`Counter`].
@@ -248,6 +248,12 @@ fn too_many_actors_or_properties_are_rejected() {
     assert!(run(&explore(&model_with(ACTORS_MAX))).is_ok());
 }
 
+#[test]
+fn an_eventually_property_is_rejected() {
+    let model = model(Bug::None).property(Expectation::Eventually, "goal", |_, _| true);
+    assert_eq!(run(&explore(&model)).err(), Some(Error::Eventually("goal")));
+}
+
 /// Returns the number of steps to the panic, and its message. Both must be the same in every configuration.
 fn panic_of<S: System>(system: &S) -> (usize, String) {
     let mut found = Vec::new();
@@ -343,10 +349,6 @@ impl System for Parts {
                 assert!(after.count < 2, "step");
                 true
             })),
-            "message" => Reads::Message(Box::new(|envelope: Envelope<&Message>| {
-                assert!(envelope.msg.count < 2, "message");
-                true
-            })),
             _ => Reads::One(Box::new(|_, _| true)),
         };
         vec![Property {
@@ -386,7 +388,7 @@ fn panic_in_another_property_is_a_counterexample_or_an_error() {
             (2, format!("a property panicked: {panics}"))
         );
     }
-    for panics in ["one", "step", "message", "is_dead", "cause"] {
+    for panics in ["one", "step", "is_dead", "cause"] {
         for threads in [1, 2] {
             let error = run(&explore(&parts(panics)).threads(threads)).err();
             assert_eq!(error, Some(Error::Panicked(panics.into())));

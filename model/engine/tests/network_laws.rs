@@ -6,8 +6,8 @@
 use std::borrow::Cow;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
-use raftlab_engine::{Error, Report, explore};
-use stateright::Expectation::{Always, Eventually};
+use raftlab_engine::explore;
+use stateright::Expectation::Always;
 use stateright::actor::{
     Actor, ActorModel, ActorModelState, Id, LossyNetwork, Network, Out, model_timeout,
 };
@@ -18,10 +18,8 @@ const PROTOCOLS: u64 = 120;
 /// Number of messages that each actor can send, so that every state space is finite.
 const SENDS: u8 = 2;
 
-/// The first two messages that were delivered, each with its receiver.
-type History = Vec<(Id, u8)>;
-type Protocol = ActorModel<RandomActor, u64, History>;
-type State = ActorModelState<RandomActor, History>;
+type Protocol = ActorModel<RandomActor, u64>;
+type State = ActorModelState<RandomActor>;
 
 /// One of two actors whose reactions are drawn from a seed. It ignores about half of its messages.
 #[derive(Clone)]
@@ -102,19 +100,15 @@ impl Actor for RandomActor {
 }
 
 fn protocol(seed: u64, network: Network<u8>) -> Protocol {
-    ActorModel::new(seed, History::new())
+    ActorModel::new(seed, ())
         .actors(vec![RandomActor { seed }; 2])
         .init_network(network)
 }
 
-/// Returns a condition on the actors' values that holds for about one in `rarity` of them.
-fn has_rare_values(model: &Protocol, state: &State, rarity: u8) -> bool {
+/// Returns a condition on the actors' values that holds for about a quarter of them.
+fn has_rare_values(model: &Protocol, state: &State) -> bool {
     let values: Vec<u8> = state.actor_states.iter().map(|actor| actor.value).collect();
-    values != [0, 0] && draw((model.cfg, values), rarity) == 0
-}
-
-fn is_violated(report: &Report<Protocol>, property: &'static str) -> bool {
-    report.discovery(property).is_some()
+    values != [0, 0] && draw((model.cfg, values), 4) == 0
 }
 
 /// Asserts the law for a pair of networks, given for each protocol whether the property is violated on each of them.
@@ -137,98 +131,40 @@ fn assert_law(name: &str, stricter: &[bool], looser: &[bool]) {
 
 #[test]
 fn an_always_property_that_fails_on_a_stricter_network_fails_on_a_looser_one() {
-    let reports = |network: Network<u8>, lossy| -> Vec<_> {
-        let explore_protocol = |seed| {
+    let violations = |network: Network<u8>, lossy| -> Vec<bool> {
+        let is_violated = |seed| {
             let model = protocol(seed, network.clone())
                 .lossy_network(lossy)
-                .record_msg_in(|_, history, envelope| {
-                    (history.len() < 2)
-                        .then(|| [&history[..], &[(envelope.dst, *envelope.msg)]].concat())
-                })
-                .property(Always, "actors", |model, state| {
-                    !has_rare_values(model, state, 4)
-                })
-                .property(Always, "history", |model, state| {
-                    draw((model.cfg, &state.history), 10) > 0
-                })
-                .property(Always, "network", |model, state| {
-                    state.network.len() > 0 || !has_rare_values(model, state, 4)
+                .property(Always, "common values", |model, state| {
+                    !has_rare_values(model, state)
                 });
-
-            let exploration = || explore(&model).threads(1).keep_going();
-            match exploration().run() {
-                // The engine gives no verdict, so follow its advice.
-                Err(Error::IgnoredDuplicates(_)) => {
-                    exploration().take_ignored_deliveries(true).run().unwrap()
-                }
-                result => result.unwrap(),
-            }
+            let report = explore(&model).threads(1).run().unwrap();
+            report.discovery("common values").is_some()
         };
-        (0..PROTOCOLS).map(explore_protocol).collect()
+        (0..PROTOCOLS).map(is_violated).collect()
     };
 
-    let ordered = reports(queues(), LossyNetwork::No);
-    let ordered_lossy = reports(queues(), LossyNetwork::Yes);
-    let unordered = reports(bag(), LossyNetwork::No);
-    let unordered_lossy = reports(bag(), LossyNetwork::Yes);
-    let duplicating = reports(set(), LossyNetwork::No);
+    let ordered = violations(queues(), LossyNetwork::No);
+    let ordered_lossy = violations(queues(), LossyNetwork::Yes);
+    let unordered = violations(bag(), LossyNetwork::No);
+    let unordered_lossy = violations(bag(), LossyNetwork::Yes);
+    let duplicating = violations(set(), LossyNetwork::No);
 
-    // A duplicating network keeps delivered messages, so the same execution has other messages in flight there.
-    let all = ["actors", "history", "network"];
-    let pairs = [
-        ("ordered and unordered", &ordered, &unordered, &all[..]),
-        (
-            "ordered, without and with losses",
-            &ordered,
-            &ordered_lossy,
-            &all[..],
-        ),
-        (
-            "unordered, without and with losses",
-            &unordered,
-            &unordered_lossy,
-            &all[..],
-        ),
-        (
-            "ordered and unordered, with losses",
-            &ordered_lossy,
-            &unordered_lossy,
-            &all[..],
-        ),
-        (
-            "unordered with losses, and duplicating",
-            &unordered_lossy,
-            &duplicating,
-            &all[..2],
-        ),
-    ];
-
-    for (networks, stricter, looser, properties) in pairs {
-        for property in properties {
-            let [stricter, looser] = [stricter, looser].map(|reports| {
-                reports
-                    .iter()
-                    .map(|report| is_violated(report, property))
-                    .collect::<Vec<_>>()
-            });
-            assert_law(&format!("{property}, {networks}"), &stricter, &looser);
-        }
-    }
-}
-
-#[test]
-fn an_eventually_property_that_fails_on_a_stricter_network_fails_on_a_looser_one() {
-    let violations = |network: Network<u8>| -> Vec<bool> {
-        let explore_protocol = |seed| {
-            let model =
-                protocol(seed, network.clone()).property(Eventually, "goal", |model, state| {
-                    has_rare_values(model, state, 2)
-                });
-            is_violated(&explore(&model).threads(1).run().unwrap(), "goal")
-        };
-        (0..PROTOCOLS).map(explore_protocol).collect()
-    };
-    let unordered = violations(bag());
-    assert_law("ordered and unordered", &violations(queues()), &unordered);
-    assert_law("unordered and duplicating", &unordered, &violations(set()));
+    assert_law("ordered and unordered", &ordered, &unordered);
+    assert_law("ordered, without and with losses", &ordered, &ordered_lossy);
+    assert_law(
+        "unordered, without and with losses",
+        &unordered,
+        &unordered_lossy,
+    );
+    assert_law(
+        "ordered and unordered, with losses",
+        &ordered_lossy,
+        &unordered_lossy,
+    );
+    assert_law(
+        "unordered with losses, and duplicating",
+        &unordered_lossy,
+        &duplicating,
+    );
 }

@@ -1,10 +1,10 @@
-//! Plain models, random walks, and searches that go wrong.
+//! Plain models, and searches that go wrong.
 
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use raftlab_engine::{Ending, Error, Limit, PANIC, Spill, Verdict, explore, explore_model};
+use raftlab_engine::{Error, Limit, PANIC, explore, explore_model};
 use stateright::{Checker, Model, Property};
 
 use crate::support::complete::Complete;
@@ -62,44 +62,19 @@ fn grid() -> Grid {
     }
 }
 
-fn live_grid() -> Grid {
-    Grid {
-        property: Property::<Grid>::eventually("full", |_, state| state.values == [8; 5]),
-        ..grid()
-    }
-}
-
 #[test]
 fn random_systems_have_the_same_results_as_plain_models() {
     for_each_system(30, |system| {
         let model = Complete(system.model());
-        let actors = explore(&model.0)
-            .keep_going()
-            .take_ignored_deliveries(false)
-            .run()
-            .unwrap();
+        let actors = explore(&model.0).keep_going().run().unwrap();
         let plain = explore_model(&model).keep_going().run().unwrap();
-        assert_eq!(
-            (&plain.levels, plain.verdict()),
-            (&actors.levels, actors.verdict())
-        );
+        assert_eq!(plain.levels, actors.levels);
 
-        let walks = explore(&model.0)
-            .keep_going()
-            .max_depth(20)
-            .random_walks(20, 1)
-            .run()
-            .unwrap();
-        for (name, _) in &actors.properties {
+        for Property { name, .. } in model.properties() {
             let shortest = actors.discovery(name).map(|found| found.path.len());
             assert_eq!(
                 plain.discovery(name).map(|found| found.path.len()),
                 shortest
-            );
-            assert!(
-                walks
-                    .discovery(name)
-                    .is_none_or(|found| found.path.len() >= shortest.unwrap())
             );
         }
         Ok(())
@@ -107,8 +82,7 @@ fn random_systems_have_the_same_results_as_plain_models() {
 }
 
 #[test]
-fn threads_and_the_disk_do_not_change_the_counts_of_stateright() {
-    let directory = tempfile::tempdir().unwrap();
+fn threads_do_not_change_the_counts_of_stateright() {
     let expected = grid().checker().spawn_bfs().join();
 
     // The order of the actions is another in each call.
@@ -116,49 +90,14 @@ fn threads_and_the_disk_do_not_change_the_counts_of_stateright() {
         actions: || (0..5).collect::<HashSet<_>>().into_iter().collect(),
         ..grid()
     };
-    let on_disk = explore_model(&model).spill(Spill::new(directory.path()).slots_max(1 << 14));
     for exploration in [
         explore_model(&model).threads(1),
         explore_model(&model).threads(3),
-        on_disk.threads(2),
     ] {
         let report = exploration.run().unwrap();
         assert_eq!(report.progress.states, expected.unique_state_count() as u64);
         assert_eq!(report.progress.generated, expected.state_count() as u64);
         assert_eq!(report.discoveries[0].path.len(), 40);
-        assert!(report.spilled.is_none_or(|spilled| spilled.runs > 1));
-    }
-}
-
-#[test]
-fn a_checkpoint_continues_safety_and_liveness_but_not_a_changed_model() {
-    for (model, verdict) in [
-        (grid(), Verdict::Violated),
-        (live_grid(), Verdict::Verified),
-    ] {
-        let directory = tempfile::tempdir().unwrap();
-        let first = explore_model(&model)
-            .max_states(20_000)
-            .checkpoint(directory.path(), Duration::MAX);
-        assert_eq!(first.run().unwrap().verdict(), Verdict::Incomplete);
-
-        let report = explore_model(&model)
-            .resume(directory.path())
-            .run()
-            .unwrap();
-        assert_eq!(
-            (report.progress.states, report.verdict()),
-            (59_049, verdict)
-        );
-
-        let changed = Grid {
-            change: |state, index| state.values[index] += 2,
-            ..model.clone()
-        };
-        assert_eq!(
-            explore_model(&changed).resume(directory.path()).run().err(),
-            Some(Error::Changed)
-        );
     }
 }
 
@@ -176,56 +115,16 @@ fn a_state_may_have_more_successors_than_the_table_has_room() {
 }
 
 #[test]
-fn symmetry_is_off_for_liveness() {
+fn states_with_the_same_representative_count_as_one() {
     let sorted = |state: &Counters| {
         let mut state = state.clone();
         state.values.sort_unstable();
         state
     };
-    let model = live_grid();
-    let exploration = explore_model(&model).representative(sorted);
-    assert_eq!(exploration.run().unwrap().progress.states, 59_049);
-    assert_eq!(
-        exploration.safety_only().run().unwrap().progress.states,
-        1287
-    );
-    assert_eq!(
-        explore_model(&model).random_walks(1, 1).run().err(),
-        Some(Error::NeedsGraph("full"))
-    );
-}
-
-#[test]
-fn a_livelock_is_found_in_a_model_without_end() {
-    let change = |state: &mut Counters, index| {
-        state.values[index] = if index == 0 {
-            1 - state.values[0]
-        } else {
-            state.values[index] + 1
-        }
-    };
-    let model = Grid {
-        max: u32::MAX,
-        change,
-        ..live_grid()
-    };
-
-    let lasso = explore_model(&model).max_states(1_000_000).run().unwrap();
-    assert_eq!(
-        (lasso.limit, lasso.discoveries[0].ending),
-        (Some(Limit::Violation), Ending::Loop { start: 0 })
-    );
-    assert_eq!(lasso.discoveries[0].stream(&model).loop_start, Some(0));
-
-    let fair = explore_model(&model)
-        .fairness(|index| Some(*index))
-        .max_depth(1)
-        .run()
-        .unwrap();
-    assert_eq!(
-        (fair.verdict(), fair.cut_off),
-        (Verdict::Incomplete, vec![("full", 5)])
-    );
+    let model = grid();
+    let report = explore_model(&model).representative(sorted).run().unwrap();
+    // This is the number of multisets of five values from 0 to 8.
+    assert_eq!(report.progress.states, 1287);
 }
 
 #[test]
@@ -247,27 +146,6 @@ fn a_search_without_end_names_the_field_that_grows() {
 }
 
 #[test]
-fn a_random_walk_is_shrunk() {
-    let property = Property::<Grid>::always("low", |_, state| {
-        state.values[1] < 20 || state.values[3] < 10
-    });
-    let report = explore_model(&Grid {
-        max: 1000,
-        property,
-        ..grid()
-    })
-    .random_walks(100, 1)
-    .run()
-    .unwrap();
-    assert_eq!(report.discoveries[0].path.len(), 30);
-    let none = explore_model(&Grid { max: 2, ..grid() })
-        .random_walks(100, 1)
-        .run()
-        .unwrap();
-    assert_eq!(none.verdict(), Verdict::Incomplete);
-}
-
-#[test]
 fn a_panic_has_a_path_and_chance_has_both_results() {
     static CALLS: AtomicU32 = AtomicU32::new(0);
     let model = Grid {
@@ -277,15 +155,8 @@ fn a_panic_has_a_path_and_chance_has_both_results() {
         max: 3,
         ..grid()
     };
-    for exploration in [
-        explore_model(&model),
-        explore_model(&model).random_walks(10, 1),
-    ] {
-        assert_eq!(
-            exploration.run().unwrap().discovery(PANIC).unwrap().path,
-            [4, 4, 4]
-        );
-    }
+    let report = explore_model(&model).run().unwrap();
+    assert_eq!(report.discovery(PANIC).unwrap().path, [4, 4, 4]);
 
     let model = Grid {
         change: |state, index| state.values[index] = CALLS.fetch_add(1, Ordering::Relaxed) % 2,

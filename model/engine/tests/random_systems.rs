@@ -1,5 +1,5 @@
 //! The random systems are suitable to compare engines: they are neither too small nor too large, and every feature
-//! of stateright's actor models occurs in reachable steps. `wrong_engines.rs` shows that they detect bugs.
+//! of stateright's actor models occurs in reachable steps.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

@@ -6,7 +6,6 @@ mod complete;
 mod distributed;
 mod equality;
 mod limits;
-mod liveness;
 mod model_faults;
 mod network_laws;
 mod plain;
@@ -18,7 +17,6 @@ mod support;
 mod symmetry;
 mod term_order;
 mod verdicts;
-mod wrong_engines;
 
 // For its allocator.
 use raftlab_testing as _;

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use crate::protocols::paxos;
 use crate::protocols::raft::{Annotated, raft};
 use crate::protocols::single_copy::single_copy;
+use crate::support::explored::WithoutProperties;
 use raftlab_engine::{Error, Exploration, Limit, Mode, Report, Spill, Spilled, System, explore};
 use stateright::actor::Network;
 
@@ -129,7 +130,7 @@ fn counterexamples_can_use_links_on_disk() {
 #[test]
 fn spilling_stays_within_the_memory_limit() {
     // The levels of this model are small compared to all states. A level must fit into memory.
-    let model = paxos::Annotated(paxos::paxos(
+    let model = WithoutProperties(paxos::paxos(
         3,
         3,
         Network::new_unordered_nonduplicating([]),

@@ -11,6 +11,7 @@ use std::time::Duration;
 use crate::protocols::register::History;
 use crate::protocols::{paxos, raft};
 use crate::support::lottery::lottery;
+use crate::support::symmetric::Symmetric;
 use crate::support::{bag, queues, set};
 use raftlab_engine::{
     Error, Exploration, Limit, Mode, Msg, Permutation, Property, Reads, Report, State, System,
@@ -123,7 +124,8 @@ where
     C: Sync,
     H: Clone + Debug + Hash + Eq + Rewrite<Id> + Send + Sync,
 {
-    let symmetric = || explore(model).interchangeable(0..model.actors.len());
+    let system = Symmetric(model, 0..model.actors.len());
+    let symmetric = || explore(&system);
     let naive = orbits(model, steps as usize);
     let states: u64 = naive.iter().map(|level| level.0).sum();
     let full: u64 = naive.iter().map(|level| level.1).sum();
@@ -226,14 +228,13 @@ fn symmetry_error<S: System>(exploration: Exploration<S>) -> String {
 #[test]
 fn comparing_the_order_of_ids_is_detected() {
     let model = lottery(3, true, bag());
-    assert!(symmetry_error(explore(&model).interchangeable(0..3)).contains("an event"));
+    assert!(symmetry_error(explore(&Symmetric(&model, 0..3))).contains("an event"));
 }
 
 #[test]
 fn symmetry_can_be_limited_to_some_actors() {
     let model = lottery(3, false, bag());
-    let report = explore(&model)
-        .interchangeable(1..3)
+    let report = explore(&Symmetric(&model, 1..3))
         .max_depth(5)
         .run()
         .expect("an exploration");
@@ -260,8 +261,6 @@ enum Mistake {
     Messages,
     /// Adds a property of each server.
     One(fn(Id, &raft::State) -> bool),
-    /// Adds a property of each message.
-    Message(fn(Envelope<&raft::Message>) -> bool),
 }
 
 impl System for WithMistake {
@@ -276,7 +275,6 @@ impl System for WithMistake {
     fn properties(&self) -> Vec<Property<Self>> {
         let reads = match self.mistake {
             Mistake::One(holds) => Reads::One(Box::new(holds)),
-            Mistake::Message(holds) => Reads::Message(Box::new(holds)),
             _ => return Vec::new(),
         };
         vec![Property {
@@ -355,8 +353,6 @@ fn asymmetric_property_is_detected() {
         error.contains("distinguishes between the actors"),
         "{error}"
     );
-    let error = error_of(Mistake::Message(|envelope| envelope.src <= envelope.dst));
-    assert!(error.contains("a message after renaming"), "{error}");
 }
 
 #[test]

@@ -98,9 +98,7 @@ impl Plan {
         &'a self,
         exploration: Exploration<'a, S>,
     ) -> Exploration<'a, S> {
-        // The engine's own status line would get in the way of the program's.
         let mut exploration = exploration
-            .on_progress(|_| {})
             .threads(self.threads.max(1))
             .interrupt(self.interrupt_flag());
 
@@ -356,7 +354,7 @@ impl SearchResult {
             None => "complete",
             Some(Limit::Violation) => "stopped at the first violation",
             Some(_) if self.is_endless => "stopped because it would never end",
-            Some(Limit::States | Limit::Walks) => "stopped at the state limit",
+            Some(Limit::States) => "stopped at the state limit",
             Some(Limit::Depth) => "stopped at --max-depth",
             Some(Limit::Time) => "stopped at the time limit",
             Some(Limit::Memory) => "stopped at the memory limit (see --max-memory)",

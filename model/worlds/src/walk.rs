@@ -1,23 +1,17 @@
 //! Random walks through clusters that are too large to explore completely.
 //!
-//! The engine takes the walks and shrinks them. This module adds what is particular to Raft: the weights of its
-//! actions, and its properties. A walk depends only on its seed and its number, not on the machine or the number of
-//! threads.
+//! A walk takes one random action after another, until a property is violated. It can then be shrunk to the steps that
+//! the violation needs. A walk depends only on its seed and its number, not on the machine or the number of threads.
 
 use std::array;
-use std::cell::Cell;
-use std::panic::resume_unwind;
 
-use raftlab_engine::walk::{self as walker, Outcome, Rng, Walkable};
+use raftlab_engine::walk::Rng;
 use raftlab_model::{Action, Kind, Property, RaftModel, Reconfiguration, State, Tick};
 use stateright::Model;
 use stateright::actor::Id;
 
 use crate::execution::Execution;
 use crate::search::Violation;
-
-/// The empty set of properties that the walker is to skip.
-const SKIP_NONE: u64 = 0;
 
 /// Average number of steps after which the network is partitioned anew.
 const PARTITION_STEPS: usize = 60;
@@ -36,11 +30,11 @@ pub struct Walk {
 /// Takes walk `number` of `seed`, with up to `max_steps` steps. It ends early if a property is violated or no action is
 /// left.
 pub fn walk(model: &RaftModel, seed: u64, number: u64, max_steps: usize) -> Walk {
-    let checked = CheckedModel::new(model, model.setup().judged().collect());
+    let properties: Vec<_> = model.setup().judged().collect();
     let mut rng = Rng::for_walk(seed, number);
     let mut weights = Weights::random(&mut rng);
 
-    let walk = walker::walk(&checked, &model.initial(), SKIP_NONE, |actions, steps| {
+    let (actions, violated) = take_steps(model, &properties, |actions, steps| {
         if steps >= max_steps {
             return None;
         }
@@ -52,8 +46,8 @@ pub fn walk(model: &RaftModel, seed: u64, number: u64, max_steps: usize) -> Walk
 
     Walk {
         number,
-        violated: checked.violated(walk.outcome),
-        actions: walk.actions,
+        actions,
+        violated,
     }
 }
 
@@ -65,15 +59,20 @@ pub fn shrink(
     actions: &[Action],
     property: &'static Property,
 ) -> Option<Violation> {
-    let checked = CheckedModel::new(model, vec![property]);
-    let start = model.initial();
+    let mut best = replay(model, property, actions)?;
 
-    let whole = walker::replay(&checked, &start, SKIP_NONE, actions);
-    checked.violated(whole.outcome.clone())?;
-    let has_time = || true;
-    let shrunk = walker::shrink(&checked, &start, SKIP_NONE, whole, has_time);
+    // Removing one stretch can make another one unnecessary, so the passes repeat until one removes nothing.
+    loop {
+        let steps_before = best.len();
+        for length in stretch_lengths(steps_before) {
+            best = without_stretches(model, property, best, length);
+        }
+        if best.len() == steps_before {
+            break;
+        }
+    }
 
-    let execution = Execution::of(model, shrunk.actions)?;
+    let execution = Execution::of(model, best)?;
     let why = execution.violation(property)?;
     Some(Violation {
         property,
@@ -83,61 +82,85 @@ pub fn shrink(
     })
 }
 
-/// The model, with the properties that a walk checks in every state.
-struct CheckedModel<'a> {
-    model: &'a RaftModel,
-    properties: Vec<&'static Property>,
-    /// First property that the state which was judged last violates.
-    last_violated: Cell<Option<&'static Property>>,
+/// Returns the lengths of the stretches that [`shrink`] tries to remove: for 20 steps, 16, 8, 4, 3, 2 and 1.
+fn stretch_lengths(steps: usize) -> impl Iterator<Item = usize> {
+    let exponents = (2..=steps.max(1).ilog2()).rev();
+    exponents.map(|exponent| 1 << exponent).chain([3, 2, 1])
 }
 
-impl<'a> CheckedModel<'a> {
-    fn new(model: &'a RaftModel, properties: Vec<&'static Property>) -> CheckedModel<'a> {
-        CheckedModel {
-            model,
-            properties,
-            last_violated: Cell::new(None),
+/// Removes stretches of `length` steps from `actions`, as long as the rest still violates `property`.
+fn without_stretches(
+    model: &RaftModel,
+    property: &'static Property,
+    mut actions: Vec<Action>,
+    length: usize,
+) -> Vec<Action> {
+    let mut first = 0;
+    while first + length <= actions.len() {
+        let head = &actions[..first];
+        let tail = &actions[first + length..];
+        match replay(model, property, head.iter().chain(tail)) {
+            Some(shorter) => actions = shorter,
+            // A removable stretch can start anywhere, so the attempts overlap. Moving on by a quarter of the length
+            // tries several offsets, without a replay for every single one.
+            None => first += length.div_ceil(4),
         }
     }
+    actions
+}
 
-    /// Returns the property whose violation ended the last walk.
-    fn violated(&self, outcome: Outcome) -> Option<&'static Property> {
-        match outcome {
-            Outcome::Nothing => None,
-            Outcome::Findings(_) => self.last_violated.get(),
-            // The model turns a panic of the core into a violation, so this one is a bug of the model itself.
-            Outcome::Panic(message) => resume_unwind(Box::new(message)),
+/// Takes `actions` in order, and leaves out those that are not possible when their turn comes. Returns the steps up to
+/// the violation of `property`, or `None` if it holds.
+fn replay<'a>(
+    model: &RaftModel,
+    property: &'static Property,
+    actions: impl IntoIterator<Item = &'a Action>,
+) -> Option<Vec<Action>> {
+    let mut actions = actions.into_iter();
+    let (taken, violated) = take_steps(model, &[property], |possible, _| {
+        actions.find(|action| possible.contains(action)).cloned()
+    });
+    violated.map(|_| taken)
+}
+
+/// Walks from the initial state until one of the `properties` is violated, or until `choose` returns no action. Returns
+/// the steps, and the violated property.
+///
+/// `choose` gets the actions that may be possible, and the number of steps so far. If its choice changes nothing, it is
+/// asked again with the same list, so it should remove the action that it returns.
+fn take_steps(
+    model: &RaftModel,
+    properties: &[&'static Property],
+    mut choose: impl FnMut(&mut Vec<Action>, usize) -> Option<Action>,
+) -> (Vec<Action>, Option<&'static Property>) {
+    let mut state = model.initial();
+    let mut taken = Vec::new();
+    loop {
+        if let Some(property) = first_violated(properties, &state) {
+            return (taken, Some(property));
         }
+
+        let mut possible = Vec::new();
+        model.actions(&state, &mut possible);
+        state = loop {
+            let Some(action) = choose(&mut possible, taken.len()) else {
+                return (taken, None);
+            };
+            if let Some(next) = model.next_state(&state, action.clone())
+                && next != state
+            {
+                taken.push(action);
+                break next;
+            }
+        };
     }
 }
 
-impl Walkable for CheckedModel<'_> {
-    type State = State;
-    type Action = Action;
-
-    fn starts(&self) -> Vec<(usize, State)> {
-        vec![(0, self.model.initial())]
-    }
-
-    fn choices(&self, state: &State) -> Vec<Action> {
-        let mut actions = Vec::new();
-        self.model.actions(state, &mut actions);
-        actions
-    }
-
-    fn take(&self, state: &State, action: &Action) -> Option<State> {
-        let next = self.model.next_state(state, action.clone())?;
-        (next != *state).then_some(next)
-    }
-
-    /// Presents all properties to the walker as one, so that their number is not limited by the bits of its sets.
-    fn judge(&self, _before: &State, after: &State, _skipped: u64) -> u64 {
-        let servers = after.servers();
-        let mut properties = self.properties.iter().copied();
-        let violated = properties.find(|property| property.holds(&servers).is_err());
-        self.last_violated.set(violated);
-        u64::from(violated.is_some())
-    }
+/// Returns the first of the `properties` that `state` violates.
+fn first_violated(properties: &[&'static Property], state: &State) -> Option<&'static Property> {
+    let servers = state.servers();
+    let mut properties = properties.iter().copied();
+    properties.find(|property| property.holds(&servers).is_err())
 }
 
 /// Weights of the kinds of action in one walk.

@@ -37,8 +37,6 @@ pub(crate) struct CachedGlobal {
     key: u64,
     /// Number of the next global state, or [`NOT_AFFORDABLE`] if a budget is used up.
     pub global: u32,
-    /// Bit set of the properties that the history of the next global state violates or reaches.
-    pub findings: u32,
     /// Contribution of the next global state to the fingerprint of a state, which is a sum.
     pub fingerprint: u64,
 }
@@ -120,7 +118,6 @@ impl CachedGlobal {
     const NONE: CachedGlobal = CachedGlobal {
         key: u64::MAX,
         global: NOT_AFFORDABLE,
-        findings: 0,
         fingerprint: 0,
     };
 }
@@ -256,11 +253,9 @@ impl<'m> ThreadCache<'m> {
                 ..CachedGlobal::NONE
             };
         }
-        let findings = self.machine.globals.get(global).findings;
         CachedGlobal {
             key,
             global,
-            findings,
             fingerprint: self.machine.global_fingerprint(global),
         }
     }

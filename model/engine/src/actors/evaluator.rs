@@ -1,6 +1,6 @@
 //! Evaluates properties on new states, and caches the results by what a property reads.
 
-use crate::compile::machine::{Machine, WholeStates};
+use crate::compile::machine::Machine;
 use crate::panics;
 use crate::search::facts::PropertySet;
 use crate::store::hash::mix;
@@ -20,7 +20,6 @@ pub(crate) struct Evaluator<'m> {
     tuples: Vec<u32>,
     /// Ids of the actors' states in the state that is being evaluated.
     locals: Vec<u32>,
-    whole_states: Box<dyn WholeStates + 'm>,
     /// Message of the first panic in a property or in the model's boundary, until the worker takes it.
     pub panic: Option<String>,
 }
@@ -34,7 +33,6 @@ impl<'m> Evaluator<'m> {
             keys: vec![0; SLOTS * actors],
             tuples: vec![0; SLOTS],
             locals: vec![0; actors],
-            whole_states: machine.code.whole_states(),
             panic: None,
         }
     }
@@ -70,13 +68,12 @@ impl<'m> Evaluator<'m> {
         findings
     }
 
-    /// Returns the findings of a state in all properties that read actors or the history.
+    /// Returns the findings of a state in all properties that read actors.
     pub fn of_parts(&mut self, state: &[u32]) -> u32 {
         let machine = self.machine;
         let cells = &state[..machine.actors];
 
-        let mut findings = machine.globals.get(state[machine.actors]).findings;
-        findings |= self.of_actors(cells, None);
+        let mut findings = self.of_actors(cells, None);
         for &cell in cells {
             findings |= machine.locals.get(machine.cells.get(cell).local).findings;
         }
@@ -95,13 +92,13 @@ impl<'m> Evaluator<'m> {
             return 0;
         }
         catch(&mut self.panic, "a property", || {
-            self.whole_states.findings(state, skipped)
+            self.machine.code.findings_of_state(state, skipped)
         })
     }
 
     /// Returns whether the state is within the model's boundary.
     pub fn is_within(&mut self, state: &[u32]) -> bool {
-        let within = || u32::from(self.whole_states.is_within(state));
+        let within = || u32::from(self.machine.code.is_within_boundary(state));
         catch(&mut self.panic, "the boundary", within) == 1
     }
 

@@ -13,15 +13,12 @@ use std::time::Duration;
 use crate::actors::cache::{CachedCell, ThreadCache};
 use crate::actors::evaluator::Evaluator;
 use crate::api::error::Error;
-use crate::api::fairness::UNFAIR;
-use crate::api::report::Progress;
 use crate::compile::fingerprint::{OrbitFingerprints, fingerprint};
 use crate::compile::machine::{Machine, ReactionResult, Successor, Summary};
 use crate::search::binary::{Reader, Writer};
 use crate::search::candidate::{Candidate, LastStep, StepId};
 use crate::search::facts::{Facts, PropertySet};
 use crate::search::known::{Fingerprinter, table_key};
-use crate::search::liveness::Edge;
 use crate::search::partition::{Batch, Partition};
 use crate::search::space::Space;
 use crate::search::tally::Tally;
@@ -46,10 +43,6 @@ struct Source<'s, const W: usize> {
 /// The data that one thread keeps while it expands states of actors.
 pub(crate) struct Caches<'m, const W: usize> {
     machine: Machine<'m>,
-    /// True if the steps of the current state belong in the state graph.
-    has_edges: bool,
-    /// Index of each candidate's edge in the log, if it has one. Empty without a state graph.
-    edges: Vec<Option<usize>>,
     batch: Vec<Candidate<W>>,
     /// Candidates that their owners must look up, in a distributed search.
     queries: Batch<W>,
@@ -82,8 +75,6 @@ impl<'m, const W: usize> Space<W> for Machine<'m> {
     fn cache(&self) -> Caches<'m, W> {
         Caches {
             machine: *self,
-            has_edges: false,
-            edges: Vec::new(),
             batch: Vec::with_capacity(2 * BATCH),
             queries: Batch::new(),
             tables: ThreadCache::new(*self),
@@ -102,7 +93,6 @@ impl<'m, const W: usize> Space<W> for Machine<'m> {
             kinds: self.kinds,
             symmetry: self.group.len(),
             initial_states: 1,
-            system_words: self.actors,
             needs_steps: false,
             parallel_min: 2048,
         }
@@ -139,7 +129,7 @@ impl<'m, const W: usize> Space<W> for Machine<'m> {
                 parent,
                 via: StepId(via),
             };
-            worker.add_new_state(level, number, &candidate);
+            worker.add_new_state(level, &candidate);
         }
     }
 
@@ -154,16 +144,6 @@ impl<'m, const W: usize> Space<W> for Machine<'m> {
 
     fn bytes(&self) -> usize {
         Machine::bytes(*self)
-    }
-
-    fn sizes(&self) -> Progress {
-        Progress {
-            locals: self.locals.len(),
-            envelopes: self.envelopes.len(),
-            cells: self.cells.len(),
-            globals: self.globals.len(),
-            ..Progress::default()
-        }
     }
 
     fn save(&self, to: &mut Writer) -> io::Result<()> {
@@ -199,18 +179,12 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         level.count_words(1, 0);
         level.totals.take_steps(&mut self.tally);
 
-        // No step has led to this state, so all properties must be evaluated, including those that read the messages
-        // that are in flight at the start.
+        // No step has led to this state, so all properties must be evaluated.
         let mut findings = self.cache.evaluator.of_parts(state);
         findings |= self
             .cache
             .evaluator
             .of_state(&state[..=machine.actors], PropertySet::EMPTY);
-        for &cell in &state[..machine.actors] {
-            for message in machine.messages(machine.cells.get(cell)) {
-                findings |= machine.envelopes.get(message).findings;
-            }
-        }
 
         let last = LastStep {
             fingerprint,
@@ -218,7 +192,6 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
             via: StepId(0),
             panic: None,
         };
-        level.set_goals(number, findings.into());
         self.record(findings.into(), &last);
     }
 
@@ -283,12 +256,7 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         let cells_by_state = cells.chunks(actors.max(1));
         let numbered_states = block.zip(&states);
         for ((number, state), state_cells) in numbered_states.zip(cells_by_state) {
-            let first_edge = self.log.edges.len();
-            self.cache.has_edges = level.needs_edges(number);
             self.expand(level, number, state, state_cells);
-            if self.cache.has_edges {
-                self.log.close(number, first_edge);
-            }
 
             if self.cache.batch.len() >= BATCH {
                 self.flush(level);
@@ -429,7 +397,6 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
             return;
         };
         let reaction = machine.reaction(panicking_reaction);
-        self.cut_off(reaction.class);
         if let ReactionResult::Panic(message) = &reaction.result {
             let last = LastStep {
                 fingerprint: from.fingerprint,
@@ -463,7 +430,6 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         }
 
         // Replace the actor's cell, the global part and each receiver's cell, and adjust the fingerprint for each.
-        let mut findings = reaction.findings;
         let mut next = *from.state;
         next[via.actor()] = step.cell;
         let mut fingerprint = from.fingerprint.wrapping_add(step.delta);
@@ -471,10 +437,9 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         if reaction.effect != 0 {
             let global = next[machine.actors];
             let Some(after) = self.cache.tables.apply_effect(global, reaction.effect) else {
-                return self.cut_off(reaction.class);
+                return;
             };
             self.tally.count_step(reaction.kind);
-            findings |= after.findings;
             fingerprint = fingerprint
                 .wrapping_add(after.fingerprint)
                 .wrapping_sub(from.global_fingerprint);
@@ -497,16 +462,7 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
             parent: from.number,
             via,
         };
-        self.queue_candidate(level, candidate, findings, from.state);
-    }
-
-    /// Adds an edge that leads nowhere to the state graph, for a step that lacks budget or panics. A fault (class
-    /// [`UNFAIR`]) gets no such edge: a limit on faults is an assumption of the model, and does not cut off a path.
-    #[inline]
-    fn cut_off(&mut self, class: u32) {
-        if self.cache.has_edges && class != UNFAIR {
-            self.log.edges.push(Edge { to: NONE, class });
-        }
+        self.queue_candidate(level, candidate, reaction.findings, from.state);
     }
 
     /// Counts a step, records the properties that it violates or reaches, and queues the next state for lookup.
@@ -543,17 +499,6 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
             candidate.fingerprint = self.cache.orbit.canonical();
             if level.known.exact {
                 candidate.check = self.cache.orbit.check(self.cache.machine, &candidate.state);
-            }
-        }
-
-        // The edge gets its target in `flush`, when the candidate has a number.
-        if level.facts.properties.needs_graph() {
-            if self.cache.has_edges {
-                let class = self.cache.machine.class(from, candidate.via);
-                self.cache.edges.push(Some(self.log.edges.len()));
-                self.log.edges.push(Edge { to: NONE, class });
-            } else {
-                self.cache.edges.push(None);
             }
         }
 
@@ -605,7 +550,8 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
                 parent,
                 via: StepId::loss(machine.actors, index),
             };
-            self.queue_candidate(level, candidate, after.findings, state);
+            let no_findings = 0;
+            self.queue_candidate(level, candidate, no_findings, state);
         }
     }
 
@@ -624,7 +570,7 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         let fresh_before = self.tally.fresh;
         // Number of candidates that are not in the table, but may be on disk.
         let mut undecided = 0;
-        for (index, candidate) in batch.iter().enumerate() {
+        for candidate in &batch {
             let Candidate {
                 fingerprint,
                 check,
@@ -646,9 +592,6 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
                 break;
             };
             let known = known.or_else(|| level.known.insert(fingerprint, check, state, number));
-            if let Some(&Some(edge)) = self.cache.edges.get(index) {
-                self.log.edges[edge].to = known.unwrap_or(number);
-            }
             if known.is_some() {
                 continue;
             }
@@ -662,11 +605,10 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
             if level.defers {
                 undecided += 1;
             } else {
-                self.add_new_state(level, number, candidate);
+                self.add_new_state(level, candidate);
             }
         }
 
-        self.cache.edges.clear();
         batch.clear();
         self.cache.batch = batch;
         level.count_words(self.tally.fresh - fresh_before, undecided);
@@ -720,14 +662,14 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
                 records.write(number, &candidate.state, candidate.check);
                 records.link(number, candidate.parent, candidate.via.0);
                 self.cursor.advance();
-                self.add_new_state(level, number, candidate);
+                self.add_new_state(level, candidate);
             }
             level.totals.confirm(self.tally.fresh - fresh_before);
         }
     }
 
     /// Counts a new state, and evaluates the properties on it.
-    fn add_new_state(&mut self, level: &LevelContext<W>, number: u32, candidate: &Candidate<W>) {
+    fn add_new_state(&mut self, level: &LevelContext<W>, candidate: &Candidate<W>) {
         let machine = self.cache.machine;
         self.tally.fresh += 1;
         if level.known.symmetric {
@@ -737,17 +679,9 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
 
         // Only the properties that read what the step has changed are evaluated again. That is valid under symmetry
         // too: a state is stored as it was first reached, so its parent was evaluated with the same names of actors.
-        // Liveness goals are the exception. Each state stores all goals that it meets, so if a goal reads parts of
-        // states, all parts are evaluated.
         let evaluator = &mut self.cache.evaluator;
         let cells = &candidate.state[..machine.actors];
-        let goals_of_parts = machine
-            .properties
-            .goals
-            .without(machine.properties.of_states);
-        let mut findings = if !goals_of_parts.is_empty() {
-            evaluator.of_parts(&candidate.state)
-        } else if candidate.via == StepId::NEXT_TERM {
+        let mut findings = if candidate.via == StepId::NEXT_TERM {
             evaluator.of_actors(cells, None)
         } else if candidate.via.changes_actor() {
             evaluator.of_actors(cells, Some(candidate.via.actor()))
@@ -755,14 +689,6 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
             0
         };
         findings |= evaluator.of_state(&candidate.state[..=machine.actors], level.reported);
-
-        // A goal that panics must not look like one that is missed.
-        let goals_met = if evaluator.panic.is_some() {
-            PropertySet::ALL
-        } else {
-            findings.into()
-        };
-        level.set_goals(number, goals_met);
 
         self.record_property_panic(candidate);
         if level.has_news(findings.into()) {

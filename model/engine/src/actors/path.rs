@@ -25,28 +25,22 @@ impl Machine<'_> {
             hops => (hops, None),
         };
 
-        let is_next = |position: usize, from: &[u32], step: StepId, next: &[u32]| {
-            let hop = &hops[position];
-            match hop {
-                Hop::Via(via) => *via == step,
-                Hop::To(state, class) => {
-                    // A stored state is padded with zeros, so it may be longer than `next`.
-                    state.starts_with(next)
-                        && class.is_none_or(|class| class == self.class(from, step))
-                }
-            }
+        let is_next = |position: usize, step: StepId, next: &[u32]| match &hops[position] {
+            Hop::Via(via) => *via == step,
+            // A stored state is padded with zeros, so it may be longer than `next`.
+            Hop::To(state) => state.starts_with(next),
         };
         let mut path = self.follow_by(hops.len(), &is_next)?;
         path.steps.extend(panicking_step);
         Ok(path)
     }
 
-    /// Takes `length` steps from the initial state. `is_next` gets a position on the path, the state there, a step and
+    /// Takes `length` steps from the initial state. `is_next` gets a position on the path, a step from there and
     /// its next state, and returns whether that is the step to take.
     pub fn follow_by(
         self,
         length: usize,
-        is_next: &impl Fn(usize, &[u32], StepId, &[u32]) -> bool,
+        is_next: &impl Fn(usize, StepId, &[u32]) -> bool,
     ) -> Result<NumberedPath, Error> {
         let mut path = NumberedPath {
             states: vec![self.code.initial()],
@@ -56,8 +50,7 @@ impl Machine<'_> {
         for position in 0..length {
             let from = &path.states[position];
             let mut steps = self.steps(from).into_iter();
-            let Some((step, next)) =
-                steps.find(|(step, next)| is_next(position, from, *step, next))
+            let Some((step, next)) = steps.find(|(step, next)| is_next(position, *step, next))
             else {
                 return Err(Error::Unconfirmed(
                     "a step on its path was not found again".into(),

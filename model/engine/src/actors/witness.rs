@@ -46,7 +46,7 @@ impl<const W: usize> Distributable<W> for Machine<'_> {
     }
 
     fn discovery(&self, witness: Witness) -> Result<NumberedDiscovery, Error> {
-        let path = self.follow_by(witness.fingerprints.len(), &|position, _, _, next| {
+        let path = self.follow_by(witness.fingerprints.len(), &|position, _, next| {
             fingerprint(*self, next) == witness.fingerprints[position]
         })?;
 
@@ -59,7 +59,6 @@ impl<const W: usize> Distributable<W> for Machine<'_> {
             property: witness.property,
             hops,
             message: witness.message,
-            ..NumberedDiscovery::default()
         })
     }
 }

@@ -9,11 +9,10 @@ pub const PROPERTIES_MAX: usize = 32;
 /// Reason why an exploration ended without a report: a problem in the model or in the configuration, or a failure of a
 /// disk or of another process.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum Error {
-    /// An `eventually` property reads steps or messages.
+    /// The model has an `eventually` property.
     #[error(
-        "the `eventually` property `{0}` reads steps or messages, but must be a condition on states"
+        "`{0}` is an `eventually` property, but the engine checks only `always` and `sometimes`"
     )]
     Eventually(&'static str),
     /// The model has too many properties.
@@ -22,50 +21,25 @@ pub enum Error {
     )]
     TooManyProperties(usize),
     /// The model has too many actors.
-    #[error(
-        "the model has {0} actors, but `explore` supports {ACTORS_MAX}; `explore_model` has no limit, but checks only their safety"
-    )]
+    #[error("the model has {0} actors, but `explore` supports {ACTORS_MAX}")]
     TooManyActors(usize),
-    /// The settings rule out a property that needs the state graph.
-    #[error(
-        "`{0}` is decided on the whole state graph, which a search on disk, by several processes or by random walks \
-         does not keep; add `.safety_only()` to check the other properties"
-    )]
-    NeedsGraph(&'static str),
     /// A plain model did not repeat a path.
     #[error(
-        "the model does not repeat its steps: it is not deterministic, `Hash` leaves out something that matters, or it \
-         has changed since the checkpoint"
+        "the model does not repeat its steps: it is not deterministic, or `Hash` leaves out something that matters"
     )]
     Changed,
     /// Two different actor states have the same hash.
     #[error(
-        "two different actor states have the same hash. `Hash`, or for a `Node` the `Debug` text of its view, must \
+        "two different actor states have the same hash. `Hash` must \
          cover everything that `PartialEq` compares. (To merge such states, make `PartialEq` ignore the difference too.)\n  {0}\n  {1}"
     )]
     HashLoses(String, String),
     /// Two different states of a plain model have the same hash.
     #[error(
         "two different states have the same hash, so one would be missed.\n  \
-         `Hash` must cover everything that `PartialEq` compares. That of stateright's\n  \
-         sets and maps omits their length: call `explore` for an `ActorModel`, and use\n  \
-         `BTreeSet` and `BTreeMap` in your own states. To merge states on purpose,\n  \
-         declare a `representative`.\n  {0}\n  {1}"
+         `Hash` must cover everything that `PartialEq` compares.\n  {0}\n  {1}"
     )]
     StateHashLoses(String, String),
-    /// A liveness property of actors was given to [`explore_model`](crate::explore_model).
-    #[error(
-        "`explore_model` cannot decide `{0}` for actors:\n  it does not know which messages must arrive. \
-         Call `explore` instead."
-    )]
-    NeedsActors(&'static str),
-    /// A property holds only if the history leaves out the duplicates that actors ignore.
-    #[error(
-        "`{0}` is violated if the history records ignored duplicates.\n  \
-         To see how, add `.take_ignored_deliveries(true)`. If they do not belong in it,\n  \
-         as stateright assumes, add `.take_ignored_deliveries(false)`."
-    )]
-    IgnoredDuplicates(&'static str),
     /// Two equal actor states have different hashes.
     #[error(
         "two equal actor states have different hashes. `Hash` must not cover more than `PartialEq` compares:\n  {0}"
@@ -73,7 +47,7 @@ pub enum Error {
     HashAdds(String),
     /// Two different messages, timers, choices, storages or histories have the same hash.
     #[error(
-        "two different values have the same hash. `Hash` of a {0}, or for a `Node` its text, must cover everything \
+        "two different values have the same hash. `Hash` of a {0} must cover everything \
          that `PartialEq` compares:\n  {1}\n  {2}"
     )]
     PartHashLoses(&'static str, String, String),
@@ -92,15 +66,7 @@ pub enum Error {
         /// Texts of both results.
         results: [String; 2],
     },
-    /// The view of a node is incomplete.
-    #[error("the view lacks a variable that matters: {0}")]
-    View(String),
-    /// Two nodes did different things with the same events.
-    #[error(
-        "the nodes are not deterministic: with the same events, {0}. Look for a random timeout, a clock or a hash map"
-    )]
-    NotRepeated(String),
-    /// `Node::is_dead` or [`System::is_dead`](crate::System::is_dead) is wrong.
+    /// [`System::is_dead`](crate::System::is_dead) is wrong.
     #[error("`is_dead` returned true for a message that has an effect later: {0}")]
     NotDead(String),
     /// The system's symmetries are wrong: permuted actors do not behave like the original ones.

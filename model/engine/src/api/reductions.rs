@@ -10,7 +10,7 @@ use crate::api::system::System;
 /// Reductions that change the paths of a search, and therefore its counts. None is used by default.
 ///
 /// They need a duplicating network without explicit losses, and a system without a boundary, a history, a
-/// [last message](System::remembers_last_message) or a property of whole states or of liveness.
+/// [last message](System::remembers_last_message) or a property of whole states.
 /// Otherwise they are not used:
 /// [`Report::reductions`](crate::Report::reductions) says which were.
 ///
@@ -59,8 +59,8 @@ pub struct Reductions {
 /// checked on pairs of an actor state and a message of another term: on all pairs in a small search, and on a sample
 /// for each actor state in a large one.
 /// [`Report::premise_pairs`](crate::Report::premise_pairs) has the counts. A broken
-/// premise ends the search with [`Error::NotOrdered`](crate::Error::NotOrdered), and so does a property of steps or
-/// messages that such a pair violates.
+/// premise ends the search with [`Error::NotOrdered`](crate::Error::NotOrdered), and so does a property of steps
+/// that such a pair violates.
 ///
 /// **Caveat.** A sample can miss a mistake that only very few pairs show. [`Reductions::all_premises`] checks them all.
 ///

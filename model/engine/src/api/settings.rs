@@ -1,26 +1,19 @@
 //! The settings of an exploration.
 
-use std::io::Write;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-
-use raftlab_common::os::memory;
 
 use crate::api::reductions::Reductions;
 use crate::api::report::{Limit, Progress};
 use crate::platform::Instant;
 use crate::watchdog::Watchdog;
 
-/// Time after which a terminal shows the progress.
-const QUIET_TIME: Duration = Duration::from_secs(1);
-
 /// Callback that receives the progress of an exploration.
 type ProgressCallback<'a> = Box<dyn Fn(&Progress) + Sync + 'a>;
 
 /// Settings that the methods of [`Exploration`](crate::Exploration) change.
 #[derive(Default)]
-#[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub(crate) struct Settings<'a> {
     pub threads: usize,
     pub mode: Mode,
@@ -29,8 +22,6 @@ pub(crate) struct Settings<'a> {
     pub keeps_going: bool,
     pub max_states: Option<u64>,
     pub max_depth: Option<u32>,
-    /// Number of states after which no further level begins. Unlike with `max_states`, the result is reproducible.
-    pub enough_states: Option<u64>,
     pub max_memory: Option<usize>,
     /// Limit of the whole process, in bytes. Unlike `max_memory`, it covers what states own on the heap.
     pub max_resident: Option<u64>,
@@ -38,20 +29,11 @@ pub(crate) struct Settings<'a> {
     pub interrupt: Option<&'a AtomicBool>,
     pub checkpoint: Option<(PathBuf, Duration)>,
     pub resume: Option<PathBuf>,
-    /// Hash of the [`model_id`](crate::Exploration::model_id), if there is one.
-    pub model_id: Option<u128>,
+    /// Hash of the [`model_id`](crate::Exploration::model_id).
+    pub model_id: u128,
     pub spill: Option<Spill>,
     pub cluster: Option<Cluster>,
     pub on_progress: Option<ProgressCallback<'a>>,
-    /// True if progress is shown on standard error, unless there is a callback.
-    pub has_terminal: bool,
-    /// True while the terminal shows a line of progress.
-    pub has_line: AtomicBool,
-    pub is_safety_only: bool,
-    /// Argument of [`take_ignored_deliveries`](crate::Exploration::take_ignored_deliveries), if it was called.
-    pub takes_ignored: Option<bool>,
-    /// Number of random walks and their seed, if they replace the search.
-    pub walks: Option<(u64, u64)>,
     pub watchdog: Watchdog,
 }
 
@@ -85,44 +67,17 @@ impl Settings<'_> {
     pub fn show(&self, progress: &Progress) {
         if let Some(report) = &self.on_progress {
             report(progress);
-            return;
-        }
-        if !self.has_terminal || progress.elapsed < QUIET_TIME {
-            return;
-        }
-
-        let Progress { states, depth, .. } = progress;
-        let rate = progress.rate();
-        let mebibytes = memory::current().max(progress.bytes as u64) >> 20;
-        let seconds = progress.elapsed.as_secs();
-
-        // The line overwrites the previous one, and then erases what is left of it.
-        let line = format!(
-            "\r{states} states · {rate}/s · depth {depth} · {mebibytes} MiB · {seconds} s\x1b[K"
-        );
-        let is_written = std::io::stderr().write_all(line.as_bytes()).is_ok();
-        self.has_line.store(is_written, Ordering::Relaxed);
-    }
-
-    /// Removes the progress from the terminal.
-    pub fn hide_progress(&self) {
-        if self.has_line.swap(false, Ordering::Relaxed) {
-            let _ = std::io::stderr().write_all(b"\r\x1b[K");
         }
     }
 }
 
-/// Method to decide whether two states are equal. For actors, liveness properties imply `Exact`.
+/// Method to decide whether two states are equal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Mode {
     /// Compares the states themselves, so no state is mistaken for another.
     ///
     /// With symmetry, it compares at least 108 bits for each set of symmetric states. Losing a state is then possible,
     /// but extremely unlikely: see [`Report::missed_states_expected`](crate::Report::missed_states_expected).
-    ///
-    /// The states of a plain model are only known by their fingerprints, in either mode. A sample of them, of a few
-    /// megabytes, is compared to notice an incomplete `Hash`, and the verdict names its size.
     #[default]
     Exact,
     /// Compares 64-bit fingerprints. This takes less memory, but two different states may collide.

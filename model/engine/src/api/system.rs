@@ -1,19 +1,12 @@
 //! The interface to a model: [`System`] and [`Property`].
 
-pub mod show;
-
 use std::fmt::Debug;
 use std::hash::Hash;
 
-use raftlab_viewer::stream::{Kind, ServerState};
 use stateright::Expectation;
 use stateright::actor::{Actor, ActorModel, ActorModelAction, ActorModelState, Envelope, Id};
 
-use crate::api::error::Error;
-use crate::api::guide::Guide;
-use crate::api::notes::Assumption;
 use crate::api::reductions::Terms;
-use crate::api::report::{Claim, Discovery};
 use crate::api::symmetry::Permutation;
 
 /// Message type of a system.
@@ -40,14 +33,11 @@ pub(crate) type Erased<'a, S> = dyn System<
 /// A system of actors that can be explored.
 ///
 /// Every [`ActorModel`] implements this trait. Explored that way, it has the same states and the same verdicts as in
-/// stateright, apart from the [differences](crate::Difference) that the report names.
+/// stateright, which is how the tests compare the two.
 ///
-/// To explore faster, wrap the model in a type of your own and override some of the methods below. They are
-/// independent of each other: declare what your properties read, bound how often something may happen, name messages
-/// that can be discarded, or name actors that are interchangeable.
-#[diagnostic::on_unimplemented(
-    note = "for a `Model` that is not an `ActorModel`, call `explore_model` instead of `explore`"
-)]
+/// The Raft model wraps its `ActorModel`, and overrides the methods below, which makes a search much faster. They are
+/// independent of each other: they declare what properties read, how often something may happen, which messages can be
+/// discarded, and which actors are interchangeable.
 pub trait System: Sync {
     /// Actor type.
     type Actor: Actor<
@@ -81,21 +71,6 @@ pub trait System: Sync {
                 reads: Reads::State(property.condition),
             })
             .collect()
-    }
-
-    /// Returns a `sometimes` condition for each `always` property that needs data to be of any use. The condition has the
-    /// name of that property. If it is never reached, the property is [not checked](crate::Report::unchecked).
-    fn preconditions(&self) -> Vec<Property<Self>>
-    where
-        Self: Sized,
-    {
-        Vec::new()
-    }
-
-    /// Returns whether the system has learned something in the last search without which that search has checked too
-    /// little. The engine then calls [`System::audit`], and searches again. By default, it has not.
-    fn needs_another_search(&self) -> bool {
-        false
     }
 
     /// Returns whether [`ActorModel::within_boundary`] can reject a state. If not, the engine never calls it, and
@@ -160,15 +135,6 @@ pub trait System: Sync {
         spent.to_vec()
     }
 
-    /// Returns whether an action is a fault, which need never happen: see [`Exploration::fairness`](crate::Exploration::fairness).
-    /// By default, losses and crashes are.
-    fn is_fault(&self, action: &Action<Self>) -> bool {
-        matches!(
-            action,
-            ActorModelAction::Drop(_) | ActorModelAction::Crash(_)
-        )
-    }
-
     /// Returns the names of the kinds of actions, for [`Report::coverage`](crate::Report::coverage).
     fn kinds(&self) -> &'static [&'static str] {
         &["deliver", "drop", "timeout", "crash", "recover", "choose"]
@@ -194,7 +160,7 @@ pub trait System: Sync {
     ///
     /// The engine does not trust this method. After the search, it delivers each removed message to the state in
     /// which it was removed, and to all later states of the receiver. If one has an effect, and no violation was found,
-    /// the result is [`Error::NotDead`].
+    /// the result is [`Error::NotDead`](crate::Error::NotDead).
     fn is_dead(
         &self,
         _receiver: Id,
@@ -225,16 +191,6 @@ pub trait System: Sync {
 
     /// Tells the system that a message was removed as dead, but has an effect on a receiver in this state.
     fn note_not_dead(&self, _state: &State<Self>, _message: &Envelope<Msg<Self>>) {}
-
-    /// Lets a system that guesses [`System::is_dead`] test its guess on all actor states and messages of a search.
-    /// Returns true if the guess was wrong and is now corrected. The search then starts again.
-    fn corrects_dead(
-        &self,
-        _states: &[(Id, &State<Self>)],
-        _messages: &[&Envelope<Msg<Self>>],
-    ) -> bool {
-        false
-    }
 
     /// Returns the terms of the protocol, if it can be searched in [term order](crate::Reductions::term_order).
     fn terms(&self) -> Option<&dyn Terms<Self::Actor>> {
@@ -279,61 +235,6 @@ pub trait System: Sync {
     fn permute_history(&self, history: &Self::History, _by: &Permutation) -> Self::History {
         history.clone()
     }
-
-    /// Returns what the system itself takes for granted. The report lists it with the verdict.
-    fn assumptions(&self) -> Vec<Assumption> {
-        Vec::new()
-    }
-
-    /// Tests the system before an exploration. If this returns an error, the exploration does not start.
-    ///
-    /// # Errors
-    ///
-    /// By default, there are none.
-    fn audit(&self) -> Result<(), Error> {
-        Ok(())
-    }
-
-    /// Returns the walks with this seed that [`Exploration::random_walks`](crate::Exploration::random_walks) takes, if the
-    /// system guides them. By default, the engine chooses the steps.
-    fn guide(&self, _seed: u64) -> Option<Box<dyn Guide<Self> + '_>>
-    where
-        Self: Sized,
-    {
-        None
-    }
-
-    /// Returns a more precise name for a violation of a property that stands for several. A system of actors can have only
-    /// [`PROPERTIES_MAX`](crate::PROPERTIES_MAX) of them.
-    fn precise_name(&self, _violation: &Discovery<Self>) -> Option<&'static str>
-    where
-        Self: Sized,
-    {
-        None
-    }
-
-    /// Returns the source code of a test that repeats the path to a violation, if the system can write one.
-    fn regression_test(&self, _violation: &Discovery<Self>) -> Option<String>
-    where
-        Self: Sized,
-    {
-        None
-    }
-
-    /// Returns the name of an actor in traces.
-    fn name(&self, actor: Id) -> String {
-        format!("n{}", usize::from(actor))
-    }
-
-    /// Returns the kind of an action in traces, and its description.
-    fn describe(&self, action: &Action<Self>) -> (Kind, String) {
-        show::describe(self, action)
-    }
-
-    /// Returns the state of an actor as traces show it. By default, this is its `Debug` text.
-    fn show(&self, state: &State<Self>) -> ServerState {
-        show::fields(state)
-    }
 }
 
 impl<A, C, H> System for ActorModel<A, C, H>
@@ -360,18 +261,12 @@ where
 /// A condition that must always hold, or that must be reachable.
 pub struct Property<S: System + ?Sized> {
     /// [`Expectation::Always`] if the condition must hold in every state, or [`Expectation::Sometimes`] if it must hold
-    /// in at least one. [`Expectation::Eventually`] if it must hold in at least one of every fair execution.
+    /// in at least one. [`Expectation::Eventually`] is not supported.
     pub expectation: Expectation,
     /// Name, as it appears in the report.
     pub name: &'static str,
     /// The condition, and what it reads.
     pub reads: Reads<S>,
-}
-
-impl<S: System + ?Sized> Property<S> {
-    pub(crate) fn claim(&self) -> (&'static str, Claim) {
-        (self.name, Claim::of(&self.expectation))
-    }
 }
 
 impl<S: System> Property<S> {
@@ -382,8 +277,6 @@ impl<S: System> Property<S> {
             Reads::Pair(holds) => Reads::Pair(holds),
             Reads::All(holds) => Reads::All(holds),
             Reads::Step(holds) => Reads::Step(holds),
-            Reads::Message(holds) => Reads::Message(holds),
-            Reads::History(holds) => Reads::History(holds),
         };
         Property {
             expectation: self.expectation,
@@ -407,15 +300,11 @@ pub type OfPair<S> = Box<dyn Fn((Id, &State<S>), (Id, &State<S>)) -> bool + Send
 pub type OfAll<S> = Box<dyn Fn(&[&State<S>]) -> bool + Send + Sync>;
 /// Condition on a step of one actor: its state before and after.
 pub type OfStep<S> = Box<dyn Fn(Id, &State<S>, &State<S>) -> bool + Send + Sync>;
-/// Condition on a message that is sent.
-pub type OfMessage<S> = Box<dyn Fn(Envelope<&Msg<S>>) -> bool + Send + Sync>;
-/// Condition on the history.
-pub type OfHistory<S> = Box<dyn Fn(&<S as System>::History) -> bool + Send + Sync>;
 
 /// The condition of a property, by what it reads.
 ///
-/// With [`Expectation::Always`] the condition must hold for every actor, pair, step or message. With
-/// the other expectations, one is enough.
+/// With [`Expectation::Always`] the condition must hold for every actor, pair or step. With
+/// [`Expectation::Sometimes`], one is enough.
 pub enum Reads<S: System + ?Sized> {
     /// The whole state, including the network.
     State(Condition<S>),
@@ -427,8 +316,4 @@ pub enum Reads<S: System + ?Sized> {
     All(OfAll<S>),
     /// Each step that changes an actor's state.
     Step(OfStep<S>),
-    /// Each message that is sent, or that is in the network initially.
-    Message(OfMessage<S>),
-    /// The history.
-    History(OfHistory<S>),
 }

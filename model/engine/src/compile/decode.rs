@@ -2,9 +2,7 @@
 
 use stateright::actor::ActorModelAction;
 
-use crate::api::fairness::{DUPLICATE, UNFAIR};
 use crate::api::system::{Action, System};
-use crate::compile::local::Event;
 use crate::compile::machine::{Machine, NOT_AFFORDABLE};
 use crate::compile::typed::TypedModel;
 use crate::search::candidate::StepId;
@@ -43,20 +41,6 @@ impl Machine<'_> {
         }
         self.reaction(self.row(state[via.actor()]).steps[via.step()].reaction())
             .kind
-    }
-
-    /// Returns the fairness class of the step `via` from `state`.
-    pub fn class(&self, state: &[u32], via: StepId) -> u32 {
-        if via.actor() == self.actors {
-            return UNFAIR;
-        }
-
-        let reaction = self.reaction(self.row(state[via.actor()]).steps[via.step()].reaction());
-        let arrived = &self.globals.get(state[self.actors]).arrived;
-        match reaction.event {
-            Event::Deliver(message) if arrived.contains(&message) => reaction.class | DUPLICATE,
-            _ => reaction.class,
-        }
     }
 
     /// Returns every step from `state`, with the next state.

@@ -11,13 +11,8 @@ pub(crate) struct Global {
     pub spent: Box<[u32]>,
     /// Number of the last delivered message, if the system remembers it.
     pub last: Option<u32>,
-    /// Messages that have arrived since they were last sent, sorted. A duplicating network may deliver them again, but
-    /// need not. Empty unless a property needs the state graph.
-    pub arrived: Box<[u32]>,
     /// Messages to actors that do not exist. They can only be lost.
     pub undeliverable: Box<[u32]>,
-    /// Bit set of the properties that the history violates or reaches.
-    pub findings: u32,
     /// Numbers of the global state and the effect that led to this one, so that a checkpoint can recreate it. `None` in
     /// the initial state.
     pub origin: Option<(u32, u32)>,
@@ -38,25 +33,10 @@ pub(crate) struct Effect {
     pub sent: Vec<u32>,
     /// Delivered message, if the system remembers the last one.
     pub last: Option<u32>,
-    /// Delivered message, which joins [`Global::arrived`].
-    pub arrived: Option<u32>,
-    /// Sent messages, which leave [`Global::arrived`].
-    pub due: Vec<u32>,
     /// Sent messages whose receiver does not exist.
     pub undeliverable: Vec<u32>,
     /// Undeliverable message that was lost.
     pub lost: Option<u32>,
-}
-
-impl Global {
-    /// Returns [`Global::arrived`] after a step.
-    pub fn arrived_after(&self, effect: &Effect) -> Box<[u32]> {
-        let mut arrived: Vec<u32> = self.arrived.iter().copied().chain(effect.arrived).collect();
-        arrived.retain(|message| !effect.due.contains(message));
-        arrived.sort_unstable();
-        arrived.dedup();
-        arrived.into()
-    }
 }
 
 /// Returns the index of the actor with this id, or `None` if there is no such actor.

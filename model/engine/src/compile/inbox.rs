@@ -13,25 +13,13 @@ type Flow = (Id, Id);
 
 /// The three kinds of network in stateright.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NetworkKind {
+pub(crate) enum NetworkKind {
     /// Unordered and duplicating: a set. Delivered messages stay in it.
     Set,
     /// Unordered and non-duplicating: a multiset.
     Bag,
     /// Ordered: a queue for each pair of sender and receiver.
     Queues,
-}
-
-/// Treatment of a message that its receiver ignores, in an unordered network. An ordered one always delivers it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Ignored {
-    /// The delivery is no step, and the message stays in flight, as in stateright.
-    Skipped,
-    /// The delivery uses up the message. Otherwise fairness would deliver it again when it is no longer ignored, which no
-    /// network does. As in stateright, neither the history nor the network's last message records it.
-    Consumed,
-    /// The delivery is a step like any other.
-    Recorded,
 }
 
 impl NetworkKind {
@@ -100,7 +88,7 @@ impl NetworkKind {
     }
 }
 
-/// Returns an envelope that borrows the message, as conditions and recorders of stateright take it.
+/// Returns an envelope that borrows the message, as stateright's functions that record a history take it.
 pub(crate) fn borrowed<M>(envelope: &Envelope<M>) -> Envelope<&M> {
     Envelope {
         src: envelope.src,

@@ -66,7 +66,6 @@ pub(crate) struct KnownLocal {
 pub(crate) struct KnownEnvelope {
     /// Hash of this message under each renaming of the actors, for symmetry reduction.
     pub keys: Box<[u128]>,
-    pub findings: u32,
     /// Position among all messages that were ever sent to the receiver.
     pub ordinal: u32,
     /// Sender and receiver.
@@ -265,8 +264,6 @@ impl<S: System + ?Sized> Local<S> {
                     msg,
                 }),
                 Command::SetTimer(timer, _) => {
-                    // Look for the timer with `==` instead of a binary search, because `Ord` may not tell all timers
-                    // apart: the inputs of a node are ordered by their texts.
                     if !self.timers.contains(&timer) {
                         let index = self.timers.partition_point(|other| *other <= timer);
                         self.timers.insert(index, timer);

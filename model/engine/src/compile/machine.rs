@@ -17,7 +17,7 @@ mod row;
 use std::hash::BuildHasherDefault;
 use std::ops::Deref;
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
 use dashmap::DashMap;
 use parking_lot::Mutex;
@@ -32,7 +32,7 @@ use crate::api::reductions::Reductions;
 use crate::api::symmetry::Permutation;
 use crate::api::system::System;
 use crate::compile::global::{Effect, Global};
-use crate::compile::inbox::{Ignored, NetworkKind};
+use crate::compile::inbox::NetworkKind;
 use crate::compile::local::{Event, KnownEnvelope, KnownLocal};
 use crate::search::facts::{PropertyList, PropertySet};
 use crate::store::chunks::Chunks;
@@ -87,8 +87,11 @@ pub(crate) trait Code: Sync {
     /// Returns the properties of all actors together that these actor states violate or reach, as a bit set.
     fn findings_of_all(&self, locals: &[u32]) -> u32;
 
-    /// Creates an evaluator of conditions on whole states, for one thread.
-    fn whole_states(&self) -> Box<dyn WholeStates + '_>;
+    /// Evaluates the properties that read whole states, except the `skipped`. Returns the violated or reached ones.
+    fn findings_of_state(&self, state: &[u32], skipped: PropertySet) -> u32;
+
+    /// Returns whether the state is within the model's boundary.
+    fn is_within_boundary(&self, state: &[u32]) -> bool;
 
     /// Creates the actor state that `event` led to from the state `local`, to restore a checkpoint. Returns its number,
     /// or `None` if the event leads nowhere.
@@ -100,15 +103,6 @@ pub(crate) trait Code: Sync {
 
     /// Returns the memory used by actor states, messages and histories, in bytes, without what they own on the heap.
     fn bytes(&self) -> usize;
-}
-
-/// Evaluator of conditions on whole states: properties, and the model's boundary.
-pub(crate) trait WholeStates: Send + Sync {
-    /// Evaluates the properties that read whole states, except the `skipped`. Returns the violated or reached ones.
-    fn findings(&mut self, state: &[u32], skipped: PropertySet) -> u32;
-
-    /// Returns whether the state is within the model's boundary.
-    fn is_within(&mut self, state: &[u32]) -> bool;
 }
 
 /// An actor state and the messages in flight to that actor.
@@ -147,11 +141,6 @@ pub(crate) struct Tables {
     pub has_boundary: bool,
     pub records_history: bool,
     pub remembers_last_message: bool,
-    /// True if states record which messages have [arrived](Global::arrived).
-    pub records_arrivals: bool,
-    pub ignored: Ignored,
-    /// True if an actor has ignored a message in an unordered network.
-    pub has_ignored: AtomicBool,
     pub locals: Interner<KnownLocal>,
     pub envelopes: Interner<KnownEnvelope>,
     pub bundles: Interner<Box<[u32]>>,
@@ -207,7 +196,6 @@ impl Tables {
         let network = NetworkKind::of(&model.init_network);
         // There are two fingerprints for each permutation. The second one tells states apart whose first ones collide.
         let stride = 2 * group.len();
-        let needs_graph = properties.needs_graph();
 
         let tables = Tables {
             properties,
@@ -225,13 +213,6 @@ impl Tables {
             has_boundary: system.has_boundary(),
             records_history: system.records_history(),
             remembers_last_message: system.remembers_last_message(),
-            records_arrivals: needs_graph && network == NetworkKind::Set,
-            ignored: if needs_graph {
-                Ignored::Consumed
-            } else {
-                Ignored::Skipped
-            },
-            has_ignored: AtomicBool::new(false),
             locals: Interner::new(),
             envelopes: Interner::new(),
             bundles: Interner::new(),

@@ -7,12 +7,10 @@
 //! true. Findings are kept as bit sets, in which bit `i` stands for property `i`.
 
 use stateright::Expectation;
-use stateright::actor::{Envelope, Id};
+use stateright::actor::Id;
 
 use crate::api::error::{Error, PROPERTIES_MAX};
-use crate::api::report::Claim;
-use crate::api::system::{Msg, Property, Reads, State, System};
-use crate::compile::inbox::borrowed;
+use crate::api::system::{Property, Reads, State, System};
 use crate::search::facts::{PropertyList, PropertySet};
 use crate::watchdog::{self, Call};
 
@@ -23,27 +21,18 @@ pub(crate) struct Properties<S: System + ?Sized> {
 }
 
 impl<S: System + ?Sized> Properties<S> {
-    /// Prepares the properties in `list`, or returns an error if they cannot be checked. `claims` has the claims of the
-    /// first properties in the list. Those of the remaining properties follow from their expectations.
-    pub fn new(
-        list: Vec<Property<S>>,
-        mut claims: Vec<(&'static str, Claim)>,
-    ) -> Result<Properties<S>, Error> {
-        for property in &list {
-            let is_goal = property.expectation == Expectation::Eventually;
-            if is_goal && matches!(property.reads, Reads::Step(_) | Reads::Message(_)) {
-                return Err(Error::Eventually(property.name));
-            }
-        }
-
-        claims.extend(list[claims.len()..].iter().map(Property::claim));
-        let mut facts = PropertyList::new(claims, PROPERTIES_MAX)?;
+    /// Prepares the properties in `list`, or returns an error if they cannot be checked.
+    pub fn new(list: Vec<Property<S>>) -> Result<Properties<S>, Error> {
+        let expectations = list
+            .iter()
+            .map(|property| (property.name, &property.expectation));
+        let mut facts = PropertyList::new(expectations, PROPERTIES_MAX)?;
         for (index, property) in list.iter().enumerate() {
             match property.reads {
                 Reads::Pair(_) => facts.reads_pairs = true,
                 Reads::All(_) => facts.reads_all = true,
                 Reads::State(_) => facts.of_states.insert(index),
-                Reads::One(_) | Reads::Step(_) | Reads::Message(_) | Reads::History(_) => {}
+                Reads::One(_) | Reads::Step(_) => {}
             }
         }
 
@@ -85,21 +74,6 @@ impl<S: System + ?Sized> Properties<S> {
     pub fn of_step(&self, id: Id, before: &State<S>, after: &State<S>) -> u32 {
         self.findings(
             |reads, reported| matches!(reads, Reads::Step(holds) if holds(id, before, after) == reported),
-        )
-    }
-
-    /// Returns the properties that this message violates or reaches, as a bit set.
-    pub fn of_message(&self, envelope: &Envelope<Msg<S>>) -> u32 {
-        let envelope = borrowed(envelope);
-        self.findings(
-            |reads, reported| matches!(reads, Reads::Message(holds) if holds(envelope) == reported),
-        )
-    }
-
-    /// Returns the properties that this history violates or reaches, as a bit set.
-    pub fn of_history(&self, history: &S::History) -> u32 {
-        self.findings(
-            |reads, reported| matches!(reads, Reads::History(holds) if holds(history) == reported),
         )
     }
 

@@ -16,21 +16,16 @@ use std::sync::{Arc, OnceLock};
 use stateright::actor::{ActorModelAction, Envelope, Id, Network};
 
 pub(crate) use self::dropped::DroppedTest;
-use self::state_builder::StateBuilder;
 use crate::api::error::Error;
-use crate::api::fairness::Fairness;
-use crate::api::fairness::{Classes, UNFAIR};
 use crate::api::reductions::Reductions;
-use crate::api::symmetric::Rewrites;
 use crate::api::symmetry::Permutation;
-use crate::api::system::{Action, Msg, System, Timer};
+use crate::api::system::{Action, Msg, Reads, System};
 use crate::compile::global::{Effect, Global, actor_index};
 use crate::compile::inbox::{NetworkKind, borrowed, envelopes};
 use crate::compile::local::{Event, KnownEnvelope, KnownLocal, Local, Origin, Transition};
-use crate::compile::machine::{
-    Code, Machine, NOT_AFFORDABLE, Reaction, ReactionResult, Tables, WholeStates,
-};
+use crate::compile::machine::{Code, Machine, NOT_AFFORDABLE, Reaction, ReactionResult, Tables};
 use crate::compile::property::Properties;
+use crate::search::facts::PropertySet;
 use crate::sort::sort_short;
 use crate::store::chunks::Chunks;
 use crate::store::hash::{Domain, content_hash};
@@ -39,25 +34,13 @@ use crate::store::lanes::Lanes;
 /// Values by number. Each is set before its number is known to other threads.
 type Values<T> = Chunks<OnceLock<T>>;
 
-/// A class of the default fairness of actors.
-#[derive(PartialEq, Hash)]
-enum DefaultClass<A> {
-    /// All alternatives of the random choice with this actor and key.
-    Choice(Id, String),
-    Action(A),
-}
-
 /// A model that is being explored: its tables, and the values behind the numbers in them.
 pub(crate) struct TypedModel<'a, S: System + ?Sized> {
     pub system: &'a S,
-    rewrites: Option<&'a Rewrites<S::Actor, S::History>>,
     pub properties: Properties<S>,
     pub tables: Tables,
     /// The only actions to take, besides deliveries that raise a term. `None` to take all.
     pub guide: Option<Vec<Action<S>>>,
-    /// The declared fairness. `None` for the default.
-    pub fairness: Option<&'a Fairness<'a, Action<S>>>,
-    classes: Classes<DefaultClass<Action<S>>>,
     budgets: Vec<u32>,
     locals: Values<Local<S>>,
     envelopes: Values<Envelope<Msg<S>>>,
@@ -68,7 +51,6 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
     /// Creates the model of `system`, with empty tables. `group` has the permutations of its symmetry, the identity first.
     pub fn new(
         system: &'a S,
-        rewrites: Option<&'a Rewrites<S::Actor, S::History>>,
         properties: Properties<S>,
         group: Vec<Permutation>,
         reductions: Reductions,
@@ -77,11 +59,8 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         TypedModel {
             tables: Tables::new(system, properties.facts.clone(), group, reductions, seed),
             guide: None,
-            fairness: None,
-            classes: Classes::new(),
             budgets: system.budgets(),
             system,
-            rewrites,
             properties,
             locals: Values::new(),
             envelopes: Values::new(),
@@ -195,7 +174,6 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
             let receiver = actor_index(envelope.dst, self.tables.actors);
             let known = KnownEnvelope {
                 keys,
-                findings: self.properties.of_message(&envelope),
                 ordinal: receiver.map_or(0, |actor| self.tables.arrivals[actor].add(number)),
                 flow: (envelope.src, envelope.dst),
                 origin,
@@ -223,32 +201,26 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
 
     /// Returns the same actor state with all actors renamed.
     fn permuted(&self, local: &Local<S>, by: &Permutation) -> Local<S> {
-        let state = match self.rewrites {
-            Some(rewrites) => (rewrites.state)(&local.state, by),
-            None => self
-                .system
-                .permute_state(Id::from(local.actor), &local.state, by),
-        };
+        let state = self
+            .system
+            .permute_state(Id::from(local.actor), &local.state, by);
 
         let mut timers: Vec<_> = local
             .timers
             .iter()
-            .map(|timer| self.permuted_timer(timer, by))
+            .map(|timer| self.system.permute_timer(timer, by))
             .collect();
         sort_short(&mut timers, Ord::cmp);
 
         let mut choices = local.choices.clone();
         for choice in choices.values_mut().flatten() {
-            *choice = match self.rewrites {
-                Some(rewrites) => (rewrites.random)(choice, by),
-                None => self.system.permute_random(choice, by),
-            };
+            *choice = self.system.permute_random(choice, by);
         }
 
-        let storage = local.storage.as_ref().map(|storage| match self.rewrites {
-            Some(rewrites) => (rewrites.storage)(storage, by),
-            None => self.system.permute_storage(storage, by),
-        });
+        let storage = local
+            .storage
+            .as_ref()
+            .map(|storage| self.system.permute_storage(storage, by));
 
         Local {
             actor: by.place(local.actor),
@@ -260,30 +232,12 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         }
     }
 
-    fn permuted_timer(&self, timer: &Timer<S>, by: &Permutation) -> Timer<S> {
-        match self.rewrites {
-            Some(rewrites) => (rewrites.timer)(timer, by),
-            None => self.system.permute_timer(timer, by),
-        }
-    }
-
-    fn permuted_history(&self, history: &S::History, by: &Permutation) -> S::History {
-        match self.rewrites {
-            Some(rewrites) => (rewrites.history)(history, by),
-            None => self.system.permute_history(history, by),
-        }
-    }
-
     fn permuted_envelope(&self, envelope: &Envelope<Msg<S>>, by: &Permutation) -> Envelope<Msg<S>> {
         let Envelope { src, dst, msg } = envelope;
-        let msg = match self.rewrites {
-            Some(rewrites) => (rewrites.message)(msg, by),
-            None => self.system.permute_message(msg, by),
-        };
         Envelope {
             src: by.of(*src),
             dst: by.of(*dst),
-            msg,
+            msg: self.system.permute_message(msg, by),
         }
     }
 
@@ -293,7 +247,6 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         let keys: Vec<u128> = (0..tables.group.len())
             .map(|by| self.global_key(&global, &history, by))
             .collect();
-        let findings = self.properties.of_history(&history);
 
         // `make` takes the history if the global state is new.
         let mut unused = Some(history);
@@ -302,7 +255,6 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
             let history = unused.take().expect("made once");
             let _ = self.histories.make(number).set(history);
             Global {
-                findings,
                 sequence: tables.next_sequence(),
                 ..global
             }
@@ -315,7 +267,7 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         } else if tables.records_history {
             for (by, &key) in tables.group.iter().zip(&keys).skip(1) {
                 if let Some(known) = tables.globals.find(key) {
-                    let renamed = self.permuted_history(self.history(number), by);
+                    let renamed = self.system.permute_history(self.history(number), by);
                     self.check_history_hash(known, &renamed);
                 }
             }
@@ -334,7 +286,7 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
             add(content_hash(Domain::History, history));
             add(content_hash(Domain::Spent, &global.spent));
         } else {
-            let history = self.permuted_history(history, &tables.group[by]);
+            let history = self.system.permute_history(history, &tables.group[by]);
             let spent = self.system.permute_spent(&global.spent, &tables.group[by]);
             add(content_hash(Domain::History, &history));
             add(content_hash(Domain::Spent, &spent));
@@ -350,12 +302,6 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
             Domain::Nobody,
             &tables.inbox_key(&global.undeliverable, by),
         ));
-        if !global.arrived.is_empty() {
-            add(content_hash(
-                Domain::Arrived,
-                &tables.inbox_key(&global.arrived, by),
-            ));
-        }
         key
     }
 
@@ -369,17 +315,6 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
                 format!("{same:?}"),
             ));
         }
-    }
-
-    /// Returns whether at least two actors ever have a timer or a pending random choice.
-    pub fn has_several_timer_owners(&self) -> bool {
-        let locals = (0..self.tables.locals.len()).map(|number| self.local(number));
-        let mut owners =
-            locals.filter(|local| !local.timers.is_empty() || !local.choices.is_empty());
-        let Some(first) = owners.next() else {
-            return false;
-        };
-        owners.any(|other| other.actor != first.actor)
     }
 
     /// Returns the history after `effect`. Like stateright, it records the received message first, then the sent
@@ -425,26 +360,6 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
             }
             _ => false,
         }
-    }
-
-    /// Returns the fairness class of an action.
-    fn class(&self, action: &Action<S>) -> u32 {
-        if !self.tables.properties.needs_graph() {
-            return UNFAIR;
-        }
-        if let Some(declared) = self.fairness {
-            return declared(action);
-        }
-        if self.system.is_fault(action) {
-            return UNFAIR;
-        }
-
-        let class = if let ActorModelAction::SelectRandom { actor, key, .. } = action {
-            DefaultClass::Choice(*actor, key.clone())
-        } else {
-            DefaultClass::Action(action.clone())
-        };
-        self.classes.number(class)
     }
 
     /// Calls `each` with the name and the value of each part of a state.
@@ -527,9 +442,6 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         tables.record_step(number, local);
 
         reaction.findings |= tables.locals.get(local).findings;
-        for &message in &sent {
-            reaction.findings |= tables.envelopes.get(message).findings;
-        }
 
         let routed = tables.route(before.actor, &sent);
         reaction.effect = tables.effect(
@@ -610,9 +522,9 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
             .collect();
 
         let names = (
-            &tables.properties.claims,
+            &tables.properties.names,
+            tables.properties.always.0,
             tables.kinds,
-            self.fairness.is_some(),
         );
         // The fingerprint depends on the seed, so it also makes the identity differ between seeds. That is needed,
         // because fingerprints with different seeds cannot be compared.
@@ -621,7 +533,6 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
             tables.network as u8,
             tables.lossy,
             tables.remembers_last_message,
-            tables.ignored,
         );
         let extent = (
             tables.has_boundary,
@@ -649,7 +560,6 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
         let mut reaction = Reaction {
             effect: 0,
             findings: 0,
-            class: self.class(&action),
             kind: narrow(self.system.kind(&action)),
             cause: self.system.cause(&action).map(narrow),
             is_crash: event == Event::Crash,
@@ -667,14 +577,7 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
         self.audit(number, event, &answer);
         match answer {
             Err(panic) => reaction.result = ReactionResult::Panic(panic),
-            Ok(None) => {
-                // A message to a crashed actor does not count as ignored: it waits for the restart.
-                if let Event::Deliver(envelope) = event
-                    && !local.crashed
-                {
-                    self.tables.ignore(&mut reaction, number, envelope);
-                }
-            }
+            Ok(None) => {}
             Ok(Some(transition)) => self.add_transition(&mut reaction, number, transition),
         }
         reaction
@@ -728,7 +631,6 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
         let next = Global {
             spent,
             last: effect.last.or(old.last),
-            arrived: old.arrived_after(effect),
             undeliverable: undeliverable.into(),
             origin: Some((global, effect_id)),
             ..Global::default()
@@ -759,8 +661,17 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
         self.properties.of_tuple(&states)
     }
 
-    fn whole_states(&self) -> Box<dyn WholeStates + '_> {
-        Box::new(StateBuilder::new(self))
+    fn findings_of_state(&self, state: &[u32], skipped: PropertySet) -> u32 {
+        let model = self.system.model();
+        let state = self.whole_state(state);
+        self.properties.findings_except(
+            skipped,
+            |reads, reported| matches!(reads, Reads::State(holds) if holds(model, &state) == reported),
+        )
+    }
+
+    fn is_within_boundary(&self, state: &[u32]) -> bool {
+        self.is_within(&self.whole_state(state))
     }
 
     fn recreate_local(&self, local: u32, event: Event) -> Option<u32> {

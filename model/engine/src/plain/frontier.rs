@@ -1,7 +1,7 @@
 //! The states of a plain model that are found, but not yet expanded.
 
 use std::hash::{Hash, Hasher};
-use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
@@ -13,7 +13,6 @@ const BLOCK: u32 = 256;
 /// States by their numbers.
 pub(super) struct Frontier<T> {
     blocks: Chunks<Mutex<Option<Block<T>>>>,
-    last_block: AtomicU32,
     bytes: AtomicUsize,
 }
 
@@ -52,7 +51,6 @@ impl<T: Hash> Frontier<T> {
     pub fn new() -> Frontier<T> {
         Frontier {
             blocks: Chunks::new(),
-            last_block: AtomicU32::new(0),
             bytes: AtomicUsize::new(0),
         }
     }
@@ -63,7 +61,6 @@ impl<T: Hash> Frontier<T> {
         let block = block.get_or_insert_with(|| {
             let bytes = BLOCK as usize * (size_of::<Option<T>>() + heap_bytes(&state));
             self.bytes.fetch_add(bytes, Ordering::Relaxed);
-            self.last_block.fetch_max(number / BLOCK, Ordering::Relaxed);
             Block {
                 states: (0..BLOCK).map(|_| None).collect(),
                 count: 0,
@@ -85,14 +82,6 @@ impl<T: Hash> Frontier<T> {
             *place = None;
         }
         Some(state)
-    }
-
-    pub fn clear(&self) {
-        let last_block = self.last_block.swap(0, Ordering::Relaxed);
-        for block in 0..=last_block {
-            *self.blocks.make(block).lock() = None;
-        }
-        self.bytes.store(0, Ordering::Relaxed);
     }
 
     /// Returns an estimate of the memory, in bytes.

@@ -132,7 +132,6 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
         self.states.spill_table(found)?;
         self.limits.note_bytes(self.bytes());
 
-        self.space.free_memory();
         self.states.clear_table(self.slots_that_fit());
         self.totals = Totals::new(self.totals.counts(), 0);
 

@@ -14,29 +14,16 @@ use super::tally::Totals;
 use crate::api::error::Error;
 use crate::store::hash::{Domain, content_hash};
 
-const FORMAT: &str = "raftlab-engine checkpoint 4";
+const FORMAT: &str = "raftlab-engine checkpoint 5";
 /// Name of the file in the checkpoint directory.
 pub(crate) const FILE: &str = "checkpoint";
 /// Reason why a search cannot be resumed if it has no file. Each number of processes has directories of its own.
 pub(crate) const MISSING: &str = "there is none, or it was made by another number of processes";
 
 impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
-    /// Returns whether the search resumes a checkpoint that is known to be of the same model.
-    ///
-    /// A search with liveness properties never trusts a checkpoint: if the hashes of two fairness classes collide,
-    /// their numbers can differ from run to run.
-    pub(super) fn trusts_checkpoint(&self) -> bool {
-        self.settings.resume.is_some()
-            && self.settings.model_id.is_some()
-            && !self.facts.properties.needs_graph()
-    }
-
-    /// Returns the hashes of the model's id and of the running program, if the model has an id.
-    fn author(&self) -> io::Result<Option<(u128, u128)>> {
-        let Some(model_id) = self.settings.model_id else {
-            return Ok(None);
-        };
-        Ok(Some((model_id, program_hash()?)))
+    /// Returns the hashes of the model's id and of the running program.
+    fn author(&self) -> io::Result<(u128, u128)> {
+        Ok((self.settings.model_id, program_hash()?))
     }
 
     /// Writes a checkpoint. `remaining` contains the states of the current level that are not yet expanded.
@@ -90,11 +77,8 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
         } else {
             [remaining, self.frontier.next(), &found].concat()
         };
-        self.states
-            .save(&mut to, &needed, self.facts.properties.needs_graph())?;
+        self.states.save(&mut to, &needed)?;
 
-        to.put_all(self.pool.edge_logs().flat_map(|log| &log.states))?;
-        to.put_all(self.pool.edge_logs().flat_map(|log| &log.edges))?;
         to.finish()
     }
 
@@ -116,8 +100,6 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
         self.totals = Totals::new(counts, words);
         self.states.restore(&mut from, kept, next_number, words)?;
 
-        from.get_each(|state| worker.log.states.push(state))?;
-        from.get_each(|edge| worker.log.edges.push(edge))?;
         if self.states.is_exact() {
             self.refill();
         }
@@ -153,7 +135,7 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
             return refuse("made by another number of processes");
         }
 
-        let author: Option<(u128, u128)> = from.get()?;
+        let author: (u128, u128) = from.get()?;
         if author != self.author()? {
             return refuse(
                 "made from another model, or by another build of the program: search from the start",

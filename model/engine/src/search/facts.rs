@@ -1,12 +1,12 @@
 //! The facts about a model and its properties that the search needs. They do not depend on the model's types.
 
-use std::ops::{BitAnd, BitOr, BitOrAssign};
+use std::ops::BitOrAssign;
 use std::sync::OnceLock;
 
 use serde::{Deserialize, Serialize};
+use stateright::Expectation;
 
 use crate::api::error::Error;
-use crate::api::report::Claim;
 
 /// The constants of a model that the search needs.
 #[derive(Clone, Copy)]
@@ -19,26 +19,20 @@ pub(crate) struct Facts<'a> {
     /// Number of permutations in the symmetry group.
     pub symmetry: usize,
     pub initial_states: usize,
-    /// Number of words at the start of a stored state that describe the system itself. The others are bookkeeping.
-    pub system_words: usize,
     /// True if the stored words only identify a state, so that it takes the steps of its path to get it back.
     pub needs_steps: bool,
     /// Smallest level that several threads expand. For fewer states, starting threads takes longer than it saves.
     pub parallel_min: u64,
 }
 
-/// The properties of a model. Each is known by its index in `claims`.
+/// The properties of a model. Each is known by its index in `names`.
 #[derive(Clone, Default)]
 pub(crate) struct PropertyList {
-    pub claims: Vec<(&'static str, Claim)>,
+    pub names: Vec<&'static str>,
     /// Number of properties. This is also the index under which a panic of the model's code is reported.
     pub count: usize,
     /// Properties that must hold in every state.
     pub always: PropertySet,
-    /// Properties that are decided on the state graph. Their finding is that a state meets the goal.
-    pub goals: PropertySet,
-    /// The `eventually` properties among the `goals`.
-    pub eventually: PropertySet,
     /// True if a property reads pairs of actors.
     pub reads_pairs: bool,
     /// True if a property reads the states of all actors together, without the network.
@@ -54,27 +48,30 @@ pub(crate) struct PropertyList {
 pub(crate) struct PropertySet(pub u64);
 
 impl PropertyList {
-    /// Creates the list, or returns an error if there are more than `max` properties.
-    pub fn new(claims: Vec<(&'static str, Claim)>, max: usize) -> Result<PropertyList, Error> {
-        let count = claims.len();
+    /// Creates the list from the name and the expectation of each property. Returns an error if there are more than `max`,
+    /// or if the engine cannot check one.
+    pub fn new<'a>(
+        properties: impl ExactSizeIterator<Item = (&'static str, &'a Expectation)>,
+        max: usize,
+    ) -> Result<PropertyList, Error> {
+        let count = properties.len();
         if count > max {
             return Err(Error::TooManyProperties(count));
         }
 
-        Ok(PropertyList {
+        let mut list = PropertyList {
             count,
-            always: PropertySet::matching(&claims, |(_, claim)| *claim == Claim::Always),
-            goals: PropertySet::matching(&claims, |(_, claim)| claim.needs_graph()),
-            eventually: PropertySet::matching(&claims, |(_, claim)| *claim == Claim::Eventually),
-            claims,
             ..PropertyList::default()
-        })
-    }
-
-    /// Returns whether a property is decided on the state graph.
-    #[inline]
-    pub fn needs_graph(&self) -> bool {
-        !self.goals.is_empty()
+        };
+        for (index, (name, expectation)) in properties.enumerate() {
+            match expectation {
+                Expectation::Always => list.always.insert(index),
+                Expectation::Sometimes => {}
+                Expectation::Eventually => return Err(Error::Eventually(name)),
+            }
+            list.names.push(name);
+        }
+        Ok(list)
     }
 
     /// Returns whether a property reads whole states of actors.
@@ -90,9 +87,9 @@ impl PropertyList {
 
 impl PropertySet {
     pub const EMPTY: PropertySet = PropertySet(0);
-    pub const ALL: PropertySet = PropertySet(u64::MAX);
 
     /// Returns the indexes of the `items` for which `predicate` holds.
+    #[cfg(feature = "distributed")]
     pub fn matching<T>(items: &[T], predicate: impl Fn(&T) -> bool) -> PropertySet {
         let mut set = PropertySet::EMPTY;
         for (index, item) in items.iter().enumerate() {
@@ -133,24 +130,6 @@ impl From<u32> for PropertySet {
     #[inline]
     fn from(bits: u32) -> PropertySet {
         PropertySet(bits.into())
-    }
-}
-
-impl BitAnd for PropertySet {
-    type Output = PropertySet;
-
-    #[inline]
-    fn bitand(self, other: PropertySet) -> PropertySet {
-        PropertySet(self.0 & other.0)
-    }
-}
-
-impl BitOr for PropertySet {
-    type Output = PropertySet;
-
-    #[inline]
-    fn bitor(self, other: PropertySet) -> PropertySet {
-        PropertySet(self.0 | other.0)
     }
 }
 

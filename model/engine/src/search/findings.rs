@@ -28,12 +28,11 @@ impl Findings {
         self.reported
     }
 
-    /// Empties a worker's findings, and keeps those of properties that have none yet. Findings of the liveness `goals`
-    /// are discarded, because a state that meets a goal is nothing to report.
-    pub fn take_from(&mut self, found: &mut [Option<LastStep>], goals: PropertySet) {
+    /// Empties a worker's findings, and keeps those of properties that have none yet.
+    pub fn take_from(&mut self, found: &mut [Option<LastStep>]) {
         for (property, last_step) in found.iter_mut().enumerate() {
             let last_step = last_step.take();
-            if last_step.is_some() && !(self.reported | goals).contains(property) {
+            if last_step.is_some() && !self.reported.contains(property) {
                 self.last_steps[property] = last_step;
                 self.reported.insert(property);
             }

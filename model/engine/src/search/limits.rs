@@ -8,7 +8,7 @@ use crate::api::report::Limit;
 use crate::platform::{HAS_THREADS, Instant};
 
 /// Interval between progress reports.
-pub(crate) const PROGRESS_INTERVAL: Duration = Duration::from_millis(50);
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(50);
 /// Number of new states that count as a millisecond where there is no clock.
 const STATES_PER_MILLI: u64 = 50;
 

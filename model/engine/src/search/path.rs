@@ -6,6 +6,6 @@ use super::candidate::StepId;
 pub(crate) enum Hop {
     /// The step with this id.
     Via(StepId),
-    /// A step to the state with these words, and its fairness class if that matters.
-    To(Vec<u32>, Option<u32>),
+    /// A step to the state with these words.
+    To(Vec<u32>),
 }

@@ -3,13 +3,12 @@
 use std::ops::Range;
 
 use super::facts::Facts;
-use super::liveness::EdgeLog;
 use super::worker::Worker;
 
 /// One worker for each thread. The first one also collects the results of the others.
 pub(super) struct Pool<C> {
     workers: Vec<Worker<C>>,
-    /// Memory of all caches and edge logs, as of the last pause.
+    /// Memory of all caches, as of the last pause.
     bytes: usize,
 }
 
@@ -66,18 +65,9 @@ impl<C> Pool<C> {
         self.workers.iter().map(|worker| worker.cursor.floor())
     }
 
-    /// Returns each thread's part of the state graph.
-    pub fn edge_logs(&self) -> impl Iterator<Item = &EdgeLog> {
-        self.workers.iter().map(|worker| &worker.log)
-    }
-
     /// Updates [`Pool::bytes`]. That is only possible while the threads pause.
     pub fn measure(&mut self) {
-        self.bytes = self
-            .workers
-            .iter()
-            .map(|worker| worker.cache_bytes + worker.log.bytes())
-            .sum();
+        self.bytes = self.workers.iter().map(|worker| worker.cache_bytes).sum();
     }
 
     pub fn bytes(&self) -> usize {

@@ -4,14 +4,11 @@ use super::Search;
 use crate::api::error::Error;
 use crate::api::exploration::Explorable;
 use crate::api::growth::Growth;
-use crate::api::notes::Assumption;
 use crate::api::reductions::Reductions;
 use crate::api::report::{
-    Claim, Coverage, Discovery, Distribution, Ending, Level, Limit, PANIC, Progress, Report,
-    Spilled,
+    Coverage, Discovery, Distribution, Level, Limit, PANIC, Progress, Report, Spilled,
 };
-use crate::search::facts::PropertyList;
-use crate::search::liveness::{Decision, Graph};
+use crate::search::facts::{PropertyList, PropertySet};
 use crate::search::path::Hop;
 use crate::search::tally::Tally;
 use crate::sort::sort_short;
@@ -32,9 +29,6 @@ pub(crate) struct Numbered {
     pub depth: u32,
     pub limit: Option<Limit>,
     pub discoveries: Vec<NumberedDiscovery>,
-    pub cut_off: Vec<(&'static str, usize)>,
-    pub assumptions: Vec<Assumption>,
-    pub is_repeated: bool,
     /// Paths to some of the deepest states, if the search may be endless.
     pub deepest: Vec<Vec<Hop>>,
     pub growing: Vec<Growth>,
@@ -47,12 +41,10 @@ pub(crate) struct Numbered {
 }
 
 /// A discovery: the finding of a property, or a panic of the model's code, with the path that leads there.
-#[derive(Default)]
 pub(crate) struct NumberedDiscovery {
     /// Index of the property. That of a panic is after the last property.
     pub property: usize,
     pub hops: Vec<Hop>,
-    pub ending: Ending,
     /// Message of the panic. `None` for a property.
     pub message: Option<String>,
 }
@@ -64,42 +56,30 @@ impl NumberedDiscovery {
         properties: &PropertyList,
         path: Vec<S::Action>,
     ) -> Discovery<S> {
-        let (property, claim) = *properties
-            .claims
-            .get(self.property)
-            .unwrap_or(&(PANIC, Claim::Always));
+        let name = properties.names.get(self.property).copied();
         Discovery {
-            property,
-            is_violation: claim != Claim::Sometimes,
-            initial: 0,
+            property: name.unwrap_or(PANIC),
+            is_violation: name.is_none() || properties.always.contains(self.property),
             path,
-            is_shortest: !matches!(claim, Claim::Eventually | Claim::AlwaysReachable),
-            ending: self.ending,
+            is_shortest: true,
             message: self.message.clone(),
         }
     }
 
-    /// Returns whether the last state of the path confirms the discovery. `findings` gets a bit set of properties, and
-    /// returns those that the state violates or reaches. A panic is accepted without a test.
-    pub fn is_confirmed(
-        &self,
-        properties: &PropertyList,
-        findings: impl FnOnce(u64) -> u64,
-    ) -> bool {
-        let bit = 1 << self.property;
-        // The counterexample of a liveness property ends in a state that misses the goal.
-        let expected = if properties.goals.contains(self.property) {
-            0
-        } else {
-            bit
-        };
-        self.message.is_some() || findings(bit) == expected
+    /// Returns an error unless the last state of the path confirms the discovery. `findings` gets the properties to
+    /// skip, and returns the others that this state violates or reaches. A panic is accepted without a test.
+    pub fn confirm(&self, findings: impl FnOnce(PropertySet) -> PropertySet) -> Result<(), Error> {
+        let all_others = PropertySet(!(1 << self.property));
+        if self.message.is_none() && findings(all_others).is_empty() {
+            return Err(Error::Unconfirmed("the property has another result".into()));
+        }
+        Ok(())
     }
 }
 
 impl<S: Explorable> Default for Report<S> {
     fn default() -> Self {
-        Numbered::default().report(&PropertyList::default(), Vec::new())
+        Numbered::default().report(Vec::new())
     }
 }
 
@@ -114,16 +94,11 @@ impl Numbered {
     }
 
     /// Returns the final report.
-    pub fn report<S: Explorable>(
-        self,
-        properties: &PropertyList,
-        mut discoveries: Vec<Discovery<S>>,
-    ) -> Report<S> {
+    pub fn report<S: Explorable>(self, mut discoveries: Vec<Discovery<S>>) -> Report<S> {
         // Put the violations first.
         sort_short(&mut discoveries, |a, b| b.is_violation.cmp(&a.is_violation));
 
         Report {
-            properties: properties.claims.clone(),
             progress: self.progress,
             full_states: self.full_states,
             symmetry: self.symmetry,
@@ -133,11 +108,6 @@ impl Numbered {
             depth: self.depth,
             limit: self.limit,
             discoveries,
-            unchecked: Vec::new(),
-            cut_off: self.cut_off,
-            assumptions: self.assumptions,
-            differences: Vec::new(),
-            is_repeated: self.is_repeated,
             growing: self.growing,
             levels: self.levels,
             coverage: self.coverage,
@@ -159,60 +129,10 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
             discoveries.push(NumberedDiscovery {
                 property,
                 hops,
-                ending: Ending::Open,
                 message: last.panic.clone(),
             });
         }
         Ok(discoveries)
-    }
-
-    /// Decides the liveness properties on the part of the state graph that is known so far. Only the fields
-    /// `discoveries` and `cut_off` of the result are set.
-    pub(super) fn decide_liveness(&self) -> Result<Numbered, Error> {
-        let properties = self.facts.properties;
-        let mut decided = Numbered::default();
-        if !properties.needs_graph() {
-            return Ok(decided);
-        }
-        let Some(first_level) = self.levels.finished().first() else {
-            return Ok(decided);
-        };
-
-        let states = self.all_states();
-        let initial_states = usize::try_from(first_level.states).unwrap_or(usize::MAX);
-        let graph = Graph::new(self.pool.edge_logs(), &states, initial_states);
-        let words = self.facts.system_words;
-        let differ = |a, b| self.states.read(a)[..words] != self.states.read(b)[..words];
-
-        for (property, &(name, claim)) in properties.claims.iter().enumerate() {
-            if !claim.needs_graph() {
-                continue;
-            }
-
-            let misses = |state| !self.states.goals_met(state).contains(property);
-            match graph.decide(claim, &misses, &differ) {
-                Decision::Holds { cut_off: 0 } => {}
-                Decision::Holds { cut_off } => decided.cut_off.push((name, cut_off)),
-                Decision::Violated {
-                    from,
-                    steps,
-                    ending,
-                } => {
-                    let mut hops = self.states.path(from, self.levels.depth())?;
-                    for edge in steps {
-                        let state = self.states.read(edge.to).to_vec();
-                        hops.push(Hop::To(state, Some(edge.class)));
-                    }
-                    decided.discoveries.push(NumberedDiscovery {
-                        property,
-                        hops,
-                        ending,
-                        message: None,
-                    });
-                }
-            }
-        }
-        Ok(decided)
     }
 
     /// Returns paths to some states of the last complete level, if the search may be endless.
@@ -242,16 +162,10 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
     pub(super) fn report(&self, found: Numbered, tally: &Tally) -> Numbered {
         let progress = self.progress();
         let symmetry = self.facts.symmetry;
-        let compares_states = self.states.is_exact() && !self.facts.needs_steps;
+        let compares_states = self.states.is_exact();
         let is_distributed = self.settings.cluster.is_some();
 
-        let mut assumptions = Vec::new();
-        if self.trusts_checkpoint() {
-            assumptions.push(Assumption::SameModel);
-        }
-
         Numbered {
-            assumptions,
             missed_states_expected: missed(progress.states, symmetry, compares_states),
             depth: self.levels.deepest(),
             full_states: if symmetry > 1 {

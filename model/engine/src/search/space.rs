@@ -6,7 +6,6 @@ use super::binary::{Reader, Writer};
 use super::facts::Facts;
 use super::known::Fingerprinter;
 use super::worker::{LevelContext, Worker};
-use crate::api::report::Progress;
 
 /// A state space: that of actors, or that of a plain model. The search stores `W` words for each state.
 pub(crate) trait Space<const W: usize>: Sync {
@@ -25,25 +24,23 @@ pub(crate) trait Space<const W: usize>: Sync {
     /// Expands the states of a level until none are left, or a pause is requested.
     fn expand(&self, worker: &mut Worker<Self::Cache>, level: &LevelContext<W>);
 
-    /// Counts and checks the states with these numbers, which were found neither in memory nor on disk.
-    fn add_deferred(&self, worker: &mut Worker<Self::Cache>, level: &LevelContext<W>, new: &[u32]);
+    /// Counts and checks the states with these numbers, which were found neither in memory nor on disk. Only a
+    /// search of actors moves to disk.
+    fn add_deferred(&self, _: &mut Worker<Self::Cache>, _: &LevelContext<W>, _new: &[u32]) {
+        unreachable!("this kind of model is searched in memory");
+    }
 
     /// Returns the function for fingerprints, for one thread.
     fn fingerprinter(&self) -> Fingerprinter<'_, W>;
 
-    /// Returns a hash of the initial states and the options, to notice that a checkpoint belongs to another model.
-    fn identity(&self) -> u128;
+    /// Returns a hash of the initial states and the options, to notice that a checkpoint belongs to another model. Only
+    /// a search of actors has checkpoints.
+    fn identity(&self) -> u128 {
+        0
+    }
 
     /// Returns the memory that the model's values and tables use, in bytes.
     fn bytes(&self) -> usize;
-
-    /// Frees what can be computed again, because the search continues on disk.
-    fn free_memory(&self) {}
-
-    /// Returns a progress that has only the sizes of the model's tables.
-    fn sizes(&self) -> Progress {
-        Progress::default()
-    }
 
     /// Writes the model's part of a checkpoint.
     fn save(&self, _to: &mut Writer) -> io::Result<()> {

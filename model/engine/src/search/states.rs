@@ -3,20 +3,18 @@
 use std::io;
 use std::ops::Range;
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::binary::{Reader, Writer};
 use super::candidate::StepId;
-use super::facts::{Facts, PropertySet};
+use super::facts::Facts;
 use super::frontier::split_into_units;
 use super::known::{Fingerprinter, Known, table_key};
-use super::liveness::DECISION_BYTES;
 use super::path::Hop;
 use super::spill::{Deferred, Files};
 use crate::api::error::Error;
 use crate::api::report::Spilled;
 use crate::api::settings::Mode;
-use crate::store::chunks::Chunks;
 use crate::store::records::{NONE, Records, State};
 use crate::store::visited::Visited;
 
@@ -29,8 +27,6 @@ pub(super) struct StateStore<const W: usize> {
     records: Records<W>,
     /// Numbers of the states of all finished levels. Empty unless the store is exact.
     kept: Vec<Range<u32>>,
-    /// The [`PropertySet`] of the liveness goals that each state meets. Empty if there are no goals.
-    goals: Chunks<AtomicU64>,
     /// Files on disk, if spilling is enabled.
     files: Option<Files>,
 }
@@ -39,10 +35,9 @@ pub(super) struct StateStore<const W: usize> {
 impl<const W: usize> StateStore<W> {
     /// Creates an empty store, whose table has this many slots.
     pub fn new(facts: Facts, mode: Mode, slots: usize) -> Self {
-        // The edges of the state graph refer to states by number, so liveness needs an exact store in either mode.
-        let exact = facts.properties.needs_graph() || (mode == Mode::Exact && !facts.needs_steps);
+        let exact = mode == Mode::Exact && !facts.needs_steps;
         let symmetric = facts.symmetry > 1;
-        let keeps_steps = !exact || facts.needs_steps;
+        let keeps_steps = !exact;
 
         StateStore {
             exact,
@@ -50,7 +45,6 @@ impl<const W: usize> StateStore<W> {
             visited: Visited::new(slots),
             records: Records::new(keeps_steps, exact && symmetric),
             kept: Vec::new(),
-            goals: Chunks::new(),
             files: None,
         }
     }
@@ -83,15 +77,6 @@ impl<const W: usize> StateStore<W> {
         self.records.numbers()
     }
 
-    pub fn goals(&self) -> &Chunks<AtomicU64> {
-        &self.goals
-    }
-
-    /// Returns the goals that were met on the way to the state with this number.
-    pub fn goals_met(&self, number: u32) -> PropertySet {
-        PropertySet(self.goals.get(number).load(Ordering::Relaxed))
-    }
-
     /// Returns the path to a state. `depth` is the current depth of the search.
     pub fn path(&self, number: u32, depth: u32) -> Result<Vec<Hop>, Error> {
         let skipped = 0;
@@ -118,7 +103,7 @@ impl<const W: usize> StateStore<W> {
             if position >= skipped {
                 hops.push(match via {
                     Some(via) => Hop::Via(StepId(via)),
-                    None => Hop::To(self.read(number).to_vec(), None),
+                    None => Hop::To(self.read(number).to_vec()),
                 });
             }
             number = parent;
@@ -132,18 +117,13 @@ impl<const W: usize> StateStore<W> {
 
 /// Memory.
 impl<const W: usize> StateStore<W> {
-    /// Returns the memory of the store, including what it takes to look up states on disk and to decide liveness.
+    /// Returns the memory of the store, including what it takes to look up states on disk.
     pub fn bytes(&self) -> usize {
         let to_resolve = self
             .files
             .as_ref()
             .map_or(0, |files| files.bytes_to_resolve(self.next_number()));
-        let to_decide = self.goals.bytes() / size_of::<u64>() * DECISION_BYTES;
-        Visited::bytes(self.slots())
-            + self.records.bytes()
-            + self.goals.bytes()
-            + to_resolve
-            + to_decide
+        Visited::bytes(self.slots()) + self.records.bytes() + to_resolve
     }
 
     /// Returns the size of the table.
@@ -268,22 +248,17 @@ impl<const W: usize> StateStore<W> {
 /// Checkpoints.
 impl<const W: usize> StateStore<W> {
     /// Writes the `needed` states, the links of all states, and the table.
-    pub fn save(&self, to: &mut Writer, needed: &[Range<u32>], has_goals: bool) -> io::Result<()> {
+    pub fn save(&self, to: &mut Writer, needed: &[Range<u32>]) -> io::Result<()> {
         let records = &self.records;
         let needed = needed.iter().cloned().flatten();
         to.put_all(
-            needed
-                .clone()
-                .map(|number| (number, records.read(number).to_vec(), records.check(number))),
+            needed.map(|number| (number, records.read(number).to_vec(), records.check(number))),
         )?;
         to.put_all((0..records.numbers()).map(|number| records.link_of(number)))?;
 
         // An exact store writes an empty list here, because its table is rebuilt from the states.
         let words = self.visited.words().take_while(|_| !self.exact);
-        to.put_all(words.map(u64::to_le_bytes))?;
-
-        let with_goals = needed.take_while(|_| has_goals);
-        to.put_all(with_goals.map(|number| (number, self.goals_met(number))))
+        to.put_all(words.map(u64::to_le_bytes))
     }
 
     /// Reads what `save` wrote into a new store. `kept` and `next_number` are the values of the saved store, and
@@ -316,8 +291,6 @@ impl<const W: usize> StateStore<W> {
         from.get_each(|bytes| {
             let word = u64::from_le_bytes(bytes);
             self.visited.put(table_key(word), word);
-        })?;
-
-        from.get_each(|(number, goals)| self.goals.make(number).store(goals, Ordering::Relaxed))
+        })
     }
 }

@@ -1,7 +1,7 @@
 //! The data that the threads of a search share, and the results that each of them collects.
 
 use std::ops::Range;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
@@ -9,18 +9,14 @@ use crate::api::error::Error;
 use crate::search::candidate::LastStep;
 use crate::search::facts::{Facts, PropertySet};
 use crate::search::known::Known;
-use crate::search::liveness::EdgeLog;
 use crate::search::partition::Partition;
 use crate::search::tally::{Tally, Totals};
-use crate::store::chunks::Chunks;
 use crate::store::records::Cursor;
 
 /// Data that all threads share while they expand one level.
 pub(crate) struct LevelContext<'a, const W: usize> {
     pub facts: Facts<'a>,
     pub known: Known<'a, W>,
-    /// Bit set of the liveness goals that each state meets.
-    pub goals: &'a Chunks<AtomicU64>,
     /// Properties that were already violated or reached in an earlier level.
     pub reported: PropertySet,
     /// Ranges of states to expand.
@@ -53,7 +49,6 @@ pub(crate) struct Worker<C> {
     /// Step in this level that violates or reaches each property. Of several, the one with the lowest fingerprint.
     /// One more place after those of the properties holds the step at which the model's code panicked.
     pub found: Vec<Option<LastStep>>,
-    pub log: EdgeLog,
     /// The [cache](super::space::Space::Cache) for the kind of model.
     pub cache: C,
     /// Memory of `cache`, in bytes.
@@ -93,12 +88,10 @@ impl<const W: usize> LevelContext<'_, W> {
         [&self.unfinished.lock(), &self.units[first_untaken..]].concat()
     }
 
-    /// Returns whether there is something to report among these findings. Goals are not reported state by state.
+    /// Returns whether one of these findings was not reported in an earlier level.
     #[inline]
     pub fn has_news(&self, findings: PropertySet) -> bool {
-        !findings
-            .without(self.reported | self.facts.properties.goals)
-            .is_empty()
+        !findings.without(self.reported).is_empty()
     }
 
     /// Requests a pause if there is a reason. Each thread must call this after every few states.
@@ -116,29 +109,6 @@ impl<const W: usize> LevelContext<'_, W> {
         }
     }
 
-    /// Stores which goals a new state meets.
-    #[inline]
-    pub fn set_goals(&self, number: u32, findings: PropertySet) {
-        if self.facts.properties.needs_graph() {
-            self.goals.make(number).store(findings.0, Ordering::Relaxed);
-        }
-    }
-
-    /// Returns whether the steps of a state belong in the state graph. `eventually` needs none after its goal.
-    #[inline]
-    pub fn needs_edges(&self, number: u32) -> bool {
-        let properties = self.facts.properties;
-        if !properties.needs_graph() {
-            return false;
-        }
-
-        let met = PropertySet(self.goals.get(number).load(Ordering::Relaxed));
-        !properties
-            .goals
-            .without(properties.eventually & met)
-            .is_empty()
-    }
-
     /// Ends the search with an error.
     pub fn fail(&self, error: Error) {
         self.facts.error.get_or_init(|| error);
@@ -152,7 +122,6 @@ impl<C> Worker<C> {
             cursor: Cursor::default(),
             tally: Tally::new(facts.kinds.len()),
             found: vec![None; facts.properties.count + 1],
-            log: EdgeLog::default(),
             cache,
             cache_bytes: 0,
         }

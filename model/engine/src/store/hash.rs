@@ -6,8 +6,7 @@ use siphasher::sip128::{Hasher128, SipHasher13};
 
 /// Type of a hashed value. Values of different types get unrelated hashes.
 #[derive(Clone, Copy)]
-#[allow(missing_docs, reason = "each variant is the name of what is hashed")]
-pub enum Domain {
+pub(crate) enum Domain {
     Local = 1,
     Envelope,
     Queue,
@@ -18,31 +17,14 @@ pub enum Domain {
     Effect,
     Bundle,
     Summary,
-    View,
-    Arrived,
     Program,
-}
-
-/// Random numbers that are the same in every run.
-pub struct Random(pub u64);
-
-impl Random {
-    /// Returns a number below `end`.
-    ///
-    /// # Panics
-    ///
-    /// If `end` is 0.
-    pub fn below(&mut self, end: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        usize::try_from(mix(self.0) % end as u64).expect("less than a usize")
-    }
 }
 
 /// Returns the 128-bit content hash of `value`.
 ///
 /// For a collection without order, callers add the hashes of its parts instead, so that replacing one part is an
 /// addition and a subtraction.
-pub fn content_hash<T: Hash + ?Sized>(sort: Domain, value: &T) -> u128 {
+pub(crate) fn content_hash<T: Hash + ?Sized>(sort: Domain, value: &T) -> u128 {
     let mut hasher = SipHasher13::new_with_keys(sort as u64, 0x7261_6674_6c61_6200);
     value.hash(&mut hasher);
     hasher.finish128().as_u128()

@@ -15,13 +15,11 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use stateright::actor::register::RegisterActor;
 use stateright::actor::register::RegisterMsg::{Get, GetOk, Internal, Put, PutOk};
 use stateright::actor::{Actor, Id, Network, Out, majority, model_peers};
 use stateright::{Rewrite, RewritePlan};
 
 use super::register::{self, RegisterModel, RequestId, Value, register_model};
-use raftlab_engine::{Property, System};
 
 /// Constants of a server.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -103,29 +101,6 @@ pub fn paxos(
         peers: model_peers(index, servers),
     };
     register_model((0..servers).map(server), clients, network)
-}
-
-/// The model of [`paxos()`] with efficient properties: each declares what it reads, so no states are built to evaluate
-/// them. States and verdicts do not change.
-#[derive(Clone)]
-pub struct Annotated(pub RegisterModel<PaxosActor>);
-
-impl System for Annotated {
-    type Actor = RegisterActor<PaxosActor>;
-    type Config = ();
-    type History = register::History;
-
-    fn model(&self) -> &RegisterModel<PaxosActor> {
-        &self.0
-    }
-
-    fn properties(&self) -> Vec<Property<Annotated>> {
-        register::annotated_properties(register::clients_of(&self.0))
-    }
-
-    fn has_boundary(&self) -> bool {
-        false
-    }
 }
 
 impl Actor for PaxosActor {

@@ -16,11 +16,9 @@ use std::iter::repeat_with;
 
 use stateright::Expectation;
 use stateright::actor::register::{RegisterActor, RegisterMsg};
-use stateright::actor::{Actor, ActorModel, Envelope, Id, Network};
+use stateright::actor::{Actor, ActorModel, Id, Network};
 use stateright::semantics::LinearizabilityTester;
 use stateright::semantics::register::Register;
-
-use raftlab_engine::{Property, Reads, System};
 
 /// A value in a register. Each client writes its own letter.
 pub type Value = char;
@@ -76,39 +74,6 @@ where
         )
 }
 
-/// Returns the properties of [`register_model`] in the form for `raftlab-engine`. Each declares what it reads: the
-/// history, or one message.
-pub(super) fn annotated_properties<S, I>(clients: usize) -> Vec<Property<S>>
-where
-    S: System<History = History, Actor: Actor<Msg = Message<I>>>,
-{
-    let read = |envelope: Envelope<&Message<I>>| match envelope.msg {
-        RegisterMsg::GetOk(_, value) => Some(*value).filter(|value| *value != Value::default()),
-        _ => None,
-    };
-    vec![
-        Property {
-            expectation: Expectation::Always,
-            name: "linearizable",
-            reads: Reads::History(Box::new(|history: &History| {
-                history.serialized_history().is_some()
-            })),
-        },
-        Property {
-            expectation: Expectation::Sometimes,
-            name: "value chosen",
-            reads: Reads::Message(Box::new(move |envelope| read(envelope).is_some())),
-        },
-        Property {
-            expectation: Expectation::Always,
-            name: "reads return written values",
-            reads: Reads::Message(Box::new(move |envelope| {
-                read(envelope).is_none_or(|value| is_written(value, clients))
-            })),
-        },
-    ]
-}
-
 /// Returns whether one of the clients writes this value. The first client writes A, the next one B.
 fn is_written(value: Value, clients: usize) -> bool {
     ('A'..).take(clients).any(|written| written == value)
@@ -124,7 +89,7 @@ fn values_read<I: Eq + Hash>(network: &Network<Message<I>>) -> impl Iterator<Ite
         })
 }
 
-pub(super) fn clients_of<S, I>(model: &RegisterModel<S>) -> usize
+fn clients_of<S, I>(model: &RegisterModel<S>) -> usize
 where
     S: Actor<Msg = Message<I>, Timer: Ord>,
     I: Clone + Debug + Ord + Hash,

@@ -21,7 +21,7 @@ use std::fmt;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash, Hasher};
 
 use stateright::actor::{Actor, ActorModel, ActorModelAction, ActorModelState, Network};
-use stateright::{Model, Path, Property};
+use stateright::{Model, Property};
 
 /// Maximum number of properties of a wrapped model.
 pub const PROPERTIES_MAX: usize = 16;
@@ -80,21 +80,6 @@ where
 
     fn next_state(&self, state: &Self::State, action: Self::Action) -> Option<Self::State> {
         self.0.next_state(&state.0, action).map(CompleteState)
-    }
-
-    fn format_action(&self, action: &Self::Action) -> String {
-        self.0.format_action(action)
-    }
-
-    fn format_step(&self, state: &Self::State, action: Self::Action) -> Option<String> {
-        self.0.format_step(&state.0, action)
-    }
-
-    fn as_svg(&self, path: Path<Self::State, Self::Action>) -> Option<String> {
-        // The only way to create a path of the wrapped model is to replay the actions.
-        let start = self.0.init_states().pop()?;
-        let path = Path::from_actions(&self.0, start, &path.into_actions())?;
-        self.0.as_svg(path)
     }
 
     fn properties(&self) -> Vec<Property<Self>> {

@@ -179,9 +179,8 @@ fn in_parts<S: System>(system: &S, case: Case, mode: Mode) -> Report<S> {
             mode,
             threads: 1 + parts % 3,
         };
-        let mut exploration = configure(system, case, setting)
-            .checkpoint(&directory, Duration::from_secs(60))
-            .model_id(());
+        let mut exploration =
+            configure(system, case, setting).checkpoint(&directory, Duration::from_secs(60));
         if parts > 0 {
             exploration = exploration.resume(&directory);
         }

@@ -7,6 +7,7 @@ pub mod lottery;
 pub mod random_system;
 pub mod step;
 pub mod survey;
+pub mod symmetric;
 pub mod walk;
 
 use std::hash::Hash;

@@ -9,8 +9,8 @@
 //! that is recorded unchanged; messages to and from actors that do not exist; an initial state outside the boundary;
 //! a boundary that reads every field.
 //!
-//! Not covered: panics in handlers, symmetry, and `Eventually` properties, on which stateright's verdicts are
-//! unsound. `Network::iter_all` is never called, because it does not terminate on an ordered network.
+//! Panics in handlers and symmetry are not covered. `Network::iter_all` is never called, because it does not terminate
+//! on an ordered network.
 
 mod history;
 mod notation;

@@ -39,8 +39,7 @@ where
     })
 }
 
-/// Like [`walk`], but calls `next` instead of [`Model::next_state`]. It can observe steps, or change them to simulate
-/// a bug.
+/// Like [`walk`], but calls `next` instead of [`Model::next_state`]. It can observe the steps.
 ///
 /// # Errors
 ///

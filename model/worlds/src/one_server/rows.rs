@@ -7,7 +7,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use raftlab_common::{Failure, Verdict};
+use raftlab_common::Failure;
 use raftlab_core::{
     Config, Entry, Features, Input, Limits, ReadId, ReadMode, Role, Rule, ServerId, Voters,
 };
@@ -133,11 +133,11 @@ impl ServerBounds {
             return Ok((states, Ending::Steps(violation.into())));
         }
 
-        let ending = match report.verdict() {
-            Verdict::Verified => Ending::Passed,
-            Verdict::Vacuous => Ending::Missed(WITNESS),
-            _ if states >= self.states_max() => Ending::Endless(report.growing),
-            _ => Ending::Stopped,
+        let ending = match report.limit {
+            None if report.discovery(WITNESS).is_some() => Ending::Passed,
+            None => Ending::Missed(WITNESS),
+            Some(_) if states >= self.states_max() => Ending::Endless(report.growing),
+            Some(_) => Ending::Stopped,
         };
         Ok((states, ending))
     }

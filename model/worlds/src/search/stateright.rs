@@ -181,7 +181,6 @@ fn measure_progress(checker: &impl Checker<RaftModel>, start: Instant, engine: E
         depth,
         bytes,
         elapsed: start.elapsed(),
-        ..Progress::default()
     }
 }
 

@@ -77,27 +77,6 @@ impl Tables {
         messages
     }
 
-    /// Calls `each` for every message that is in only one of two cells of an actor. Its second argument is true if the
-    /// message is in `new`, and false if it is in `old`. Only for duplicating networks.
-    #[inline]
-    pub fn each_difference(
-        &self,
-        actor: usize,
-        old: &Cell,
-        new: &Cell,
-        mut each: impl FnMut(u32, bool),
-    ) {
-        let words = old.inbox.len().max(new.inbox.len());
-        for (first_ordinal, index) in (0..).step_by(32).zip(0..words) {
-            let old_word = old.inbox.get(index).copied().unwrap_or(0);
-            let new_word = new.inbox.get(index).copied().unwrap_or(0);
-            for bit in bits(old_word ^ new_word) {
-                let message = self.arrivals[actor].message(first_ordinal + bit);
-                each(message, new_word >> bit & 1 == 1);
-            }
-        }
-    }
-
     /// Returns the numbers of the messages in a bit set of messages to `actor`.
     fn unpacked<'m>(&'m self, actor: usize, words: &'m [u32]) -> impl Iterator<Item = u32> + 'm {
         let messages = &self.arrivals[actor];

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 
 use super::{Machine, Tables};
 use crate::compile::global::{Effect, actor_index};
-use crate::compile::inbox::{Ignored, NetworkKind};
+use crate::compile::inbox::NetworkKind;
 use crate::compile::local::Event;
 use crate::store::hash::{Domain, content_hash};
 
@@ -13,10 +13,8 @@ use crate::store::hash::{Domain, content_hash};
 pub(crate) struct Reaction {
     /// Id of the step's `Effect`: its change to the global state, such as history and budgets. 0 means no change.
     pub effect: u32,
-    /// Bit set of the properties that the step, the new actor state or the sent messages violate or reach.
+    /// Bit set of the properties that the step or the new actor state violates or reaches.
     pub findings: u32,
-    /// Fairness class, if a property needs the state graph.
-    pub class: u32,
     pub kind: u8,
     pub cause: Option<u8>,
     pub is_crash: bool,
@@ -132,36 +130,6 @@ impl Tables {
         }
     }
 
-    /// Completes the `reaction` of an actor in state `local` that ignores the message `envelope`. With
-    /// [`Ignored::Skipped`], it remains a no-op. Otherwise it becomes a step that leaves the actor as it is.
-    pub fn ignore(&self, reaction: &mut Reaction, local: u32, envelope: u32) {
-        self.has_ignored.store(true, Ordering::Relaxed);
-        reaction.effect = match self.ignored {
-            Ignored::Skipped => return,
-            Ignored::Consumed => {
-                let arrived = self.records_arrivals.then_some(envelope);
-                self.effect_number(Effect {
-                    arrived,
-                    ..Effect::default()
-                })
-            }
-            Ignored::Recorded => {
-                let cause = None;
-                let news = None;
-                let sent = Vec::new();
-                let undeliverable = Vec::new();
-                self.effect(reaction.event, cause, news, sent, undeliverable)
-            }
-        };
-
-        // An ignored delivery uses no budget, like every other action that the actor ignores.
-        reaction.cause = None;
-        reaction.result = ReactionResult::Step {
-            local,
-            to_self: Box::default(),
-        };
-    }
-
     /// Returns the number of the effect that a reaction has on the global state. `cause` is the budget that the
     /// reaction uses, and `news` is its [observation](crate::System::observation). `undeliverable` are those of the
     /// `sent` messages whose receiver does not exist.
@@ -181,18 +149,11 @@ impl Tables {
         let remembers_last = self.network == NetworkKind::Set && self.remembers_last_message;
 
         // Leave out what the model does not record, so that as many steps as possible have the empty effect. `received`
-        // and `sent` are for the history. `arrived` and `due` are for liveness in a duplicating network, where a
-        // message that has arrived need not arrive again until it is sent again.
+        // and `sent` are for the history.
         self.effect_number(Effect {
             cause: cause.map(usize::from),
             news,
             received: delivered.filter(|_| records_history),
-            arrived: delivered.filter(|_| self.records_arrivals),
-            due: if self.records_arrivals {
-                sent.clone()
-            } else {
-                Vec::new()
-            },
             sent: if records_history { sent } else { Vec::new() },
             last: delivered.filter(|_| remembers_last),
             undeliverable,

@@ -9,7 +9,7 @@
 //!
 //! - An actor whose result depends on the iteration order of a hash map may repeat itself by chance.
 //! - A new actor state is compared with only a few others, to find equal states with different hashes.
-//! - Only properties of one actor or of one message are tested against the symmetries.
+//! - Only properties of one actor are tested against the symmetries.
 
 use std::fmt::Debug;
 use std::sync::atomic::Ordering;
@@ -46,7 +46,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         let repeated = self.answer(local, event, self.envelope_of(event));
         if !self.is_same(&repeated, answer) {
             self.tables.record_error(Error::NotDeterministic {
-                action: self.system.describe(&self.action(number, event)).1,
+                action: format!("{:?}", self.action(number, event)),
                 state: format!("{:?}", local.state),
                 results: [answer, &repeated].map(answer_text),
             });
@@ -59,18 +59,6 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
                 self.audit_symmetry(number, event, answer, self.permutation(sample));
             }
         }
-    }
-
-    /// Calls [`System::corrects_dead`] with all actor states and messages.
-    pub fn corrects_dead(&self) -> bool {
-        let locals = (0..self.tables.locals.len()).map(|number| self.local(number));
-        let states: Vec<_> = locals
-            .map(|local| (Id::from(local.actor), &*local.state))
-            .collect();
-        let messages: Vec<_> = (0..self.tables.envelopes.len())
-            .map(|number| self.envelope(number))
-            .collect();
-        self.system.corrects_dead(&states, &messages)
     }
 
     /// Runs an actor's code for an event, and catches its panic.
@@ -115,19 +103,13 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             self.record_asymmetry("renaming a state and back changes it", by, local);
         }
 
-        self.audit_renamed_properties(number, &permuted, event, by);
+        self.audit_renamed_properties(number, &permuted, by);
         self.audit_renamed_answer(number, &permuted, event, answer, by);
     }
 
     /// Tests that the properties have the same results for the actor state `number` as for `permuted`, which is that state
-    /// renamed `by` a permutation. If the event is a message, the same goes for that.
-    fn audit_renamed_properties(
-        &self,
-        number: u32,
-        permuted: &Local<S>,
-        event: Event,
-        by: &Permutation,
-    ) {
+    /// renamed `by` a permutation.
+    fn audit_renamed_properties(&self, number: u32, permuted: &Local<S>, by: &Permutation) {
         let findings = self
             .properties
             .of_local(Id::from(permuted.actor), &permuted.state);
@@ -137,17 +119,6 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
                 by,
                 self.local(number),
             );
-        }
-
-        if let Some(message) = event.envelope() {
-            let sent = self.envelope(message);
-            let findings = self
-                .properties
-                .of_message(&self.permuted_envelope(sent, by));
-            if findings != self.tables.envelopes.get(message).findings {
-                let what = "a property has another result for a message after renaming";
-                self.record_asymmetry(what, by, sent);
-            }
         }
     }
 
@@ -208,7 +179,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         let Event::Timeout(index) = event else {
             return Some(event);
         };
-        let timer = self.permuted_timer(&local.timers[index as usize], by);
+        let timer = self.system.permute_timer(&local.timers[index as usize], by);
         let place = permuted.timers.binary_search(&timer).ok()?;
         u32::try_from(place).ok().map(Event::Timeout)
     }
@@ -266,7 +237,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             .map(|&message| (model.record_msg_out, message));
         for (record, message) in received.chain(sent) {
             let by = self.permutation(u64::from(message));
-            let permute = |history: &S::History| self.permuted_history(history, by);
+            let permute = |history: &S::History| self.system.permute_history(history, by);
             let recorded = |history: &S::History, envelope: &Envelope<Msg<S>>| {
                 record(&model.cfg, history, borrowed(envelope)).unwrap_or(history.clone())
             };

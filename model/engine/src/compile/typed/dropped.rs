@@ -16,7 +16,7 @@ use stateright::actor::{Envelope, Id};
 use super::TypedModel;
 use crate::api::error::Error;
 use crate::api::symmetry::Permutation;
-use crate::api::system::{Action, Msg, System};
+use crate::api::system::{Msg, System};
 use crate::panics::catch;
 
 /// Result of the test.
@@ -257,11 +257,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             }
             self.system.note_not_dead(&local.state, envelope);
             result.error.get_or_insert_with(|| {
-                let Envelope { src, dst, msg } = envelope.clone();
-                let (_, action) = self
-                    .system
-                    .describe(&Action::<S>::Deliver { src, dst, msg });
-                Error::NotDead(format!("{action}\n  receiver: {:?}", local.state))
+                Error::NotDead(format!("{envelope:?}\n  receiver: {:?}", local.state))
             });
         }
     }

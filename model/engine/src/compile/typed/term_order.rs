@@ -316,15 +316,6 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             );
         }
 
-        if replies
-            .iter()
-            .any(|reply| self.violates(self.properties.of_message(reply)))
-        {
-            self.record_disorder(
-                "the reply to a message of an earlier term violates a property",
-                &(envelope, local),
-            );
-        }
         replies
     }
 

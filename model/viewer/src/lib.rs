@@ -1,9 +1,9 @@
-//! The viewer: one web page that plays an execution of a distributed system, in a single file that needs no network.
+//! The viewer: one web page that plays an execution of Raft, in a single file that needs no network.
 //!
 //! A [`Stream`] describes the execution: the servers, and one event after the other. [`page`] returns the page,
 //! and [`draw`] has formats that stand still: text, SVG and Mermaid.
 //!
-//! The JavaScript in `viewer/` runs without a build step. To embed the viewer in a page of your own, include [`STYLE`] and
+//! The JavaScript in `viewer/` runs without a build step. To embed the viewer in another page, include [`STYLE`] and
 //! the [`import_map`], and import `mount` from `#viewer/main.js`.
 
 pub mod annotate;
@@ -11,10 +11,6 @@ pub mod decision;
 pub mod draw;
 pub mod overview;
 pub mod stream;
-
-#[cfg(doctest)]
-#[doc = include_str!("../README.md")]
-struct Readme;
 
 use std::fmt::Write as _;
 

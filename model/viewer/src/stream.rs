@@ -40,9 +40,6 @@ pub struct Stream {
     /// Time that the viewer shows first. `None` means that of the last violation, or the start if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub focus: Option<u64>,
-    /// Number of events before those that repeat forever, if the execution ends in a loop.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub loop_start: Option<usize>,
     /// Names of the servers, in the order in which they are drawn.
     pub servers: Vec<String>,
     /// States of the servers before the first event, by name.
@@ -409,9 +406,6 @@ pub struct ServerState {
     /// True if the disk finishes no write.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub disk_stalled: bool,
-    /// State of a server that does not run Raft, as lines such as `holder: 2`. Shown instead of everything above.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub fields: Vec<String>,
 }
 
 /// Progress of a follower, as far as its leader knows.
@@ -457,20 +451,6 @@ impl Role {
             Role::PreCandidate => "pre-candidate",
             Role::Candidate => "candidate",
             Role::Leader => "leader",
-        }
-    }
-
-    /// Returns the role that this name contains, such as `StateLeader` or `PreCandidate`. By default, a server is a
-    /// follower.
-    pub fn named(name: &str) -> Role {
-        if name.contains("PreCandidate") {
-            Role::PreCandidate
-        } else if name.contains("Candidate") {
-            Role::Candidate
-        } else if name.contains("Leader") {
-            Role::Leader
-        } else {
-            Role::Follower
         }
     }
 }

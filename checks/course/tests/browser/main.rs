@@ -12,8 +12,6 @@ use std::fs;
 
 use page::{END, HOME, LAPTOP, LEFT, Lab, PHONE, PROJECTOR, Page, Window};
 use raftlab_scenario::plan::Plan;
-use raftlab_viewer::stream::Stream;
-use raftlab_worlds::trace::Trace;
 use serde_json::{Value, json};
 
 /// Runs a test in a window of this size, and then checks the browser's console for errors.
@@ -184,29 +182,6 @@ fn open_counterexamples(page: &Page, check: fn(&Page)) {
         page.see(&format!("“{}” is violated", entry.property));
         check(page);
     }
-}
-
-#[test]
-fn an_execution_that_ends_in_a_loop_plays_it_again() {
-    in_window(LAPTOP, &Lab::file(), |lab, page| {
-        let trace = include_str!("../../../../counterexamples/rules/persist-vote.trace");
-        let trace = Trace::parse(trace).expect("a trace");
-        let stream = Stream {
-            loop_start: Some(5),
-            ..trace.stream(&trace.replay().expect("an execution"))
-        };
-        let file = lab.dir.path().join("loop.html");
-        fs::write(&file, raftlab_viewer::page(&stream)).expect("a file");
-
-        page.visit(&format!("file://{}", file.display()));
-        page.see("↺ loop");
-        page.press(END);
-        page.press(LEFT);
-        page.press(" ");
-        for step in [7, 6, 7] {
-            page.see(&format!("step {step} of 7"));
-        }
-    });
 }
 
 fn seven_servers_fit_on_one_screen(_: &Lab, page: &Page) {

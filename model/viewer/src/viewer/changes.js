@@ -19,7 +19,7 @@ const NEW_ROLE = {
  * @param {ServerState} after
  */
 export function changeText(name, before, after) {
-  const phrases = after.fields ? fieldChanges(before, after) : raftChanges(name, before, after);
+  const phrases = changePhrases(name, before, after);
   if (phrases.length === 0) return "";
 
   const last = phrases.pop();
@@ -41,14 +41,8 @@ export function changedWrite(before, after) {
   return appended ? writeText(appended) : "";
 }
 
-/** Returns the changes of a server that does not run Raft, and so has only fields. */
-function fieldChanges(before, after) {
-  const changed = after.fields.filter((field) => !before.fields?.includes(field));
-  return changed.length ? [`now has ${changed.join(", ")}`] : [];
-}
-
-/** Returns a phrase for each change of the Raft server `name`, such as "votes for n1". */
-function raftChanges(name, before, after) {
+/** Returns a phrase for each change of the server `name`, such as "votes for n1". */
+function changePhrases(name, before, after) {
   // Every server restarts as a follower that does not know commitIndex, which is not worth saying.
   // So after a restart, pretend that the role is unchanged, and do not mention a lower commitIndex.
   const isRestart = before.status === "down" && statusOf(after) === "running";

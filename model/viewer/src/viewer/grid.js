@@ -75,15 +75,14 @@ export class Grid {
     this.#timeline = timeline;
     this.#introduced = introduced;
     this.#strip = new Strip(timeline);
-    this.isRaft = !Object.values(timeline.states[0]).some((state) => state.fields);
     const hasCards = introduced.has("commit") || !introduced.has("role");
     this.element = html(
       "div",
       { class: "rv-logs" },
       this.#table,
-      this.isRaft && hasCards && this.#decision,
-      this.isRaft && this.#strip.element,
-      this.isRaft && legend(introduced),
+      hasCards && this.#decision,
+      this.#strip.element,
+      legend(introduced),
     );
   }
 
@@ -91,11 +90,6 @@ export class Grid {
   draw(moment, decision) {
     this.#moment = moment;
     const servers = this.#timeline.serversAt(moment);
-    if (!this.isRaft) {
-      this.#table.replaceChildren(...servers.map(({ name, state }) => this.#fields(name, state)));
-      return;
-    }
-
     this.#strip.draw(moment, this.#introduced.focus.includes("time"));
     const isShown = decision && isUnderstood(decision, this.#introduced);
     this.#decision.replaceChildren(isShown ? comparisonCard(decision, this.#introduced) : "");
@@ -175,16 +169,6 @@ export class Grid {
 
   #setTracks(tracks) {
     this.#table.style.setProperty("--columns", tracks.join(" "));
-  }
-
-  /** Returns the state of a server that does not run Raft, with the last changes highlighted. */
-  #fields(name, { fields = [] }) {
-    const previous = Math.max(this.#moment - 1, 0);
-    const before = this.#timeline.statesAt(previous)[name].fields ?? [];
-    const items = fields.map((field) =>
-      html("span", { class: !before.includes(field) && "rv-lit" }, field),
-    );
-    return html("p", { class: "rv-fields" }, html("b", {}, name), items);
   }
 
   #scrollToNewest() {

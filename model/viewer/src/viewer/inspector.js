@@ -66,7 +66,7 @@ export class Inspector {
   /** Returns the state of the server as pairs of a label and a value. */
   #factsAt(moment) {
     const state = this.#timeline.statesAt(moment)[this.#server];
-    const facts = state.fields ? state.fields.map(fieldFact) : raftFacts(state, this.#server);
+    const facts = serverFacts(state, this.#server);
     return facts.filter(([, value]) => value);
   }
 
@@ -79,17 +79,11 @@ export class Inspector {
   }
 }
 
-/** Splits a field such as `holder: 2` into its label and its value. */
-function fieldFact(field) {
-  const match = /^(\w+): (.*)$/s.exec(field);
-  return match ? [match[1], match[2]] : ["state", field];
-}
-
 /**
- * Returns the facts about a Raft server. Those that do not apply have an empty value.
+ * Returns the facts about a server. Those that do not apply have an empty value.
  * @param {ServerState} state
  */
-function raftFacts(state, name) {
+function serverFacts(state, name) {
   const { disk } = state;
   const entries = state.log.map(({ index, term, kind, value, change }) =>
     kind === "no-op" ? `${index}@${term}` : `${index}@${term}=${change?.text ?? value}`,

@@ -240,7 +240,7 @@ export class LaneDrawing {
       const height = BAR_HEIGHTS[state.role];
       const y = this.#laneY.get(name) - height / 2;
       const bar = svg("rect", { x: left, y, width: Math.max(right - left - 1, 1), height, rx: 2 });
-      const title = state.fields ? name : `${name}: ${state.role} term ${state.term}`;
+      const title = `${name}: ${state.role} term ${state.term}`;
       bars.push(svg("g", look, tooltip(title), bar));
 
       const label = this.#periodLabel(period);
@@ -429,7 +429,6 @@ export class LaneDrawing {
  * @param {ServerState | null} previous The server's state in the period before.
  */
 function periodTexts(state, previous) {
-  if (state.fields) return [];
   if (state.status) return [state.status];
 
   // Followers are the usual case, and so are not named. Only a leader repeats a known term.

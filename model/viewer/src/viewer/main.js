@@ -3,7 +3,7 @@
 /** @import { Preview, Selection } from "#viewer/stage.js" */
 /** @import { Message, Stream, StreamEvent } from "#viewer/stream.js" */
 import { Curves } from "#viewer/curves.js";
-import { classes, html } from "#viewer/dom.js";
+import { html } from "#viewer/dom.js";
 import { EventList, describeEvent, summarizeEvent } from "#viewer/events.js";
 import { Grid } from "#viewer/grid.js";
 import { Inspector } from "#viewer/inspector.js";
@@ -324,14 +324,10 @@ export class Viewer {
       fullOutput(this.#timeline),
     );
 
-    // A plain model has no actors or messages to draw. The stream presents its whole state as
-    // that of a single server.
-    const hasMessages = stream.in_flight || stream.events.some((event) => event.sent);
-    const isPlain = !this.#grid.isRaft && stream.servers.length === 1 && !hasMessages;
     const content = this.#options.isEmbedded
       ? this.#screen
       : [headline(stream), this.#screen, this.lists];
-    this.#root = html("div", { class: classes("rv", isPlain && "rv-plain") }, content);
+    this.#root = html("div", { class: "rv" }, content);
   }
 
   #listen() {

@@ -22,8 +22,6 @@ const MARK_DISTANCE = 0.035;
 
 /** Remaining playback time at which more events are requested, in milliseconds. */
 const LOOKAHEAD_MS = 1500;
-/** Playback time for which the last event of a loop is shown, in milliseconds. */
-const LOOP_REST_MS = 1200;
 /** Maximum time that one frame plays, so that nothing is skipped after the tab was hidden. */
 const FRAME_MS_MAX = 100;
 /** Remaining playback time for which a player that keeps up is twice as fast, in milliseconds. */
@@ -41,8 +39,6 @@ export class Player {
   #places = [];
   /** Position in the film, in milliseconds. */
   #position = 0;
-  /** Playback time for which the last event of a loop has been shown, in milliseconds. */
-  #rested = 0;
   #frameRequest = 0;
   #lastFrameTime = null;
 
@@ -119,12 +115,6 @@ export class Player {
     if (hasFewCommits) kindsAbove.push("commit");
     this.#marksAbove.replaceChildren(...this.#marks(kindsAbove));
     this.#marksBelow.replaceChildren(...this.#marks(["fault"]));
-
-    const loopStart = timeline.stream.loop_start;
-    if (loopStart !== undefined) {
-      const style = `left: ${(100 * this.#places[loopStart]) / length}%`;
-      this.#marksBelow.prepend(html("span", { class: "rv-loop", style }, "↺ loop"));
-    }
   }
 
   /** Shows a moment. If the film is playing, it continues from there. */
@@ -223,9 +213,7 @@ export class Player {
     if (moment !== this.moment) this.#draw(moment);
 
     const isAtEnd = moment === timeline.last;
-    if (isAtEnd && timeline.stream.loop_start !== undefined) {
-      this.#repeatLoop(played);
-    } else if (violation !== null || (isAtEnd && !onMore)) {
+    if (violation !== null || (isAtEnd && !onMore)) {
       this.pause();
     } else {
       const remaining = times[timeline.last] - this.#position;
@@ -255,20 +243,6 @@ export class Player {
     const part = 1 - (arrival - this.#position) / travelTime;
     if (part > 0) this.#hooks.travel(part);
     if (hasClock) this.#slider.value = String(this.#position);
-  }
-
-  /** Rests at the end of a loop for a while, and then returns to its start. */
-  #repeatLoop(played) {
-    this.#rested += played;
-    if (this.#rested < LOOP_REST_MS) return;
-    this.#rested = 0;
-
-    // The start is the same state as the end, so it needs no time to be read again.
-    const { film, stream } = this.#timeline;
-    const start = stream.loop_start;
-    const departure = film.times[start + 1] - film.travelTime(start + 1);
-    this.#position = Math.max(film.times[start], departure);
-    this.#draw(start);
   }
 
   #draw(moment) {

@@ -34,7 +34,6 @@ export function serverLook(state, introduced) {
 export function serverDisc(name, state, introduced) {
   const halo = svg("circle", { class: "rv-halo", r: RADIUS + 10 });
   const disc = svg("circle", { class: "rv-disc", r: RADIUS });
-  if (state.fields) return [halo, disc, textInDisc(name, { y: 6, size: 18 })];
 
   const showsRole = introduced.has("role") || statusOf(state) !== "running";
   const role = showsRole ? roleName(state, name) : "";

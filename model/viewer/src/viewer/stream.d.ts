@@ -132,8 +132,7 @@ members: string | null,
 voters: Array<string>,
 learners: Array<string>,
 status: Status,
-disk_stalled: boolean,
-fields: Array<string>, }
+disk_stalled: boolean, }
 
 export type Status = "running" | "paused" | "down";
 
@@ -145,7 +144,6 @@ about?: string,
 verdict?: Badge | null,
 unit: Unit,
 focus?: number | null,
-loop_start?: number | null,
 servers: Array<string>,
 initial: { [key in string]: ServerState },
 in_flight?: Array<Message>,

@@ -129,8 +129,6 @@ export function violationText({ property, text }) {
  * @param {ServerState} state
  */
 export function serverText(name, state) {
-  if (state.fields) return `${name}: ${state.fields.join(", ")}`;
-
   const entries = state.log.map(
     ({ index, term, durable }) => `${index} of term ${term}${durable ? "" : ", not on disk"}`,
   );

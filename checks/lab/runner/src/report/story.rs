@@ -45,7 +45,6 @@ impl Report {
         let heading = Heading::of(self);
         let windows = self.analysis.fault_windows.iter();
         let mut stream = Stream {
-            loop_start: None,
             schema: stream::SCHEMA.to_string(),
             title: heading.title,
             verdict: Some(Badge {

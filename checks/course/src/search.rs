@@ -346,12 +346,6 @@ fn on_stage(scenario: &str, setup: Setup, cancel: &Cancel) -> Result<Setup, Refu
         cluster.finish()
     })?;
 
-    if matches!(run.journals, Journals::Clusters(_)) {
-        return Err(Refused::new(
-            "The model checker cannot continue this session, because an operator has replaced its first cluster. Go back \
-             to a moment before that.",
-        ));
-    }
     let Journals::Inputs(inputs) = run.journals else {
         return Ok(setup);
     };

@@ -2,8 +2,7 @@
 //!
 //! Each cluster has faults for a while, under load. Then everything is repaired, and the cluster must recover. The run is
 //! judged as any other. A failure is shrunk, and written as a scenario file that repeats it exactly.
-//! Each seed also tests the state machine alone ([`store`]), and one replica alone ([`one_replica`]). Some seeds have a
-//! second run, in which an operator works on the cluster.
+//! Each seed also tests the state machine alone ([`store`]), and one replica alone ([`one_replica`]).
 
 pub mod store;
 pub mod trial;
@@ -19,7 +18,6 @@ use raftlab_common::{Failure, Verdict, exit};
 use raftlab_model::{HostBug, Weakening, catch_panic, located_panic_message};
 use raftlab_runner::one_replica::{self, WITNESSES, Walk};
 use raftlab_runner::simulated::host_bugs::simulated;
-use raftlab_runner::simulated::procedure_bugs::ProcedureBug;
 use raftlab_runner::simulated::spec;
 use raftlab_scenario::Scenario;
 use raftlab_scenario::Time;
@@ -41,9 +39,6 @@ const ONLY_A_SAMPLE: &str = "no violation in this random sample";
 /// One in this many runs is repeated, to make sure that the result is the same.
 const REPEATED: u64 = 20;
 
-/// Every seed that is a multiple of this has a second run, with procedures of an operator.
-const PROCEDURES_EVERY: u64 = 4;
-
 /// Number of walks of one replica for each seed.
 const WALKS: u64 = 2;
 
@@ -57,7 +52,7 @@ const CHUNK: usize = 64;
 /// Arguments of `raftlab random`.
 #[derive(Clone, Debug, Args)]
 pub struct RandomArgs {
-    /// Number of seeds to try, counting up from --seed. Some seeds get a second run, which simulates maintenance such as restoring a backup
+    /// Number of seeds to try, counting up from --seed
     #[arg(long, value_name = "N", default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     pub seeds: u64,
     /// How long to inject faults in each run
@@ -71,16 +66,12 @@ pub struct RandomArgs {
     pub no_shrink: bool,
     /// Disable this rule of Raft, and count how many seeds it takes to find a violation
     ///
-    /// You can also name a known bug to inject. `all` tries each rule and bug in turn, and `procedures` tries each bug in
-    /// maintenance procedures, such as restoring a backup. If you name only one rule or bug, the failing scenario is saved.
+    /// You can also name a known bug to inject. `all` tries each rule and bug in turn. If you name only one rule or
+    /// bug, the failing scenario is saved.
     #[arg(long, value_name = "RULE", num_args = 1..)]
     pub without: Option<Vec<String>>,
-    /// Simulate an operator in every run, who takes and restores backups, moves and adds servers, and brings back old
-    /// machines. By default, only every fourth seed has such a run, in addition to its ordinary one
-    #[arg(long, hide_short_help = true)]
-    pub procedures: bool,
     /// Where the servers run. On real processes, there is a single run, in real time
-    #[arg(long, value_enum, default_value_t, value_name = "WHERE", conflicts_with_all = ["seeds", "shard", "no_shrink", "without", "procedures"])]
+    #[arg(long, value_enum, default_value_t, value_name = "WHERE", conflicts_with_all = ["seeds", "shard", "no_shrink", "without"])]
     pub on: BackendKind,
     /// Changes to the clusters.
     #[command(flatten)]
@@ -102,17 +93,11 @@ struct Failed {
 #[derive(Default)]
 struct Played {
     walks: Vec<Walk>,
-    trials: Vec<Trial>,
-    /// True if each plan was played twice, to compare the results.
+    /// Run of the seed's plan. `None` if an earlier test has failed.
+    trial: Option<Trial>,
+    /// True if the plan was played twice, to compare the results.
     is_repeated: bool,
     failed: Option<Failed>,
-}
-
-/// A disabled rule or an injected bug that a search should notice.
-#[derive(Clone, Copy)]
-enum Planted {
-    OfModel(&'static Counterexample),
-    OfProcedure(ProcedureBug),
 }
 
 /// Totals of all runs.
@@ -134,8 +119,6 @@ pub struct Tally {
     pub faults: BTreeMap<String, u64>,
     /// Number of requests that servers handled, by their names in the API.
     requests: BTreeMap<String, u64>,
-    /// Number of an operator's procedures, by their verbs.
-    procedures: BTreeMap<String, u64>,
     /// Number of runs that reached each rare moment.
     moments: BTreeMap<String, u64>,
     /// Number of runs in which each property was checked.
@@ -252,9 +235,6 @@ impl RandomArgs {
         if let Some(shard) = shard {
             command.extend([format!(" --shard {shard}")]);
         }
-        if self.procedures {
-            command += " --procedures";
-        }
         command + &self.settings.to_string()
     }
 }
@@ -265,7 +245,7 @@ impl RandomArgs {
 fn search(
     args: &RandomArgs,
     first: u64,
-    without: Option<Planted>,
+    without: Option<&Counterexample>,
     progress: impl Fn() + Sync,
 ) -> (Tally, Option<Failed>) {
     let seeds: Vec<u64> = args
@@ -289,7 +269,7 @@ fn search(
 fn play_until_failure(
     args: &RandomArgs,
     seeds: &[u64],
-    without: Option<Planted>,
+    without: Option<&Counterexample>,
     progress: impl Fn() + Sync,
 ) -> Vec<Played> {
     let has_failed = AtomicBool::new(false);
@@ -315,8 +295,8 @@ fn play_until_failure(
     played.collect::<BTreeMap<_, _>>().into_values().collect()
 }
 
-/// Tests the store and one replica with a seed, and then plays the seed's plans, up to the first problem.
-fn play(args: &RandomArgs, seed: u64, without: Option<Planted>) -> Played {
+/// Tests the store and one replica with a seed, and then plays the seed's plan, up to the first problem.
+fn play(args: &RandomArgs, seed: u64, without: Option<&Counterexample>) -> Played {
     let mut played = Played::default();
     if without.is_none() {
         if let Err(mismatch) = store::check(seed) {
@@ -331,22 +311,20 @@ fn play(args: &RandomArgs, seed: u64, without: Option<Planted>) -> Played {
         played.is_repeated = seed.is_multiple_of(REPEATED);
     }
 
-    for plan in plans(args, seed, without) {
-        let mut trial = Trial::of(&plan, played.is_repeated);
-        let problem = trial.problem.take();
-        played.trials.push(trial);
+    let plan = plan(args, seed, without);
+    let mut trial = Trial::of(&plan, played.is_repeated);
+    let problem = trial.problem.take();
+    played.trial = Some(trial);
 
-        // A planted defect counts as found only if a property is violated.
-        if let Some(problem) = problem
-            && (without.is_none() || problem.verdict == Verdict::Violated)
-        {
-            played.failed = Some(Failed {
-                seed,
-                plan: Some(plan),
-                problem,
-            });
-            break;
-        }
+    // A planted defect counts as found only if a property is violated.
+    if let Some(problem) = problem
+        && (without.is_none() || problem.verdict == Verdict::Violated)
+    {
+        played.failed = Some(Failed {
+            seed,
+            plan: Some(plan),
+            problem,
+        });
     }
     played
 }
@@ -365,39 +343,24 @@ impl Played {
     }
 }
 
-/// Returns the plans of a seed. A planted defect is tried only in the kind of run that is made for it.
-fn plans(args: &RandomArgs, seed: u64, without: Option<Planted>) -> Vec<Plan> {
-    let is_operated_seed = seed.is_multiple_of(PROCEDURES_EVERY);
-    let (has_ordinary_run, has_operated_run) = match without {
-        _ if args.procedures => (false, true),
-        None => (true, is_operated_seed),
-        Some(Planted::OfModel(_)) => (true, false),
-        Some(Planted::OfProcedure(_)) => (false, is_operated_seed),
+/// Returns the plan of a seed, with the defect `without` planted in its servers.
+fn plan(args: &RandomArgs, seed: u64, without: Option<&Counterexample>) -> Plan {
+    let mut plan = Plan::simulated(seed, args.duration);
+    plan.flags += &spaced(&args.settings.flags());
+    let Some(planted) = without else {
+        return plan;
     };
 
-    let mut plans = Vec::new();
-    if has_ordinary_run {
-        plans.push(Plan::simulated(seed, args.duration));
+    plan.flags.extend([" --without ", planted.name]);
+    // A server with a planted host bug also runs without its guard against lost data. Losing its data would then
+    // violate a property whatever the bug is, so the plan must not do that. The exception is `WipedServerReturns`,
+    // which is about exactly such a loss.
+    if let Weakening::HostBug(bug) = planted.weakening
+        && bug != HostBug::WipedServerReturns
+    {
+        plan.loss = None;
     }
-    if has_operated_run {
-        plans.push(Plan::with_procedures(seed, args.duration));
-    }
-
-    for plan in &mut plans {
-        plan.flags += &spaced(&args.settings.flags());
-        if let Some(planted) = without {
-            plan.flags.extend([" --without ", planted.name()]);
-        }
-        // A server with a planted host bug also runs without its guard against lost data. Losing its data would then
-        // violate a property whatever the bug is, so the plan must not do that. The exception is `WipedServerReturns`,
-        // which is about exactly such a loss.
-        if let Some(bug) = without.and_then(Planted::host_bug)
-            && bug != HostBug::WipedServerReturns
-        {
-            plan.loss = None;
-        }
-    }
-    plans
+    plan
 }
 
 fn print_problem(problem: &Problem, console: &Console) {
@@ -440,15 +403,7 @@ fn table(
     common: &Common,
     console: &Console,
 ) -> Result<u8, Failure> {
-    let rows = Planted::all_named(names)?;
-    if args.procedures
-        && let Some(planted) = rows.iter().find(|planted| planted.host_bug().is_some())
-    {
-        let name = planted.name();
-        return Err(Failure::usage(format!(
-            "hosts without {name} also have no guard against lost data, which procedures need: leave out --procedures"
-        )));
-    }
+    let rows = defects_named(names)?;
 
     let print = |name: &str, seeds: &str, property: &str| {
         console.print(&fit(&format!("{name:30} {seeds:>6}  {property}\n")));
@@ -458,10 +413,8 @@ fn table(
     let mut tried = 0;
     let mut found = 0;
     for planted in &rows {
-        let name = planted.name();
-        if let Planted::OfModel(counterexample) = planted
-            && simulated(counterexample).is_err()
-        {
+        let name = planted.name;
+        if simulated(planted).is_err() {
             print(name, "–", "not simulated");
             continue;
         }
@@ -494,45 +447,19 @@ fn table(
     })
 }
 
-impl Planted {
-    /// Returns the defects that the values of `--without` stand for.
-    fn all_named(names: &[String]) -> Result<Vec<Planted>, Failure> {
-        if names == ["all"] {
-            return Ok(gallery::all().map(Planted::OfModel).collect());
-        }
-        if names == ["procedures"] {
-            let bugs = ProcedureBug::ALL.iter().copied();
-            return Ok(bugs.map(Planted::OfProcedure).collect());
-        }
-        names.iter().map(|name| Planted::named(name)).collect()
+/// Returns the disabled rules and injected bugs that the values of `--without` stand for.
+fn defects_named(names: &[String]) -> Result<Vec<&'static Counterexample>, Failure> {
+    if names == ["all"] {
+        return Ok(gallery::all().collect());
     }
 
-    fn named(name: &str) -> Result<Planted, Failure> {
-        if let Some(bug) = ProcedureBug::named(name) {
-            return Ok(Planted::OfProcedure(bug));
-        }
+    let mut defects = Vec::new();
+    for name in names {
         let counterexample = gallery::find(name)?;
         simulated(counterexample)?;
-        Ok(Planted::OfModel(counterexample))
+        defects.push(counterexample);
     }
-
-    /// Returns the bug of the host, if the defect is one.
-    fn host_bug(self) -> Option<HostBug> {
-        if let Planted::OfModel(counterexample) = self
-            && let Weakening::HostBug(bug) = counterexample.weakening
-        {
-            Some(bug)
-        } else {
-            None
-        }
-    }
-
-    fn name(self) -> &'static str {
-        match self {
-            Planted::OfModel(counterexample) => counterexample.name,
-            Planted::OfProcedure(bug) => bug.name(),
-        }
-    }
+    Ok(defects)
 }
 
 impl Tally {
@@ -545,7 +472,7 @@ impl Tally {
                 *self.witnesses.entry(witness.into()).or_default() += 1;
             }
         }
-        for trial in played.trials {
+        if let Some(trial) = played.trial {
             self.add_trial(trial, played.is_repeated);
         }
         played.failed
@@ -563,9 +490,6 @@ impl Tally {
         }
         for (request, count) in trial.requests {
             *self.requests.entry(request.into()).or_default() += count;
-        }
-        for (verb, count) in trial.procedures {
-            *self.procedures.entry(verb).or_default() += count;
         }
         for moment in trial.moments {
             *self.moments.entry(moment).or_default() += 1;
@@ -591,13 +515,10 @@ impl Tally {
         (Verdict::Vacuous, lack)
     }
 
-    /// Prints how often each fault, request, procedure, rare moment and property occurred.
+    /// Prints how often each fault, request, rare moment and property occurred.
     fn print_counts(&self, console: &Console) {
         console.print(&format!("faults  {}\n", counts(&self.faults)));
         console.print(&format!("API     {}\n", counts(&self.requests)));
-        if !self.procedures.is_empty() {
-            console.print(&format!("ops     {}\n", counts(&self.procedures)));
-        }
         console.print(&format!("moments {}\n", counts(&self.moments)));
         let events = grouped(self.events);
         console.print(&format!("replica {events} events without a cluster\n"));

@@ -129,14 +129,14 @@ fn a_trimmed_run_keeps_its_monitoring_and_cannot_be_judged_again() {
 }
 
 #[test]
-fn the_journals_of_several_clusters_are_compressed() {
+fn journals_that_are_large_together_are_compressed() {
     // Only both journals together are large enough.
     let bytes = 3_000_000;
     let dir = TempDir::new().unwrap();
-    let journals = ["cluster-1", "cluster-2"].map(|cluster| {
-        let cluster = dir.path().join(directory::JOURNALS).join(cluster);
-        fs::create_dir_all(&cluster).unwrap();
-        let journal = cluster.join("n1-1.journal");
+    let folder = dir.path().join(directory::JOURNALS);
+    fs::create_dir_all(&folder).unwrap();
+    let journals = ["n1-1.journal", "n2-1.journal"].map(|name| {
+        let journal = folder.join(name);
         fs::File::create(&journal).unwrap().set_len(bytes).unwrap();
         journal
     });

@@ -7,7 +7,6 @@ use raftlab::random::trial::{Problem, Trial, shrink};
 use raftlab::random::{Tally, store};
 use raftlab_runner::one_replica::WITNESSES;
 use raftlab_runner::report::Check;
-use raftlab_runner::simulated::procedure_bugs::ProcedureBug;
 use raftlab_runner::{Report, Setup, Verdict, simulate};
 use raftlab_scenario::Scenario;
 use raftlab_scenario::plan::{LOSSES, Plan};
@@ -84,83 +83,6 @@ fn a_server_that_has_lost_data_is_noticed_unless_the_hosts_check_for_it() {
             "{loss:?}"
         );
     }
-}
-
-/// Returns the properties whose violation shows the harm that a bug does.
-fn harm_of(bug: ProcedureBug) -> &'static [&'static str] {
-    match bug {
-        ProcedureBug::RememberPeers => &["linearizability", "complete backups"],
-        ProcedureBug::FoundingId | ProcedureBug::OnlyMembersAccuse => {
-            &["a server fails only because of a fault"]
-        }
-        ProcedureBug::DurableRefusal => &["linearizability"],
-        ProcedureBug::RestoredLogRequired | ProcedureBug::FreshSessionIds => {
-            &["linearizability", "possible replies"]
-        }
-        ProcedureBug::NewestAddressWins => &["a cluster works after a move"],
-    }
-}
-
-#[test]
-#[ignore = "slow"]
-fn random_runs_find_each_bug_in_a_procedure_and_pass_without_it() {
-    for bug in ProcedureBug::ALL {
-        let shows_harm = |plan: &Plan| {
-            let problem = Trial::of(&without(bug.name(), plan.clone()), false).problem;
-            problem.is_some_and(|problem| harm_of(*bug).contains(&problem.property.as_str()))
-        };
-        // These are the seeds that have procedures in `raftlab random --seed 1`.
-        let mut plans = (4..=200)
-            .step_by(4)
-            .map(|seed| Plan::with_procedures(seed, Duration::from_secs(20)));
-        let plan = plans
-            .find(shows_harm)
-            .unwrap_or_else(|| panic!("no seed finds {bug:?}"));
-
-        assert_eq!(
-            Trial::of(&plan, false).problem,
-            None,
-            "seed {} without {bug:?}",
-            plan.seed
-        );
-    }
-}
-
-/// In this plan, a majority returns with empty disks after two clusters have had the same initial members.
-#[test]
-fn the_operator_stops_an_old_cluster_that_empty_servers_would_take_for_their_own() {
-    let plan = Plan::with_procedures(216, Duration::from_secs(20));
-    assert_eq!(Trial::of(&plan, false).problem, None);
-}
-
-/// In this plan, a late copy of a message arrives just after its receiver has started from an old copy of its disk.
-#[test]
-fn an_old_message_does_not_get_past_the_guard_against_lost_data() {
-    let plan = Plan::with_procedures(5744, Duration::from_secs(20));
-    assert_eq!(Trial::of(&plan, false).problem, None);
-}
-
-#[test]
-#[ignore = "slow"]
-fn the_printed_command_repeats_a_failure_with_several_clusters() {
-    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("random-procedures");
-    let _ = std::fs::remove_dir_all(&dir);
-    std::fs::create_dir_all(&dir).unwrap();
-    let raftlab = |args: &[&str]| crate::lab().current_dir(&dir).args(args).output().unwrap();
-
-    let found = raftlab(&["random", "--without", "restored-log-required"]);
-    assert!(found.status.success(), "{found:?}");
-    let printed = String::from_utf8_lossy(&found.stdout);
-    let repeat = printed
-        .lines()
-        .find_map(|line| line.strip_prefix("repeat  raftlab "))
-        .unwrap();
-
-    let violated = Some(Verdict::Violated.exit().into());
-    let again = raftlab(&repeat.split(' ').collect::<Vec<_>>());
-    assert_eq!(again.status.code(), violated, "{again:?}");
-    let from_files = raftlab(&["report", "runs/latest"]);
-    assert_eq!(from_files.status.code(), violated, "{from_files:?}");
 }
 
 #[test]

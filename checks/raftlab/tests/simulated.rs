@@ -153,7 +153,7 @@ fn random_runs_violate_nothing() {
     let text = String::from_utf8_lossy(&output.stdout);
     assert_eq!(output.status.code(), Some(0), "{text}");
     assert!(
-        text.starts_with("seed    0\n") && text.contains("80 runs, 8 of them twice"),
+        text.starts_with("seed    0\n") && text.contains("64 runs, 4 of them twice"),
         "{text}"
     );
     assert!(text.trim_end().ends_with("--seed 0"), "{text}");
@@ -182,12 +182,6 @@ fn random_runs_violate_nothing() {
         "power_cut",
     ] {
         assert!(count(faults, &format!("{fault} ")) > 0, "{fault}: {faults}");
-    }
-    for procedure in ["save-backup", "restore", "new-cluster", "relocate", "boot"] {
-        assert!(
-            count(faults, &format!("{procedure} ")) > 0,
-            "{procedure}: {faults}"
-        );
     }
     for recovery in [
         "does not disrupt the leader ",
@@ -488,8 +482,7 @@ fn shards_share_all_seeds() {
             .find_map(|line| line.split_once(" runs").map(|(runs, _)| runs.to_string()));
         runs.unwrap().parse::<u64>().unwrap()
     });
-    // Seed 4 has a second run, with procedures.
-    assert_eq!(parts, [4, 3 + 1]);
+    assert_eq!(parts, [4, 3]);
     let output = lab(&["random", "--shard", "3/2"]);
     assert_eq!(output.status.code(), Some(2));
     wording(all_output(&output));

@@ -133,8 +133,6 @@ struct Client {
     session: Option<Session>,
     /// Number of requests for a session that this client has sent.
     opens_sent: usize,
-    /// True if its session may be one of an earlier cluster.
-    has_changed_cluster: bool,
     in_progress: Option<InProgress>,
     options: ClientOptions,
 }
@@ -296,14 +294,6 @@ impl Clients {
         id
     }
 
-    /// Lets all clients use these servers of a new cluster. They keep their sessions, and go on with their requests.
-    pub fn move_to_cluster(&mut self, servers: &[ServerId]) {
-        self.servers = servers.to_vec();
-        for client in self.all.values_mut() {
-            client.has_changed_cluster = true;
-        }
-    }
-
     /// Starts a request that times out after `timeout`, including all retries. A request that the client was still
     /// working on is dropped.
     pub fn start_request(
@@ -365,7 +355,7 @@ impl Clients {
                 is_repeated: true, ..
             } if request.times_sent <= 1 => "counts as repeated, but its client sent it only once",
             Applied::Expired
-                if !client.has_changed_cluster && opens_sent() <= self.sessions_max.get() =>
+                if opens_sent() <= self.sessions_max.get() =>
             {
                 "found its session expired, but the table of sessions was never full"
             }
@@ -494,7 +484,6 @@ impl Client {
                     id: *session,
                     last_sequence: 0,
                 });
-                self.has_changed_cluster = false;
                 return self.attempt(servers, now);
             }
             if let Reply::Done(_, Applied::Expired) = reply {

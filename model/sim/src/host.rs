@@ -6,12 +6,9 @@
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
-use raftlab_core::{
-    Batch, Config, ConfigError, Durable, Entry, Index, LogId, ServerId, Time, Write,
-};
+use raftlab_core::{Batch, Config, ConfigError, Durable, Entry, Index, ServerId, Time, Write};
 use raftlab_replica::amnesia::{Amnesia, AmnesiaGuard, GuardError};
 use raftlab_replica::audit::{AuditResult, equal_durable};
-use raftlab_replica::backup;
 use raftlab_replica::disk::{Disk, Fault, MemoryDisk};
 use raftlab_replica::endpoint::{Endpoint, OtherCluster};
 use raftlab_replica::kv::{FoundingId, RestoreError, Store};
@@ -68,8 +65,6 @@ pub struct HostSettings {
     pub address: Address,
     /// Servers whose addresses the server is started with.
     pub listed: Vec<ServerId>,
-    /// Token of the cluster, unless it is the default one.
-    pub token: Option<String>,
     /// Founding id that the server proposes if it leads a cluster without one. With `None`, it proposes none.
     pub founding_id: Option<FoundingId>,
 }
@@ -92,9 +87,6 @@ pub enum StartError {
     /// The log's first write failed, or the log was refused before.
     #[error(transparent)]
     Guard(#[from] GuardError),
-    /// The server is an initial member of a restored cluster, but its log does not have the backup.
-    #[error("{0} belongs to a restored cluster, but its log does not have the backup")]
-    NoBackup(ServerId),
     /// The server cannot start while its disk is stalled.
     #[error("{0} cannot start because its disk is stalled; heal the disk first")]
     Stalls(ServerId),
@@ -137,12 +129,7 @@ impl Host {
         let segment_bytes = settings.segment_bytes;
         let mut opened = Wal::open(disk.clone(), identity, segment_bytes)?;
 
-        // Refuse a log that lacks its backup, or that was found to have lost data.
-        if let Some(token) = &settings.token
-            && backup::is_missing(token, &config, &opened.durable)
-        {
-            return Err(StartError::NoBackup(identity.server));
-        }
+        // The guard refuses a log that was found to have lost data.
         let amnesia = AmnesiaGuard::start(
             &mut opened.wal,
             incarnation,
@@ -229,12 +216,6 @@ impl Host {
             self.violations.push(Violation::Audit(message));
             self.auditor = None;
         }
-    }
-
-    /// Returns whether the disk has this committed entry, in the log or in a snapshot.
-    pub(crate) fn has_synced(&self, entry: LogId) -> bool {
-        let log = &self.wal.durable().log;
-        entry.index <= log.base().index || log.contains(entry)
     }
 
     /// Takes the replica's output with at most `applied_max` applied entries, and starts to write its batch, if it has one.

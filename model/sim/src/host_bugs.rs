@@ -31,10 +31,6 @@ pub enum Flaw {
     TakesSendersForMembers,
     /// A server that has lost data exits without saving the proof.
     ForgetsRefusal,
-    /// An initial member of a restored cluster starts although its log lacks the backup.
-    StartsWithoutBackup,
-    /// A restored cluster takes the founding id of its backup, and so the same session ids.
-    ReusesSessionIds,
     /// Addresses in the log count more than those in flags and greetings.
     PrefersLoggedAddresses,
     /// The host reads the clock before it waits for the next event, instead of after.

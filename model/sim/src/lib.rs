@@ -39,7 +39,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | [`simulation`] | servers, links, clients and virtual time; fault injection; procedures of an operator |
+//! | [`simulation`] | servers, links, clients and virtual time; fault injection |
 //! | [`server`] | one server: its process, disk, clock and links |
 //! | `incarnation` | one run of that process: its inbox, its core, and the write in progress |
 //! | `moments` | what else happens while a snapshot is written, sent or received |
@@ -82,6 +82,6 @@ pub use self::host_bugs::{Flaw, HostBugs, NoBugs};
 pub use self::moments::Moment;
 pub use self::physics::{Bandwidth, Durations, Latency};
 pub use self::server::{JoinMode, Refusal, Spec};
-pub use self::simulation::{Backup, Simulation};
+pub use self::simulation::Simulation;
 pub use self::violation::Violation;
 pub use self::watch::{NoObserver, SimulationObserver};

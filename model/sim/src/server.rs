@@ -22,28 +22,21 @@ use raftlab_replica::status::Status;
 use raftlab_replica::syncs::SyncDurations;
 use raftlab_replica::traffic::Traffic;
 use raftlab_replica::wal::{Damage, Identity, Wal};
-use raftlab_replica::wire::{Codec, Key, cluster_id};
+use raftlab_replica::wire::{Codec, Key};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::RngCore;
 
-use crate::buggify::{Buggify, coin_flip};
+use crate::buggify::coin_flip;
 use crate::host::{EndError, Host, HostSettings, StartError};
 use crate::host_bugs::{Flaw, HostBugs};
 use crate::incarnation::{DiskCondition, Incarnation, Input, Outgoing};
 use crate::physics::Durations;
 
-/// Id of every cluster with the default token.
+/// Id of every simulated cluster.
 pub const CLUSTER: u128 = 1;
 
 /// Key of every simulated cluster.
 const KEY: [u8; 32] = [0; 32];
-
-/// Limit on the log of a server that joins while rare events are frequent. It stands for a quota that is far smaller than
-/// that of the others.
-///
-/// An operator's procedures do without it. They expect single writes to succeed on a bare majority, and a full log makes a
-/// write wait for a snapshot, which may be slower than a client is patient.
-const SMALL_LOG_BYTES: u64 = 2000;
 
 /// Maximum number of entries that a log loses when a host bug truncates it at a corrupt entry.
 const CUT_MAX: u32 = 4;
@@ -88,19 +81,6 @@ pub enum Refusal {
     DamagedLog,
     /// Its disk was replaced, and a peer proved that it has lost data.
     Amnesia,
-    /// Its disk was replaced, and lacks the backup that its cluster was restored from.
-    NoBackup,
-}
-
-/// The cluster that a server was set up for.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct ClusterFlags {
-    /// Number of the cluster in its simulation, from 0. Servers do not know it.
-    pub number: usize,
-    /// Token, unless it is the default one.
-    pub token: Option<String>,
-    /// Founding id that a host bug proposes instead of a random one.
-    pub founding_id: Option<FoundingId>,
 }
 
 /// Injected faults that entitle a server to refuse to run.
@@ -125,9 +105,8 @@ pub struct SimulatedServer {
     pub id: ServerId,
     /// Way in which the server becomes a member, from its next start on.
     pub join_mode: JoinMode,
-    pub(crate) cluster: ClusterFlags,
     /// True if the server founds its cluster and logs its address, as real ones do.
-    pub(crate) has_operator: bool,
+    pub(crate) has_founding_id: bool,
     /// True if the server lacks a rule, or its host has a bug. It is then not audited, so that the run shows the harm.
     pub(crate) has_defect: bool,
     /// Address at which the server listens.
@@ -138,10 +117,6 @@ pub struct SimulatedServer {
     pub(crate) disk: MemoryDisk,
     /// True if the disk was last replaced by an empty one.
     pub(crate) is_wiped: bool,
-    /// Last time at which the disk had everything that the cluster had committed. Only kept with an operator.
-    pub(crate) log_complete_until: Time,
-    /// The same for the store of the running process.
-    pub(crate) store_complete_until: Time,
     /// Last copy of the disk.
     pub(crate) copy: Option<DiskCopy>,
     /// Faults injected into the disk.
@@ -200,15 +175,12 @@ impl SimulatedServer {
         SimulatedServer {
             id,
             join_mode,
-            cluster: ClusterFlags::default(),
-            has_operator: false,
+            has_founding_id: false,
             has_defect: false,
             address: address_of(id),
             peers: Peers::default(),
             disk: MemoryDisk::default(),
             is_wiped: false,
-            log_complete_until: Time(0),
-            store_complete_until: Time(0),
             disk_fault: DiskFault::default(),
             clock: Clock::default(),
             links: Links::new(seed),
@@ -251,7 +223,7 @@ impl SimulatedServer {
     /// Returns the owner of the server's log.
     pub(crate) fn identity(&self) -> Identity {
         Identity {
-            cluster: self.cluster.token.as_deref().map_or(CLUSTER, cluster_id),
+            cluster: CLUSTER,
             server: self.id,
         }
     }
@@ -302,7 +274,6 @@ impl SimulatedServer {
         config: Config,
         spec: &Spec,
         now: Time,
-        buggify: Buggify,
         rng: &mut ChaCha8Rng,
         observer: impl FnOnce() -> Option<Box<dyn Observer>>,
     ) -> Result<(), StartError> {
@@ -314,10 +285,7 @@ impl SimulatedServer {
 
         let identity = self.identity();
         let peers = self.listed_peers();
-        let mut settings = self.host_settings(spec, &peers, rng);
-        if self.join_mode == JoinMode::Joining && now < buggify.until && !self.has_operator {
-            settings.limits.log_bytes = SMALL_LOG_BYTES;
-        }
+        let settings = self.host_settings(spec, &peers, rng);
         let local = self.clock.now(now);
         if self.bugs.has(Flaw::ErasesRejectedLog)
             && Wal::open(self.disk.clone(), identity, spec.segment_bytes).is_err()
@@ -346,12 +314,11 @@ impl SimulatedServer {
 
         self.incarnation = Some(incarnation);
         self.incarnations = number;
-        self.store_complete_until = Time(0);
         Ok(())
     }
 
     /// Returns the addresses in the server's flags. An initial voter that it has none for is assumed at its first address.
-    fn listed_peers(&self) -> Peers {
+    pub(crate) fn listed_peers(&self) -> Peers {
         let mut peers = self.peers.clone();
         if let JoinMode::InitialVoters(voters) = &self.join_mode {
             for voter in voters {
@@ -371,13 +338,7 @@ impl SimulatedServer {
             disk_io: spec.disk_io,
             compaction: spec.compaction,
         };
-        let random_founding_id = self.has_operator.then(|| FoundingId(rng.next_u64()));
-        // Without the token, the host cannot tell that its cluster was restored from a backup.
-        let token = if self.bugs.has(Flaw::StartsWithoutBackup) {
-            None
-        } else {
-            self.cluster.token.clone()
-        };
+        let founding_id = self.has_founding_id.then(|| FoundingId(rng.next_u64()));
 
         HostSettings {
             replica,
@@ -386,8 +347,7 @@ impl SimulatedServer {
             segment_bytes: spec.segment_bytes,
             address: self.address.clone(),
             listed: peers.names().collect(),
-            token,
-            founding_id: self.cluster.founding_id.or(random_founding_id),
+            founding_id,
         }
     }
 
@@ -422,9 +382,6 @@ impl SimulatedServer {
             }
             Some(StartError::Guard(GuardError::Refused(_))) if self.excuses.disk_is_replaced => {
                 self.refusal = Some(Refusal::Amnesia);
-            }
-            Some(StartError::NoBackup(_)) if self.excuses.disk_is_replaced => {
-                self.refusal = Some(Refusal::NoBackup);
             }
             Some(error) => {
                 self.failure
@@ -461,21 +418,10 @@ impl SimulatedServer {
     pub(crate) fn replace_disk(&mut self, disk: MemoryDisk, log_is_damaged: bool) {
         self.is_wiped = disk.names().is_ok_and(|names| names.is_empty());
         self.disk = disk;
-        self.log_complete_until = Time(0);
         self.excuses = Excuses {
             disk_is_replaced: true,
             log_is_damaged,
         };
-    }
-
-    /// Gives a stopped server an empty disk for a new cluster. What happened to the old one excuses nothing any more.
-    pub(crate) fn reinstall(&mut self) {
-        self.disk = MemoryDisk::default();
-        self.is_wiped = false;
-        self.log_complete_until = Time(0);
-        self.copy = None;
-        self.refusal = None;
-        self.excuses = Excuses::default();
     }
 
     /// Damages the log of a stopped server. Returns the file and the offset, or `None` if there is no log. If a host
@@ -491,7 +437,6 @@ impl SimulatedServer {
         }
         // Take the disk as a restart of the machine leaves it if no unsynced write is lost.
         self.disk = self.disk.crash(|| true);
-        self.log_complete_until = Time(0);
         let random = usize::try_from(rng.next_u32()).unwrap_or(0);
         let place = damage.inject(&self.disk, random).ok()??;
         self.excuses.log_is_damaged = true;

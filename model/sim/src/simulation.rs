@@ -1,12 +1,11 @@
 //! The simulation: servers, links, clients and virtual time.
 //!
 //! `simulation/faults.rs` injects faults, and `simulation/datagrams.rs` carries messages between servers, over the wires of
-//! `simulation/network.rs`. `simulation/procedures.rs` does the work of an operator.
+//! `simulation/network.rs`.
 
 mod datagrams;
 mod faults;
 mod network;
-mod procedures;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -25,19 +24,17 @@ use rand_chacha::rand_core::{RngCore, SeedableRng};
 
 use self::datagrams::InFlight;
 use self::network::Wire;
-pub use self::procedures::Backup;
-use self::procedures::Operator;
 use crate::buggify::INTERRUPTED_START;
 use crate::client::{
     AttemptResult, ClientAction, ClientId, ClientOptions, ClientRequest, Clients, FinishedRequest,
     REQUEST_TIMEOUT,
 };
 use crate::host::StartError;
-use crate::host_bugs::{HostBugs, NoBugs};
+use crate::host_bugs::{Flaw, HostBugs, NoBugs};
 use crate::incarnation::{Incarnation, Input, Outgoing};
 use crate::moments::Moment;
 use crate::physics::Durations;
-use crate::server::{JoinMode, SimulatedServer, Spec};
+use crate::server::{JoinMode, SimulatedServer, Spec, address_at};
 use crate::violation::Violation;
 use crate::watch::SimulationObserver;
 
@@ -52,6 +49,8 @@ pub struct Simulation {
     bugs: Arc<dyn HostBugs>,
     /// True if a shape or bugs were set.
     has_defect: bool,
+    /// True if servers give their cluster a founding id, and log their addresses.
+    has_founding_ids: bool,
     now: Time,
     /// A copy of `now` that observers can read.
     real: Arc<AtomicU64>,
@@ -61,7 +60,6 @@ pub struct Simulation {
     /// Links between servers, by sender and receiver.
     wires: BTreeMap<(ServerId, ServerId), Wire>,
     clients: Clients,
-    operator: Operator,
     /// Events of the servers that the caller has not taken yet.
     reported: Vec<Event>,
     violations: Vec<Violation>,
@@ -125,6 +123,7 @@ impl Simulation {
             shape: Box::new(|config| config),
             bugs: Arc::new(NoBugs),
             has_defect: false,
+            has_founding_ids: false,
             now: Time(0),
             real: Arc::default(),
             queue: Queue::default(),
@@ -132,7 +131,6 @@ impl Simulation {
             servers: BTreeMap::new(),
             wires: BTreeMap::new(),
             clients: Clients::new(spec.sessions_max),
-            operator: Operator::default(),
             reported: Vec::new(),
             violations: Vec::new(),
             operations: BTreeMap::new(),
@@ -162,6 +160,16 @@ impl Simulation {
         Simulation {
             bugs,
             has_defect: true,
+            ..self
+        }
+    }
+
+    /// Lets all servers that are added from now on give their cluster a founding id, and log their addresses. Real
+    /// servers always do. It is optional here, because it adds entries that no client has asked for.
+    #[must_use]
+    pub fn with_founding_ids(self) -> Simulation {
+        Simulation {
+            has_founding_ids: true,
             ..self
         }
     }
@@ -250,9 +258,10 @@ impl Simulation {
         let mut server =
             SimulatedServer::new(id, join_mode, self.rng.next_u64(), Arc::clone(&self.bugs));
         // A server that joins is told where the present ones are.
-        server.peers = self.addresses(|peer| self.is_in_cluster(peer));
-        server.cluster = self.operator.cluster.clone();
-        server.has_operator = self.operator.is_enabled;
+        for peer in self.servers.values() {
+ server.peers.insert(peer.id, peer.address.clone());
+ }
+        server.has_founding_id = self.has_founding_ids;
         server.has_defect = self.has_defect;
         self.servers.insert(id, server);
         self.clients.servers.push(id);
@@ -291,6 +300,15 @@ impl Simulation {
         }
     }
 
+    /// Stops a server, and moves it to another network. The flags of the other servers keep its old address.
+    pub fn relocate(&mut self, id: ServerId, network: u8) {
+        self.stop(id);
+        if let Some(server) = self.servers.get_mut(&id) {
+            server.address = address_at(id, network);
+            server.peers.insert(id, server.address.clone());
+        }
+    }
+
     /// Starts a server. Does nothing if the simulation has no server with this name.
     ///
     /// # Errors
@@ -312,20 +330,12 @@ impl Simulation {
             server.interrupt_start(self.spec.segment_bytes, &mut self.rng);
         }
 
-        // The servers of earlier clusters are not observed.
-        let is_observed = server.cluster.number == self.operator.cluster.number;
         let incarnation = server.incarnations + 1;
-        let observer = || {
-            if !is_observed {
-                return None;
-            }
-            self.watch.server_started(id, incarnation, &self.real)
-        };
+        let observer = || self.watch.server_started(id, incarnation, &self.real);
         let started = server.start(
             config,
             &self.spec,
             self.now,
-            self.physics.buggify,
             &mut self.rng,
             observer,
         );
@@ -335,6 +345,27 @@ impl Simulation {
         self.forget_peers_if_buggy();
         self.turn(id);
         Ok(())
+    }
+
+    /// Carries out the host bug that forgets peers, if the servers have it. Once most voters, but not all, have lost
+    /// their disks, every running server accepts its members with whatever data they have.
+    fn forget_peers_if_buggy(&mut self) {
+        if !self.bugs.has(Flaw::ForgetsPeersAfterLostMajority) {
+            return;
+        }
+
+        let wiped = self.servers().filter(|server| server.is_wiped).count();
+        let voters = self
+            .servers()
+            .filter_map(SimulatedServer::replica)
+            .map(|replica| replica.raft().membership().voters().len())
+            .max();
+        let has_lost_majority = voters.is_some_and(|voters| 2 * wiped > voters && wiped < voters);
+        for server in self.servers.values_mut() {
+            if let Some(running) = &mut server.incarnation {
+                running.trusts_members |= has_lost_majority;
+            }
+        }
     }
 
     /// Adds a client. If `only` is given, it sends its requests to that server and no other.
@@ -456,10 +487,7 @@ impl Simulation {
 
     /// Lets a client's request arrive at a server.
     fn receive_request(&mut self, id: ServerId, client: ClientId, attempt: u64, request: Request) {
-        let server = self.servers.get(&id);
-        let is_reachable =
-            server.is_some_and(|server| server.is_up() && self.is_in_cluster(server));
-        if !is_reachable {
+        if !self.servers.get(&id).is_some_and(SimulatedServer::is_up) {
             return self.answer(client, attempt, AttemptResult::Unreachable);
         }
 
@@ -568,7 +596,6 @@ impl Simulation {
                 .hash(&mut self.fingerprint);
         }
 
-        self.note_progress(id);
         self.carry_out(id, out);
         self.schedule_wakeup(id);
     }
@@ -666,10 +693,6 @@ impl Simulation {
         let Some(server) = self.servers.get(&id) else {
             return;
         };
-        // The terms and leaders of an earlier cluster would only confuse those of the present one.
-        if !self.is_in_cluster(server) {
-            return;
-        }
 
         self.reported.push(Event {
             unix_us: self.now.0,

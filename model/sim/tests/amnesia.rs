@@ -13,16 +13,7 @@ use raftlab_sim::{
 
 use crate::clients::{request, run_for};
 use crate::faults::cut;
-use crate::support::{SECOND, elect_leader, servers, spec, start_cluster};
-
-#[derive(Debug)]
-struct TrustsDisks;
-
-impl HostBugs for TrustsDisks {
-    fn has(&self, flaw: Flaw) -> bool {
-        flaw == Flaw::TrustsDisks
-    }
-}
+use crate::support::{Flawed, SECOND, elect_leader, servers, spec, start_cluster};
 
 fn ask(simulation: &mut Simulation, client_request: ClientRequest) -> ClientResponse {
     let client = simulation.client(None);
@@ -101,7 +92,8 @@ fn lose_after_commit(
 fn an_empty_or_old_disk_costs_no_acknowledged_write() {
     let losses = [Simulation::wipe_disk, Simulation::restore_disk];
     for (seed, lose) in (0..10).zip(losses.into_iter().cycle()) {
-        let (mut simulation, _) = lose_after_commit(seed, Arc::new(TrustsDisks), lose);
+        let (mut simulation, _) =
+            lose_after_commit(seed, Arc::new(Flawed(Flaw::TrustsDisks)), lose);
         assert_eq!(
             get(&mut simulation),
             value("2"),
@@ -115,6 +107,75 @@ fn an_empty_or_old_disk_costs_no_acknowledged_write() {
         elect_leader(&mut simulation);
         assert_eq!(get(&mut simulation), value("3"));
     }
+}
+
+/// The leader and one follower acknowledge "2". Both lose their disks, and return beside the other follower.
+fn lose_majority(bugs: Arc<dyn HostBugs>) -> (Simulation, [ServerId; 2]) {
+    let (mut simulation, [leader, follower, survivor]) = cluster(1, bugs);
+    run_for(&mut simulation, 2 * SECOND);
+    simulation.cut_power(survivor);
+    put(&mut simulation, "2");
+    for lost in [leader, follower] {
+        simulation.cut_power(lost);
+        simulation.wipe_disk(lost);
+    }
+
+    for id in [survivor, leader, follower] {
+        simulation.start(id).unwrap();
+    }
+    run_for(&mut simulation, 5 * SECOND);
+    (simulation, [leader, follower])
+}
+
+#[test]
+fn a_survivor_remembers_its_peers_after_a_majority_has_lost_its_disks() {
+    let (mut simulation, _) = lose_majority(Arc::new(Flawed(Flaw::ForgetsPeersAfterLostMajority)));
+    assert_eq!(
+        get(&mut simulation),
+        value("1"),
+        "with the bug, the write is lost"
+    );
+
+    let (mut simulation, lost) = lose_majority(Arc::new(NoBugs));
+    for id in lost {
+        assert_eq!(refusal(&simulation, id), Some(Refusal::Amnesia));
+    }
+    assert!(matches!(get(&mut simulation), ClientResponse::NotDone(_)));
+}
+
+/// The leader and one follower acknowledge "2". That follower returns from an old copy, and is refused. It is started
+/// again while only the other follower runs, which has heard of none of the lost writes.
+fn restart_refused_server(bugs: Arc<dyn HostBugs>) -> Simulation {
+    let (mut simulation, [leader, victim, behind]) = cluster(1, bugs);
+    run_for(&mut simulation, 2 * SECOND);
+    simulation.cut_power(behind);
+    simulation.copy_disk(victim);
+    put(&mut simulation, "2");
+
+    simulation.cut_power(victim);
+    simulation.restore_disk(victim);
+    simulation.start(victim).unwrap();
+    run_for(&mut simulation, SECOND);
+    assert_eq!(refusal(&simulation, victim), Some(Refusal::Amnesia));
+
+    simulation.cut_power(leader);
+    simulation.start(behind).unwrap();
+    let _ = simulation.start(victim);
+    run_for(&mut simulation, 5 * SECOND);
+    simulation
+}
+
+#[test]
+fn a_refused_server_stays_refused_while_its_witness_is_down() {
+    let mut simulation = restart_refused_server(Arc::new(Flawed(Flaw::ForgetsRefusal)));
+    assert_eq!(
+        get(&mut simulation),
+        value("1"),
+        "with the bug, the write is lost"
+    );
+
+    let mut simulation = restart_refused_server(Arc::new(NoBugs));
+    assert!(matches!(get(&mut simulation), ClientResponse::NotDone(_)));
 }
 
 /// The witness cannot tell the server, so it keeps running. Its messages must not count all the same.

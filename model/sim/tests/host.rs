@@ -43,7 +43,6 @@ fn start(disk: MemoryDisk) -> Host {
         segment_bytes: SEGMENT_BYTES,
         address: address_of(N1),
         listed: Vec::new(),
-        token: None,
         founding_id: None,
     };
     Host::start(disk, identity(), 1, config, settings, Time(0), || None).unwrap()

@@ -9,5 +9,6 @@ mod host;
 mod host_bugs;
 mod physics;
 mod simulation;
+mod strangers;
 mod support;
 mod tickets;

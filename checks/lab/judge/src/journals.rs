@@ -101,11 +101,6 @@ pub struct Options {
     /// Servers whose disk was deliberately replaced by an empty one or an old copy. Starting from that disk violates
     /// nothing, as long as the server exchanges no message with the others and cannot commit alone.
     pub replaced_disks: BTreeSet<ServerId>,
-    /// True if the cluster was restored from a backup: its initial voters start with the same snapshot. The state in it is
-    /// unknown, so later snapshots are not compared with a replayed state machine.
-    pub is_restored: bool,
-    /// Initial voters that were never started, and so have no journal.
-    pub never_started: BTreeSet<ServerId>,
     /// A Raft rule that the servers ran without. The replay must disable it too, to get the same outputs.
     pub without: Option<Rule>,
     /// Maximum number of sessions in the servers' stores; `None` for that of real servers.

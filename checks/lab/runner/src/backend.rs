@@ -8,7 +8,7 @@
 //! | trait | used to |
 //! |---|---|
 //! | [`Lifecycle`] | set up the cluster, and start and stop its servers |
-//! | [`FaultInjector`] | inject faults, and carry out an operator's procedures |
+//! | [`FaultInjector`] | inject and repair faults |
 //! | [`Monitor`] | decide expectations, and show the status |
 //! | [`Workload`] | send requests, change the membership, and run loads |
 //! | [`KnownDifferences`] | explain an expectation that another system does not meet |
@@ -25,7 +25,7 @@ use raftlab_monitoring::metrics;
 use raftlab_replica::api::{Consistency, StatusDocument};
 use raftlab_replica::metrics::Metrics;
 use raftlab_replica::replica::PendingWork;
-use raftlab_scenario::{Expected, Injection, Load, Procedure, Proposal};
+use raftlab_scenario::{Expected, Injection, Load, Proposal};
 pub use raftlab_sim::JoinMode;
 use raftlab_workload::operation::{Action, Outcome};
 
@@ -104,16 +104,6 @@ pub struct Process {
     pub port: u16,
     /// Data directory, as text.
     pub directory: String,
-}
-
-/// The work of an operator on disks and flags.
-pub trait Operator: Sync {
-    /// Carries out a procedure. The servers that it must stop are stopped already.
-    ///
-    /// # Errors
-    ///
-    /// If there is no backup to restore, or a directory gives none.
-    fn carry_out(&self, procedure: &Procedure) -> Result<(), Failure>;
 }
 
 /// The ways in which another system is known to differ from raftlab, which make a run with an unmet expectation incomplete.
@@ -205,10 +195,6 @@ pub trait FaultInjector {
     /// If the fault had no effect, or this system cannot have it.
     fn inject(&self, injection: Injection) -> Pending<'_, Result<Option<String>, Failure>>;
 
-    /// Returns the operator of this system, if it has one.
-    fn operator(&self) -> Option<&dyn Operator> {
-        None
-    }
 }
 
 /// Looks at servers without changing them.

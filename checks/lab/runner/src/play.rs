@@ -3,7 +3,6 @@
 pub mod act;
 pub mod expect;
 pub mod members;
-pub mod procedures;
 
 use raftlab_common::Failure;
 use raftlab_scenario::Command;

@@ -3,7 +3,6 @@
 //! A record is a list of [`Entry`]s, and [`Record`] has them sorted by kind. Texts in it are for people only.
 
 mod change;
-pub mod clusters;
 pub mod disk_log;
 pub mod fault_windows;
 pub mod measured;
@@ -49,8 +48,6 @@ pub enum Journals {
     None,
     /// The inputs of raftlab's cores, which are replayed.
     Inputs(raftlab_judge::journals::Journals),
-    /// The same for a simulated run with several [clusters](Record::clusters): one set of journals for each.
-    Clusters(Vec<raftlab_judge::journals::Journals>),
     /// The writes of another system's servers to their disks.
     Disks(disk_log::Logs),
 }
@@ -135,8 +132,6 @@ pub enum Fact {
     Second(Second),
     /// A window of a measurement has ended.
     Measured(Measure, measured::Sample),
-    /// An operator has saved a backup.
-    Backup(clusters::Backup),
     /// A remark for people, such as why a line was skipped.
     Note(String),
     /// A server's log has a panic: its file, line and text.

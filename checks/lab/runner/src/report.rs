@@ -11,7 +11,6 @@
 //! | `followed.rs` | consequences of each fault, and results of the run |
 //! | `verdict.rs`, `checks.rs` | the verdict, and the checks behind it |
 //! | `by_hand.rs` | the checks and the closing summary of a run that a person has controlled or watched |
-//! | `clusters.rs` | backups, and runs with several clusters |
 //! | `excuses.rs` | failures of servers, and the injected faults that explain them |
 //! | `story.rs`, `text.rs` | the page, as a stream of events for the viewer; the same as text |
 //! | `live.rs` | that stream piece by piece, while real servers are running |
@@ -19,7 +18,6 @@
 pub mod analysis;
 mod by_hand;
 mod checks;
-mod clusters;
 pub mod configurations;
 mod excuses;
 pub mod failovers;

@@ -7,8 +7,6 @@ mod advance;
 mod clients;
 pub mod host_bugs;
 mod inject;
-mod operator;
-pub mod procedure_bugs;
 pub mod spec;
 mod workers;
 
@@ -31,7 +29,7 @@ use raftlab_workload::operation::Outcome;
 use raftlab_replica::replica::{Observer, PendingWork, Replica};
 
 use raftlab_common::{Failure, micros};
-use raftlab_scenario::{Injection, Load, Proposal, Scenario};
+use raftlab_scenario::{Injection, Load, Proposal};
 pub use raftlab_sim::server::CLUSTER;
 use raftlab_sim::server::SimulatedServer;
 use raftlab_sim::{
@@ -43,7 +41,7 @@ use self::clients::RunningLoad;
 pub(crate) use self::workers::PATIENT_TIMEOUT;
 
 use crate::backend::{
-    Backend, FaultInjector, KnownDifferences, Lifecycle, LogRepair, Monitor, Operator, Pending,
+    Backend, FaultInjector, KnownDifferences, Lifecycle, LogRepair, Monitor, Pending,
     Request, StopMode, Work, Workload, ready,
 };
 use crate::cluster::Cluster;
@@ -174,10 +172,9 @@ pub fn cluster(setup: Setup, listener: Listener, limits: Limits) -> Result<Clust
 
     let simulation = Simulation::new(setup.seed, settings.spec, settings.durations, inputs);
     let mut simulation = host_bugs::weaken(simulation, defect);
-    let procedure = setup.scenario.as_ref().and_then(Scenario::first_procedure);
     let has_rare_events = settings.durations.buggify.until > Time(0);
-    if procedure.is_some() || has_rare_events {
-        simulation = simulation.with_operator();
+    if has_rare_events {
+        simulation = simulation.with_founding_ids();
     }
     simulation.limit_work(limits.steps_max);
 
@@ -196,7 +193,6 @@ pub fn cluster(setup: Setup, listener: Listener, limits: Limits) -> Result<Clust
         stops: 0,
         limits,
         recorder,
-        earlier_journals: Vec::new(),
         settings,
     };
     let backend = Simulated {
@@ -365,9 +361,6 @@ impl FaultInjector for Simulated {
         ))
     }
 
-    fn operator(&self) -> Option<&dyn Operator> {
-        Some(self)
-    }
 }
 
 impl Monitor for Simulated {
@@ -545,12 +538,6 @@ impl Backend for Simulated {
         if !run.setup.is_recorded {
             return Ok(Journals::None);
         }
-        let last = inner.recorder.take();
-        if inner.earlier_journals.is_empty() {
-            return Ok(Journals::Inputs(last));
-        }
-        let mut all = std::mem::take(&mut inner.earlier_journals);
-        all.push(last);
-        Ok(Journals::Clusters(all))
+        Ok(Journals::Inputs(inner.recorder.take()))
     }
 }

@@ -92,10 +92,6 @@ impl Narrator {
             Fact::Checked(checked) => ("", checked.to_string()),
 
             Fact::Change(change) => {
-                if change.begins_cluster() {
-                    self.configurations.clear();
-                    self.reported.clear();
-                }
                 let mark = if change.is_harmful() { '✗' } else { '+' };
                 let subject = change
                     .server

@@ -9,7 +9,6 @@ mod measured;
 mod observed;
 mod one_replica;
 mod parts;
-mod procedures;
 mod promotion;
 mod properties;
 mod report;

@@ -1,9 +1,9 @@
 //! Correct servers pass the replay, and every property is checked. The tests of `raftlab-judge` show that properties
 //! can fail.
 
-use raftlab_judge::journals::When;
+use raftlab_judge::journals::{self, When};
 use raftlab_runner::report::replay;
-use raftlab_runner::{Run, Setup, Verdict, simulate};
+use raftlab_runner::{Journals, Run, Setup, Verdict, simulate};
 use raftlab_scenario::Scenario;
 use raftlab_testing::{Share, long_test};
 
@@ -33,7 +33,10 @@ fn correct_servers_pass_and_every_property_is_checked(share: Share) {
         );
 
         let options = replay::options(&run.record);
-        let report = replay::judge(&run.record, &run.journals, &options).remove(0);
+        let Journals::Inputs(inputs) = &run.journals else {
+            panic!("seed {seed}: the run has no journals")
+        };
+        let report = journals::judge(inputs, &options);
         assert_eq!(
             (report.verdict, report.worst()),
             (Verdict::Verified, None),

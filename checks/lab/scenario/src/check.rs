@@ -7,7 +7,7 @@ use raftlab_common::suggest::{similar, unknown};
 use raftlab_core::ServerId;
 use raftlab_replica::protocol::FLAGS;
 
-use crate::{Command, Fault, Member, Mistake, Procedure, Proposal, Statement, Target};
+use crate::{Command, Fault, Member, Mistake, Proposal, Statement, Target};
 
 /// Flags that a scenario may set besides those of the protocol: those of the simulator, raftlab's server, etcd and
 /// hashicorp/raft that name no program, path or address. A list of forbidden flags would miss the next one that etcd adds.
@@ -187,42 +187,11 @@ impl Roster {
                 self.require_present(*server)?;
                 self.present.remove(server);
             }
-            Command::Procedure(procedure) => self.follow_procedure(procedure)?,
             _ => {
                 for server in named(command) {
                     self.require_present(server)?;
                 }
             }
-        }
-        Ok(())
-    }
-
-    fn follow_procedure(&mut self, procedure: &Procedure) -> Result<(), String> {
-        match procedure {
-            Procedure::Boot(server) | Procedure::Halt(server) if self.present.contains(server) => {
-                return Err(format!(
-                    "{server} is in the cluster, and no old machine: use `start` or `stop`"
-                ));
-            }
-            Procedure::SaveBackup(server) | Procedure::Boot(server) | Procedure::Halt(server) => {
-                require(*server, "server", &self.ever)?;
-            }
-            Procedure::Relocate(servers) => {
-                for server in servers {
-                    self.require_present(*server)?;
-                }
-            }
-            Procedure::NewCluster { absent, .. } => {
-                for server in absent {
-                    require(*server, "server", &self.ever)?;
-                }
-            }
-            Procedure::Restore(_) => {}
-        }
-
-        if let Some(founders) = procedure.founders() {
-            self.present = founders.iter().copied().collect();
-            self.ever.extend(founders);
         }
         Ok(())
     }

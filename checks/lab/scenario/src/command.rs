@@ -1,4 +1,4 @@
-//! Commands: the lines of a scenario. Faults, procedures and expectations have their own modules.
+//! Commands: the lines of a scenario. Faults and expectations have their own modules.
 
 use std::fmt;
 use std::time::Duration;
@@ -10,9 +10,8 @@ use raftlab_workload::operation::Action;
 use serde::{Deserialize, Serialize};
 
 use crate::fault::FAULTS;
-use crate::procedure::PROCEDURES;
 use crate::words::{Form, Parsed, Time, Words, option};
-use crate::{Expect, Fault, Mistake, Procedure, SERVERS_MAX, Target};
+use crate::{Expect, Fault, Mistake, SERVERS_MAX, Target};
 
 /// Start of the keys that a load uses.
 pub const KEY_PREFIX: &str = "load/";
@@ -62,8 +61,6 @@ pub enum Command {
         /// Name by which `expect` refers to the response.
         name: String,
     },
-    /// Carries out a procedure of an operator.
-    Procedure(Procedure),
     /// Waits until something is true, or fails.
     Expect(Expect),
     /// Declares that this run violates a property on purpose. The run fails if it does not.
@@ -150,7 +147,7 @@ pub enum Member {
     },
 }
 
-/// Forms of all commands except faults and procedures.
+/// Forms of all commands except faults.
 pub const COMMANDS: &[Form<Command>] = &[
     Form::new(
         "up 3 [SERVER FLAGS…]",
@@ -296,7 +293,6 @@ pub const COMMANDS: &[Form<Command>] = &[
 enum Table {
     Commands,
     Faults,
-    Procedures,
 }
 
 impl Command {
@@ -311,17 +307,13 @@ impl Command {
             return Ok(None);
         }
 
-        // All verbs are looked up together, so that a typo gets suggestions from every table.
+        // All verbs are looked up together, so that a typo gets suggestions from both tables.
         let commands = COMMANDS.iter().map(|form| (form.verb(), Table::Commands));
         let faults = FAULTS.iter().map(|form| (form.verb(), Table::Faults));
-        let procedures = PROCEDURES
-            .iter()
-            .map(|form| (form.verb(), Table::Procedures));
-        let verbs: Vec<_> = commands.chain(faults).chain(procedures).collect();
+        let verbs: Vec<_> = commands.chain(faults).collect();
         let command = match Words::of(line).choice("command", &verbs)? {
             Table::Commands => words.form("command", COMMANDS)?,
             Table::Faults => Command::Fault(words.form("fault", FAULTS)?),
-            Table::Procedures => Command::Procedure(words.form("procedure", PROCEDURES)?),
         };
 
         match words.peek() {
@@ -564,7 +556,6 @@ impl fmt::Display for Command {
             }
             Command::Operate(operate) => operate.fmt(f),
             Command::Backup { name } => write!(f, "backup{}", named(name, BACKUP)),
-            Command::Procedure(procedure) => procedure.fmt(f),
             Command::Expect(expect) => expect.fmt(f),
             Command::Violates(violation) => write!(f, "violates {}", violation.name()),
             Command::Down => f.write_str("down"),

@@ -11,7 +11,7 @@
 //! down
 //! ```
 //!
-//! A [`Command`] is plain data, which a runner carries out. The modules `command`, `fault`, `procedure` and `expect` each
+//! A [`Command`] is plain data, which a runner carries out. The modules `command`, `fault` and `expect` each
 //! hold a type, the table of its forms, and its formatting. The parser, the help text ([`syntax`]) and the error messages all
 //! come from these tables.
 
@@ -23,7 +23,6 @@ mod fault;
 pub mod lesson;
 pub mod library;
 pub mod plan;
-mod procedure;
 pub mod template;
 mod words;
 
@@ -35,7 +34,6 @@ pub use self::command::{Command, KEY_PREFIX, Load, Measure, Member, Operate, Vio
 pub use self::error::{Mistake, ScenarioError};
 pub use self::expect::{Expect, Expected, ExpectedOutcome};
 pub use self::fault::{DataFault, Fault, Injection, Proposal, Target};
-pub use self::procedure::Procedure;
 pub use self::words::Time;
 
 /// Maximum number of voters.
@@ -65,18 +63,14 @@ pub struct Statement {
 /// The usage of a form of the language, such as `kill SERVER`, and its help text.
 pub type Syntax = (&'static str, &'static str);
 
-/// Returns all forms of the language, under their headings: commands, faults, procedures, and conditions.
-pub fn syntax() -> [(&'static str, Vec<Syntax>); 4] {
+/// Returns all forms of the language, under their headings: commands, faults, and conditions.
+pub fn syntax() -> [(&'static str, Vec<Syntax>); 3] {
     fn help<T>(forms: &[words::Form<T>]) -> Vec<Syntax> {
         forms.iter().map(|form| (form.usage, form.help)).collect()
     }
     [
         ("Commands", help(command::COMMANDS)),
         ("Faults", help(fault::FAULTS)),
-        (
-            "Procedures of an operator, only in the simulator",
-            help(procedure::PROCEDURES),
-        ),
         ("Conditions of `expect`", help(expect::CONDITIONS)),
     ]
 }
@@ -134,16 +128,6 @@ impl Scenario {
             .iter()
             .find_map(|statement| match statement.command {
                 Command::Seed(seed) => Some(seed),
-                _ => None,
-            })
-    }
-
-    /// Returns the first procedure of an operator, if the scenario has one.
-    pub fn first_procedure(&self) -> Option<&Procedure> {
-        self.statements
-            .iter()
-            .find_map(|statement| match &statement.command {
-                Command::Procedure(procedure) => Some(procedure),
                 _ => None,
             })
     }

@@ -5,7 +5,6 @@
 
 mod ending;
 mod faults;
-mod procedures;
 mod random;
 mod requests;
 mod settings;
@@ -20,7 +19,6 @@ use raftlab_replica::wal::Damage;
 pub use self::ending::{Check, LIVENESS, LargeCheck};
 use self::ending::{each, lost_by};
 use self::faults::{Faults, Repairs};
-pub use self::procedures::Task;
 use self::random::Random;
 use self::settings::Settings;
 use crate::{Command, DataFault, Fault, Load, Proposal, Scenario, Target, Time};
@@ -65,8 +63,6 @@ pub struct Plan {
     pub check: Option<Check>,
     /// Loss of one server's data that the cluster must withstand at the very end, if any.
     pub loss: Option<DataFault>,
-    /// Work of an operator after the recovery. Only [`Plan::with_procedures`] draws any.
-    pub tasks: Vec<Task>,
     /// Initial number of servers.
     pub servers: u64,
     /// Election timeout in the flags.
@@ -144,7 +140,6 @@ impl Plan {
             requests,
             check: Some(check),
             loss,
-            tasks: Vec::new(),
             servers,
             election: Duration::from_millis(settings.election_ms),
             load: settings.load,
@@ -166,7 +161,6 @@ impl Plan {
             requests: Vec::new(),
             check: None,
             loss: None,
-            tasks: Vec::new(),
             servers,
             election: Duration::from_secs(1),
             load: Load {

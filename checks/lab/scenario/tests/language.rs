@@ -110,13 +110,6 @@ const CANONICAL: &[&str] = &[
     "expect members caught up within 5s",
     "expect 2 leader changes within 20s",
     "expect two leaders at once within 5s",
-    "save-backup n1",
-    "restore n1,n2,n3",
-    "new-cluster n1",
-    "new-cluster n1,n2 absent n3",
-    "relocate n1,n2",
-    "boot n5",
-    "halt n5",
     "violates linearizability",
     "violates safety",
     "down",
@@ -131,8 +124,8 @@ fn printed_commands_can_be_parsed() {
 
 #[test]
 fn every_verb_has_a_line_that_is_printed_and_parsed() {
-    let [(_, commands), (_, faults), (_, procedures), _] = syntax();
-    for (usage, _) in commands.into_iter().chain(faults).chain(procedures) {
+    let [(_, commands), (_, faults), _] = syntax();
+    for (usage, _) in commands.into_iter().chain(faults) {
         let verb = usage.split(' ').next();
         assert!(
             CANONICAL.iter().any(|line| line.split(' ').next() == verb),

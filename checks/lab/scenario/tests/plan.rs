@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use raftlab_scenario::plan::Plan;
-use raftlab_scenario::{Command, Fault, syntax};
+use raftlab_scenario::{Command, Fault};
 
 const SOAK: Duration = Duration::from_secs(600);
 
@@ -47,31 +47,6 @@ fn every_plan_is_a_valid_scenario_with_its_seed_and_stays_one_without_some_fault
         assert_eq!(plan.scenario().seed(), Some(seed));
         plan.faults = plan.faults.into_iter().step_by(2).collect();
         assert_eq!(plan.scenario().seed(), Some(seed));
-    }
-}
-
-#[test]
-fn a_plan_with_procedures_is_a_valid_scenario_and_stays_one_without_some_tasks() {
-    for seed in 0..50 {
-        let mut plan = Plan::with_procedures(seed, Duration::from_secs(20));
-        assert_eq!(plan.properties().len(), plan.scenario().statements.len());
-        plan.tasks = plan.tasks.into_iter().step_by(2).collect();
-        assert_eq!(plan.scenario().seed(), Some(seed));
-    }
-}
-
-#[test]
-fn random_plans_have_every_procedure() {
-    let text: String = (0..50)
-        .map(|seed| Plan::with_procedures(seed, Duration::from_secs(20)).text())
-        .collect();
-    let [_, _, (_, procedures), _] = syntax();
-    for (usage, _) in procedures {
-        let verb = usage.split(' ').next();
-        assert!(
-            text.lines().any(|line| line.split(' ').next() == verb),
-            "no plan has `{usage}`"
-        );
     }
 }
 

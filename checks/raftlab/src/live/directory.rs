@@ -3,14 +3,13 @@
 //! | file | contents |
 //! |---|---|
 //! | `record.jsonl` | the [`Record`]: an [`Entry`] in each line, written as it happens |
-//! | `journals/` | the servers' journals; if the run has several clusters, in `cluster-1/` and so on |
+//! | `journals/` | the servers' journals |
 //! | `n1.log`, … | the servers' logs |
 //! | `metrics.prom` | the last metrics of all servers |
 //! | `report.json`, `index.html` | the [`Report`], for programs and for people |
 
-use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, BufWriter, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use fs_err::{self as fs, DirEntry, File};
@@ -187,30 +186,11 @@ pub fn journals(dir: &Path, record: &Record) -> Result<Journals, Failure> {
     }
 
     let dir = dir.join(JOURNALS);
-    let clusters = record.clusters().len();
     let is_foreign_system = record.setup.system.is_some();
     if is_foreign_system {
         Ok(Journals::Disks(disk_logs(&dir)?))
-    } else if clusters > 1 {
-        let all = (0..clusters).map(|index| of_cluster(&dir, index));
-        Ok(Journals::Clusters(all.collect()))
     } else {
         Ok(Journals::Inputs(journals::Journals::Directory(dir)))
-    }
-}
-
-/// Returns the directory for the journals of one of several clusters. `index` counts from 0.
-fn cluster_dir(journals: &Path, index: usize) -> PathBuf {
-    journals.join(format!("cluster-{}", index + 1))
-}
-
-/// Returns the journals of one of several clusters. A cluster that was never started has no directory.
-fn of_cluster(journals: &Path, index: usize) -> journals::Journals {
-    let dir = cluster_dir(journals, index);
-    if dir.exists() {
-        journals::Journals::Directory(dir)
-    } else {
-        journals::Journals::Records(BTreeMap::new())
     }
 }
 
@@ -265,14 +245,8 @@ pub fn save(dir: &Path, run: &Run) -> Result<(), Failure> {
 
     let journals = dir.join(JOURNALS);
     let without = replay::options(record).without;
-    match &run.journals {
-        Journals::Inputs(inputs) => inputs.save(&journals, simulated::CLUSTER, without)?,
-        Journals::Clusters(clusters) => {
-            for (index, inputs) in clusters.iter().enumerate() {
-                inputs.save(&cluster_dir(&journals, index), simulated::CLUSTER, without)?;
-            }
-        }
-        Journals::None | Journals::Disks(_) => {}
+    if let Journals::Inputs(inputs) = &run.journals {
+        inputs.save(&journals, simulated::CLUSTER, without)?;
     }
     Ok(())
 }
@@ -356,16 +330,11 @@ pub fn tidy(dir: &Path, keeps_data: bool) {
     }
 }
 
-/// Compresses the journals of all clusters, if they are large together.
+/// Compresses the journals, if they are large together.
 fn compress_journals(dir: &Path) {
-    let cluster_dirs = entries(dir)
-        .map(|entry| entry.path())
-        .filter(|path| path.is_dir());
-    let files_of_clusters = cluster_dirs.flat_map(|cluster| entries(&cluster));
-
     let mut paths = Vec::new();
     let mut total_bytes = 0;
-    for file in entries(dir).chain(files_of_clusters) {
+    for file in entries(dir) {
         let is_journal = file
             .file_name()
             .to_string_lossy()

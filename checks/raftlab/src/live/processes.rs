@@ -44,7 +44,6 @@ use raftlab_runner::backend::{
     Process, Request, StopMode, Workload,
 };
 use raftlab_runner::cluster::Cluster;
-use raftlab_runner::play::procedures::only_simulated;
 use raftlab_runner::record::Fact;
 use raftlab_runner::recording::{Listener, Recording};
 use raftlab_runner::{Journals, Setup};
@@ -302,10 +301,7 @@ impl<S: System> Launcher for Live<S> {
     }
 
     fn why_unsupported(&self, scenario: &Scenario, flags: &[String]) -> Option<String> {
-        scenario
-            .first_procedure()
-            .map(only_simulated)
-            .or_else(|| S::why_unsupported(scenario, flags))
+        S::why_unsupported(scenario, flags)
     }
 
     fn check_machine(&self, scenario: Option<&Scenario>, flags: &[String]) -> Result<(), Failure> {

@@ -4,11 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use raftlab_judge::history::HistoryReport;
-use raftlab_judge::journals::{Options, brief};
+use raftlab_judge::journals::{self, Options, brief};
 use raftlab_runner::one_replica::FailedWalk;
-use raftlab_runner::record::{Change, Samples, ServerFailure};
+use raftlab_runner::record::{Samples, ServerFailure};
 use raftlab_runner::report::{Check, CheckResult, Replay, replay};
-use raftlab_runner::simulated::spec;
 use raftlab_runner::{Journals, Record, Report, Run, Setup, Verdict, simulate};
 use raftlab_scenario::plan::{LIVENESS, Plan};
 
@@ -51,8 +50,6 @@ pub struct Trial {
     pub faults: BTreeMap<String, u64>,
     /// Number of requests that servers handled, by their names in the API.
     pub requests: BTreeMap<&'static str, u64>,
-    /// Number of an operator's procedures, by their verbs.
-    pub procedures: BTreeMap<String, u64>,
     /// Rare moments that servers reached.
     pub moments: Vec<String>,
     /// Properties whose lines were played.
@@ -85,7 +82,6 @@ impl Trial {
             .iter()
             .filter(|change| change.failure() == Some(ServerFailure::Ended));
         faults.insert("exit".into(), exits.count() as u64);
-        let procedures = count_procedures(&record);
         let passed_us = record.end_us;
         let operations = record.history.len() as u64;
 
@@ -122,7 +118,6 @@ impl Trial {
             writes,
             faults,
             requests,
-            procedures,
             moments: moments.iter().map(ToString::to_string).collect(),
             properties: played.into_iter().collect(),
         }
@@ -167,16 +162,6 @@ impl Problem {
     }
 }
 
-fn count_procedures(record: &Record) -> BTreeMap<String, u64> {
-    let mut counts = BTreeMap::new();
-    for procedure in record.changes.iter().filter_map(Change::procedure) {
-        let line = procedure.to_string();
-        let verb = line.split(' ').next().unwrap_or_default();
-        *counts.entry(verb.to_string()).or_default() += 1;
-    }
-    counts
-}
-
 fn violation(property: &str, message: impl Into<String>) -> Problem {
     Problem {
         property: property.into(),
@@ -196,24 +181,19 @@ fn problem(
     history: HistoryReport,
     last_property: &str,
 ) -> Option<Problem> {
-    // A planted bug in an operator's procedure counts as found only by its outcome: what clients read, and which
-    // servers run. So in that case the journals are not replayed, and the checks of properties are ignored.
-    let is_by_outcome = spec::procedure_bug(&record.setup.flags).is_some();
     let options = Options {
         is_verdict_only: true,
         ..replay::options(&record)
     };
-    let reports = if is_by_outcome {
-        Vec::new()
-    } else {
-        replay::judge(&record, journals, &options)
+    let replayed = match journals {
+        Journals::Inputs(inputs) => Some(journals::judge(inputs, &options)),
+        Journals::None | Journals::Disks(_) => None,
     };
 
     // If the replay has findings, report only the first, because the later ones are its consequences.
-    for replayed in &reports {
-        let Some(finding) = replayed.findings.first() else {
-            continue;
-        };
+    if let Some(replayed) = &replayed
+        && let Some(finding) = replayed.findings.first()
+    {
         let problem = violation(finding.property.unwrap_or("replay"), &finding.message);
         let details = finding
             .place()
@@ -230,12 +210,10 @@ fn problem(
         .evidence
         .as_ref()
         .map(|evidence| brief(&evidence.why));
-    let replay = Replay::of_clusters(reports).unwrap_or_default();
+    let replay = replayed.map(Replay::of).unwrap_or_default();
     let report = Report::of(record, Some(replay), Some(history));
 
-    let is_judged =
-        |result: &CheckResult| !(is_by_outcome && matches!(result.check, Check::Property(_)));
-    let mut checks = report.verdict.checks.into_iter().filter(is_judged);
+    let mut checks = report.verdict.checks.into_iter();
     let CheckResult {
         check,
         verdict,
@@ -261,7 +239,7 @@ fn problem(
     })
 }
 
-/// Makes a failing plan as short as possible, with as few faults and tasks as possible, while it still violates the
+/// Makes a failing plan as short as possible, with as few faults as possible, while it still violates the
 /// same property. Returns the smaller plan and its problem.
 pub fn shrink(plan: Plan, problem: Problem) -> (Plan, Problem) {
     let mut shrinker = Shrinker {
@@ -272,7 +250,6 @@ pub fn shrink(plan: Plan, problem: Problem) -> (Plan, Problem) {
     // What the first round removes can make more of the plan unnecessary.
     for _ in 0..2 {
         shrinker.remove_extras();
-        shrinker.remove_tasks();
         shrinker.shorten();
         shrinker.remove_faults();
     }
@@ -320,22 +297,6 @@ impl Shrinker {
             requests: Vec::new(),
             ..self.plan.clone()
         });
-    }
-
-    /// Removes the operator's tasks, and then the faults during those that remain.
-    fn remove_tasks(&mut self) {
-        raftlab_worlds::shrink::shrink(self.plan.tasks.clone(), |tasks| {
-            self.try_plan(Plan {
-                tasks: tasks.to_vec(),
-                ..self.plan.clone()
-            })
-        });
-
-        for index in 0..self.plan.tasks.len() {
-            let mut calmer = self.plan.clone();
-            calmer.tasks[index].faults.clear();
-            self.try_plan(calmer);
-        }
     }
 
     /// Cuts off the end of the plan, first in large steps and then in smaller ones.

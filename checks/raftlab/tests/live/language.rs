@@ -33,7 +33,7 @@ fn every_verb_and_condition_is_in_a_scenario_for_real_processes() {
         .collect();
     let lines: Vec<_> = steps.iter().map(|step| step.command.to_string()).collect();
 
-    let [(_, commands), (_, faults), _procedures, (_, conditions)] = syntax();
+    let [(_, commands), (_, faults), (_, conditions)] = syntax();
     for (usage, _) in commands.into_iter().chain(faults) {
         let is_used = lines
             .iter()

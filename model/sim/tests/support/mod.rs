@@ -6,10 +6,20 @@ use raftlab_core::{DiskIo, Features, Limits, ServerId, Span, Time, Timing};
 use raftlab_replica::kv::SESSIONS_MAX;
 use raftlab_replica::replica::ReplicaLimits;
 use raftlab_replica::role::Role;
-use raftlab_sim::{Durations, HostBugs, JoinMode, NoObserver, Simulation, Spec};
+use raftlab_sim::{Durations, Flaw, HostBugs, JoinMode, NoObserver, Simulation, Spec};
 
 pub const MS: u64 = 1000;
 pub const SECOND: u64 = 1_000_000;
+
+/// Hosts that have one flaw.
+#[derive(Debug)]
+pub struct Flawed(pub Flaw);
+
+impl HostBugs for Flawed {
+    fn has(&self, flaw: Flaw) -> bool {
+        flaw == self.0
+    }
+}
 
 pub fn spec() -> Spec {
     Spec {

@@ -5,8 +5,7 @@ use std::sync::Arc;
 
 use raftlab_common::Verdict;
 use raftlab_core::{
-    Config, Driver, Durable, Entry, Index, Input, LogId, Membership, Message, Payload, Raft,
-    ServerId, Span, Voters,
+    Config, Driver, Durable, Index, Input, Membership, Message, Raft, ServerId, Span, Voters,
 };
 use raftlab_model::{self as model, Ghosts};
 use raftlab_replica::journal::{CoreStart, Record, RecordedInput};
@@ -195,7 +194,7 @@ impl Run {
 
     fn check_initial_voters_are_recorded(&self) -> Replayed {
         for id in self.initial_voters.iter().flat_map(Voters::iter) {
-            if !self.recorded.contains(&id) && !self.options.never_started.contains(&id) {
+            if !self.recorded.contains(&id) {
                 let why = "this server is an initial voter, and may have been part of a majority";
                 return Err(missing((id, 1), why));
             }
@@ -435,7 +434,7 @@ impl Run {
         let id = at.id;
         let config = self.config(at, start)?;
         let is_first = !self.servers.contains_key(&id);
-        if is_first && start.durable != Durable::default() && !self.accept_backup(&start.durable) {
+        if is_first && start.durable != Durable::default() {
             return Err(refused(format!(
                 "{} is the first journal of its server, but the disk was not empty: record from the first start on",
                 at.file()
@@ -505,32 +504,6 @@ impl Run {
             server.before = server.raft().clone();
         }
         Ok(())
-    }
-
-    /// Returns whether a disk holds only the backup from which the cluster was restored. The snapshot of the first
-    /// server that starts is taken to be that backup.
-    fn accept_backup(&mut self, durable: &Durable) -> bool {
-        let Some(snapshot) = durable.snapshot.as_deref() else {
-            return false;
-        };
-        if !self.options.is_restored || !durable.log.entries().is_empty() {
-            return false;
-        }
-
-        if self.servers.is_empty() {
-            // The entries that the backup covers were applied by another cluster, and are unknown. No-ops stand in for
-            // them, attributed to a server with the id 0.
-            let LogId { term, index: last } = snapshot.last;
-            for index in 1..=last.0 {
-                let entry = Entry {
-                    id: LogId::new(term, Index(index)),
-                    payload: Payload::Noop,
-                };
-                self.applied_log.push(&entry, term, ServerId(0));
-            }
-            self.snapshots_taken.add_backup(snapshot);
-        }
-        self.snapshots_taken.contains(snapshot)
     }
 
     fn has_no_planted_bug(&self) -> bool {

@@ -50,12 +50,6 @@ impl TakenSnapshots {
         }
     }
 
-    /// Adds the snapshot with which a restored cluster begins. Its state is unknown.
-    pub fn add_backup(&mut self, snapshot: &Snapshot) {
-        self.fingerprints
-            .insert(snapshot.last, fingerprint(snapshot));
-    }
-
     /// Returns whether some server took this snapshot.
     pub fn contains(&self, snapshot: &Snapshot) -> bool {
         self.fingerprints.get(&snapshot.last) == Some(&fingerprint(snapshot))

@@ -139,7 +139,6 @@ impl Events {
             segment_bytes: self.random.one_of(&[512, 1024, 4096]),
             address: address_of(ME),
             listed: Vec::new(),
-            token: None,
             founding_id: Some(FoundingId(seed)),
         }
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use raftlab_common::Failure;
 use raftlab_scenario::{Command, Load, Operate};
 
-use super::{members, procedures};
+use super::members;
 use crate::backend::{Answer, Request, StopMode};
 use crate::cluster::faults::{self, Insistence};
 use crate::cluster::{Cluster, ELECTED_WITHIN};
@@ -40,7 +40,6 @@ pub async fn carry_out(cluster: &Cluster, command: &Command) -> Result<(), Failu
         Command::Restart { flags } => restart(cluster, flags).await?,
         Command::Operate(operate) => submit(cluster, operate).await?,
         Command::Backup { name } => cluster.backend.submit(name, Request::Backup)?,
-        Command::Procedure(procedure) => procedures::carry_out(cluster, procedure).await?,
         Command::Up { .. }
         | Command::Seed(_)
         | Command::Expect(_)

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use raftlab_core::ServerId;
-use raftlab_scenario::{DataFault, Fault, Procedure};
+use raftlab_scenario::{DataFault, Fault};
 use serde::{Deserialize, Serialize};
 
 /// A fault, a repair, a membership change, or the failure of a server.
@@ -40,8 +40,6 @@ pub enum ChangeKind {
     Left,
     /// Leadership was transferred to the server.
     Transferred,
-    /// An operator has carried out a procedure.
-    Procedure(Procedure),
     /// The server failed. The text says how.
     Failed(ServerFailure, String),
 }
@@ -148,12 +146,9 @@ impl Change {
         )
     }
 
-    /// Returns whether the change can harm the cluster: it is not a start, repair, reconfiguration or procedure.
+    /// Returns whether the change can harm the cluster: it is not a start, repair or reconfiguration.
     pub(crate) fn is_harmful(&self) -> bool {
-        !(self.is_start()
-            || self.is_repair()
-            || self.is_reconfiguration()
-            || self.procedure().is_some())
+        !(self.is_start() || self.is_repair() || self.is_reconfiguration())
     }
 }
 
@@ -173,7 +168,6 @@ impl fmt::Display for Change {
             ChangeKind::Removed => write!(f, "{server} was removed"),
             ChangeKind::Left => write!(f, "{server} stops: it was removed"),
             ChangeKind::Transferred => write!(f, "move-leader {server}"),
-            ChangeKind::Procedure(procedure) => procedure.fmt(f),
             ChangeKind::Failed(_, text) => f.write_str(text),
         }
     }

@@ -9,7 +9,7 @@ use raftlab_judge::journals::brief;
 use raftlab_monitoring::{Monitoring, Sample};
 use raftlab_replica::role::Role;
 
-use super::{Analysis, Check, CheckResult, Replay, clusters, excuses};
+use super::{Analysis, Check, CheckResult, Replay, excuses};
 use crate::record::{Change, Fact, Record, Samples, ServerFailure};
 use crate::recording::REQUEST_TIMEOUT;
 
@@ -35,7 +35,6 @@ pub fn all(
     if has_clients {
         results.push(linearizability(history));
     }
-    results.extend(clusters::backups(record));
 
     // Safety, by what monitoring has seen.
     results.push(leaders(record));
@@ -138,19 +137,14 @@ fn sightings(record: &Record) -> Vec<Sighting<'_>> {
 fn leaders(record: &Record) -> CheckResult {
     let check = Check::Property("one leader per term");
 
-    // Keep the first sighting of each leader, by cluster and term. Each cluster of a run counts its own terms, so two
-    // clusters may well have different leaders for the same term.
-    let clusters = record.clusters();
+    // Keep the first sighting of each leader, by term.
     let mut terms: BTreeMap<_, BTreeMap<&str, Sighting<'_>>> = BTreeMap::new();
     for sighting in sightings(record) {
-        let cluster = clusters
-            .iter()
-            .position(|cluster| cluster.period_us.contains(&sighting.at_us));
-        let leaders = terms.entry((cluster, sighting.term)).or_default();
+        let leaders = terms.entry(sighting.term).or_default();
         leaders.entry(sighting.leader).or_insert(sighting);
     }
 
-    if let Some(((_, term), leaders)) = terms.iter().find(|(_, leaders)| leaders.len() > 1) {
+    if let Some((term, leaders)) = terms.iter().find(|(_, leaders)| leaders.len() > 1) {
         let mut claims = Vec::new();
         for (leader, sighting) in leaders {
             let time = time(record, sighting.at_us);
@@ -234,7 +228,7 @@ fn term_decrease<'a>(
     {
         let mut earlier_losses = losses
             .iter()
-            .filter(|loss| loss.at_us <= at_us && (loss.is_at(server) || loss.begins_cluster()));
+            .filter(|loss| loss.at_us <= at_us && loss.is_at(server));
         let loss_count = earlier_losses.clone().count();
         // Skip a reading from the very moment of a loss: it may have been taken before the loss or after it.
         if earlier_losses.any(|loss| loss.at_us == at_us) {
@@ -261,7 +255,7 @@ fn may_lose_term(record: &Record, change: &Change) -> bool {
     // journals is incomplete anyway.
     let ends_our_server =
         record.setup.system.is_none() && (change.crashed.is_some() || change.is_stop());
-    ends_our_server || change.replaces_disk() || change.begins_cluster()
+    ends_our_server || change.replaces_disk()
 }
 
 /// Checks that commitIndex never decreases while a process runs. After a restart it starts from the snapshot.

@@ -43,10 +43,7 @@ fn is_explained(record: &Record, analysis: &Analysis, index: usize, how: ServerF
     let is_simulated = record.setup.is_simulated();
     let is_foreign = record.setup.system.is_some();
 
-    // A new cluster has new disks, so only what happened since its start counts.
-    let earlier = &record.changes[..index];
-    let cluster_start = earlier.iter().rposition(Change::begins_cluster);
-    let before = &earlier[cluster_start.unwrap_or(0)..];
+    let before = &record.changes[..index];
     let has_bad_disk =
         has_failed_write(before, failure, is_simulated) || has_damaged_log(record, before, failure);
 

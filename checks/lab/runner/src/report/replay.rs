@@ -10,7 +10,7 @@ use raftlab_judge::linearizable::Limits;
 use raftlab_scenario::{Fault, KEY_PREFIX};
 use raftlab_workload::operation::{Action, Operation};
 
-use super::{Check, CheckResult, clusters, observed};
+use super::{Check, CheckResult, observed};
 use crate::cluster::measure;
 use crate::record::fault_windows::fault_windows;
 use crate::record::{Journals, Record, ServerFailure};
@@ -36,20 +36,8 @@ impl Replay {
     pub fn new(record: &Record, journals: &Journals, options: &Options) -> Option<Replay> {
         match journals {
             Journals::None => None,
-            Journals::Inputs(_) | Journals::Clusters(_) => {
-                Replay::of_clusters(judge(record, journals, options))
-            }
+            Journals::Inputs(inputs) => Some(Replay::of(journals::judge(inputs, options))),
             Journals::Disks(logs) => Some(observed::check(record, logs, &options.keys)),
-        }
-    }
-
-    /// Summarizes the reports of all clusters of a run. Returns `None` if there are none.
-    pub fn of_clusters(reports: Vec<journals::Report>) -> Option<Replay> {
-        let mut replays: Vec<_> = reports.into_iter().map(Replay::of).collect();
-        if replays.len() > 1 {
-            Some(clusters::join_replays(replays))
-        } else {
-            replays.pop()
         }
     }
 
@@ -120,20 +108,6 @@ fn overall_checks(report: &journals::Report, summary: &str) -> Vec<CheckResult> 
     checks
 }
 
-/// Replays the inputs of raftlab's cores. Returns a report for each cluster of the run, or none for other journals.
-pub fn judge(record: &Record, journals: &Journals, options: &Options) -> Vec<journals::Report> {
-    match journals {
-        Journals::Inputs(inputs) => vec![journals::judge(inputs, options)],
-        Journals::Clusters(all) => {
-            let judge = |(inputs, cluster)| {
-                journals::judge(inputs, &clusters::options(record, &cluster, options))
-            };
-            all.iter().zip(record.clusters()).map(judge).collect()
-        }
-        Journals::None | Journals::Disks(_) => Vec::new(),
-    }
-}
-
 /// Returns what the replay must know besides the journals: the faults, which incarnations were started or killed, and
 /// which servers were started with other initial voters.
 pub fn options(record: &Record) -> Options {
@@ -147,7 +121,6 @@ pub fn options(record: &Record) -> Options {
 pub(super) fn options_without_keys(record: &Record) -> Options {
     let flags = &record.setup.flags;
     let mut options = Options::weakened(spec::weakening(flags));
-    options.has_host_bugs |= spec::procedure_bug(flags).is_some();
     options.sessions_max = spec::sessions_max(flags);
     options.is_running = !record.is_ended();
     options.starts = certain_starts(record);
@@ -249,12 +222,5 @@ pub fn history(record: &Record, replay: Option<&Replay>) -> HistoryReport {
         log: replay.and_then(|replay| replay.writes.as_deref()),
         is_unique: &is_unique,
     };
-    let judge = |operations| history::judge(operations, &others, Limits::default());
-
-    if record.clusters().len() > 1
-        && let Some(joined) = clusters::judge_histories(record, judge)
-    {
-        return joined;
-    }
-    judge(record.history.clone())
+    history::judge(record.history.clone(), &others, Limits::default())
 }

@@ -54,9 +54,6 @@ pub enum Check {
     /// A server finds its confirmed writes after a power cut.
     #[strum(to_string = "recovery after a power cut")]
     Recovery,
-    /// Every backup has the acknowledged writes that its server had.
-    #[strum(to_string = "complete backups")]
-    Backups,
     /// Every injected fault fired.
     Faults,
     /// A write was acknowledged.

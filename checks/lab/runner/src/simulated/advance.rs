@@ -38,10 +38,8 @@ pub struct Inner {
     pub stops: u64,
     /// Limits. Each stop counts as a step.
     pub limits: Limits,
-    /// Inputs of all cores of the present cluster.
+    /// Inputs of all cores.
     pub recorder: Recorder,
-    /// Journals of the clusters before it.
-    pub earlier_journals: Vec<Journals>,
     /// Settings at the start.
     pub settings: Settings,
 }

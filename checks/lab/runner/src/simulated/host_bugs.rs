@@ -10,17 +10,6 @@ use raftlab_replica::replica::Request;
 use raftlab_sim::{Flaw, HostBugs, Simulation};
 use raftlab_worlds::gallery::Counterexample;
 
-use super::procedure_bugs::ProcedureBug;
-
-/// A deliberate defect of all simulated servers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Defect {
-    /// A disabled rule or a host bug of the model.
-    OfModel(Weakening),
-    /// A host bug that needs an operator.
-    OfProcedure(ProcedureBug),
-}
-
 /// The program around a simulated Raft core, with this bug injected.
 #[derive(Clone, Copy, Debug)]
 struct BuggyHost(HostBug);
@@ -68,15 +57,12 @@ pub fn simulated(counterexample: &Counterexample) -> Result<Weakening, Failure> 
 }
 
 /// Gives all servers of a simulation a defect.
-pub fn weaken(simulation: Simulation, defect: Option<Defect>) -> Simulation {
-    match defect {
-        Some(Defect::OfModel(Weakening::Rule(rule))) => {
+pub fn weaken(simulation: Simulation, weakening: Option<Weakening>) -> Simulation {
+    match weakening {
+        Some(Weakening::Rule(rule)) => {
             simulation.with_shape(Box::new(move |config| config.without(rule)))
         }
-        Some(Defect::OfModel(Weakening::HostBug(bug))) => {
-            simulation.with_host_bugs(Arc::new(BuggyHost(bug)))
-        }
-        Some(Defect::OfProcedure(bug)) => simulation.with_host_bugs(Arc::new(bug)),
+        Some(Weakening::HostBug(bug)) => simulation.with_host_bugs(Arc::new(BuggyHost(bug))),
         None => simulation,
     }
 }

@@ -13,8 +13,7 @@ use raftlab_replica::wire;
 use raftlab_sim::{Bandwidth, Durations, Latency, Spec};
 use raftlab_worlds::gallery;
 
-use crate::simulated::host_bugs::{Defect, simulated};
-use crate::simulated::procedure_bugs::ProcedureBug;
+use crate::simulated::host_bugs::simulated;
 
 /// Length of a log segment in bytes: short, so that logs have many.
 const SEGMENT_BYTES: u64 = 64 << 10;
@@ -30,43 +29,24 @@ pub const WITHOUT: &str = "--without";
 /// # Errors
 ///
 /// If there is no such rule, or simulated servers cannot run without it.
-pub fn without(flags: &[String]) -> Result<(Option<Defect>, Vec<String>), Failure> {
+pub fn without(flags: &[String]) -> Result<(Option<Weakening>, Vec<String>), Failure> {
     let Some(position) = flags.iter().position(|flag| flag == WITHOUT) else {
         return Ok((None, flags.to_vec()));
     };
 
     let name = flags.get(position + 1).map_or("", String::as_str);
-    let defect = if let Some(rule) = Rule::named(name) {
-        Defect::OfModel(Weakening::Rule(rule))
-    } else if let Some(bug) = ProcedureBug::named(name) {
-        Defect::OfProcedure(bug)
-    } else {
-        Defect::OfModel(simulated(gallery::find(name)?)?)
+    let weakening = match Rule::named(name) {
+        Some(rule) => Weakening::Rule(rule),
+        None => simulated(gallery::find(name)?)?,
     };
     let other_flags = [&flags[..position], &flags[position + 2..]].concat();
-    Ok((Some(defect), other_flags))
-}
-
-/// Returns the defect that valid flags give to the servers, if any.
-fn defect(flags: &[String]) -> Option<Defect> {
-    let (defect, _) = without(flags).ok()?;
-    defect
+    Ok((Some(weakening), other_flags))
 }
 
 /// Returns the rule that valid flags disable, if any.
 pub fn weakening(flags: &[String]) -> Option<Weakening> {
-    match defect(flags)? {
-        Defect::OfModel(weakening) => Some(weakening),
-        Defect::OfProcedure(_) => None,
-    }
-}
-
-/// Returns the bug in an operator's procedures that valid flags inject, if any.
-pub fn procedure_bug(flags: &[String]) -> Option<ProcedureBug> {
-    match defect(flags)? {
-        Defect::OfProcedure(bug) => Some(bug),
-        Defect::OfModel(_) => None,
-    }
+    let (weakening, _) = without(flags).ok()?;
+    weakening
 }
 
 /// Returns the maximum number of sessions in the flags of simulated servers. Returns `None` for the flags of others.

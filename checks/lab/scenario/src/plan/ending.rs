@@ -215,7 +215,6 @@ impl Plan {
         if let Some(loss) = self.loss {
             parts.extend(self.lose_data(loss, &members, ServerId(highest + 2)));
         }
-        parts.extend(self.operate(&members, known));
         parts.extend(become_idle());
         parts
     }

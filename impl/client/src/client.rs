@@ -248,24 +248,6 @@ impl Client {
         self.send(&request, self.deadline()).await
     }
 
-    /// Starts to download a snapshot of the store, in the format that
-    /// [`Store::restore`](raftlab_replica::kv::Store::restore) reads. It contains everything that was acknowledged before
-    /// the call, unless leadership changes meanwhile.
-    ///
-    /// # Errors
-    ///
-    /// Returns an error if there is no leader, or it refuses the download.
-    pub async fn snapshot(&mut self) -> Result<Stream, Reason> {
-        // Every server returns its own state, which may lag. The server that has just answered a linearizable read is
-        // the leader.
-        self.get("", Consistency::Linearizable).await?;
-        let leader = Connection::new(self.server(), self.options.read_error);
-        let stream = leader
-            .stream(&HttpRequest::get("/v1/snapshot"), self.deadline())
-            .await;
-        stream.inspect_err(|reason| self.observe(reason))
-    }
-
     /// Sends a command, in the session if the client uses one. `make` builds the request from its place in the session
     /// and the timeout of one attempt in milliseconds.
     async fn command<T: DeserializeOwned>(

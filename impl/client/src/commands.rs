@@ -9,9 +9,7 @@ mod connect;
 mod endpoint;
 mod kv;
 mod member;
-mod snapshot;
 mod wal;
-mod watch;
 
 use std::ffi::OsString;
 use std::hash::{BuildHasher, RandomState};
@@ -29,7 +27,7 @@ use raftlab_replica::peers::HostPort;
 use serde::Serialize;
 
 pub use self::args::Cli;
-use self::args::{Command, Common, EndpointCommand, SnapshotCommand, WalCommand, WriteOut};
+use self::args::{Command, Common, EndpointCommand, WalCommand, WriteOut};
 use crate::client::{
     Client, EndpointError, Options, Reason, RequestError, ServerHandle, endpoints,
 };
@@ -124,18 +122,8 @@ impl Context<'_> {
             Command::Endpoint(EndpointCommand::Health) => self.health().await,
             Command::Member(command) => self.member(command).await,
             Command::MoveLeader { to } => self.move_leader(to).await,
-            Command::Snapshot(SnapshotCommand::Save {
-                file,
-                data_dir: None,
-            }) => self.save_snapshot(&file).await,
-            Command::Snapshot(SnapshotCommand::Save {
-                file,
-                data_dir: Some(dir),
-            }) => self.salvage_snapshot(&file, &dir),
-            Command::Snapshot(SnapshotCommand::Restore(args)) => self.restore_snapshot(&args),
             Command::Wal(WalCommand::Dump { dir }) => self.dump(&dir),
             Command::Wal(WalCommand::Verify { dir }) => self.verify(&dir),
-            Command::Watch { count } => self.watch(count).await,
         }
     }
 

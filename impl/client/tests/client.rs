@@ -469,27 +469,6 @@ async fn a_membership_change_with_an_unknown_outcome_is_not_retried() {
 }
 
 #[tokio::test]
-async fn a_large_response_is_complete() {
-    let cluster = Cluster::start(2);
-    cluster.state().leader = Some(1);
-    let bytes: Vec<u8> = (0..3_000_000_u32)
-        .map(|at| at.wrapping_mul(2_654_435_761).to_le_bytes()[3])
-        .collect();
-    cluster.state().snapshot.clone_from(&bytes);
-    let mut stream = client(&cluster).snapshot().await.unwrap();
-    let mut read = Vec::new();
-    while let Some(piece) = stream.next().await.unwrap() {
-        read.extend(piece);
-    }
-    assert!(read == bytes);
-    assert_eq!(
-        cluster.state().snapshots_by,
-        [1],
-        "the leader sends the snapshot"
-    );
-}
-
-#[tokio::test]
 async fn a_server_reports_status_metrics_and_events() {
     let cluster = Cluster::start(2);
     let mut server = ServerHandle::new(cluster.addresses()[1], TIMEOUT);

@@ -443,7 +443,7 @@ fn a_cluster_is_healthy_only_if_each_member_itself_responds() {
     assert_eq!(exit_code(&cluster, "endpoint health --cluster"), Some(3));
 
     cluster.state().members.clear();
-    for command in ["endpoint health", "endpoint status", "watch"] {
+    for command in ["endpoint health", "endpoint status"] {
         assert_eq!(
             exit_code(&cluster, &format!("{command} --cluster")),
             Some(69)
@@ -480,115 +480,6 @@ fn an_uncommitted_change_is_no_success() {
     cluster.state().failures.extend(vec![Fault::BreakDone; 100]);
     let add_voter = "member add n5 --peer 127.0.0.1:7005 --wait 300ms";
     assert_ne!(exit_code(&cluster, add_voter), Some(0));
-}
-
-#[test]
-fn a_snapshot_is_saved_completely_or_not_at_all() {
-    let cluster = Cluster::start(2);
-    let dir = fresh_dir("snapshot");
-    cluster.state().leader = Some(1);
-    let file = dir.join("saved");
-    let path = file.to_str().unwrap();
-
-    let finished = run(&cluster.endpoints(), &["snapshot", "save", path]);
-    assert_eq!(
-        finished.exit,
-        Some(65),
-        "an invalid snapshot is not saved: {finished:?}"
-    );
-    assert!(!file.exists());
-
-    let bytes = kv::Store::default().snapshot();
-    cluster.state().snapshot.clone_from(&bytes);
-    let saved = document(&cluster, &["snapshot", "save", path]);
-    assert_eq!(
-        (&saved["keys"], &saved["bytes"]),
-        (&json!(0), &json!(bytes.len()))
-    );
-    assert_eq!(std::fs::read(&file).unwrap(), bytes);
-    assert_eq!(std::fs::read_dir(&dir).unwrap().count(), 1);
-    assert_eq!(
-        cluster.state().snapshots_by.last(),
-        Some(&1),
-        "the leader sends the snapshot"
-    );
-
-    let finished = run(
-        &cluster.endpoints(),
-        &["snapshot", "save", "/nowhere/at/all"],
-    );
-    assert_eq!(finished.exit, Some(74), "{finished:?}");
-    std::fs::remove_dir_all(dir).unwrap();
-}
-
-#[test]
-#[ignore = "slow"]
-fn a_download_that_makes_progress_may_outlast_the_timeout() {
-    let cluster = Cluster::start(1);
-    cluster.state().snapshot = kv::Store::default().snapshot();
-    cluster.state().slow_bytes = 8;
-
-    let file = fresh_dir("slow-download").join("saved");
-    let finished = run(
-        &cluster.endpoints(),
-        &[
-            "--timeout",
-            "1s",
-            "snapshot",
-            "save",
-            file.to_str().unwrap(),
-        ],
-    );
-    assert_eq!(finished.exit, Some(0), "{finished:?}");
-}
-
-#[test]
-fn a_damaged_backup_or_a_used_directory_is_refused_before_anything_is_written() {
-    let dir = fresh_dir("restore");
-    let file = dir.join("saved");
-    let data_dir = dir.join("n1");
-    let bytes = kv::Store::default().snapshot();
-    let restore = |bytes: &[u8], name| {
-        std::fs::write(&file, bytes).unwrap();
-        let [file, data_dir] = [&file, &data_dir].map(|path| path.to_str().unwrap());
-        run(
-            "",
-            &[
-                "snapshot",
-                "restore",
-                file,
-                "--name",
-                name,
-                "--data-dir",
-                data_dir,
-                "--initial-cluster",
-                "n1=raft-1:7001",
-            ],
-        )
-    };
-
-    // Flip a bit in each byte, and cut the file before each byte.
-    for at in 0..bytes.len() {
-        let mut flipped = bytes.clone();
-        flipped[at] ^= 1;
-        assert_eq!(
-            [&flipped, &bytes[..at]].map(|damaged| restore(damaged, "n1").exit),
-            [Some(65); 2],
-            "byte {at}"
-        );
-    }
-    wording(restore(&[], "n1").stderr);
-
-    let stranger = restore(&bytes, "n2");
-    assert_eq!((stranger.exit, data_dir.exists()), (Some(2), false));
-    wording(stranger.stderr);
-
-    let [restored, again] = [(); 2].map(|()| restore(&bytes, "n1"));
-    assert_eq!((restored.exit, again.exit), (Some(0), Some(2)));
-    for text in [restored.stderr, restored.stdout, again.stderr] {
-        wording(text);
-    }
-    std::fs::remove_dir_all(dir).unwrap();
 }
 
 #[test]
@@ -692,20 +583,4 @@ fn wal_verify_and_dump_find_damage() {
     wording(&empty.stderr);
     assert_eq!(std::fs::read_dir(&dir).unwrap().count(), 0);
     std::fs::remove_dir_all(dir).unwrap();
-}
-
-#[test]
-fn watch_prints_the_events_of_all_servers() {
-    let cluster = Cluster::start(2);
-    let one = cluster.addresses()[0].to_string();
-    let finished = run(&one, &["watch", "--cluster", "--count", "2"]);
-    assert_eq!(finished.exit, Some(0), "{finished:?}");
-    let mut lines: Vec<_> = finished.stdout.lines().collect();
-    lines.sort_unstable();
-    let line = |server: &str| format!("14:03:07.120406\t{server}\tterm 4\tleader\tn1 leads");
-    assert_eq!(lines, [line("n1"), line("n2")]);
-
-    // The stub closes the connection after each event.
-    let finished = run(&one, &["watch", "--count", "2"]);
-    assert!(finished.stderr.contains("trying again"), "{finished:?}");
 }

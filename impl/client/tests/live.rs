@@ -4,7 +4,6 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use raftlab_replica::chaos::ChaosRequest;
-use raftlab_replica::kv::Store;
 use raftlab_replica::wire::Key;
 use raftlab_testing::wording;
 use raftlab_workload::load::{Mix, Plan};
@@ -12,7 +11,7 @@ use raftlab_workload::operation::{Action, Operation, Outcome};
 use serde_json::Value;
 
 use crate::commands::{self, Finished};
-use crate::support::{Cluster, free_tcp, free_udp, program, wait_for};
+use crate::support::{Cluster, free_tcp, free_udp, wait_for};
 use raftlab_client::client::{Client, Options, ServerHandle};
 use raftlab_client::load::{Limits, Target, start};
 
@@ -152,14 +151,8 @@ fn all_commands_work_while_a_leader_is_killed() {
     );
     assert!(done(&cluster, &["move-leader", "n4"]).starts_with("n4 leads in term "));
 
-    let file = cluster.dir.join("saved");
-    done(&cluster, &["snapshot", "save", file.to_str().unwrap()]);
-    let (store, _) =
-        Store::restore(std::fs::File::open(&file).unwrap(), &Store::default()).unwrap();
-    assert_eq!(
-        (store.len(), &*store.get(b"a").unwrap().value.0),
-        (1, &b"2"[..])
-    );
+    assert_eq!(done(&cluster, &["get", "a"]), "2\n");
+
     (0..4).for_each(|at| assert_eq!(cluster.terminate(at), Some(0)));
     for at in 0..4 {
         let verified = done(
@@ -171,68 +164,6 @@ fn all_commands_work_while_a_leader_is_killed() {
             "{verified}"
         );
     }
-}
-
-#[test]
-fn a_restored_cluster_has_the_saved_data_and_ignores_the_old_servers() {
-    let mut cluster = Cluster::start("ctl-restore", &[]);
-    let file = cluster.dir.join("saved").display().to_string();
-    done(&cluster, &["put", "a", "saved"]);
-    done(&cluster, &["snapshot", "save", &file]);
-    done(&cluster, &["put", "a", "later"]);
-    // The new servers get the names, the addresses and the key of the old ones.
-    let start_restored = |cluster: &mut Cluster, at: usize| {
-        let name = format!("n{}", at + 1);
-        let members = cluster.initial_cluster();
-        let dir = cluster
-            .dir
-            .join(format!("new-{name}"))
-            .display()
-            .to_string();
-        let flags = [
-            "--name",
-            &name,
-            "--data-dir",
-            &dir,
-            "--initial-cluster",
-            &members,
-        ];
-        let printed = done(
-            cluster,
-            &[&["snapshot", "restore", &file], &flags[..]].concat(),
-        );
-        let mut command = program();
-        command
-            .args(printed.split_whitespace().skip(1))
-            .arg("--cluster-key-file")
-            .arg(cluster.key_file());
-        cluster.start_with(
-            at,
-            command.args(["--listen-http", &cluster.http[at].to_string()]),
-        );
-    };
-    (0..2).for_each(|at| cluster.kill(at));
-    (0..2).for_each(|at| start_restored(&mut cluster, at));
-    wait_for("the old server to be refused", || {
-        let dropped = "raftlab_datagrams_dropped_total{reason=\"other_cluster\"} ";
-        let metrics = cluster.get(0, "/metrics")?.body;
-        metrics
-            .lines()
-            .find_map(|line| line.strip_prefix(dropped))
-            .filter(|count| *count != "0")
-            .map(drop)
-    });
-    wait_for("the old server to step down", || {
-        (cluster.status(2)?["leader"] == Value::Null).then_some(())
-    });
-    assert_eq!(done(&cluster, &["get", "a"]), "saved\n");
-    done(&cluster, &["put", "b", "new"]);
-
-    cluster.kill(2);
-    start_restored(&mut cluster, 2);
-    wait_for("both keys at the third server", || {
-        (cluster.status(2)?["keys"] == 2).then_some(())
-    });
 }
 
 #[tokio::test]
@@ -394,22 +325,15 @@ async fn a_retry_without_the_long_value_is_not_taken_for_a_missing_key() {
 
 #[test]
 #[ignore = "slow"]
-fn a_full_store_is_unhealthy_and_its_backup_is_private_and_complete() {
+fn a_full_store_is_unhealthy() {
     let cluster = Cluster::start("full", &["--quota-backend-bytes", "1MiB"]);
     let value = "v".repeat(60_000);
-    let keys = (0..100)
-        .take_while(|key| run(&cluster, &["put", &key.to_string(), &value]).exit == Some(0))
-        .count();
+    let is_refused = |key: u32| run(&cluster, &["put", &key.to_string(), &value]).exit != Some(0);
+    assert!((0..100).any(is_refused));
     let health = run(&cluster, &["endpoint", "health"]);
     assert!(
         health.exit == Some(69) && health.stdout.contains("full"),
         "{}",
         health.stdout
     );
-
-    let backup = cluster.dir.join("backup");
-    std::fs::write(cluster.dir.join("backup.tmp"), vec![0; 2 << 20]).unwrap();
-    let saved = done(&cluster, &["snapshot", "save", backup.to_str().unwrap()]);
-    assert!(saved.contains(&format!("saved {keys} keys")), "{saved}");
-    assert!(raftlab_common::os::is_private(&backup).unwrap());
 }

@@ -76,11 +76,6 @@ pub struct State {
     pub is_transfer_lost: bool,
     /// Number of promotions to refuse, because the learner has not caught up.
     pub behind: usize,
-    /// Bytes of a snapshot, and the servers that sent one.
-    pub snapshot: Vec<u8>,
-    pub snapshots_by: Vec<usize>,
-    /// Number of bytes at the end of a snapshot that take 200 ms each.
-    pub slow_bytes: usize,
     /// Read mode in the status.
     pub read_mode: &'static str,
 }
@@ -200,17 +195,7 @@ impl Cluster {
                 return None;
             }
 
-            let slow_bytes = if line.contains("/v1/snapshot") {
-                self.state().slow_bytes
-            } else {
-                0
-            };
-            let (at_once, late) = text.split_at(text.len() - slow_bytes);
-            stream.write_all(at_once).ok()?;
-            for byte in late {
-                thread::sleep(std::time::Duration::from_millis(200));
-                stream.write_all(&[*byte]).ok()?;
-            }
+            stream.write_all(&text).ok()?;
 
             if fault == Some(Fault::CloseAfter) {
                 return None;
@@ -490,10 +475,6 @@ impl State {
             "/readyz" if self.leader.is_some() => (200, "ok".into()),
             "/readyz" => (503, "no leader is known\n".into()),
             "/metrics" => (200, "raftlab_has_leader 1\n".into()),
-            "/v1/snapshot" => {
-                self.snapshots_by.push(server_index);
-                (200, self.snapshot.clone())
-            }
             "/events" => {
                 let event = Event {
                     unix_us: 482_587_120_406,

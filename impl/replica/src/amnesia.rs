@@ -50,7 +50,7 @@
 //!   incarnation is new to it, and otherwise within an election timeout.
 //!
 //! Copies of all directories fit together only if all servers were stopped while the copies were made. In every other
-//! case, a cluster that has lost its majority continues as a new one, from a [`backup`](crate::backup).
+//! case, a cluster that has lost its majority cannot continue.
 
 use std::collections::BTreeMap;
 

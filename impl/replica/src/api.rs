@@ -5,7 +5,6 @@
 //! | `POST /v1/kv` | [`KvRequest`] | [`Opened`], [`Written`], [`Value`] or [`Swapped`] |
 //! | `GET /v1/members` | | [`Members`] |
 //! | `POST /v1/members` | [`MemberRequest`] | [`Members`] |
-//! | `GET /v1/snapshot` | | the current store, in the snapshot format |
 //! | `GET /status` | | [`StatusDocument`] |
 //! | `GET /events` | | server-sent [`Event`](crate::event::Event)s |
 //! | `GET /livez`, `GET /readyz` | | `ok`, or 503 with the reason |

@@ -131,16 +131,6 @@ impl Store {
         self.shards[shard_of(key)].get(key).map(Stored::to_pair)
     }
 
-    /// Returns the keys and values of this store, without the servers, the sessions and the founding id of its cluster.
-    #[must_use]
-    pub fn for_new_cluster(self) -> Store {
-        Store {
-            applied: self.applied,
-            shards: self.shards,
-            ..Store::default()
-        }
-    }
-
     /// Returns the founding id of the cluster, once its entry is applied.
     pub fn founding_id(&self) -> Option<FoundingId> {
         self.founding_id
@@ -148,7 +138,7 @@ impl Store {
 
     /// Returns the id of a session that the entry at `index` opens.
     ///
-    /// The index alone would not do: a cluster that is restored from a backup uses the indexes after the backup again. It
+    /// The index alone would not do: a new cluster at the addresses of an old one uses the same indexes again. It
     /// would take the commands of an old client for those of a new one. So each cluster adds an offset of its own.
     pub fn session_opened_at(&self, index: Index) -> SessionId {
         let offset = self

@@ -25,7 +25,6 @@
 //! | [`snapshots`] | snapshot files: taken, sent, received and loaded as streams |
 //! | [`disk`] | the file system as the log needs it: a real directory, or a disk in memory that can crash |
 //! | [`amnesia`] | detection of a server that has lost synced writes |
-//! | [`backup`] | a backup from a stopped server, and a new cluster from a backup |
 //! | [`kv`] | state machine: keys, values, client sessions |
 //! | [`endpoint`] | the exchange with peers: admission, greetings, addresses, lost and overtaken datagrams |
 //! | [`wire`] | format of the datagrams |
@@ -56,7 +55,6 @@
 pub mod amnesia;
 pub mod api;
 pub mod audit;
-pub mod backup;
 pub mod chaos;
 pub mod clock;
 pub mod disk;

@@ -208,8 +208,6 @@ pub enum Request {
     Get(Bytes),
     /// Reads a key from this server's state machine. The value may be stale.
     GetStale(Bytes),
-    /// Returns a copy of the whole store. The copy shares memory with the store.
-    Export,
     /// Changes the membership.
     Change(Change),
     /// Removes a server, even if no majority of the remaining voters works. The cluster may then stop for good.
@@ -227,8 +225,6 @@ pub enum Reply {
     Done(LogId, Applied),
     /// Value of the key, if it exists.
     Value(Option<Pair>),
-    /// Copy of the store.
-    Store(Box<Store>),
     /// The named server will lead. A request for a transfer has succeeded, in place of any earlier one. Any other request
     /// had no effect.
     Transferring(ServerId),
@@ -653,7 +649,6 @@ impl Replica {
 
         match request {
             Request::GetStale(key) => self.reply(id, self.value(&key)),
-            Request::Export => self.reply(id, Reply::Store(Box::new(self.store.clone()))),
             Request::Execute(_) | Request::Get(_) if self.backlog() >= self.limits.uncommitted => {
                 self.reply(id, Reply::Busy);
             }

@@ -312,15 +312,6 @@ pub fn load(disk: &impl Disk, snapshot: Option<&Snapshot>) -> Result<Store, Rest
     Ok(store)
 }
 
-/// Writes `store` to its snapshot file, and returns the file's length and checksum.
-pub(crate) fn save(disk: &impl Disk, store: Store) -> Result<Summary, WriteError> {
-    let last = store.applied();
-    let failed = || WriteError::of("writing the snapshot");
-    let summary = write(disk, store).map_err(failed())?;
-    publish(disk, TAKING, last).map_err(failed())?;
-    Ok(summary)
-}
-
 /// Reads the snapshot up to `last`, and returns its store and its checksum. The store shares memory with `similar`.
 fn read(disk: &impl Disk, last: LogId, similar: &Store) -> Result<(Store, [u8; 4]), RestoreError> {
     let file = BufReader::with_capacity(256 << 10, Reader::new(disk, snapshot_name(last)));

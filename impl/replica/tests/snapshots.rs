@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use raftlab_core::{Chunk, Entry, Index, LogId, Payload, ServerId, Term};
+use raftlab_core::{Chunk, Entry, Index, LogId, Payload, Term};
 use raftlab_replica::disk::{Disk, Fault, MemoryDisk};
 use raftlab_replica::kv::{Command, Operation, Store};
-use raftlab_replica::snapshots::{Done, Job, JobError, SnapshotInput, Snapshots, load};
-use raftlab_replica::wal::{Identity, Wal, snapshot_name};
+use raftlab_replica::snapshots::{Done, Job, JobError, SnapshotInput, Snapshots};
+use raftlab_replica::wal::snapshot_name;
 
 fn store() -> Store {
     let mut store = Store::default();
@@ -103,24 +103,6 @@ fn a_snapshot_that_cannot_fit_is_given_up_at_its_first_chunk() {
         None,
     )];
     assert!(run(&mut Snapshots::new(MemoryDisk::default()), jobs).unwrap());
-}
-
-#[test]
-fn a_restored_log_has_the_store_and_the_new_members() {
-    let disk = MemoryDisk::default();
-    let identity = Identity {
-        cluster: 7,
-        server: ServerId(5),
-    };
-    let members = "n5=a:1,n6=b:1".parse().unwrap();
-    raftlab_replica::backup::restore(disk.clone(), identity, store(), &members).unwrap();
-
-    let disk = disk.crash(|| false);
-    let durable = Wal::open(disk.clone(), identity, 4096).unwrap().durable;
-    assert_eq!(durable.term, Term(3));
-    assert_eq!(load(&disk, durable.snapshot.as_deref()).unwrap(), store());
-    let snapshot = durable.snapshot.unwrap();
-    assert!(snapshot.membership.servers().eq([5, 6].map(ServerId)));
 }
 
 #[test]

@@ -122,7 +122,6 @@ fn router(app: App) -> Router {
     Router::new()
         .route("/v1/kv", post(kv))
         .route("/v1/members", get(members::list).post(change))
-        .route("/v1/snapshot", get(views::snapshot))
         .route("/v1/chaos", get(views::faults).post(views::inject_fault))
         .route("/status", get(views::status))
         .route("/events", get(events::events))
@@ -210,7 +209,7 @@ impl App {
         let timeout = parse_timeout(timeout_ms)?;
         let is_read = matches!(
             request,
-            Request::Get(_) | Request::GetStale(_) | Request::Export
+            Request::Get(_) | Request::GetStale(_)
         );
         let is_transfer = matches!(request, Request::Transfer(_));
 

@@ -31,7 +31,6 @@
 //! | request body | 512 KiB | | refused |
 //! | unfinished requests and unread responses, over all connections | 32 MiB | | the longest idle connection that has one is closed |
 //! | key and values of a command, together | about 65,000 bytes | | refused |
-//! | concurrent snapshot downloads | 2, for up to 10 minutes each | | refused; a slower download ends with an error |
 //! | commands in a session whose responses the client has not acknowledged | 64 | | refused |
 //! | value that a session keeps from a failed compare-and-swap | 128 bytes | | the first response has the whole value; a retry gets `value_omitted` instead |
 //! | concurrent clients of `/events` | 64 | | refused |

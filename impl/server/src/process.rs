@@ -245,7 +245,6 @@ impl Process {
             durable,
             recovery,
         } = Wal::open(directory, identity, segment_bytes)?;
-        initial_members::check_backup(&options, &durable)?;
         warn_of_promise(durable.promise, &options.config);
         initial_members::check(
             &options.data_dir,

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | 0 | stopped by Ctrl-C or SIGTERM |
 //! | 2 | invalid flags |
-//! | 65 | a log that is damaged, has lost data or lacks its backup, or a wrong key file |
+//! | 65 | a log that is damaged or has lost data, or a wrong key file |
 //! | 70 | a bug: a thread panicked |
 //! | 74 | an I/O error (a port, a directory, a full disk), or the server did not stop in time |
 

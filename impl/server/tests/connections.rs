@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use axum::Router;
 use axum::routing::get;
-use raftlab_server::http::connections::{end_at, serve};
+use raftlab_server::http::connections::serve;
 use raftlab_server::http::guard::Access;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -103,13 +103,4 @@ async fn unread_responses_share_32_mib() {
         open += usize::from(answers.len() > 2 * ANSWER);
     }
     assert_eq!(open, 32);
-}
-
-#[test]
-fn a_slow_snapshot_download_ends_with_an_error() {
-    let pieces = || std::iter::once(vec![7]);
-    let later = Instant::now() + Duration::from_secs(600);
-    let in_time: Vec<_> = end_at(later, pieces()).map(Result::unwrap).collect();
-    assert_eq!(in_time, [[7]]);
-    assert!(end_at(Instant::now(), pieces()).next().unwrap().is_err());
 }

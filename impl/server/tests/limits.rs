@@ -6,7 +6,6 @@ use std::process::{Child, Command};
 
 use parking_lot::{Mutex, MutexGuard};
 use raftlab_common::os::memory;
-use raftlab_replica::kv::Store;
 use serde_json::json;
 
 use crate::support::{TIMEOUT, exchange, free_tcp, free_udp, fresh_dir, program, wait_for};
@@ -211,50 +210,8 @@ fn unfinished_request_bodies_share_32_mib() {
 }
 
 #[test]
-fn concurrent_snapshot_downloads_and_event_streams_are_limited() {
+fn concurrent_event_streams_are_limited() {
     let server = LimitedServer::start("readers", 192);
-    // Larger than the buffers of the system for one connection.
-    let value = "v".repeat(60_000);
-    let mut active = server.connect();
-    for key in 0..500 {
-        assert!(put(&mut active, &format!("k{key}"), &value));
-    }
-    let before = server.resident_mib();
-    let mut readers: Vec<_> = (0..20).map(|_| server.connect()).collect();
-    let statuses: Vec<_> = readers
-        .iter_mut()
-        .filter_map(|stream| get(stream, "/v1/snapshot"))
-        .collect();
-    let count = |wanted: u16| statuses.iter().filter(|status| **status == wanted).count();
-    assert_eq!((count(200), count(503)), (2, 18), "{statuses:?}");
-    let more = server.resident_mib().saturating_sub(before);
-    assert!(more < 100, "{more} MiB more");
-
-    // Closed connections make room for new downloads, and a snapshot in many pieces is complete.
-    drop(readers);
-    let body = wait_for("a snapshot", || {
-        let mut stream = server.connect();
-        stream
-            .write_all(b"GET /v1/snapshot HTTP/1.0\r\nHost: localhost\r\n\r\n")
-            .unwrap();
-        let mut answer = Vec::new();
-        stream.read_to_end(&mut answer).unwrap();
-        let head = answer
-            .windows(4)
-            .position(|bytes| bytes == b"\r\n\r\n")
-            .unwrap();
-        answer
-            .starts_with(b"HTTP/1.0 200")
-            .then(|| answer.split_off(head + 4))
-    });
-    assert_eq!(
-        Store::restore(&body[..], &Store::default())
-            .unwrap()
-            .0
-            .len(),
-        501
-    );
-
     let mut followers: Vec<_> = (0..65).map(|_| server.connect()).collect();
     let statuses: Vec<_> = followers
         .iter_mut()

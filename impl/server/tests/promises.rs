@@ -6,7 +6,7 @@
 //! | Talk to a cluster | `health.rs`, `catching_up.rs`, and the client's `live.rs` |
 //! | Snapshots | `catching_up.rs`, `program.rs` |
 //! | The quota | `quota.rs` |
-//! | Backups, Recovery | `lost_data.rs`, and the lab's `recovery.rs` |
+//! | Recovery | `lost_data.rs`, and the lab's `recovery.rs` |
 //! | Access | `access.rs`, `limits.rs` |
 
 use std::collections::BTreeSet;

@@ -21,7 +21,8 @@ fn state(cluster: &Cluster, at: usize) -> Value {
         status["term"],
         status["last"],
         status["members"],
-        cluster.get(at, "/v1/snapshot").unwrap().body
+        cluster.get(at, MEMBERS).unwrap().body,
+        status["keys"]
     ])
 }
 

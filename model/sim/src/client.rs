@@ -34,8 +34,6 @@ pub enum ClientRequest {
     Get(Bytes),
     /// Reads a key from the server's state machine, which may lag behind.
     GetStale(Bytes),
-    /// Downloads the server's whole store, which may lag behind.
-    Export,
     /// Changes the configuration.
     Change(Change),
     /// Removes a server, even if that stops the cluster.
@@ -51,8 +49,6 @@ pub enum ClientResponse {
     Done(Response),
     /// The value of the key, if it has one.
     Value(Option<Bytes>),
-    /// The store was downloaded.
-    Exported,
     /// The configuration change is committed, or the leadership transfer has begun.
     Changed,
     /// The request had no effect and never will, for this reason.
@@ -183,10 +179,7 @@ impl ClientRequest {
     }
 
     fn is_read(&self) -> bool {
-        matches!(
-            self,
-            ClientRequest::Get(_) | ClientRequest::GetStale(_) | ClientRequest::Export
-        )
+        matches!(self, ClientRequest::Get(_) | ClientRequest::GetStale(_))
     }
 
     /// Returns the final response to this request, if `reply` settles it.
@@ -202,7 +195,6 @@ impl ClientRequest {
             Reply::Value(pair) => {
                 ClientResponse::Value(pair.as_ref().map(|pair| pair.value.clone()))
             }
-            Reply::Store(_) => ClientResponse::Exported,
             Reply::Refused(refusal) => ClientResponse::NotDone(refusal.to_string()),
             Reply::Silent(learner) => {
                 ClientResponse::NotDone(format!("{learner} does not answer the leader in time"))
@@ -354,9 +346,7 @@ impl Clients {
             Applied::Done {
                 is_repeated: true, ..
             } if request.times_sent <= 1 => "counts as repeated, but its client sent it only once",
-            Applied::Expired
-                if opens_sent() <= self.sessions_max.get() =>
-            {
+            Applied::Expired if opens_sent() <= self.sessions_max.get() => {
                 "found its session expired, but the table of sessions was never full"
             }
             _ => return Ok(()),
@@ -420,7 +410,6 @@ impl Client {
         let ask = match &in_progress.request {
             ClientRequest::Get(key) => replica::Request::Get(key.clone()),
             ClientRequest::GetStale(key) => replica::Request::GetStale(key.clone()),
-            ClientRequest::Export => replica::Request::Export,
             ClientRequest::Change(Change::AddLearner(id)) => {
                 replica::Request::Add(*id, crate::server::address_of(*id))
             }

@@ -242,8 +242,8 @@ impl Simulation {
         std::mem::take(&mut self.violations)
     }
 
-    /// Returns how many requests the servers have handled, by their names in the HTTP API, such as `put`, `get stale`,
-    /// `demote` or `snapshot`.
+    /// Returns how many requests the servers have handled, by their names in the HTTP API, such as `put`, `get stale`
+    /// or `demote`.
     pub fn operations(&self) -> &BTreeMap<&'static str, u64> {
         &self.operations
     }
@@ -259,8 +259,8 @@ impl Simulation {
             SimulatedServer::new(id, join_mode, self.rng.next_u64(), Arc::clone(&self.bugs));
         // A server that joins is told where the present ones are.
         for peer in self.servers.values() {
- server.peers.insert(peer.id, peer.address.clone());
- }
+            server.peers.insert(peer.id, peer.address.clone());
+        }
         server.has_founding_id = self.has_founding_ids;
         server.has_defect = self.has_defect;
         self.servers.insert(id, server);
@@ -300,12 +300,18 @@ impl Simulation {
         }
     }
 
-    /// Stops a server, and moves it to another network. The flags of the other servers keep its old address.
+    /// Stops a server, and moves it to another network. The servers whose flags list it get its new address at their
+    /// next start.
     pub fn relocate(&mut self, id: ServerId, network: u8) {
         self.stop(id);
-        if let Some(server) = self.servers.get_mut(&id) {
-            server.address = address_at(id, network);
-            server.peers.insert(id, server.address.clone());
+        let address = address_at(id, network);
+        for server in self.servers.values_mut() {
+            if server.id == id {
+                server.address = address.clone();
+            }
+            if server.listed_peers().get(id).is_some() {
+                server.peers.insert(id, address.clone());
+            }
         }
     }
 
@@ -332,13 +338,7 @@ impl Simulation {
 
         let incarnation = server.incarnations + 1;
         let observer = || self.watch.server_started(id, incarnation, &self.real);
-        let started = server.start(
-            config,
-            &self.spec,
-            self.now,
-            &mut self.rng,
-            observer,
-        );
+        let started = server.start(config, &self.spec, self.now, &mut self.rng, observer);
         server.note_start(started.as_ref().err());
         started?;
 

@@ -220,7 +220,6 @@ impl Arrival {
         };
         let local_reply = match request {
             Request::GetStale(key) => Some(Reply::Value(replica.store().get(&key.0))),
-            Request::Export => Some(Reply::Store(Box::new(replica.store().clone()))),
             _ => None,
         };
 
@@ -261,7 +260,7 @@ fn is_busy(request: &Request, replica: &Replica) -> bool {
             .log()
             .changes()
             .any(|(index, _)| index > replica.store().applied().index),
-        Request::GetStale(_) | Request::Export | Request::Transfer(_) => false,
+        Request::GetStale(_) | Request::Transfer(_) => false,
     }
 }
 
@@ -316,12 +315,7 @@ impl Ticket {
     /// entry.
     fn check_reply(&self, reply: &Reply, replica: &Replica, now: Time) -> Possible {
         if let Some(expected) = &self.arrival.local_reply {
-            require(reply == expected, "its store held something else")?;
-            return if let Reply::Store(store) = reply {
-                check_backup(store)
-            } else {
-                Ok(())
-            };
+            return require(reply == expected, "its store held something else");
         }
         if let Some(expected) = &self.arrival.refusal {
             let why = match expected {
@@ -361,7 +355,6 @@ impl Ticket {
                 )?;
                 require(self.arrival.is_leader, "it was not the leader")
             }
-            Reply::Store(_) => Err("the client did not ask for the store"),
             // Every other reply tells the client that its request had no effect.
             refusal => {
                 let has_entry = self.entry.is_some() && !self.is_entry_shared;
@@ -572,15 +565,6 @@ fn check_response(
     }
 }
 
-/// Checks that the bytes which a real server sends for this store restore it.
-fn check_backup(store: &Store) -> Possible {
-    let restored = Store::restore(&store.snapshot()[..], &Store::default());
-    require(
-        restored.is_ok_and(|(restored, _)| restored == *store),
-        "its bytes do not restore that store",
-    )
-}
-
 fn require(holds: bool, otherwise: &'static str) -> Possible {
     if holds { Ok(()) } else { Err(otherwise) }
 }
@@ -597,7 +581,6 @@ pub fn operation_name(request: &Request, raft: &Raft) -> &'static str {
         Request::Get(_) if raft.config().features().lease().is_some() => "get lease",
         Request::Get(_) => "get linearizable",
         Request::GetStale(_) => "get stale",
-        Request::Export => "snapshot",
         Request::Add(..) | Request::Change(Change::AddLearner(_)) => "add-learner",
         Request::Change(Change::Promote(_) | Change::PromoteAfterRound { .. }) => "promote",
         Request::Change(Change::Demote(_)) => "demote",
@@ -619,7 +602,6 @@ fn describe(reply: &Reply) -> String {
         Reply::Done(entry, _) => format!("done at {entry}"),
         Reply::Value(Some(pair)) => format!("the value of revision {}", pair.revision),
         Reply::Value(None) => "no such key".into(),
-        Reply::Store(store) => format!("the store at {}", store.applied()),
         Reply::Transferring(to) => format!("transferring leadership to {to}"),
         Reply::NotLeader(Some(leader)) => format!("not the leader, ask {leader}"),
         Reply::NotLeader(None) => "not the leader".into(),

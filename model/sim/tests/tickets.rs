@@ -78,7 +78,6 @@ fn a_committed_write_has_exactly_one_possible_reply() {
         Reply::Done(entry, Applied::Nothing),
         Reply::Done(entry, Applied::Expired),
         Reply::Value(None),
-        Reply::Store(Box::default()),
         Reply::Transferring(N1),
         Reply::NotLeader(None),
         Reply::WasRemoved(N1),

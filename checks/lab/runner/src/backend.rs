@@ -89,8 +89,6 @@ pub enum Request {
         /// The only server that receives the request; by default the client looks for the leader.
         to: Option<ServerId>,
     },
-    /// A download of the whole store.
-    Backup,
     /// A membership change, or a transfer of leadership.
     Change(Proposal),
 }
@@ -194,7 +192,6 @@ pub trait FaultInjector {
     ///
     /// If the fault had no effect, or this system cannot have it.
     fn inject(&self, injection: Injection) -> Pending<'_, Result<Option<String>, Failure>>;
-
 }
 
 /// Looks at servers without changing them.

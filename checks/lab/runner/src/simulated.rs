@@ -38,11 +38,10 @@ use raftlab_sim::{
 
 use self::advance::Inner;
 use self::clients::RunningLoad;
-pub(crate) use self::workers::PATIENT_TIMEOUT;
 
 use crate::backend::{
-    Backend, FaultInjector, KnownDifferences, Lifecycle, LogRepair, Monitor, Pending,
-    Request, StopMode, Work, Workload, ready,
+    Backend, FaultInjector, KnownDifferences, Lifecycle, LogRepair, Monitor, Pending, Request,
+    StopMode, Work, Workload, ready,
 };
 use crate::cluster::Cluster;
 use crate::play::play;
@@ -226,11 +225,6 @@ fn send_from_new_client(simulation: &mut Simulation, request: &Request) -> Clien
             simulation.request(client, request);
             client
         }
-        Request::Backup => {
-            let client = simulation.client(None);
-            simulation.request(client, ClientRequest::Export);
-            client
-        }
         Request::Change(proposal) => {
             let client = simulation.client(None);
             simulation.request_with_timeout(client, change_request(*proposal), CHANGE_TIMEOUT);
@@ -360,7 +354,6 @@ impl FaultInjector for Simulated {
             &injection,
         ))
     }
-
 }
 
 impl Monitor for Simulated {

@@ -22,7 +22,6 @@ use crate::{START, judge, run};
 fn operations() -> BTreeSet<String> {
     let requests = KvRequest::VARIANTS.iter().chain(MemberRequest::VARIANTS);
     let mut names: BTreeSet<_> = requests.map(ToString::to_string).collect();
-    names.insert("snapshot".into());
 
     // Each kind of read counts as an operation of its own.
     names.remove("get");
@@ -44,7 +43,6 @@ fn every_operation_of_the_api_can_be_written_in_a_scenario() {
         ("get x stale to n1", "reads 3"),
         ("get x lease", "failed"),
         ("delete x", "done"),
-        ("backup", "done"),
     ];
     let requests =
         requests.map(|(line, outcome)| format!("{line} as it\nexpect it {outcome} within 5s\n"));

@@ -19,9 +19,6 @@ pub const KEY_PREFIX: &str = "load/";
 /// Word that stands for the value of a key that does not exist.
 const NOTHING: &str = "nothing";
 
-/// Default name of the request `backup`.
-const BACKUP: &str = "backup";
-
 /// A command.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -56,11 +53,6 @@ pub enum Command {
     Member(Member),
     /// Sends one request from a client of its own, and continues without waiting for the response.
     Operate(Operate),
-    /// Downloads a server's whole store and checks it, without waiting for the result.
-    Backup {
-        /// Name by which `expect` refers to the response.
-        name: String,
-    },
     /// Waits until something is true, or fails.
     Expect(Expect),
     /// Declares that this run violates a property on purpose. The run fails if it does not.
@@ -200,15 +192,6 @@ pub const COMMANDS: &[Form<Command>] = &[
         "cas KEY OLD NEW [to SERVER] [as NAME]",
         "compare-and-swap: writes NEW if the value is OLD, without waiting for the response; either can be `nothing`",
         compare_and_swap,
-    ),
-    Form::new(
-        "backup [as NAME]",
-        "downloads the store and checks it, without waiting for the result",
-        |words| {
-            Ok(Command::Backup {
-                name: name(words, BACKUP)?,
-            })
-        },
     ),
     Form::new(
         "measure NAME: 8 clients for 1s [reads 1:1] [keys 16]",
@@ -555,7 +538,6 @@ impl fmt::Display for Command {
                 )
             }
             Command::Operate(operate) => operate.fmt(f),
-            Command::Backup { name } => write!(f, "backup{}", named(name, BACKUP)),
             Command::Expect(expect) => expect.fmt(f),
             Command::Violates(violation) => write!(f, "violates {}", violation.name()),
             Command::Down => f.write_str("down"),

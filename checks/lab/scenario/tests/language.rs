@@ -56,7 +56,6 @@ const CANONICAL: &[&str] = &[
     "cas x nothing 1 to n2 as first",
     "get x stale to n1",
     "get x lease",
-    "backup as saved",
     "rot-disk n1 snapshot",
     "expect members idle within 5s",
     "propose move-leader n2",

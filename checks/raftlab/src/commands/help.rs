@@ -53,10 +53,7 @@ Examples, for a cluster that `raftlab up` has started:
 
 /// Words that people try, and the command that does what they mean.
 const HINTS: [(&[&str], &str); 9] = [
-    (
-        &["del", "endpoint", "member", "snapshot", "wal", "watch"],
-        "raftlab client WORD",
-    ),
+    (&["del", "endpoint", "member", "wal"], "raftlab client WORD"),
     (&["explore", "replay", "weaken"], "check WORD"),
     (&["members"], "raftlab client member list"),
     (&["list", "ls", "scenarios"], "raftlab run"),

@@ -1,15 +1,15 @@
-//! Recovery on real processes. The commands of the programs and of the guide are run as printed, and the data is
-//! compared afterwards.
+//! Recovery on real processes. Servers lose their data, move, or are left over from an earlier cluster, and the data
+//! is compared afterwards.
 
 use std::collections::BTreeMap;
 use std::fs;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::operator::{
     Machine, Shell, ask_leader, commands_in, fill, initial_cluster, machines, wait_for,
 };
-use crate::support::{all_output, guide_block};
+use crate::support::all_output;
 
 const TIMEOUTS: &str = "--heartbeat-interval 30ms --election-timeout 300ms";
 
@@ -20,8 +20,6 @@ struct Cluster {
     initial: usize,
     /// Directory that contains the data directories.
     dir: &'static str,
-    /// True if the logs are in directories of their own.
-    has_wal_dirs: bool,
     /// Further flags of every server.
     flags: &'static str,
 }
@@ -32,7 +30,6 @@ impl Cluster {
             machines: machines(count),
             initial: count,
             dir: "data",
-            has_wal_dirs: false,
             flags: "",
         }
     }
@@ -47,13 +44,8 @@ impl Cluster {
             "new"
         };
         let Cluster { dir, flags, .. } = self;
-        let wal_dir = if self.has_wal_dirs {
-            format!("--wal-dir wal-{dir}/n{number}")
-        } else {
-            String::new()
-        };
         format!(
-            "raftlab-server --name n{number} --data-dir {dir}/n{number} {wal_dir} --listen-peer 127.0.0.1:{peer} \
+            "raftlab-server --name n{number} --data-dir {dir}/n{number} --listen-peer 127.0.0.1:{peer} \
              --listen-http=127.0.0.1:{http} --initial-cluster {members} --initial-cluster-state {state} {TIMEOUTS} {flags}"
         )
     }
@@ -136,54 +128,23 @@ fn wait_for_ten_election_timeouts(machine: Machine) {
     });
 }
 
-/// Follows the guide's steps for a lost majority, of which n3 is the survivor. Only the ports differ from the guide's.
-fn recover_as_the_guide_says(shell: &mut Shell, cluster: &Cluster) {
-    shell.kill_all();
-    shell.run(&guide_block("snapshot save backup --data-dir"));
-
-    let mut restore = guide_block("snapshot restore backup --name $name");
-    for (number, Machine { peer, http }) in (1..).zip(&cluster.machines) {
-        let in_guide = format!("127.0.0.1:700{number}@127.0.0.1:900{number}");
-        restore = restore.replace(&in_guide, &format!("127.0.0.1:{peer}@127.0.0.1:{http}"));
-    }
-    shell.run(&restore);
-
-    for name in ["n1", "n2", "n3"] {
-        let start = shell.run(&format!("cat start-{name}.sh"));
-        shell.start(&format!("restored-{name}"), &start);
-    }
-}
-
 #[test]
-fn a_lost_majority_is_recovered_from_the_survivor() {
+fn a_majority_that_returns_empty_is_stopped_by_the_survivor() {
     let mut shell = Shell::new("majority");
     let cluster = Cluster::of(3);
     cluster.start(&mut shell, &[1, 2, 3]);
     cluster.fill("old", &[1, 2, 3]);
     cluster.make_leader(&shell, 3);
-    let data = cluster.fill("acknowledged", &[1, 2, 3]);
+    cluster.fill("acknowledged", &[1, 2, 3]);
     shell.kill_all();
     shell.run("rm -r data/n1 data/n2");
 
     cluster.start(&mut shell, &[3]);
     wait_for("n3", || cluster.machines[2].status());
     cluster.start(&mut shell, &[1, 2]);
-    let refusal = shell.expect_refusal("data-n1");
+    shell.expect_refusal("data-n1");
     shell.expect_refusal("data-n2");
-    assert!(
-        !shell.try_run(&commands_in(&refusal)[0]).status.success(),
-        "step 1 fails without a majority"
-    );
-
-    recover_as_the_guide_says(&mut shell, &cluster);
-    cluster.expect_data(&data);
-    cluster.fill("after the recovery", &[1, 2, 3]);
-
-    // The old steps must not remove a member of the new cluster.
-    assert_eq!(
-        shell.try_run(&commands_in(&refusal)[0]).status.code(),
-        Some(65)
-    );
+    assert!(shell.is_running("data-n3"));
 }
 
 #[test]
@@ -191,9 +152,11 @@ fn empty_servers_that_start_first_do_not_touch_the_survivor() {
     let mut shell = Shell::new("survivor-last");
     let cluster = Cluster::of(3);
     cluster.start(&mut shell, &[1, 2, 3]);
-    let data = cluster.fill("acknowledged", &[1, 2, 3]);
+    cluster.fill("acknowledged", &[1, 2, 3]);
     shell.kill_all();
     shell.run("rm -r data/n1 data/n2");
+    let verified = shell.run("raftlab client wal verify data/n3 -w json");
+    let saved: Value = serde_json::from_str(&verified).unwrap();
 
     cluster.start(&mut shell, &[1, 2]);
     let other_data = cluster.fill("of the empty servers", &[1, 2]);
@@ -202,8 +165,9 @@ fn empty_servers_that_start_first_do_not_touch_the_survivor() {
     shell.expect_log("data-n3", "n3 cannot reach n1");
     cluster.machines[0].expect_data(&other_data);
 
-    recover_as_the_guide_says(&mut shell, &cluster);
-    cluster.expect_data(&data);
+    let survivor = cluster.machines[2].status().unwrap();
+    assert_eq!(survivor["last"], saved["last"]);
+    assert_eq!(survivor["leader"], Value::Null);
 }
 
 #[test]
@@ -449,68 +413,7 @@ fn a_new_cluster_of_three_starts_beside_a_server_of_an_old_cluster_of_five() {
 }
 
 #[test]
-fn a_restored_server_starts_with_the_backup_or_not_at_all() {
-    let mut shell = Shell::new("restore-flags");
-    let cluster = Cluster {
-        has_wal_dirs: true,
-        ..Cluster::of(1)
-    };
-    cluster.start(&mut shell, &[1]);
-    let data = cluster.fill("saved", &[1]);
-    shell.run(&cluster.client("snapshot save backup"));
-    cluster.fill("later", &[1]);
-    shell.kill_all();
-
-    let Machine { peer, http } = cluster.machines[0];
-    let restore = format!(
-        "raftlab client snapshot restore backup --name n1 --initial-cluster n1=127.0.0.1:{peer}@127.0.0.1:{http}"
-    );
-    let start = shell.run(&format!("{restore} --data-dir restored -- {TIMEOUTS}"));
-    shell.run("mkdir -p wal-2/lost+found");
-    let start_with_wal_dir = shell.run(&format!(
-        "{restore} --data-dir restored-2 --wal-dir wal-2 -- {TIMEOUTS}"
-    ));
-    let start = start.trim();
-    let start_with_wal_dir = start_with_wal_dir.trim();
-
-    let mistakes = [
-        (format!("{start} --wal-dir empty"), "Remove --wal-dir"),
-        (format!("{start} --wal-dir wal-data/n1"), "cluster"),
-        (
-            format!("{start} --data-dir mistyped"),
-            "does not contain that backup",
-        ),
-        (
-            format!("{start_with_wal_dir} --wal-dir unmounted"),
-            "does not contain that backup",
-        ),
-        (
-            format!("{} --data-dir restored-2", cluster.command(1)),
-            "add this flag: --initial-cluster-token",
-        ),
-    ];
-    for (mistake, advice) in mistakes {
-        shell.start("mistake", &mistake);
-        let refusal = shell.expect_refusal("mistake");
-        assert!(refusal.contains(advice), "{mistake}\n{refusal}");
-    }
-
-    for refused in [
-        format!("{restore} --data-dir restored-3 -- --wal-dir wal-3"),
-        "raftlab client snapshot save wal-2/lock --data-dir wal-2".into(),
-    ] {
-        assert_eq!(shell.try_run(&refused).status.code(), Some(2), "{refused}");
-    }
-
-    for start in [start, start_with_wal_dir] {
-        shell.start("restored", start);
-        cluster.expect_data(&data);
-        shell.kill_all();
-    }
-}
-
-#[test]
-fn a_restored_cluster_gives_out_no_session_id_of_an_earlier_one() {
+fn a_new_cluster_gives_out_no_session_id_of_an_earlier_one() {
     let mut shell = Shell::new("sessions");
     let cluster = Cluster::of(1);
     let open = || {
@@ -528,33 +431,17 @@ fn a_restored_cluster_gives_out_no_session_id_of_an_earlier_one() {
     };
 
     cluster.start(&mut shell, &[1]);
-    let mut earlier_sessions = vec![open()];
-    shell.run(&cluster.client("snapshot save backup"));
-    earlier_sessions.extend((0..10).map(|_| open()));
+    let earlier_sessions: Vec<u64> = (0..10).map(|_| open()).collect();
+    shell.kill_all();
+    shell.run("rm -r data/n1");
 
-    // The second restore of the same backup must not repeat the first one either.
-    let Machine { peer, http } = cluster.machines[0];
-    for dir in ["first", "second"] {
-        shell.kill_all();
-        let start = shell.run(&format!(
-            "raftlab client snapshot restore backup --name n1 --data-dir {dir} \
-             --initial-cluster n1=127.0.0.1:{peer}@127.0.0.1:{http} -- {TIMEOUTS}"
-        ));
-        shell.start(dir, &start);
-
-        let sessions: Vec<u64> = (0..10).map(|_| open()).collect();
-        assert!(
-            sessions
-                .iter()
-                .all(|session| put(*session, "of a new client") == 200)
-        );
-        assert!(
-            earlier_sessions
-                .iter()
-                .all(|session| put(*session, "of an old client") == 410),
-            "they have expired"
-        );
-        earlier_sessions.extend(sessions);
+    cluster.start(&mut shell, &[1]);
+    let sessions: Vec<u64> = (0..10).map(|_| open()).collect();
+    for session in sessions {
+        assert_eq!(put(session, "of a new client"), 200);
+    }
+    for session in earlier_sessions {
+        assert_eq!(put(session, "of an old client"), 410, "it has expired");
     }
 }
 

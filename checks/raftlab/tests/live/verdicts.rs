@@ -105,7 +105,6 @@ fn no_command_reports_success_on_a_dead_cluster() {
     std::thread::scope(|scope| {
         for line in [
             "put x 1",
-            "backup",
             "propose remove n3",
             "try kill n1",
             "load 1 client for 100ms",

@@ -24,7 +24,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::outcome::Reason;
 
-/// Maximum size of a response body that is not a snapshot, in bytes.
+/// Maximum size of a response body that is not a stream of events, in bytes.
 const BODY_BYTES_MAX: usize = 64 << 20;
 
 /// HTTP request to a server, without its address.
@@ -173,7 +173,7 @@ impl Connection {
         Ok((status, body))
     }
 
-    /// Sends a request whose response body is long, or has no end. The deadline applies to its headers only.
+    /// Sends a request whose response body has no end. The deadline applies to its headers only.
     ///
     /// # Errors
     ///

@@ -5,9 +5,8 @@ use std::time::Duration;
 
 use clap::{ArgAction, ArgGroup, Args, Parser, Subcommand, ValueEnum};
 use raftlab_common::duration;
-use raftlab_core::ServerId;
 use raftlab_replica::api::Consistency;
-use raftlab_replica::peers::{HostPort, Peers, PeersError, server_name};
+use raftlab_replica::peers::{HostPort, PeersError, server_name};
 
 /// Read, write and administer a raftlab cluster
 #[derive(Debug, Parser)]
@@ -41,7 +40,7 @@ pub struct Common {
         value_name = "HOST:PORT,…"
     )]
     pub endpoints: Option<String>,
-    /// For `endpoint` and `watch`: use all members of the cluster, not only those in --endpoints
+    /// For `endpoint`: use all members of the cluster, not only those in --endpoints
     #[arg(long, global = true)]
     pub cluster: bool,
     /// For writes: do not open a client session, which lets servers detect duplicates. A write is then not retried if it may have
@@ -81,7 +80,7 @@ pub enum WriteOut {
     /// Tables for people
     #[default]
     Table,
-    /// JSON: one document, or one per line for `wal dump` and `watch`
+    /// JSON: one document, or one per line for `wal dump`
     Json,
 }
 
@@ -145,28 +144,15 @@ pub enum Command {
         #[arg(value_parser = name)]
         to: String,
     },
-    /// Save a snapshot of the store, or start a new cluster from one
-    #[command(subcommand)]
-    Snapshot(SnapshotCommand),
     /// Inspect the write-ahead log of a stopped server, without changing it
     #[command(subcommand)]
     Wal(WalCommand),
-    /// Print the events of servers as they happen
-    Watch {
-        /// Exit after this number of events
-        #[arg(long, value_name = "N")]
-        count: Option<u64>,
-    },
 }
 
 impl Command {
     /// Returns whether the command talks to running servers. The others work on files alone.
     pub fn needs_servers(&self) -> bool {
-        match self {
-            Command::Wal(_) | Command::Snapshot(SnapshotCommand::Restore(_)) => false,
-            Command::Snapshot(SnapshotCommand::Save { data_dir, .. }) => data_dir.is_none(),
-            _ => true,
-        }
+        !matches!(self, Command::Wal(_))
     }
 }
 
@@ -224,43 +210,6 @@ pub struct AddArgs {
     /// Maximum time for the server to catch up
     #[arg(long, default_value = "60s", value_parser = duration, value_name = "TIME")]
     pub wait: Duration,
-}
-
-/// Command of `snapshot`.
-#[derive(Debug, Subcommand)]
-pub enum SnapshotCommand {
-    /// Save a snapshot of the store to a file, from the leader or from the log of a stopped server
-    Save {
-        /// File to write; an existing file is replaced once the snapshot is complete
-        file: PathBuf,
-        /// Read the log of a stopped server instead of asking the leader. Give its data directory, or its --wal-dir if it has one
-        #[arg(long, value_name = "DIR")]
-        data_dir: Option<PathBuf>,
-    },
-    /// Create the data directory of one server of a new cluster from a snapshot, and print the command that starts it
-    Restore(RestoreArgs),
-}
-
-/// Arguments of `snapshot restore`.
-#[derive(Debug, Args)]
-pub struct RestoreArgs {
-    /// File that `snapshot save` wrote. Use the same file for every server
-    pub file: PathBuf,
-    /// Name of this server in the new cluster, such as n1
-    #[arg(long, value_name = "NAME", value_parser = server_name)]
-    pub name: ServerId,
-    /// Data directory to create; it must be empty if it exists
-    #[arg(long, value_name = "DIR")]
-    pub data_dir: PathBuf,
-    /// Members of the new cluster, each with its peer address. Use the same list for every server
-    #[arg(long, value_name = "n1=ADDRESS,…")]
-    pub initial_cluster: Peers,
-    /// Directory to create for the write-ahead log, if the server is to run with --wal-dir
-    #[arg(long, value_name = "DIR")]
-    pub wal_dir: Option<PathBuf>,
-    /// More flags for the command that starts the server, such as --cluster-key-file
-    #[arg(last = true, value_name = "SERVER FLAGS")]
-    pub server_flags: Vec<String>,
 }
 
 /// Command of `wal`.

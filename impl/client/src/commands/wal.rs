@@ -86,7 +86,7 @@ impl Context<'_> {
 }
 
 /// Opens the log. `dir` is the directory of the log, or a data directory that contains it.
-pub(super) fn open(dir: &Path) -> Result<Directory, Failure> {
+fn open(dir: &Path) -> Result<Directory, Failure> {
     let inner = dir.join("log");
     let log = if inner.is_dir() { &inner } else { dir };
     Directory::open_to_read(log).map_err(|error| match error.kind() {

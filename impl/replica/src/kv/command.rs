@@ -55,7 +55,7 @@ pub enum Command {
 }
 
 /// Random number that the first leader of a cluster puts into the log. It tells the cluster from every other one, even
-/// from one that was started with the same flags, or restored from the same backup.
+/// from one that was started with the same flags.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct FoundingId(pub u64);
 

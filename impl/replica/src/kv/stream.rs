@@ -1,4 +1,4 @@
-//! The store as a stream of bytes: the format of snapshots on disk and on the network, and of backups.
+//! The store as a stream of bytes: the format of snapshots on disk and on the network.
 //!
 //! | bytes | field |
 //! |---|---|

@@ -56,7 +56,7 @@ pub enum OpenError {
     /// Data that had been synced is damaged.
     #[error(
         "{file} is damaged at byte {offset}, in record {record}: {what}. Acknowledged data may be lost: \
-         check the disk, and replace this server or restore a backup"
+         check the disk, and replace this server with an empty one under a new name"
     )]
     Damaged {
         /// Name of the file.
@@ -70,8 +70,8 @@ pub enum OpenError {
     },
     /// A file that the log needs is missing.
     #[error(
-        "{0} is missing. Acknowledged data may be lost: put the file back, or else replace this server or \
-         restore a backup"
+        "{0} is missing. Acknowledged data may be lost: put the file back, or else replace this server with an \
+         empty one under a new name"
     )]
     Missing(String),
     /// A record is intact, but contradicts the ones before it.

@@ -12,7 +12,6 @@
 
 use std::collections::HashMap;
 use std::convert::Infallible;
-use std::io;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -158,21 +157,6 @@ pub async fn serve(
         // Give the requests that are still being handled some time to finish, then check again.
         let _ = tokio::time::timeout(RETRY_DELAY, tasks.join_next()).await;
     }
-}
-
-/// Returns `pieces`, but an error in place of each piece that is requested after `deadline`. The error breaks the
-/// connection, so that the client does not mistake a partial snapshot for a complete one.
-pub fn end_at(
-    deadline: Instant,
-    pieces: impl Iterator<Item = Vec<u8>>,
-) -> impl Iterator<Item = io::Result<Vec<u8>>> {
-    pieces.map(move |piece| {
-        if Instant::now() < deadline {
-            Ok(piece)
-        } else {
-            Err(io::ErrorKind::TimedOut.into())
-        }
-    })
 }
 
 /// Returns `connections_max`, or less if the limit on open files is too low for it.

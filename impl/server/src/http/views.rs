@@ -1,32 +1,21 @@
-//! Status, metrics, health checks, snapshots and fault injection.
+//! Status, metrics, health checks and fault injection.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use axum::body::{Body, Bytes};
+use axum::body::Bytes;
 use axum::extract::State;
-use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use raftlab_core::Time;
 use raftlab_replica::api::{ChaosDocument, Code};
 use raftlab_replica::chaos::ChaosRequest;
 use raftlab_replica::metrics;
-use raftlab_replica::replica::{Reply, Request};
-use tokio::sync::Semaphore;
 
-use super::connections::end_at;
 use super::{App, ErrorResponse, error_response, ok, read};
 use crate::process::{ChaosError, Shared};
 
 /// Time without a published status after which the core thread counts as stuck.
 const STUCK_AFTER: Duration = Duration::from_secs(5);
-
-/// Maximum number of concurrent snapshot downloads.
-const SNAPSHOTS_MAX: usize = 2;
-
-/// Maximum duration of a snapshot download.
-const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(600);
-
-static SNAPSHOTS: Semaphore = Semaphore::const_new(SNAPSHOTS_MAX);
 
 /// Handles `GET /status`.
 pub async fn status(State(app): State<App>) -> Response {
@@ -72,35 +61,6 @@ fn health_response(health: Result<(), String>) -> Response {
         Ok(()) => "ok\n".into_response(),
         Err(reason) => (StatusCode::SERVICE_UNAVAILABLE, reason + "\n").into_response(),
     }
-}
-
-/// Handles `GET /v1/snapshot`: sends the current contents of the store, in the format that
-/// [`Store::restore`](raftlab_replica::kv::Store::restore) reads.
-///
-/// Each part is encoded when the client has read the previous one. Meanwhile the snapshot keeps overwritten values in
-/// memory, which is why only [`SNAPSHOTS_MAX`] are sent at once.
-pub async fn snapshot(State(app): State<App>) -> Result<Response, ErrorResponse> {
-    let Ok(permit) = SNAPSHOTS.try_acquire() else {
-        let message =
-            format!("{SNAPSHOTS_MAX} snapshot downloads are already running: try again later");
-        return Err(error_response(Code::Busy, message));
-    };
-    let Reply::Store(store) = app.ask(Request::Export, None).await? else {
-        return Err(error_response(
-            Code::Malformed,
-            "unexpected reply to a snapshot request",
-        ));
-    };
-
-    // The stream holds the permit until it is dropped.
-    let pieces = store.into_pieces().inspect(move |_| {
-        let _download = &permit;
-    });
-    let pieces = end_at(Instant::now() + SNAPSHOT_TIMEOUT, pieces);
-
-    let content_type = HeaderValue::from_static("application/octet-stream");
-    let body = Body::from_stream(tokio_stream::iter(pieces));
-    Ok(([(header::CONTENT_TYPE, content_type)], body).into_response())
 }
 
 /// Handles `GET /v1/chaos`: returns the active faults, and how often each kind was injected.

@@ -83,31 +83,6 @@ pub enum StartError {
         /// Directory that the flag names.
         given: PathBuf,
     },
-    /// The data directory was restored for a cluster with another token.
-    #[error(
-        "{} was restored from a backup, for a new cluster. Start the server with the command that the restore \
-         printed, or add this flag: --initial-cluster-token {token}",
-        data_dir.display()
-    )]
-    OtherToken {
-        /// Data directory of the server.
-        data_dir: PathBuf,
-        /// Token of the restored cluster.
-        token: String,
-    },
-    /// The token is that of a restored cluster, but the log does not have the backup.
-    #[error(
-        "the token {token} belongs to a cluster that was restored from a backup, but {} does not contain that backup. \
-         The server would start without the data. Use the --data-dir and --wal-dir that the restore printed. If the \
-         restore was left out on this machine, or did not finish, remove both directories and restore again",
-        log_dir.display()
-    )]
-    NotRestored {
-        /// Token of the cluster.
-        token: String,
-        /// Directory of the log.
-        log_dir: PathBuf,
-    },
     /// A peer has proved at an earlier start that the log lacks writes that were synced.
     #[error("{}", explain_loss(.0))]
     Amnesia(Amnesia),
@@ -128,7 +103,7 @@ fn explain_loss(proof: &Amnesia) -> String {
          directory again. Acknowledged writes may already be lost.\n\n\
          If its disk is not mounted, mount it and start {server} again.\n\
          If {server} has moved, or its copy runs elsewhere, leave this server off.\n\
-         If you meant to start or restore a new cluster, stop all servers of the old\n\
+         If you meant to start a new cluster, stop all servers of the old\n\
          one, such as {witness}, and begin again with new directories.",
         server = proof.server,
         witness = proof.witness
@@ -151,7 +126,6 @@ impl StartError {
             self,
             StartError::Amnesia(_)
                 | StartError::LogGone { .. }
-                | StartError::NotRestored { .. }
                 | StartError::Log(OpenError::Damaged { .. } | OpenError::Missing(_))
                 | StartError::Snapshot(RestoreError::Malformed)
         )

@@ -1,4 +1,4 @@
-//! Protection against a changed `--initial-cluster` flag, a lost log, and flags that miss a restored backup.
+//! Protection against a changed `--initial-cluster` flag, and against a log that is lost or overlooked.
 //!
 //! The log contains the membership. Until the first membership change, that is the membership of the flag
 //! `--initial-cluster`, which every start passes again. If someone edits the flag on some servers, these count other
@@ -9,9 +9,9 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 
-use raftlab_core::{Config, Durable};
+use raftlab_core::Config;
 use raftlab_replica::disk::{Directory, replace_file};
-use raftlab_replica::{backup, wal};
+use raftlab_replica::wal;
 
 use super::{Options, StartError};
 
@@ -41,30 +41,13 @@ pub fn check(data_dir: &Path, config: &Config, allow_others: bool) -> Result<(),
     }
 }
 
-/// Checks that the flags do not make the server overlook a token or a log in its data directory. Creates nothing.
+/// Checks that the flags do not make the server overlook a log in its data directory. Creates nothing.
 ///
 /// # Errors
 ///
-/// Returns an error if the directory was restored for another token, or has a log although `--wal-dir` names a
-/// directory without one.
+/// Returns an error if the directory has a log, although `--wal-dir` names a directory without one.
 pub fn check_directories(options: &Options) -> Result<(), StartError> {
-    let data_dir = options.data_dir.clone();
-    let token_file = data_dir.join(backup::TOKEN_FILE);
-    match fs::read_to_string(&token_file) {
-        Ok(token) if token.trim() != options.token => {
-            return Err(StartError::OtherToken {
-                data_dir,
-                token: token.trim().to_string(),
-            });
-        }
-        Err(error) if error.kind() == ErrorKind::PermissionDenied => {
-            let with_path = StartError::at(&token_file);
-            return Err(with_path(error));
-        }
-        _ => {}
-    }
-
-    let default_log_dir = data_dir.join("log");
+    let default_log_dir = options.data_dir.join("log");
     if has_log(&default_log_dir) && !has_log(&options.log_dir()) {
         return Err(StartError::OtherLogDir {
             found: default_log_dir,
@@ -87,7 +70,7 @@ fn has_log(dir: &Path) -> bool {
 ///
 /// # Errors
 ///
-/// Returns an error if the log is gone, a backup is missing, or the directory cannot be read.
+/// Returns an error if the log is gone, or the directory cannot be read.
 pub fn check_log(disk: &Directory, options: &Options) -> Result<(), StartError> {
     let log_dir = options.log_dir();
     if !wal::is_new(disk).map_err(StartError::at(&log_dir))? {
@@ -99,21 +82,6 @@ pub fn check_log(disk: &Directory, options: &Options) -> Result<(), StartError> 
             server: options.config.id(),
             log_dir,
             data_dir: options.data_dir.clone(),
-        });
-    }
-    check_backup(options, &Durable::default())
-}
-
-/// Checks that an initial member of a restored cluster has the backup in its log.
-///
-/// # Errors
-///
-/// Returns an error if the backup is missing.
-pub fn check_backup(options: &Options, durable: &Durable) -> Result<(), StartError> {
-    if backup::is_missing(&options.token, &options.config, durable) {
-        return Err(StartError::NotRestored {
-            token: options.token.clone(),
-            log_dir: options.log_dir(),
         });
     }
     Ok(())

@@ -64,8 +64,7 @@ pub fn explain(from: ServerId, reason: Dropped, datagram: &[u8]) -> Option<Strin
         ),
         Dropped::OtherCluster => format!(
             "ignoring a server named {from}: it has another --initial-cluster-token. If it is left over from an \
-             earlier cluster, stop it. After a restore, check that all servers were restored from the same file, \
-             with the same --initial-cluster"
+             earlier cluster, stop it"
         ),
         Dropped::WrongSeal => format!(
             "dropped a datagram from {from}: it is not sealed with the cluster's key. It is forged, or {from} \

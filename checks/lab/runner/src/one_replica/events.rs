@@ -201,8 +201,8 @@ impl Events {
                 Change::PromoteAfterRound { learner, .. } => {
                     Request::Change(Change::Promote(learner))
                 }
-                // The API cannot change several servers at once.
-                Change::To(_) => Request::Export,
+                // The API cannot change several servers at once, so a request without any effect takes its place.
+                Change::To(_) => Request::GetStale("".into()),
                 change => Request::Change(change),
             }),
             Input::Receive {

@@ -39,7 +39,6 @@ pub async fn carry_out(cluster: &Cluster, command: &Command) -> Result<(), Failu
         Command::Measure(measure) => crate::cluster::measure::measure(cluster, measure).await?,
         Command::Restart { flags } => restart(cluster, flags).await?,
         Command::Operate(operate) => submit(cluster, operate).await?,
-        Command::Backup { name } => cluster.backend.submit(name, Request::Backup)?,
         Command::Up { .. }
         | Command::Seed(_)
         | Command::Expect(_)

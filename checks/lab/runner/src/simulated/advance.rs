@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
 use raftlab_core::{ServerId, Time};
-use raftlab_judge::journals::{Journals, Recorder};
+use raftlab_judge::journals::Recorder;
 use raftlab_monitoring::{EventLine, Sample};
 use raftlab_replica::event::EventKind;
 use raftlab_replica::metrics::{self, Metrics};
@@ -214,7 +214,7 @@ fn end_request(run: &Recording, number: u64, request: &Request, finished: &Finis
         (Request::Operation { action, .. }, response) => outcome(action, response),
         (_, ClientResponse::NotDone(_)) => Outcome::Failed,
         (_, ClientResponse::Unknown(_)) => Outcome::Unknown,
-        (Request::Change(_) | Request::Backup, _) => Outcome::Done,
+        (Request::Change(_), _) => Outcome::Done,
     };
     run.end_request(number, finished.at.0, (outcome, reason(&finished.response)));
 }

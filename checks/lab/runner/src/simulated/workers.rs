@@ -12,7 +12,7 @@ use raftlab_workload::load::{Plan, Worker};
 const PINNED_TIMEOUT: Span = Span(200_000);
 
 /// Timeout of a request from a patient client: longer than most faults last.
-pub const PATIENT_TIMEOUT: Span = Span(10_000_000);
+const PATIENT_TIMEOUT: Span = Span(10_000_000);
 
 /// Sizes in bytes that the values of some clients have with `--buggify`: more than a sector, and more than a message.
 const UNUSUAL_VALUE_BYTES: [usize; 2] = [600, 1500];
@@ -181,10 +181,7 @@ pub fn reason(response: &ClientResponse) -> Option<String> {
         ClientResponse::Done(Response::MismatchValueOmitted) => {
             Some("not swapped, and the session did not keep the value".into())
         }
-        ClientResponse::Done(_)
-        | ClientResponse::Value(_)
-        | ClientResponse::Changed
-        | ClientResponse::Exported => None,
+        ClientResponse::Done(_) | ClientResponse::Value(_) | ClientResponse::Changed => None,
     }
 }
 
@@ -204,12 +201,7 @@ pub fn outcome(action: &Action, response: &ClientResponse) -> Outcome {
         }
         (ClientResponse::Done(Response::Mismatch { value }), _) => Outcome::Unequal(text(value)),
         (ClientResponse::Done(Response::Done { .. }), Action::Cas { .. }) => Outcome::Swapped,
-        (
-            ClientResponse::Done(Response::Done { .. })
-            | ClientResponse::Changed
-            | ClientResponse::Exported,
-            _,
-        ) => Outcome::Done,
+        (ClientResponse::Done(Response::Done { .. }) | ClientResponse::Changed, _) => Outcome::Done,
         (ClientResponse::Unknown(_), _) => Outcome::Unknown,
     }
 }

@@ -30,7 +30,7 @@ pub fn draw(
 
         let key = format!("{KEY_PREFIX}{}", random.below(load.keys.into()));
         let to = Some(Target::Server(ServerId(random.between(1, servers))));
-        let read = |consistency| {
+        let read = |consistency, to| {
             Command::Operate(Operate {
                 name: key.clone(),
                 key,
@@ -40,11 +40,10 @@ pub fn draw(
             })
         };
         let request = match random.below(3) {
-            0 => read(Consistency::Stale),
-            1 => read(Consistency::Lease),
-            _ => Command::Backup {
-                name: "backup".into(),
-            },
+            0 => read(Consistency::Stale, to),
+            1 => read(Consistency::Lease, to),
+            // Whichever server answers first.
+            _ => read(Consistency::Stale, None),
         };
         requests.push((time, request));
     }

@@ -131,7 +131,7 @@ async fn reply_to(
             let answer = request(&context, &command, &operate.name).await?;
             return response(answer, &operate.key);
         }
-        Command::Backup { name } | Command::Member(Member::ProposeAdd { name, .. }) => {
+        Command::Member(Member::ProposeAdd { name, .. }) => {
             return response(request(&context, &command, name).await?, name);
         }
         Command::Fault(Fault::Propose(proposal)) => {

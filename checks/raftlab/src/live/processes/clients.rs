@@ -104,12 +104,12 @@ pub fn submit<S: System>(
 ) -> Result<(), Failure> {
     let to = match &request {
         Request::Operation { to, .. } => *to,
-        Request::Backup | Request::Change(_) => None,
+        Request::Change(_) => None,
     };
-    // Only a `get` counts as a read. Backups and membership changes are treated like writes.
+    // Only a `get` counts as a read. Membership changes are treated like writes.
     let is_write = match &request {
         Request::Operation { action, .. } => !matches!(action, Action::Get),
-        Request::Backup | Request::Change(_) => true,
+        Request::Change(_) => true,
     };
     // A session lets the client retry a write that may already have been executed. A request that is addressed to one
     // particular server is not to be retried, so it gets no session.
@@ -132,7 +132,6 @@ pub fn submit<S: System>(
                 };
                 load::outcome(result)
             }
-            Request::Backup => S::backup(&processes, &mut client).await,
             Request::Change(proposal) => S::change(&processes, *proposal).await,
         };
         let run = &processes.run;

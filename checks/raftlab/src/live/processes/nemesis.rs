@@ -130,7 +130,6 @@ fn needs_own_status(expected: &Expected) -> bool {
 
 fn needs_own_api(command: &Command) -> bool {
     match command {
-        Command::Backup { .. } => true,
         Command::Operate(operate) => {
             matches!(operate.consistency, Consistency::Lease | Consistency::Stale)
         }

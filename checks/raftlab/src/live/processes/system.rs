@@ -145,16 +145,6 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
         client.operate(key, &Action::Get)
     }
 
-    /// Downloads the whole store, and checks it.
-    fn backup(_: &Processes<Self>, _: &mut Self::Client) -> impl Future<Output = Answer> + Send {
-        async {
-            (
-                Outcome::Failed,
-                Some("the lab knows only raftlab's own snapshots".into()),
-            )
-        }
-    }
-
     /// Requests a membership change or a transfer of leadership.
     fn change(
         processes: &Processes<Self>,

@@ -16,7 +16,6 @@ use raftlab_judge::history::Outcome;
 use raftlab_monitoring::metrics;
 use raftlab_replica::api::{Consistency, MemberRequest};
 use raftlab_replica::chaos::{ChaosRequest, LinkFault};
-use raftlab_replica::kv::Store;
 use raftlab_replica::peers::{Address, Peers};
 use raftlab_replica::wal::segment_number;
 use raftlab_replica::wire::Key;
@@ -184,13 +183,6 @@ impl System for Udp {
         Ok(Outcome::Read(read.value))
     }
 
-    async fn backup(processes: &Processes<Udp>, client: &mut Client) -> Answer {
-        match download_store(processes, client).await {
-            Ok(()) => (Outcome::Done, None),
-            Err(why) => (Outcome::Failed, Some(why)),
-        }
-    }
-
     async fn change(processes: &Processes<Udp>, proposal: Proposal) -> Answer {
         change(processes, proposal).await
     }
@@ -294,27 +286,6 @@ pub async fn read<S: System<Client = Client>>(
     let mut client = client(processes, Some(name), in_session, is_write).ok()?;
     let read = client.get(key, Consistency::Stale).await.ok()?;
     Some(read.value)
-}
-
-/// Downloads the leader's store, and checks that it can be restored.
-async fn download_store(processes: &Processes<Udp>, client: &mut Client) -> Result<(), String> {
-    let mut stream = client
-        .snapshot()
-        .await
-        .map_err(|reason| reason.to_string())?;
-    let mut bytes = Vec::new();
-    while let Some(piece) = stream.next().await.map_err(|reason| reason.to_string())? {
-        bytes.extend_from_slice(&piece);
-    }
-
-    let Err(error) = Store::restore(&bytes[..], &Store::default()) else {
-        return Ok(());
-    };
-    let problem = format!("a complete backup cannot be restored: {error}");
-    processes
-        .run
-        .add_first(Fact::ImpossibleReply(problem.clone()));
-    Err(problem)
 }
 
 /// Requests a membership change or a transfer of leadership.

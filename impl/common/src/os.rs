@@ -25,13 +25,6 @@ const STACK_BYTES: usize = 8 << 20;
 /// Text that continues a command of the user's shell on the next line. cmd and PowerShell have none in common.
 pub const LINE_CONTINUATION: Option<&str> = if cfg!(windows) { None } else { Some(" \\\n") };
 
-/// Text after a command that keeps running while the user enters the next one.
-pub const IN_BACKGROUND: &str = if cfg!(windows) {
-    "\n   Leave it running, and go on in another window."
-} else {
-    " &"
-};
-
 /// A request to another process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Signal {

@@ -9,7 +9,6 @@
 //! | 74 | an I/O error (a port, a directory, a full disk), or the server did not stop in time |
 
 mod flags;
-mod remedy;
 mod watch;
 
 use std::ffi::OsString;
@@ -24,7 +23,6 @@ use clap::Parser;
 use raftlab_common::{Failure, exit, os};
 use raftlab_core::{ServerId, Term};
 use raftlab_replica::event::EventKind;
-use raftlab_replica::peers::AddressBook;
 use raftlab_replica::wire::cluster_id;
 use tokio::sync::oneshot;
 use tracing::info;
@@ -35,7 +33,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 
 use self::flags::LogFormat;
 pub use self::flags::{Flags, RaftFlags};
-use self::remedy::Remedies;
+use self::watch::Notes;
 use crate::http::{self, App};
 use crate::process::{Handle, Process, log_event};
 
@@ -56,8 +54,7 @@ type Stop = fn(&Handle);
 
 /// Runs the program and returns its exit code. The first argument is the program's name.
 pub fn main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
-    let arguments: Vec<OsString> = arguments.into_iter().collect();
-    let flags = Flags::parse_from(&arguments);
+    let flags = Flags::parse_from(arguments);
 
     // A thread of its own writes to stderr, so that a full pipe stops nothing else. The guard flushes at the end.
     let queue = NonBlockingBuilder::default().buffered_lines_limit(LOG_LINES_MAX);
@@ -65,7 +62,7 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     start_logging(&flags, stderr.clone());
     exit_on_panic(flags.name);
 
-    let Err(failure) = run(&flags, &arguments) else {
+    let Err(failure) = run(&flags) else {
         return ExitCode::SUCCESS;
     };
 
@@ -97,7 +94,7 @@ fn start_logging(flags: &Flags, writer: NonBlocking) {
 }
 
 /// Starts the server, serves its clients, and returns when it has ended.
-fn run(flags: &Flags, arguments: &[OsString]) -> Result<(), Failure> {
+fn run(flags: &Flags) -> Result<(), Failure> {
     // Bind the client port first, so that a server whose port is taken does not start.
     let http_address = flags.listen_http;
     let access = Arc::new(flags.access()?);
@@ -108,19 +105,13 @@ fn run(flags: &Flags, arguments: &[OsString]) -> Result<(), Failure> {
     let mut options = flags.options()?;
     let cluster = cluster_id(&options.token);
     let server = options.config.id();
-    let remedies = Remedies::new(arguments, &options);
-    options.peers = remedies.listed_at_latest_addresses();
+    let notes = Notes::new(&options);
+    options.peers = notes.listed_at_latest_addresses();
 
     // Install the signal handlers before starting the server, because the start may hang on a stalled disk.
     let server_cell = stop_when_asked(server, flags.until_stdin_closes)
         .map_err(io_failure("cannot handle signals"))?;
-    let process = match Process::start(options) {
-        Ok(process) => process,
-        Err(error) if error.is_loss() => {
-            return Err(remedies.add_replacement(error.into(), &AddressBook::default()));
-        }
-        Err(error) => return Err(error.into()),
-    };
+    let process = Process::start(options)?;
     let recovery = process.recovery();
     info!(
         "{server} listens for servers on {} and for clients on {http_address}; recovered {recovery}",
@@ -129,10 +120,10 @@ fn run(flags: &Flags, arguments: &[OsString]) -> Result<(), Failure> {
 
     let handle = process.handle().clone();
     let _ = server_cell.set(handle.clone());
-    watch::spawn(handle.clone(), remedies.clone());
+    watch::spawn(handle.clone(), notes);
 
     let app = App {
-        handle: handle.clone(),
+        handle,
         cluster,
         access,
     };
@@ -155,13 +146,7 @@ fn run(flags: &Flags, arguments: &[OsString]) -> Result<(), Failure> {
     drop(http_stop);
     runtime.block_on(async { drop(tokio::time::timeout(RESPONSE_TIMEOUT, clients).await) });
     runtime.shutdown_background();
-
-    match end {
-        Err(error) if error.is_loss() => {
-            Err(remedies.add_replacement(error.into(), &handle.address_book()))
-        }
-        end => Ok(end?),
-    }
+    Ok(end?)
 }
 
 /// Returns a function that turns an I/O error into a failure whose message begins with `problem`.

@@ -54,7 +54,7 @@ fn an_empty_server_elects_no_leader_and_is_replaced() {
     cluster.start_one(2);
     assert_eq!(cluster.wait_for_end(1), LOST_DATA, "{}", cluster.log(1));
     assert!(
-        cluster.log(1).contains("raftlab client member remove n2"),
+        cluster.log(1).contains("add an empty one under a new name"),
         "{}",
         cluster.log(1)
     );

@@ -34,7 +34,7 @@ fn error(output: &str) -> &str {
     let error = output
         .rsplit_once("error: ")
         .map_or(output, |(_, error)| error);
-    let command = error.find("create one with").or(error.find("1. Remove it"));
+    let command = error.find("create one with");
     &error[..command.unwrap_or(error.len())]
 }
 
@@ -183,6 +183,13 @@ fn a_server_that_lost_its_log_does_not_start_with_a_new_one() {
 
     std::fs::remove_dir_all(&log).unwrap();
     std::fs::rename(cluster.dir.join("elsewhere"), &log).unwrap();
+
+    // Nor does it overlook its log, if a flag names an empty directory.
+    let empty = cluster.dir.join("empty");
+    let (code, stderr) = run_to_end(cluster.command(0).arg("--wal-dir").arg(empty));
+    assert_eq!(code, Some(65), "{stderr}");
+    assert!(stderr.contains("Remove --wal-dir"), "{stderr}");
+
     cluster.start_one(0);
     wait_for("n1 to restart", || cluster.status(0));
 }

@@ -1,4 +1,4 @@
-//! An operator who runs servers by hand, and pastes what they print into a shell.
+//! An operator who runs servers by hand, in a shell.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -60,19 +60,6 @@ pub fn initial_cluster(machines: &[Machine]) -> String {
         .map(|(number, machine)| format!("n{number}=127.0.0.1:{}", machine.peer))
         .collect();
     entries.join(",")
-}
-
-/// Returns the commands in a message: its indented lines, with their continuations.
-pub fn commands_in(message: &str) -> Vec<String> {
-    let mut commands: Vec<String> = Vec::new();
-    for line in message.lines() {
-        match commands.last_mut() {
-            Some(command) if command.ends_with('\\') => *command = format!("{command}\n{line}"),
-            _ if line.starts_with("    ") => commands.push(line.to_string()),
-            _ => {}
-        }
-    }
-    commands
 }
 
 /// Waits until `get` returns a value.
@@ -205,17 +192,6 @@ impl Shell {
             .spawn()
             .unwrap();
         self.jobs.insert(name.to_string(), child);
-    }
-
-    /// Runs printed commands in order. Each must succeed, or go into the background.
-    pub fn paste(&mut self, name: &str, commands: &[String]) {
-        for command in commands {
-            if command.ends_with('&') {
-                self.start(name, command);
-            } else {
-                self.run(command);
-            }
-        }
     }
 
     /// Kills a job like a power failure, with everything that it has started.

@@ -2,13 +2,10 @@
 //! is compared afterwards.
 
 use std::collections::BTreeMap;
-use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::operator::{
-    Machine, Shell, ask_leader, commands_in, fill, initial_cluster, machines, wait_for,
-};
+use crate::operator::{Machine, Shell, ask_leader, fill, initial_cluster, machines, wait_for};
 use crate::support::all_output;
 
 const TIMEOUTS: &str = "--heartbeat-interval 30ms --election-timeout 300ms";
@@ -70,21 +67,26 @@ impl Cluster {
         )
     }
 
-    /// Fills in the placeholders of the steps that a server has printed, and carries them out.
-    fn replace(&self, shell: &mut Shell, refusal: &str) {
-        assert!(refusal.contains("--data-dir <NEW_DATA_DIR>"), "{refusal}");
-        let leads = |machine: &&Machine| {
-            machine
-                .status()
-                .is_some_and(|status| status["role"] == "leader")
-        };
-        for step in commands_in(refusal) {
-            let leader = wait_for("a leader", || self.machines.iter().find(leads));
-            let step = step
-                .replace("<NEW_DATA_DIR>", "new")
-                .replace("<LEADER>", &format!("127.0.0.1:{}", leader.http));
-            shell.paste("replacement", &[step]);
-        }
+    /// Follows the advice for lost data: removes a server, and adds an empty one under a new name on its machine.
+    fn replace(&self, shell: &mut Shell, number: usize, refusal: &str) {
+        assert!(refusal.contains("under a new name"), "{refusal}");
+        // A leader changes the membership only after its first commit, which a read waits for.
+        shell.run(&self.client("get ready"));
+        shell.run(&self.client(&format!("member remove n{number}")));
+
+        let Machine { peer, http } = self.machines[number - 1];
+        let others: Vec<_> = (1..)
+            .zip(&self.machines)
+            .filter(|(other, _)| *other != number)
+            .map(|(other, machine)| format!("n{other}=127.0.0.1:{}", machine.peer))
+            .collect();
+        let start = format!(
+            "raftlab-server --name n9 --data-dir new --listen-peer 127.0.0.1:{peer} --listen-http 127.0.0.1:{http} \
+             --initial-cluster {} --initial-cluster-state existing {TIMEOUTS}",
+            others.join(",")
+        );
+        shell.start("replacement", &start);
+        shell.run(&self.client(&format!("member add n9 --peer 127.0.0.1:{peer}")));
     }
 
     fn add(&self, shell: &mut Shell, number: usize) {
@@ -179,7 +181,6 @@ fn a_server_names_the_wrong_address_at_which_it_looks_for_a_member() {
     // Nothing listens at the address of n3.
     let address = format!("127.0.0.1:{}", cluster.machines[2].peer);
     let log = shell.expect_log("data-n1", &format!("n1 cannot reach n3 at {address}: "));
-    assert!(commands_in(&log).is_empty(), "{log}");
 
     let section = log.rsplit('"').nth(1).expect("a section of the guide");
     let guide = include_str!("../../../../impl/README.md");
@@ -202,18 +203,12 @@ fn a_server_that_has_lost_its_data_is_replaced() {
         let cluster = Cluster::of(3);
         cluster.start(&mut shell, &[1, 2, 3]);
         let data = cluster.fill("acknowledged", &[1, 2, 3]);
-        let saved_addresses =
-            || fs::read_to_string(shell.dir.join("data/n2/addresses.json")).unwrap_or_default();
-        let knows = |machine: &Machine| saved_addresses().contains(&machine.http.to_string());
-        wait_for("n2 to save the addresses", || {
-            cluster.machines.iter().all(knows).then_some(())
-        });
         shell.kill("data-n2");
         shell.run(loss);
 
         cluster.start(&mut shell, &[2]);
         let refusal = shell.expect_refusal("data-n2");
-        cluster.replace(&mut shell, &refusal);
+        cluster.replace(&mut shell, 2, &refusal);
         cluster.expect_data(&data);
 
         // The replacement votes: the cluster survives the next failure.
@@ -240,7 +235,7 @@ fn a_wiped_founder_is_stopped_by_the_servers_that_joined_later() {
 
     cluster.start(&mut shell, &[1]);
     let refusal = shell.expect_refusal("data-n1");
-    cluster.replace(&mut shell, &refusal);
+    cluster.replace(&mut shell, 1, &refusal);
     cluster.expect_data(&data);
 }
 
@@ -267,34 +262,6 @@ fn a_removed_server_that_boots_again_misses_no_member() {
         "{}",
         shell.log("data-n3")
     );
-}
-
-#[test]
-fn the_steps_work_behind_proxies() {
-    let mut shell = Shell::new("proxies");
-    let cluster = Cluster::of(3);
-    let start = |shell: &mut Shell, number: usize| {
-        // Nothing listens there, which is as useless to the client as a proxy that demands TLS.
-        let proxy = cluster.machines[number - 1].http + 30_000;
-        let flags = format!("--advertise-http 127.0.0.1:{proxy}");
-        shell.start(
-            &cluster.job(number),
-            &format!("{} {flags}", cluster.command(number)),
-        );
-    };
-    for number in 1..=3 {
-        start(&mut shell, number);
-    }
-    let data = cluster.fill("acknowledged", &[1, 2, 3]);
-    shell.kill("data-n3");
-    shell.run("rm -r data/n3");
-
-    start(&mut shell, 3);
-    let refusal = shell.expect_refusal("data-n3");
-
-    assert!(refusal.contains("--endpoints <LEADER>"), "{refusal}");
-    cluster.replace(&mut shell, &refusal);
-    cluster.expect_data(&data);
 }
 
 #[test]
@@ -329,7 +296,7 @@ fn a_refused_server_stays_refused_while_its_witness_is_down() {
 
     cluster.start(&mut shell, &[1]);
     cluster.machines[2].expect_data(&data);
-    cluster.replace(&mut shell, &refusal);
+    cluster.replace(&mut shell, 2, &refusal);
     cluster.expect_data(&data);
 }
 

@@ -51,9 +51,6 @@ pub struct Common {
     /// use, such as that of a proxy
     #[arg(long, global = true, hide_short_help = true)]
     pub no_redirect: bool,
-    /// For `member`: do nothing if an endpoint belongs to a cluster with another --initial-cluster-token
-    #[arg(long, global = true, value_name = "TOKEN", hide_short_help = true)]
-    pub expect_token: Option<String>,
     /// Output format
     #[arg(
         short,

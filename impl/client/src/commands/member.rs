@@ -6,7 +6,6 @@ use raftlab_common::Failure;
 use raftlab_common::shell::ShellCommand;
 use raftlab_replica::api::{Member, MemberRequest, Members, Standing};
 use raftlab_replica::peers::HostPort;
-use raftlab_replica::wire::cluster_id;
 use serde_json::json;
 
 use super::args::{AddArgs, MemberCommand};
@@ -19,7 +18,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 impl Context<'_> {
     /// Lists or changes the members.
     pub async fn member(&mut self, command: MemberCommand) -> Result<(), Failure> {
-        self.check_token().await?;
         let mut client = self.client()?;
 
         let members = match command {
@@ -69,37 +67,6 @@ impl Context<'_> {
         if members.is_pending {
             self.note("the last change is not known to be committed, and may still be undone");
         }
-        Ok(())
-    }
-
-    /// Checks `--expect-token`. A restored cluster has the names and addresses of the old one, whose commands may still be
-    /// around. Endpoints that do not respond are not used afterwards, because they may belong to any cluster.
-    async fn check_token(&mut self) -> Result<(), Failure> {
-        let Some(token) = &self.flags.expect_token else {
-            return Ok(());
-        };
-        let expected = format!("{:032x}", cluster_id(token));
-
-        let mut confirmed = Vec::new();
-        for endpoint in &self.endpoints {
-            let Ok(status) = self.server(*endpoint).status().await else {
-                continue;
-            };
-            if status.cluster != expected {
-                return Err(Failure::data(format!(
-                    "{endpoint} belongs to a cluster whose token is not `{token}`, so nothing was changed. If the \
-                     cluster was restored, start the server with the command that its restore has printed"
-                )));
-            }
-            confirmed.push(*endpoint);
-        }
-
-        if confirmed.is_empty() {
-            return Err(unavailable(
-                "no endpoint responds, so nothing was changed: check that the servers run",
-            ));
-        }
-        self.endpoints = confirmed;
         Ok(())
     }
 

@@ -14,6 +14,9 @@ use raftlab_replica::snapshots::JobError;
 use raftlab_replica::wal::{OpenError, WriteError};
 use raftlab_replica::wire::KeyError;
 
+/// Advice for a server whose data is gone for good.
+const REPLACE: &str = "remove this server from the cluster, and add an empty one under a new name";
+
 /// Reason why a server did not start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
@@ -59,8 +62,8 @@ pub enum StartError {
     /// The log of a server that has run before is gone.
     #[error(
         "the log directory {} is empty, but {} shows that {server} has run before. With a new log, it would forget \
-         its votes and the entries that it acknowledged. If the log is on a disk that is not mounted, mount it. If \
-         it is in another directory, set --wal-dir",
+         its votes and the entries that it acknowledged. Mount the disk of the log, or name its directory with \
+         --wal-dir, or else {REPLACE}",
         log_dir.display(), data_dir.display()
     )]
     LogGone {
@@ -90,24 +93,26 @@ pub enum StartError {
     #[error(transparent)]
     Log(#[from] OpenError),
     /// The snapshot in the log is invalid.
-    #[error(transparent)]
+    #[error("{}", explain_snapshot(.0))]
     Snapshot(#[from] RestoreError),
 }
 
 /// Explains what it means that a server has lost data.
 fn explain_loss(proof: &Amnesia) -> String {
     format!(
-        "{proof}.\n\
-         Either its directory was empty or an old copy, or a second {server} has run from\n\
-         a copy of it. It may lack votes or entries, so it will never start from this\n\
-         directory again. Acknowledged writes may already be lost.\n\n\
-         If its disk is not mounted, mount it and start {server} again.\n\
-         If {server} has moved, or its copy runs elsewhere, leave this server off.\n\
-         If you meant to start a new cluster, stop all servers of the old\n\
-         one, such as {witness}, and begin again with new directories.",
-        server = proof.server,
-        witness = proof.witness
+        "{proof}. Either its directory was empty or an old copy, or a second {server} has run from a copy of it. It may \
+         lack votes or entries, so it will never start from this directory again. Unless {server} runs elsewhere, or its \
+         disk is only not mounted, {REPLACE}",
+        server = proof.server
     )
+}
+
+/// Explains why a snapshot cannot be loaded. A damaged one is lost data.
+fn explain_snapshot(error: &RestoreError) -> String {
+    match error {
+        RestoreError::Malformed => format!("{error}: {REPLACE}"),
+        RestoreError::Format(_) | RestoreError::Io(_) => error.to_string(),
+    }
 }
 
 impl From<GuardError> for StartError {
@@ -120,17 +125,6 @@ impl From<GuardError> for StartError {
 }
 
 impl StartError {
-    /// Returns whether the server's data may be gone for good, so that it has to be replaced.
-    pub fn is_loss(&self) -> bool {
-        matches!(
-            self,
-            StartError::Amnesia(_)
-                | StartError::LogGone { .. }
-                | StartError::Log(OpenError::Damaged { .. } | OpenError::Missing(_))
-                | StartError::Snapshot(RestoreError::Malformed)
-        )
-    }
-
     /// Returns a function that adds a path to an I/O error.
     pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> StartError + Copy {
         move |error| StartError::Directory {
@@ -183,7 +177,7 @@ pub enum EndError {
     #[error("{}", explain_loss(.0))]
     Amnesia(Amnesia),
     /// The log has another founding id than the cluster that this server has joined.
-    #[error(transparent)]
+    #[error("{0}: {REPLACE}")]
     OtherCluster(#[from] OtherCluster),
     /// The journal cannot be written. The server must stop, because nothing may leave that is not recorded.
     #[error("cannot write the journal: {0}. Free some space or check the disk, or remove --record")]
@@ -193,13 +187,6 @@ pub enum EndError {
         "a thread of the server panicked. This is a bug: the message of the panic is on stderr"
     )]
     Panic,
-}
-
-impl EndError {
-    /// Returns whether the server's data may be gone for good, so that it has to be replaced.
-    pub fn is_loss(&self) -> bool {
-        matches!(self, EndError::Amnesia(_) | EndError::OtherCluster(_))
-    }
 }
 
 impl From<EndError> for Failure {

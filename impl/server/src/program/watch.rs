@@ -1,14 +1,16 @@
 //! A thread that saves the addresses of the other servers, and warns of unreachable ones and of a full store.
 
-use std::thread;
+use std::path::PathBuf;
 use std::time::Duration;
+use std::{fs, thread};
 
 use raftlab_core::ServerId;
-use raftlab_replica::peers::AddressBook;
+use raftlab_replica::disk::replace_file;
+use raftlab_replica::peers::{Address, AddressBook, Peers};
+use serde::{Deserialize, Serialize};
 use tracing::warn;
 
-use super::remedy::{GUIDE, Remedies};
-use crate::process::Handle;
+use crate::process::{Handle, Options};
 
 /// Time between two looks at the server.
 const INTERVAL: Duration = Duration::from_millis(100);
@@ -16,17 +18,110 @@ const INTERVAL: Duration = Duration::from_millis(100);
 /// Number of election timeouts for which the same members must stay silent, before that is logged.
 const PATIENCE_TIMEOUTS: u64 = 3;
 
+/// Section of the guide that says what to do if servers are down or have moved.
+const GUIDE: &str = "the section \"Recovery\" of impl/README.md";
+
+/// Name of the file in the data directory that lists the last known addresses.
+const ADDRESSES_FILE: &str = "addresses.json";
+
+/// Name of the empty file in the data directory of a server that was removed. Its log may lack that entry.
+const REMOVED_FILE: &str = "removed";
+
+/// Contents of [`ADDRESSES_FILE`].
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct SavedAddresses {
+    /// Value of `--initial-cluster` when the file was written.
+    listed: Peers,
+    /// Address at which each server was last known to be.
+    latest: Peers,
+}
+
+/// Files in the data directory that tell later starts where the other servers are, and whether this one was removed.
+/// Raft's safety does not depend on them, so errors in writing them are ignored.
+#[derive(Debug)]
+pub(super) struct Notes {
+    data_dir: PathBuf,
+    /// Value of `--initial-cluster`.
+    listed: Peers,
+}
+
+impl Notes {
+    /// Returns the notes of a server with these options.
+    pub(super) fn new(options: &Options) -> Notes {
+        Notes {
+            data_dir: options.data_dir.clone(),
+            listed: options.peers.clone(),
+        }
+    }
+
+    /// Returns the listed servers, each with the address that it had at the end of the last start, unless its flag has
+    /// changed since. So a restart does not forget that a server has moved.
+    pub(super) fn listed_at_latest_addresses(&self) -> Peers {
+        let latest = self.latest_addresses(&AddressBook::default());
+        let mut peers = Peers::default();
+        for (server, mut address) in self.listed.iter() {
+            if let Some(latest) = latest.get(server) {
+                address.peer = latest.peer;
+            }
+            peers.insert(server, address);
+        }
+        peers
+    }
+
+    fn save_addresses(&self, book: &AddressBook) {
+        let saved = SavedAddresses {
+            listed: self.listed.clone(),
+            latest: self.latest_addresses(book),
+        };
+        let json = serde_json::to_string(&saved).unwrap_or_default();
+        let _ = replace_file(&self.data_dir.join(ADDRESSES_FILE), json);
+    }
+
+    /// Returns the address at which each server was last known to be, in this start or an earlier one.
+    fn latest_addresses(&self, book: &AddressBook) -> Peers {
+        let json = fs::read_to_string(self.data_dir.join(ADDRESSES_FILE)).unwrap_or_default();
+        let saved: SavedAddresses = serde_json::from_str(&json).unwrap_or_default();
+
+        // A flag is newer than the saved address only if the operator has changed it since.
+        let is_changed = |(server, address): &(ServerId, Address)| {
+            saved.listed.get(*server).as_ref() != Some(address)
+        };
+        let changed_flags: Peers = self.listed.iter().filter(is_changed).collect();
+
+        // Each source replaces the ones before it.
+        let mut latest = book.logged.clone();
+        latest.extend(&saved.latest);
+        latest.extend(&changed_flags);
+        let current = book.current();
+        for server in book.announced.names() {
+            if let Some(address) = current.get(server) {
+                latest.insert(server, address);
+            }
+        }
+        latest
+    }
+
+    fn save_removal(&self) {
+        let _ = replace_file(&self.data_dir.join(REMOVED_FILE), "");
+    }
+
+    /// Returns whether an earlier start has learned that this server was removed.
+    fn was_removed(&self) -> bool {
+        self.data_dir.join(REMOVED_FILE).exists()
+    }
+}
+
 /// Starts the thread. It ends with the server, or with its removal: a removed server expects no messages.
-pub fn spawn(server: Handle, remedies: Remedies) {
-    if remedies.was_removed() {
+pub(super) fn spawn(server: Handle, notes: Notes) {
+    if notes.was_removed() {
         warn!("this server was removed from its cluster, and can be stopped");
     } else {
-        thread::spawn(move || watch(&server, &remedies));
+        thread::spawn(move || watch(&server, &notes));
     }
 }
 
 /// Watches the server until it stops or is removed.
-fn watch(server: &Handle, remedies: &Remedies) {
+fn watch(server: &Handle, notes: &Notes) {
     let patience = Duration::from_micros(server.status().timing.election().0 * PATIENCE_TIMEOUTS);
     let mut saved = AddressBook::default();
     let mut was_full = false;
@@ -36,7 +131,7 @@ fn watch(server: &Handle, remedies: &Remedies) {
 
     while !server.shared().is_stopping() {
         if server.status().is_removed {
-            remedies.save_removal();
+            notes.save_removal();
             return;
         }
 
@@ -50,7 +145,7 @@ fn watch(server: &Handle, remedies: &Remedies) {
 
         let addresses = server.address_book();
         if addresses != saved {
-            remedies.save_addresses(&addresses);
+            notes.save_addresses(&addresses);
             saved = addresses;
         }
 

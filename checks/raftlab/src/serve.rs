@@ -118,7 +118,6 @@ pub fn serve(args: &ServeArgs, console: &Console) -> Result<u8, Failure> {
 
     let access = Access {
         hosts: args.host_whitelist.clone(),
-        ..Access::default()
     };
     listen(listener, guarded(course_with_runs(dir), access))?;
     Ok(raftlab_common::exit::OK)
@@ -153,7 +152,6 @@ pub(crate) fn listen(listener: TcpListener, router: axum::Router) -> std::io::Re
         let forever = std::future::pending();
         raftlab_server::http::connections::serve(
             listener,
-            &Access::default(),
             router,
             CONNECTIONS_MAX,
             raftlab_course::QUESTION_BYTES_MAX,

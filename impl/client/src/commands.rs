@@ -133,7 +133,6 @@ impl Context<'_> {
             timeout: self.flags.timeout,
             attempt_timeout: self.flags.timeout.min(ATTEMPT_MAX),
             in_session: !self.flags.no_session,
-            follows_redirects: !self.flags.no_redirect,
             seed: RandomState::new().hash_one(()),
             ..Options::default()
         };

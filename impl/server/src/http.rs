@@ -65,7 +65,7 @@ pub struct App {
     pub handle: Handle,
     /// ID of the cluster.
     pub cluster: u128,
-    /// Policy that decides which connections and requests the client port accepts.
+    /// Policy that decides which requests the client port accepts.
     pub access: Arc<guard::Access>,
 }
 
@@ -84,10 +84,8 @@ pub async fn serve(
 ) -> io::Result<()> {
     listener.set_nonblocking(true)?;
     let listener = TcpListener::from_std(listener)?;
-    let access = Arc::clone(&app.access);
     connections::serve(
         listener,
-        &access,
         router(app),
         connections_max,
         connections::BODY_BYTES_MAX,
@@ -150,7 +148,7 @@ impl ErrorResponse {
             return self.into_response();
         };
 
-        // Without a scheme, a client behind a reverse proxy keeps using HTTPS.
+        // Without a scheme, the client keeps the one that it has used.
         let headers = [(header::LOCATION, format!("//{leader}{path}"))];
         (StatusCode::TEMPORARY_REDIRECT, headers, self).into_response()
     }
@@ -207,10 +205,7 @@ impl App {
     /// Submits a request to the core, and waits for the reply. After a timeout, the outcome of a change is unknown.
     async fn ask(&self, request: Request, timeout_ms: Option<u64>) -> Result<Reply, ErrorResponse> {
         let timeout = parse_timeout(timeout_ms)?;
-        let is_read = matches!(
-            request,
-            Request::Get(_) | Request::GetStale(_)
-        );
+        let is_read = matches!(request, Request::Get(_) | Request::GetStale(_));
         let is_transfer = matches!(request, Request::Transfer(_));
 
         let (sender, receiver) = oneshot::channel();

@@ -54,7 +54,7 @@
 //!
 //! - **Encryption.** The cluster's key prevents forged and replayed datagrams, but anyone on the network between the
 //!   servers can read them.
-//! - **Authentication of clients.** Put a reverse proxy in front of the servers; see [`http::guard`].
+//! - **Authentication of clients.** By default, a server listens for clients on loopback only; see [`http::guard`].
 //! - **Binary data over HTTP.** Keys and values are text there, and bytes everywhere else.
 //! - **Repair of a lost disk.** A server that has lost data exits ([`amnesia`](raftlab_replica::amnesia)), and must be
 //!   replaced under a new name.

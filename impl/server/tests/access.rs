@@ -1,7 +1,7 @@
 //! Attacks on the ports of live servers, by processes and web pages that do not have the cluster's key.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::net::{SocketAddr, TcpStream, UdpSocket};
+use std::net::{SocketAddr, UdpSocket};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
@@ -12,7 +12,7 @@ use raftlab_replica::wire::{
     Codec, Content, Header, Key, PACKET_BYTES, PACKET_HEADER_BYTES, cluster_id,
 };
 
-use crate::support::{Cluster, STATE_DIRS, exchange, fresh_dir, program, wait_for};
+use crate::support::{Cluster, STATE_DIRS, fresh_dir, program, wait_for};
 
 const PUT: &str = r#"{"op":"put","key":"k","value":"v"}"#;
 
@@ -295,19 +295,6 @@ fn fault_injection_requires_the_token_of_the_cluster() {
         serde_json::json!([])
     );
     assert_eq!(cluster.post(0, "/v1/chaos", fault).unwrap().status, 200);
-}
-
-#[test]
-fn a_server_behind_a_reverse_proxy_accepts_no_other_clients() {
-    for (proxy, is_answered) in [("127.0.0.1", true), ("192.0.2.1", false)] {
-        let mut cluster = Cluster::stopped("proxy", &["--reverse-proxy", proxy]);
-        cluster.start_one(0);
-        cluster.wait_for_log(0, "listens for servers");
-
-        let stream = TcpStream::connect(cluster.http[0]).unwrap();
-        let answer = exchange(stream, "GET /livez HTTP/1.0\r\n\r\n");
-        assert_eq!(answer.is_some(), is_answered, "{proxy}");
-    }
 }
 
 #[test]

@@ -2,12 +2,11 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use axum::Router;
 use axum::routing::get;
 use raftlab_server::http::connections::serve;
-use raftlab_server::http::guard::Access;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Notify, oneshot};
@@ -20,16 +19,9 @@ async fn start(router: Router) -> (SocketAddr, oneshot::Sender<()>, JoinHandle<(
     let address = listener.local_addr().unwrap();
     let (stop, stopped) = oneshot::channel();
     let serving = tokio::spawn(async move {
-        serve(
-            listener,
-            &Access::default(),
-            router,
-            100,
-            512 << 10,
-            async {
-                drop(stopped.await);
-            },
-        )
+        serve(listener, router, 100, 512 << 10, async {
+            drop(stopped.await);
+        })
         .await;
     });
     (address, stop, serving)

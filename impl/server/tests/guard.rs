@@ -1,6 +1,4 @@
-//! Rules for requests from web pages, and from other machines.
-
-use std::net::IpAddr;
+//! Rules for requests from web pages.
 
 use axum::http::header;
 use raftlab_server::http::guard::Access;
@@ -8,7 +6,6 @@ use raftlab_server::http::guard::Access;
 fn is_refused(headers: &[(&'static str, &str)]) -> bool {
     let access = Access {
         hosts: vec!["raft.example".into()],
-        reverse_proxy: None,
     };
     let headers = headers.iter().map(|(name, value)| {
         (
@@ -71,16 +68,4 @@ fn only_pages_of_the_same_origin_are_accepted() {
         is_refused(&[("origin", "http://127.0.0.1:9001")]),
         "without a host, no origin is the same"
     );
-}
-
-#[test]
-fn only_the_reverse_proxy_may_connect() {
-    let address = |text: &str| text.parse::<IpAddr>().unwrap();
-    let access = Access {
-        reverse_proxy: Some(address("10.0.0.5")),
-        ..Access::default()
-    };
-    assert!(access.admits(address("10.0.0.5")) && access.admits(address("::ffff:10.0.0.5")));
-    assert!(!access.admits(address("10.0.0.6")) && !access.admits(address("127.0.0.1")));
-    assert!(Access::default().admits(address("10.0.0.6")));
 }

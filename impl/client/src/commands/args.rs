@@ -30,7 +30,6 @@ const EXITS: &str = "Exit codes: 0 success · 2 invalid flags · 65 invalid data
 
 /// Flags of every command.
 #[derive(Debug, Args)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a flag of its own")]
 pub struct Common {
     /// Client addresses of the servers. One is enough to find the leader [default: the running cluster, else 127.0.0.1:9001]
     #[arg(
@@ -47,10 +46,6 @@ pub struct Common {
     /// taken effect
     #[arg(long, global = true, hide_short_help = true)]
     pub no_session: bool,
-    /// Look for the leader only among the endpoints. Use this if the leader advertises an address that the client cannot
-    /// use, such as that of a proxy
-    #[arg(long, global = true, hide_short_help = true)]
-    pub no_redirect: bool,
     /// Output format
     #[arg(
         short,

@@ -180,15 +180,10 @@ impl Context<'_> {
     /// Returns the command line that applies `action` to a member, with the endpoints of this command.
     fn member_command(&self, action: &str, server: &str) -> ShellCommand {
         let endpoints: Vec<String> = self.endpoints.iter().map(ToString::to_string).collect();
-        let command = ShellCommand::new("raftlab client member")
+        ShellCommand::new("raftlab client member")
             .word(action)
             .word(server)
-            .flag("--endpoints", endpoints.join(","));
-        if self.flags.no_redirect {
-            command.word("--no-redirect")
-        } else {
-            command
-        }
+            .flag("--endpoints", endpoints.join(","))
     }
 
     /// Transfers leadership, and waits until it has moved. This replaces a transfer in progress, or cancels it if `to`

@@ -34,7 +34,6 @@ use raftlab_replica::api::Code;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{AbortHandle, Id, JoinError, JoinSet};
 
-use super::guard::Access;
 use super::{ErrorResponse, error_response};
 
 /// Maximum number of client connections, unless `--max-connections` sets another one.
@@ -115,7 +114,6 @@ impl Phase {
 /// connections.
 pub async fn serve(
     listener: TcpListener,
-    access: &Access,
     router: Router,
     connections_max: usize,
     body_bytes_max: usize,
@@ -142,11 +140,11 @@ pub async fn serve(
         };
 
         // Accepting fails if the client is already gone, or the process is out of file descriptors.
-        let Ok((stream, client)) = accepted else {
+        let Ok((stream, _)) = accepted else {
             tokio::time::sleep(RETRY_DELAY).await;
             continue;
         };
-        if access.admits(client.ip()) && connections.make_room(&mut tasks, connections_max).await {
+        if connections.make_room(&mut tasks, connections_max).await {
             connections.open(stream, &router, &mut tasks);
         }
     }

@@ -1,11 +1,10 @@
-//! Access control for the client port: which connections are accepted, and which requests.
+//! Access control for the client port: which requests are accepted.
 //!
 //! Requests are not authenticated, so by default a server listens for clients on loopback only. That does not keep out
 //! web pages: a browser on the same machine reaches loopback, and sends what a page tells it to send. But the headers
 //! `Host`, `Origin` and `Sec-Fetch-Site` show that a request comes from a page of another site, and such requests are
 //! refused here. Programs such as `curl` and Prometheus send only `Host`.
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use axum::extract::{Request, State};
@@ -17,22 +16,14 @@ use raftlab_replica::api::Code;
 
 use super::error_response;
 
-/// Policy that decides which connections and requests the client port accepts.
+/// Policy that decides which requests the client port accepts.
 #[derive(Clone, Debug, Default)]
 pub struct Access {
     /// Names of this server that clients may use in the header `Host`, besides `localhost` and IP addresses.
     pub hosts: Vec<String>,
-    /// The only address from which connections are accepted; `None` for any.
-    pub reverse_proxy: Option<IpAddr>,
 }
 
 impl Access {
-    /// Returns whether a connection from this address is accepted.
-    pub fn admits(&self, client: IpAddr) -> bool {
-        self.reverse_proxy
-            .is_none_or(|proxy| proxy.to_canonical() == client.to_canonical())
-    }
-
     /// Returns the reason to refuse a request with these headers, or `None` to accept the request.
     pub fn refuses(&self, headers: &HeaderMap) -> Option<String> {
         // A value that is not text never equals an allowed one.

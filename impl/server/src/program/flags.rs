@@ -1,7 +1,7 @@
 //! Command line flags of the program `raftlab-server`. A flag that means the same as in etcd has etcd's name.
 
 use std::hash::{BuildHasher, RandomState};
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::thread;
 
@@ -48,17 +48,13 @@ pub struct Flags {
     /// Address at which other servers reach this one [default: its entry in --initial-cluster, else --listen-peer]
     #[arg(long, value_name = "HOST:PORT", value_parser = advertised, hide_short_help = true)]
     pub advertise_peer: Option<HostPort>,
-    /// HTTP address on which to listen for clients. It must be a loopback address, unless --reverse-proxy or --insecure
-    /// is given
+    /// HTTP address on which to listen for clients. It must be a loopback address, unless --insecure is given
     #[arg(long, value_name = "ADDRESS")]
     pub listen_http: SocketAddr,
-    /// Client address to advertise to the cluster, such as that of a reverse proxy [default: --listen-http, with the
-    /// host of --advertise-peer in place of 0.0.0.0]
+    /// Client address to advertise to the cluster, for example behind NAT [default: --listen-http, with the host of
+    /// --advertise-peer in place of 0.0.0.0]
     #[arg(long, value_name = "HOST:PORT", value_parser = advertised, hide_short_help = true)]
     pub advertise_http: Option<HostPort>,
-    /// Address of a reverse proxy that authenticates clients; connections from other addresses are refused
-    #[arg(long, value_name = "IP", hide_short_help = true)]
-    pub reverse_proxy: Option<IpAddr>,
     /// Let every machine that reaches --listen-http read and write, without authentication
     #[arg(long, hide_short_help = true)]
     pub insecure: bool,
@@ -260,13 +256,11 @@ impl Flags {
     ///
     /// Returns an error if other machines could connect without authentication, unless the flags allow that.
     pub fn access(&self) -> Result<Access, Failure> {
-        let is_allowed =
-            self.insecure || self.reverse_proxy.is_some() || self.listen_http.ip().is_loopback();
+        let is_allowed = self.insecure || self.listen_http.ip().is_loopback();
         if !is_allowed {
             return Err(Failure::usage(format!(
                 "--listen-http {}: any machine that can reach this address could read and write, because requests \
-                 are not authenticated. Listen on 127.0.0.1 behind a reverse proxy on this machine, allow a proxy on \
-                 another machine with --reverse-proxy, or accept the risk with --insecure",
+                 are not authenticated. Listen on 127.0.0.1, or accept the risk with --insecure",
                 self.listen_http
             )));
         }
@@ -277,10 +271,7 @@ impl Flags {
         {
             hosts.push(name.to_string());
         }
-        Ok(Access {
-            hosts,
-            reverse_proxy: self.reverse_proxy,
-        })
+        Ok(Access { hosts })
     }
 
     /// Returns the addresses that this server advertises.

@@ -372,12 +372,6 @@ impl AmnesiaGuard {
             .filter(|until| self.known.founding_id.is_none() && now < *until)
     }
 
-    /// Returns the proof that this server has lost data, once a member has given one. The host must then save it
-    /// ([`begin_write`](AmnesiaGuard::begin_write)), and exit.
-    pub fn refusal(&self) -> Option<Amnesia> {
-        self.known.refusal
-    }
-
     /// Returns whether a datagram comes from another cluster, or from one that this server has no reason to trust. Such
     /// a datagram must have no effect at all.
     pub fn is_from_stranger(&self, received: &Received) -> bool {
@@ -458,7 +452,8 @@ impl AmnesiaGuard {
     ///
     /// # Errors
     ///
-    /// Returns the [`refusal`](AmnesiaGuard::refusal) if this server has lost synced writes.
+    /// Returns the proof if this server has lost synced writes. The host must then save it
+    /// ([`begin_write`](AmnesiaGuard::begin_write)), and exit.
     pub fn receive(&mut self, received: &Received, now: Time) -> Result<bool, Amnesia> {
         if let Some(proof) = self.known.refusal {
             return Err(proof);

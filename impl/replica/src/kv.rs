@@ -147,12 +147,6 @@ impl Store {
         SessionId(Index(index.0.saturating_add(offset)))
     }
 
-    /// Returns all keys with their values, in no particular order.
-    pub fn pairs(&self) -> impl Iterator<Item = (&Bytes, Pair)> {
-        let stored = self.shards.iter().flat_map(|shard| shard.iter());
-        stored.map(|(key, stored)| (key, stored.to_pair()))
-    }
-
     /// Returns the number of keys.
     pub fn len(&self) -> usize {
         self.shards.iter().map(|shard| shard.len()).sum()

@@ -79,9 +79,6 @@ pub const PIECE_BYTES: usize = PACKET_BYTES - PACKET_HEADER_BYTES - OVERHEAD_BYT
 /// Length of the longest part that fits into a datagram.
 pub const PART_BYTES_MAX: usize = DATAGRAM_BYTES_MAX - OVERHEAD_BYTES_MAX;
 
-/// Maximum number of servers in a cluster.
-pub const SERVERS_MAX: usize = 100;
-
 /// Maximum length of a command. Code that accepts commands from clients must check it.
 pub const COMMAND_BYTES_MAX: usize = 65_231;
 
@@ -225,16 +222,6 @@ impl Codec {
             incarnation,
             key,
         }
-    }
-
-    /// Returns the name of this server.
-    pub fn own(&self) -> ServerId {
-        self.own
-    }
-
-    /// Returns the number of this server's current incarnation.
-    pub fn incarnation(&self) -> u64 {
-        self.incarnation
     }
 
     /// Returns the sender that a datagram names, in any version of the format. The name is not authenticated.

@@ -366,11 +366,6 @@ impl Process {
         &self.recovery
     }
 
-    /// Returns whether the process has ended or is stopping.
-    pub fn is_stopping(&self) -> bool {
-        self.handle.shared.is_stopping()
-    }
-
     /// Stops the server, and waits until it has ended.
     ///
     /// # Errors

@@ -18,15 +18,6 @@ pub struct OtherClients<'a> {
     pub is_unique: &'a dyn Fn(&Operation) -> bool,
 }
 
-impl OtherClients<'_> {
-    /// No other clients: the history has every operation.
-    pub const NONE: OtherClients<'static> = OtherClients {
-        keys: &BTreeSet::new(),
-        log: None,
-        is_unique: &|_| true,
-    };
-}
-
 /// The result of judging a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HistoryReport {

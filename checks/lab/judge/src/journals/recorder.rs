@@ -48,11 +48,6 @@ impl Recorder {
         })
     }
 
-    /// Returns a copy of the journals so far.
-    pub fn journals(&self) -> Journals {
-        Journals::Records(self.0.lock().servers.clone())
-    }
-
     /// Takes the journals, at the end of a run.
     pub fn take(&self) -> Journals {
         Journals::Records(mem::take(&mut self.0.lock().servers))

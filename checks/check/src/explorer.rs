@@ -16,10 +16,10 @@ use std::thread::{self, Scope};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use raftlab_actors::{Property, RaftModel};
 use raftlab_common::Failure;
 use raftlab_common::untrusted::foreign;
 use raftlab_engine::{Limit, Progress};
-use raftlab_model::{Property, RaftModel};
 use raftlab_viewer::draw;
 use raftlab_worlds::browse;
 use raftlab_worlds::execution::Execution;

@@ -10,12 +10,12 @@ use std::borrow::Borrow;
 use std::path::PathBuf;
 
 use comfy_table::{CellAlignment, presets};
+use raftlab_actors::{Bounds, Lifetime, RaftModel};
 use raftlab_common::format::{grouped, size};
 use raftlab_common::{Failure, Verdict};
 use raftlab_engine::{
     Coverage, Distribution, Growth, Level, Limit, Mode, Progress, Report, Spilled,
 };
-use raftlab_model::{Bounds, Lifetime, RaftModel};
 use raftlab_terminal::console::{self, Console, fit, text_width, wrap_list, wrap_words};
 use raftlab_viewer::draw;
 use raftlab_viewer::overview::{self, Part};

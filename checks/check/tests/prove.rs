@@ -1,6 +1,6 @@
 //! `check prove` and `check run one-server`. The tests that need a solver are ignored by default.
 
-use raftlab_model::Weakening;
+use raftlab_actors::Weakening;
 use raftlab_proof::OBLIGATIONS;
 use raftlab_testing::write_script;
 use serde_json::Value;

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use raftlab_model::Property;
+use raftlab_actors::Property;
 
 use crate::repository;
 

@@ -1,6 +1,6 @@
 //! Starting points of a session: lessons, built-in scenarios, and rules with their counterexamples.
 
-use raftlab_model::Weakening;
+use raftlab_actors::Weakening;
 use raftlab_runner::simulated::host_bugs::simulated;
 use raftlab_scenario::library::SCENARIOS;
 use raftlab_scenario::{Command, Load, Scenario, Syntax, lesson};

@@ -1,7 +1,7 @@
 //! Finds the source line that prevents a host bug: a bug in the program around the Raft core. Rules of the core need no
 //! such lookup, because macros mark their lines.
 
-use raftlab_model::HostBug;
+use raftlab_actors::HostBug;
 use raftlab_worlds::gallery::Code;
 
 macro_rules! source {

@@ -7,7 +7,7 @@
 use std::iter::zip;
 use std::sync::LazyLock;
 
-use raftlab_model::{Bounds, NetworkKind, Property, RaftModel, Server, Setup, State};
+use raftlab_actors::{Bounds, NetworkKind, Property, RaftModel, Server, Setup, State};
 use raftlab_viewer::stream::Stream;
 use raftlab_worlds::browse;
 use raftlab_worlds::execution::{Execution, Transition};
@@ -134,7 +134,7 @@ impl Level {
 }
 
 impl Game {
-    /// Plays the level with this number, from 1. `steps` has one [label](raftlab_model::label) on each line.
+    /// Plays the level with this number, from 1. `steps` has one [label](raftlab_actors::label) on each line.
     ///
     /// # Errors
     ///

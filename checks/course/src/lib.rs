@@ -153,7 +153,7 @@ pub struct Question {
     pub scenario: String,
     /// Name of the disabled rule.
     pub rule: String,
-    /// Steps of the model: one [label](raftlab_model::label) on each line.
+    /// Steps of the model: one [label](raftlab_actors::label) on each line.
     pub steps: String,
     /// Number of a level.
     pub level: String,

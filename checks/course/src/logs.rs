@@ -1,8 +1,8 @@
 //! The screen "Can these logs occur?". Its question is the same as that of `check logs`.
 
+use raftlab_actors::Server;
 use raftlab_logs::words::{self, Claim, Section};
 use raftlab_logs::{Inquiry, Picture, Round, replay};
-use raftlab_model::Server;
 use raftlab_viewer::stream::Stream;
 use raftlab_worlds::execution::Execution;
 use serde::{Deserialize, Serialize};

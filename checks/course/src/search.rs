@@ -5,13 +5,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use raftlab_core::Features;
-use raftlab_engine::Limit;
-use raftlab_judge::journals::{self, decode_commands, describe_command};
-use raftlab_model::{
+use raftlab_actors::{
     Action, Bounds, Event, Fault, Property, RaftModel, Reconfiguration, Server, Setup, State, Tick,
     at, label,
 };
+use raftlab_core::Features;
+use raftlab_engine::Limit;
+use raftlab_judge::journals::{self, decode_commands, describe_command};
 use raftlab_runner::Journals;
 use raftlab_runner::record::Samples;
 use raftlab_runner::report::replay;

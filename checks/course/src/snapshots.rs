@@ -7,8 +7,8 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use raftlab_actors::{Server, encode_state};
 use raftlab_core::{Command, Names, ServerId, Snapshot};
-use raftlab_model::{Server, encode_state};
 
 /// Highest term in which a search can start. A snapshot has one byte for each term, and the search needs some more terms.
 const TERM_MAX: u64 = 240;

@@ -12,10 +12,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use raftlab_actors::{HostBug, Weakening, catch_panic, located_panic_message};
 use raftlab_common::format::grouped;
 use raftlab_common::os::quoted;
 use raftlab_common::{Failure, Verdict, exit};
-use raftlab_model::{HostBug, Weakening, catch_panic, located_panic_message};
 use raftlab_runner::one_replica::{self, WITNESSES, Walk};
 use raftlab_runner::simulated::host_bugs::simulated;
 use raftlab_runner::simulated::spec;

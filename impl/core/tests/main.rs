@@ -1,4 +1,4 @@
-//! Tests of the core alone. The stories of whole clusters need the model, and are in `model/raft/tests`.
+//! Tests of the core alone. The stories of whole clusters need the model, and are in `model/actors/tests`.
 
 mod chunks;
 mod cluster;

@@ -2,7 +2,7 @@
 //! next election, and which entries can still be lost?
 //!
 //! A model checker cannot search seven servers and nine terms. But the steps of any execution can be sorted by term
-//! (`model/raft/src/term_order.rs`), so a [history](Round) needs only one move per term, and a SAT solver can find one.
+//! (`model/actors/src/term_order.rs`), so a [history](Round) needs only one move per term, and a SAT solver can find one.
 //!
 //! | module | subject |
 //! |---|---|

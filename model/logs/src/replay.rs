@@ -1,7 +1,7 @@
 //! A history as steps of the real core.
 
+use raftlab_actors::{Action, Bounds, NetworkKind, RaftModel, Setup, Tick, actor_id};
 use raftlab_core::{Raft, ServerId};
-use raftlab_model::{Action, Bounds, NetworkKind, RaftModel, Setup, Tick, actor_id};
 use raftlab_worlds::browse;
 use raftlab_worlds::execution::Execution;
 

@@ -4,9 +4,9 @@ mod enumeration;
 
 use std::collections::BTreeSet;
 
+use raftlab_actors::{RaftModel, Setup};
 use raftlab_engine::walk::Rng;
 use raftlab_logs::{Inquiry, Log, Obstacle, Occurrence, Outlook, Picture, Round, replay};
-use raftlab_model::{RaftModel, Setup};
 use raftlab_testing::Share;
 use raftlab_worlds::trace::Trace;
 use raftlab_worlds::walk::walk;

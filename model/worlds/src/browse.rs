@@ -3,7 +3,7 @@
 //! A path names an execution as the Explorer's addresses do: `/0/2/1` is the first initial state, then the third of its
 //! possible steps, then the second.
 
-use raftlab_model::{RaftModel, Setup, label};
+use raftlab_actors::{RaftModel, Setup, label};
 use stateright::Model;
 
 use crate::execution::Execution;

@@ -21,11 +21,11 @@ pub mod replaced;
 
 use std::sync::LazyLock;
 
+#[allow(clippy::wildcard_imports, reason = "the table uses every witness")]
+use raftlab_actors::witness::*;
+use raftlab_actors::{Bounds, Property, Setup};
 use raftlab_common::Failure;
 use raftlab_common::suggest::unknown;
-#[allow(clippy::wildcard_imports, reason = "the table uses every witness")]
-use raftlab_model::witness::*;
-use raftlab_model::{Bounds, Property, Setup};
 
 #[allow(
     clippy::wildcard_imports,

@@ -3,10 +3,10 @@
 mod damage;
 mod mistake;
 
-use raftlab_core::{Command, Index, Raft, Role, ServerId, Standing, Timer};
-use raftlab_model::{
+use raftlab_actors::{
     Action, Check, Event, NO_PANIC, Property, RaftModel, Sent, Server, State, StepOutput, at, label,
 };
+use raftlab_core::{Command, Index, Raft, Role, ServerId, Standing, Timer};
 use raftlab_viewer::stream::EntryKind;
 use stateright::Model;
 

@@ -9,8 +9,8 @@
 
 use std::fmt::Display;
 
+use raftlab_actors::{Event, Fault, Tick};
 use raftlab_core::{Answer, Body, Change, Index, Message, Raft, Role, ServerId};
-use raftlab_model::{Event, Fault, Tick};
 use raftlab_viewer::decision::{Decision, Grounds, Subject, Tally};
 use raftlab_viewer::stream::Kind;
 

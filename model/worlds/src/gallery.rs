@@ -30,9 +30,9 @@ mod searched;
 
 use std::sync::LazyLock;
 
+use raftlab_actors::{Bounds, Property, RaftModel, Setup, Weakening};
 use raftlab_common::suggest::unknown;
 use raftlab_common::{Failure, Verdict};
-use raftlab_model::{Bounds, Property, RaftModel, Setup, Weakening};
 use raftlab_viewer::stream::{Detail, Stream};
 
 use crate::execution::Execution;

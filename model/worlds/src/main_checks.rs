@@ -1,11 +1,11 @@
 //! The searches by which `check` shows that each main property holds, and that it fails without its rule.
 
-use raftlab_common::Failure;
-use raftlab_engine::Reductions;
-use raftlab_model::main_properties::{
+use raftlab_actors::main_properties::{
     CURRENT_TERM_COMMIT_RULE, ELECTION_SAFETY, LEADER_COMPLETENESS, SINGLE_STEP_MEMBERSHIP,
 };
-use raftlab_model::{Bounds, Property, RaftModel, Setup};
+use raftlab_actors::{Bounds, Property, RaftModel, Setup};
+use raftlab_common::Failure;
+use raftlab_engine::Reductions;
 
 use crate::catalogue::Tier;
 use crate::gallery::{self, Counterexample};

@@ -29,11 +29,11 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use raftlab_actors::LongLogs;
 use raftlab_common::format::grouped;
 use raftlab_common::{Failure, Verdict};
 use raftlab_core::{Config, Features, Lease, Limits, Raft, ReadMode, Rule, ServerId, Span};
 use raftlab_engine::{Growth, catch_panic, located_panic_message};
-use raftlab_model::LongLogs;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

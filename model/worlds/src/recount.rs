@@ -1,7 +1,7 @@
 //! A test of our engine in every whole run: stateright's own checker must count the same states in one world.
 
+use raftlab_actors::Setup;
 use raftlab_common::{Failure, Verdict};
-use raftlab_model::Setup;
 
 use crate::search::{Engine, Plan, SearchResult, search};
 

@@ -12,14 +12,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
+use raftlab_actors::{
+    Action, Disk, Kind, Property, RaftModel, Seen, Setup, UnreachedBound, Witness,
+};
 use raftlab_common::format::grouped;
 use raftlab_common::{Failure, Verdict};
 use raftlab_core::DiskIo;
 use raftlab_engine::{
     Cluster, Coverage, Explorable, Exploration, Limit, Mode, Progress, Reductions, Report,
-};
-use raftlab_model::{
-    Action, Disk, Kind, Property, RaftModel, Seen, Setup, UnreachedBound, Witness,
 };
 use serde::Serialize;
 use tracing::{info, info_span};

@@ -6,10 +6,10 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
+use raftlab_actors::main_properties::LEADER_COMPLETENESS;
+use raftlab_actors::{self as model, Action, Property, Sent, Server, State, server_id};
 use raftlab_common::Verdict;
 use raftlab_core::{self as core, AppendResult, Body, Command, Entry, Payload, ServerId};
-use raftlab_model::main_properties::LEADER_COMPLETENESS;
-use raftlab_model::{self as model, Action, Property, Sent, Server, State, server_id};
 use raftlab_viewer::decision;
 use raftlab_viewer::stream::{
     Badge, Detail, Disk, EntryKind, Event, Kind, LogEntry, Mark, Message, Progress, Role, SCHEMA,

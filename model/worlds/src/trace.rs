@@ -7,8 +7,8 @@
 
 use std::fmt;
 
+use raftlab_actors::{Bounds, Property, RaftModel, Setup};
 use raftlab_common::{Failure, suggest};
-use raftlab_model::{Bounds, Property, RaftModel, Setup};
 
 use crate::execution::{Execution, Transition, log_text};
 use crate::gallery;
@@ -403,7 +403,7 @@ fn take(model: &RaftModel, execution: &mut Execution, step: &Recorded) -> Result
     let possible = model.successors(execution.last());
     let labels: Vec<_> = possible
         .iter()
-        .map(|(action, _)| raftlab_model::label(action))
+        .map(|(action, _)| raftlab_actors::label(action))
         .collect();
     let similar = suggest::similar(&step.label, labels.iter().map(String::as_str));
     let hint = match similar.first() {

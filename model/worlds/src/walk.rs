@@ -5,8 +5,8 @@
 
 use std::array;
 
+use raftlab_actors::{Action, Kind, Property, RaftModel, Reconfiguration, State, Tick};
 use raftlab_engine::walk::Rng;
-use raftlab_model::{Action, Kind, Property, RaftModel, Reconfiguration, State, Tick};
 use stateright::Model;
 use stateright::actor::Id;
 

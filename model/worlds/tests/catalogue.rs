@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeSet, HashSet};
 
+use raftlab_actors::witness::LEADER_CRASHED;
+use raftlab_actors::{Disk, EXERCISES, NetworkKind, Property, RaftModel, Seen, Setup, WITNESSES};
 use raftlab_common::Verdict;
 use raftlab_core::Index;
-use raftlab_model::witness::LEADER_CRASHED;
-use raftlab_model::{Disk, EXERCISES, NetworkKind, Property, RaftModel, Seen, Setup, WITNESSES};
 use raftlab_worlds::catalogue::{CHECKS, Check, Scope, Tier, WALKED, named, replaced};
 use raftlab_worlds::main_checks::MAIN_CHECKS;
 use raftlab_worlds::search::{Plan, search};

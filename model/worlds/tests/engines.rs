@@ -1,9 +1,9 @@
 //! The engine and stateright have the same results in all small worlds: verdict, states, steps, depth, witnesses and
 //! actions.
 
+use raftlab_actors::{Setup, WITNESSES, Witness};
 use raftlab_common::Verdict;
 use raftlab_engine::{Mode, PROPERTIES_MAX};
-use raftlab_model::{Setup, WITNESSES, Witness};
 use raftlab_testing::{Share, long_test};
 use raftlab_worlds::catalogue::{CHECKS, Scope};
 use raftlab_worlds::gallery;

@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::PathBuf;
 
+use raftlab_actors::{HostBug, Property, Weakening};
 use raftlab_core::Rule;
-use raftlab_model::{HostBug, Property, Weakening};
 use raftlab_testing::{assert_saved, wording};
 use raftlab_viewer::draw;
 use raftlab_worlds::execution::Execution;

@@ -1,7 +1,7 @@
 //! No stated outcome contradicts its step. `checks/bench/real-bugs/run.sh` repeats the walks with each planted bug.
 
+use raftlab_actors::{RaftModel, Setup, StepOutput};
 use raftlab_core::{AppendResult, Body, Index, Raft};
-use raftlab_model::{RaftModel, Setup, StepOutput};
 use raftlab_viewer::decision::{Decision, Grounds, Subject};
 use raftlab_worlds::execution::{Execution, server};
 use raftlab_worlds::trace::Trace;

@@ -1,7 +1,7 @@
 //! Leases and clock skew: a lease that is shorter than the promise by twice the skew is safe, and one tick more leads
 //! to a stale read.
 
-use raftlab_model::{Bounds, Setup};
+use raftlab_actors::{Bounds, Setup};
 use raftlab_worlds::search::{Plan, search};
 
 /// A lease and the clocks that it depends on. All values are in ticks.

@@ -4,13 +4,13 @@ use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::{LazyLock, Mutex};
 
-use raftlab_common::Verdict;
-use raftlab_core::{Body, Message, Rule, ServerId, Term};
-use raftlab_engine::{Error, Reductions, System, explore};
-use raftlab_model::{
+use raftlab_actors::{
     Bounds, Event, Kept, Lifetime, Property, RaftModel, Seen, Server, ServerActor, Setup,
     Weakening, Witness, actor_id,
 };
+use raftlab_common::Verdict;
+use raftlab_core::{Body, Message, Rule, ServerId, Term};
+use raftlab_engine::{Error, Reductions, System, explore};
 use raftlab_testing::{Share, long_test};
 use raftlab_worlds::catalogue::CHECKS;
 use raftlab_worlds::gallery;

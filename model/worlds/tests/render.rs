@@ -4,8 +4,8 @@ mod events;
 mod pictures;
 mod stories;
 
+use raftlab_actors::Event;
 use raftlab_core::ServerId;
-use raftlab_model::Event;
 use raftlab_viewer::draw::{self, Selection};
 use raftlab_viewer::stream::Stream;
 use raftlab_worlds::execution::Execution;

@@ -2,9 +2,9 @@
 
 use clap::Args;
 use clap::builder::RangedU64ValueParser;
+use raftlab_actors::{Bounds, Disk, NetworkKind};
 use raftlab_common::Failure;
 use raftlab_core::{Lease, ReadMode, Span};
-use raftlab_model::{Bounds, Disk, NetworkKind};
 
 use super::{Choices, one_of};
 

@@ -4,9 +4,9 @@ use std::net::ToSocketAddrs;
 use std::process::{Command, Stdio};
 use std::sync::atomic::Ordering;
 
+use raftlab_actors::Setup;
 use raftlab_common::Failure;
 use raftlab_common::os::{self, memory};
-use raftlab_model::Setup;
 use raftlab_terminal::console::open_for_person;
 use raftlab_worlds::browse::path;
 use raftlab_worlds::search::INTERRUPTED;

@@ -1,7 +1,7 @@
 //! `check list`: lists the checks, rules, properties and witnesses.
 
 use comfy_table::{ColumnConstraint, Table, Width, presets};
-use raftlab_model::{Property, WITNESSES};
+use raftlab_actors::{Property, WITNESSES};
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::{self, text_width};
 use raftlab_worlds::catalogue::{CHECKS, Check};

@@ -9,10 +9,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 use parking_lot::Mutex;
+use raftlab_actors::Setup;
 use raftlab_common::suggest::unknown;
 use raftlab_common::{Failure, Verdict, exit};
 use raftlab_engine::{Mode, Progress};
-use raftlab_model::Setup;
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::fit;
 use raftlab_terminal::rundir::RunDir;

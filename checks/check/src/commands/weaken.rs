@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::OnceLock;
 
+use raftlab_actors::Setup;
 use raftlab_common::format::grouped;
 use raftlab_common::{Failure, Verdict};
-use raftlab_model::Setup;
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::{Console, fit, rerun, text_width};
 use raftlab_terminal::rundir::RunDir;

@@ -1,7 +1,7 @@
 //! The Explorer's list of properties: the four main ones, the others together, and the main witnesses.
 
-use raftlab_model::witness::{ENTRY_REPLICATED, LEADER_STEPPED_DOWN, NOOP_COMMITTED};
-use raftlab_model::{Property, RaftModel, Setup, Witness, label};
+use raftlab_actors::witness::{ENTRY_REPLICATED, LEADER_STEPPED_DOWN, NOOP_COMMITTED};
+use raftlab_actors::{Property, RaftModel, Setup, Witness, label};
 use raftlab_worlds::browse;
 use raftlab_worlds::execution::Execution;
 use raftlab_worlds::main_checks::MAIN_CHECKS;

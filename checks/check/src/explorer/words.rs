@@ -1,6 +1,6 @@
 //! The text in and below the Explorer's picture.
 
-use raftlab_model::Event;
+use raftlab_actors::Event;
 use raftlab_viewer::stream::ServerState;
 use raftlab_worlds::execution::Execution;
 

@@ -1,7 +1,7 @@
 //! The worlds that an Explorer offers.
 
+use raftlab_actors::{RaftModel, Setup};
 use raftlab_common::Failure;
-use raftlab_model::{RaftModel, Setup};
 use raftlab_worlds::browse;
 use raftlab_worlds::gallery::{self, Counterexample, End, Searched};
 use raftlab_worlds::main_checks::MAIN_CHECKS;

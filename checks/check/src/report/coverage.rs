@@ -1,8 +1,8 @@
 //! The part of the page that says which pairs of features were searched with a leader that gets replaced, and which were not.
 
+use raftlab_actors::Bounds;
 use raftlab_common::Verdict;
 use raftlab_common::format::grouped;
-use raftlab_model::Bounds;
 use raftlab_viewer::overview::Part;
 use raftlab_worlds::catalogue::replaced::{self, FEATURES, Feature};
 

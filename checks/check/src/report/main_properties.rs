@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use raftlab_actors::witness::{GREW_TO_FIVE, SECOND_LEADER};
+use raftlab_actors::{Bounds, Setup};
 use raftlab_common::Verdict;
 use raftlab_common::format::grouped;
-use raftlab_model::witness::{GREW_TO_FIVE, SECOND_LEADER};
-use raftlab_model::{Bounds, Setup};
 use raftlab_proof::OBLIGATIONS;
 use raftlab_terminal::console::{wrap_list, wrap_words};
 use raftlab_worlds::main_checks::MainCheck;

@@ -1,6 +1,6 @@
 //! The result for each property in one world, and the gaps in the search's coverage.
 
-use raftlab_model::{Property, UnreachedBound};
+use raftlab_actors::{Property, UnreachedBound};
 use raftlab_terminal::console::Console;
 use raftlab_worlds::main_checks::MAIN_CHECKS;
 use raftlab_worlds::search::SearchResult;

@@ -3,11 +3,11 @@
 use std::convert::Infallible;
 use std::iter::zip;
 
+use raftlab_actors::Event;
 use raftlab_core::{
     AppendResult, Body, Command, Config, Durable, Entry, Index, Input, LogId, Message, Payload,
     Raft, Round, ServerId, Span, Term, Time, Timer, Voters,
 };
-use raftlab_model::Event;
 use raftlab_viewer::decision::{Decision, Grounds, Subject};
 use raftlab_worlds::explain::{explain, of_copies};
 

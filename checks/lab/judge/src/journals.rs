@@ -7,7 +7,7 @@
 //! of the output. Replaying the inputs must produce the same outputs; otherwise the process has *diverged* from the
 //! core. All processes of one machine share a clock, so the journals can be merged in the order of real time. That
 //! gives a whole cluster after each step: cores, disks and applied entries, as the model has them
-//! ([`Observed`](raftlab_model::Observed)). The model's own properties are checked on it; `properties.rs` says which
+//! ([`Observed`](raftlab_actors::Observed)). The model's own properties are checked on it; `properties.rs` says which
 //! ones, and when.
 //!
 //! **Example.** n3 restarts, and its disk has lost the vote for n1. The report says:
@@ -52,8 +52,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
+use raftlab_actors::{Server, Weakening};
 use raftlab_core::{Rule, ServerId};
-use raftlab_model::{Server, Weakening};
 use raftlab_replica::journal::Record;
 use raftlab_replica::kv::{SESSIONS_MAX, Store};
 use raftlab_replica::peers::Peers;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use raftlab_model::{catch_panic, located_panic_message};
+use raftlab_actors::{catch_panic, located_panic_message};
 use raftlab_runner::one_replica::{WITNESSES, walk};
 
 #[test]

@@ -8,8 +8,8 @@ mod model;
 
 use std::fmt::Debug;
 
+use raftlab_actors::{catch_panic, located_panic_message};
 use raftlab_core::{Entry, Index, LogId, Payload, Term};
-use raftlab_model::{catch_panic, located_panic_message};
 use raftlab_replica::kv::{Applied, Command, Store};
 use raftlab_replica::peers::Peers;
 

@@ -3,10 +3,10 @@
 //! Each row says how a feature changes the bounds of a world, and how to see that it is at work. To add a feature, add
 //! its row.
 
+use raftlab_actors::{Bounds, Disk, Server};
 use raftlab_core::{
     Entry, Flow, Lease, LeaseState, Payload, Progress, QuorumCheck, Raft, ReadMode, Role, Span,
 };
-use raftlab_model::{Bounds, Disk, Server};
 
 /// A feature of Raft or of its environment.
 #[derive(Debug)]

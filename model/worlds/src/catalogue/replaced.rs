@@ -4,10 +4,10 @@
 //! terms, a client command and two features. It is VACUOUS unless it reaches a state with two leaders in which both
 //! features are at work. The deep tier has every pair of features.
 //!
-//! To fit, these worlds start from a stable leader. `model/raft/src/stable.rs` says what that leaves out.
+//! To fit, these worlds start from a stable leader. `model/actors/src/stable.rs` says what that leaves out.
 
-use raftlab_model::witness::PRE_VOTE_WON;
-use raftlab_model::{Bounds, Seen, Witness};
+use raftlab_actors::witness::PRE_VOTE_WON;
+use raftlab_actors::{Bounds, Seen, Witness};
 
 pub use super::features::{FEATURES, Feature};
 use super::{Check, Scope};

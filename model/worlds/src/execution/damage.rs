@@ -2,9 +2,9 @@
 
 use std::fmt;
 
+use raftlab_actors::main_properties::ELECTION_SAFETY;
+use raftlab_actors::{Event, Server, State, Tick};
 use raftlab_core::{Entry, LeaseState, Payload, ServerId};
-use raftlab_model::main_properties::ELECTION_SAFETY;
-use raftlab_model::{Event, Server, State, Tick};
 
 use super::{Execution, server};
 

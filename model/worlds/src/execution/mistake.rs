@@ -1,8 +1,8 @@
 //! Finds the faulty steps of an execution with a disabled rule: those in which a correct server, in the same state, would
 //! do something else.
 
+use raftlab_actors::{Action, Event, Fault, Property, RaftModel, Server, State, StepOutput};
 use raftlab_core::{LeaseState, Role};
-use raftlab_model::{Action, Event, Fault, Property, RaftModel, Server, State, StepOutput};
 
 use super::{Execution, Transition, server};
 use crate::explain::Weight;

@@ -1,7 +1,7 @@
 //! Reasons for the steps that are neither the delivery of a message nor a fault: timers, requests and the disk.
 
+use raftlab_actors::Tick;
 use raftlab_core::{Body, LeaseState, Raft, Role, Timer};
-use raftlab_model::Tick;
 use raftlab_viewer::decision::{Grounds, Subject, Tally};
 
 use super::{

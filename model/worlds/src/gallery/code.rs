@@ -1,7 +1,7 @@
 //! The lines of the core that uphold its rules.
 
+use raftlab_actors::{Event, NO_PANIC, Property, Tick};
 use raftlab_core::{AppendResult, Body, Input, Raft, Role, Rule};
-use raftlab_model::{Event, NO_PANIC, Property, Tick};
 use serde::Serialize;
 
 use crate::execution::{Execution, server};

@@ -1,8 +1,8 @@
 //! Reads an entry of the gallery from the header of its trace.
 
+use raftlab_actors::{HostBug, Weakening};
 use raftlab_common::suggest::unknown;
 use raftlab_core::Rule;
-use raftlab_model::{HostBug, Weakening};
 
 use super::Counterexample;
 use crate::trace::{Trace, TraceError, columns};

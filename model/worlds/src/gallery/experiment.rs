@@ -1,8 +1,8 @@
 //! The experiment that shows a rule to be necessary: one search of a world without the rule, and one with it. If the
 //! property holds with the rule, the violation is caused by the missing rule, and not by the property or the model.
 
+use raftlab_actors::{RaftModel, Setup};
 use raftlab_common::Verdict;
-use raftlab_model::{RaftModel, Setup};
 
 use super::Counterexample;
 use super::searched::Searched;

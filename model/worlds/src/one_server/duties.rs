@@ -5,11 +5,11 @@
 
 use std::collections::BTreeMap;
 
+use raftlab_actors::{CheckResult, Stopwatch};
 use raftlab_core::{
     Apply, Chunk, Compaction, Driver, Effects, Flow, Index, Input, LogId, Options, Output,
     Progress, Raft, ServerId, Term, Time,
 };
-use raftlab_model::{CheckResult, Stopwatch};
 
 use super::{Broken, ELECTION};
 

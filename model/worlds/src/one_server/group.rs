@@ -6,11 +6,11 @@
 //! **Idea.** Keep books. Each effect of the core is owed to the host. Once the disk has finished all writes, the host must
 //! have got each of them, none too early, and nothing else.
 
+use raftlab_actors::CheckResult;
 use raftlab_core::{
     AppendResult, Apply, Body, Chunk, ChunkToSend, Effects, Entry, Input, Limits, Message, Output,
     Raft, ReadAt, ReadId, ServerId, Write, is_continuation,
 };
-use raftlab_model::CheckResult;
 
 use super::host::Host;
 use super::{Broken, Event, survives_saving};

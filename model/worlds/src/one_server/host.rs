@@ -14,7 +14,7 @@ use raftlab_core::{
     ServerId, Snapshot, Stored, Term, Time, Write,
 };
 
-use raftlab_model::{CoreStep, DERIVED_STATE, NO_PANIC, Observed};
+use raftlab_actors::{CoreStep, DERIVED_STATE, NO_PANIC, Observed};
 use raftlab_proof::Transition;
 
 use super::duties::Duties;

@@ -4,11 +4,11 @@
 
 use std::sync::Arc;
 
-use raftlab_core::{Apply, Entry, Index, Input, LogId, Payload};
-use raftlab_model::main_properties::SINGLE_STEP_MEMBERSHIP;
-use raftlab_model::{
+use raftlab_actors::main_properties::SINGLE_STEP_MEMBERSHIP;
+use raftlab_actors::{
     Check, CoreStep, DERIVED_STATE, Ghosts, Observed, PROOF_OBLIGATIONS, Property, StateMachine,
 };
+use raftlab_core::{Apply, Entry, Index, Input, LogId, Payload};
 
 use super::Broken;
 

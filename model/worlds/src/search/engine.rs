@@ -4,12 +4,12 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::time::Duration;
 
+use raftlab_actors::{Action, Property, RaftModel, Setup, label, panic_message};
 use raftlab_common::Failure;
 use raftlab_engine::{
     Discovery, Error, Exploration, Limit, PANIC, Permutation, Reductions, Report, Spill, System,
     explore,
 };
-use raftlab_model::{Action, Property, RaftModel, Setup, label, panic_message};
 use stateright::actor::Envelope;
 use tracing::warn;
 

@@ -8,9 +8,9 @@
 
 use std::collections::HashSet;
 
+use raftlab_actors::{Action, Bounds, RaftModel, Setup, State};
 use raftlab_engine::walk::Rng;
 use raftlab_engine::{Growth, System, growing_fields};
-use raftlab_model::{Action, Bounds, RaftModel, Setup, State};
 use stateright::Model;
 
 const WALKS: u64 = 4;

@@ -7,11 +7,11 @@ use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use raftlab_actors::{Kind, Property, RaftModel, Setup, panic_message};
 use raftlab_common::Failure;
 use raftlab_common::format::float;
 use raftlab_common::os::memory;
 use raftlab_engine::{Coverage, Limit, Progress, Reductions, Report};
-use raftlab_model::{Kind, Property, RaftModel, Setup, panic_message};
 use stateright::{Checker, HasDiscoveries, Model, UniformChooser};
 
 use super::{Engine, INTERRUPTED, Plan, SearchResult, Violation, Watch, engine, failed};

@@ -128,8 +128,8 @@ fn a_decision_against_a_rule_names_its_section_and_its_function() {
         let against = reasons.find(|why| why.contains("although")).expect(rule);
         assert!(against.ends_with(section), "{against}");
 
-        let property =
-            raftlab_model::Property::named(gallery::named(rule).expect(rule).property).expect(rule);
+        let property = raftlab_actors::Property::named(gallery::named(rule).expect(rule).property)
+            .expect(rule);
         let suspects = gallery::suspects(&execution, property).expect(rule);
         assert!(suspects.iter().any(|code| code.text == function), "{rule}");
     }

@@ -1,6 +1,6 @@
 //! Executions to draw: a short one, one that uses every kind of mark, and random walks of any length.
 
-use raftlab_model::{Action, Bounds, RaftModel, Setup, label};
+use raftlab_actors::{Action, Bounds, RaftModel, Setup, label};
 use raftlab_worlds::execution::Execution;
 use raftlab_worlds::gallery;
 use rand_chacha::ChaCha8Rng;

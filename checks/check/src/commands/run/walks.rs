@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use raftlab_actors::{RaftModel, Setup};
 use raftlab_common::format::grouped;
 use raftlab_common::{Failure, Verdict};
-use raftlab_model::{RaftModel, Setup};
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::{self, fit, text_width};
 use raftlab_terminal::rundir::RunDir;

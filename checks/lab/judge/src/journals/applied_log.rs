@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
+use raftlab_actors::AppliedHistory;
 use raftlab_core::{Command, Entry, Index, LogId, Membership, Payload, ServerId, Term};
-use raftlab_model::AppliedHistory;
 
 use super::figures::Digest;
 

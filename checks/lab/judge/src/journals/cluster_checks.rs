@@ -4,8 +4,8 @@
 use std::iter::once;
 use std::mem::discriminant;
 
+use raftlab_actors::{Check, CheckResult, Ghosts, Observed};
 use raftlab_core::{Apply, Entry, Index, Input, Payload, Raft, ServerId, Snapshot};
-use raftlab_model::{Check, CheckResult, Ghosts, Observed};
 
 use super::properties::When;
 use super::run::Run;

@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem;
 use std::ops::Range;
 
+use raftlab_actors::{self as model};
 use raftlab_core::{
     Answer, AppendResult, Body, Change, Command, Entry, Index, Input, Payload, Raft, ServerId,
     Timer,
 };
-use raftlab_model::{self as model};
 use raftlab_replica::kv::{self, Operation};
 use raftlab_viewer::stream::{
     EntryKind, Event, Kind, Mark, Message, ServerState, Stream, Violation,

@@ -7,10 +7,10 @@
 
 use std::collections::BTreeSet;
 
-use raftlab_core::{Index, Raft, ServerId};
-use raftlab_model::{
+use raftlab_actors::{
     Check, CheckResult, CoreStep, Observed, PROOF_OBLIGATIONS, Property, restart_meets_obligations,
 };
+use raftlab_core::{Index, Raft, ServerId};
 
 use super::applied_log::AppliedLog;
 use super::server::ReplayedServer;

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use raftlab_actors::{self as model, Ghosts};
 use raftlab_common::Verdict;
 use raftlab_core::{
     Config, Driver, Durable, Index, Input, Membership, Message, Raft, ServerId, Span, Voters,
 };
-use raftlab_model::{self as model, Ghosts};
 use raftlab_replica::journal::{CoreStart, Record, RecordedInput};
 use raftlab_viewer::stream::Event;
 

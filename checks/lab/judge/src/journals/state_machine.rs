@@ -6,8 +6,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use raftlab_actors::CheckResult;
 use raftlab_core::{Entry, LogId, Membership, ServerId, Snapshot};
-use raftlab_model::CheckResult;
 use raftlab_replica::kv::{Store, Summary};
 
 use super::applied_log::fingerprint;

@@ -1,8 +1,8 @@
 //! Entries that state machines applied.
 
+use raftlab_actors::AppliedHistory;
 use raftlab_core::{Command, Entry, Index, LogId, Payload, ServerId, Term};
 use raftlab_judge::journals::applied_log::{AppliedLog, RECENT_MAX};
-use raftlab_model::AppliedHistory;
 
 fn entry(index: u64, value: &str) -> Entry {
     let payload = Payload::Command(Command::new(value.as_bytes()));

@@ -1,5 +1,6 @@
 //! Properties, and the moments at which they are checked.
 
+use raftlab_actors::{AppliedHistory, Check, Property};
 use raftlab_core::{
     Command, Config, DiskIo, Durable, Entry, Index, Input, LogId, Payload, Raft, ServerId,
     Snapshot, Term, Time, Timer, Voters, Write,
@@ -7,7 +8,6 @@ use raftlab_core::{
 use raftlab_judge::journals::applied_log::AppliedLog;
 use raftlab_judge::journals::properties::{CheckedProperty, MOMENTS, PropertyChecks, When};
 use raftlab_judge::journals::server::ReplayedServer;
-use raftlab_model::{AppliedHistory, Check, Property};
 use raftlab_replica::journal::{CoreConfig, CoreStart, StepDigest};
 use raftlab_replica::kv::Store;
 use raftlab_testing::wording;

@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use raftlab_actors::{Bounds, Disk, Event, Fault, Group, Received, Server, Tick, Weakening};
 use raftlab_core::{
     Batch, Command, DiskIo, Durable, Input, ReadId, Rule, ServerId, Snapshot, Time, Timer,
 };
 use raftlab_judge::journals::{IncarnationId, Options, When, when};
-use raftlab_model::{Bounds, Disk, Event, Fault, Group, Received, Server, Tick, Weakening};
 use raftlab_worlds::execution::{self, Execution};
 use raftlab_worlds::gallery;
 use raftlab_worlds::trace::Trace;

@@ -2,10 +2,10 @@
 
 use std::num::{NonZero, NonZeroUsize};
 
+use raftlab_actors::Weakening;
 use raftlab_common::suggest::similar;
 use raftlab_common::{Failure, duration, micros, size};
 use raftlab_core::{Features, Limits, Rule, Span, Time};
-use raftlab_model::Weakening;
 use raftlab_replica::kv::SESSIONS_MAX;
 use raftlab_replica::protocol::{FLAGS, Protocol, parse};
 use raftlab_replica::replica::ReplicaLimits;

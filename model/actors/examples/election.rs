@@ -1,11 +1,11 @@
 //! Checks Election Safety with stateright alone: first with all rules of Raft, then without one of them.
 //!
-//! Run it with `cargo run -p raftlab-model --example election`. `check` searches the same actors as a `RaftModel`, which adds
+//! Run it with `cargo run -p raftlab-actors --example election`. `check` searches the same actors as a `RaftModel`, which adds
 //! the other properties, and the limits that keep clusters with writes and crashes finite.
 
+use raftlab_actors::main_properties::ELECTION_SAFETY;
+use raftlab_actors::{Bounds, Server, ServerActor, Weakening, label};
 use raftlab_core::Rule;
-use raftlab_model::main_properties::ELECTION_SAFETY;
-use raftlab_model::{Bounds, Server, ServerActor, Weakening, label};
 use stateright::actor::{ActorModel, Network};
 use stateright::{Checker, Expectation, HasDiscoveries, Model};
 

@@ -4,7 +4,7 @@
 use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use raftlab_model::{RaftModel, Setup, State};
+use raftlab_actors::{RaftModel, Setup, State};
 
 /// Returns the hash of a state. A set of hashes needs less memory than a set of states.
 fn digest(state: &State) -> u64 {

@@ -5,14 +5,14 @@
 //! state that can result, and checks the properties of Raft in each.
 //!
 //! ```
-//! use raftlab_model::{Bounds, RaftModel, Setup};
+//! use raftlab_actors::{Bounds, RaftModel, Setup};
 //! use stateright::{Checker, Model};
 //!
 //! let bounds: Bounds = "3 servers · terms <= 1".parse()?;
 //! let checker = RaftModel::new(Setup::new(bounds)).checker().spawn_bfs().join();
 //! // 158 states, and no property is violated in any of them.
 //! assert_eq!((checker.unique_state_count(), checker.discoveries().len()), (158, 0));
-//! # Ok::<(), raftlab_model::ParseBoundsError>(())
+//! # Ok::<(), raftlab_actors::ParseBoundsError>(())
 //! ```
 //!
 //! # Where to start

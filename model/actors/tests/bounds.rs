@@ -1,8 +1,8 @@
 //! The text form of bounds: it is complete, and invalid text is rejected.
 
 use proptest::prelude::*;
+use raftlab_actors::{Bounds, Disk, NetworkKind};
 use raftlab_core::{DiskIo, Features, Lease, ReadMode, Span};
-use raftlab_model::{Bounds, Disk, NetworkKind};
 
 fn any_reads() -> impl Strategy<Value = ReadMode> {
     let lease = (any::<u64>(), any::<u64>());

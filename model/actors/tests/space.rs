@@ -3,7 +3,7 @@
 //! If a number changes, then the protocol, the model or the checker allows different executions. Find out why before
 //! you change the number.
 
-use raftlab_model::{Bounds, RaftModel, Setup};
+use raftlab_actors::{Bounds, RaftModel, Setup};
 use raftlab_testing::{Share, long_test};
 use stateright::{Checker, Model};
 

@@ -5,13 +5,13 @@
 
 use std::collections::{HashSet, VecDeque};
 
+use raftlab_actors::{
+    Bounds, COMPACTION, Check, Event, HostBug, MEMBERSHIP, NO_PANIC, PROPERTIES, Phase, Property,
+    RaftModel, Schedule, Server, ServerActor, Setup, State, StepViolation, Tick, Weakening,
+};
 use raftlab_core::{
     AppendResult, Body, Driver, Durable, Entry, Index, Log, LogId, Message, Payload, Raft, Round,
     Rule, ServerId, Span, Term,
-};
-use raftlab_model::{
-    Bounds, COMPACTION, Check, Event, HostBug, MEMBERSHIP, NO_PANIC, PROPERTIES, Phase, Property,
-    RaftModel, Schedule, Server, ServerActor, Setup, State, StepViolation, Tick, Weakening,
 };
 use raftlab_testing::{Share, long_test};
 
@@ -472,7 +472,7 @@ fn committed_entries_count_before_they_are_applied() {
             heartbeat(LogId::new(Term(1), Index(1))),
         );
         assert_eq!(n2.raft().commit(), Index(1));
-        n2.ghosts = raftlab_model::Ghosts::default();
+        n2.ghosts = raftlab_actors::Ghosts::default();
         n2
     };
 
@@ -625,7 +625,7 @@ fn a_panic_of_the_core_is_reported_with_its_message() {
     );
     assert_eq!(
         output,
-        raftlab_model::StepOutput::default(),
+        raftlab_actors::StepOutput::default(),
         "a step that panics has no output"
     );
     assert_eq!(property(NO_PANIC).holds(&[&actor.start()]), Ok(()));
@@ -684,7 +684,7 @@ fn a_server_takes_no_step_after_a_violation() {
     ] {
         assert_eq!(
             actor(1).react(&n1, &event),
-            (n1.clone(), raftlab_model::StepOutput::default()),
+            (n1.clone(), raftlab_actors::StepOutput::default()),
             "{event:?}"
         );
     }

@@ -8,16 +8,16 @@ use std::collections::{BTreeSet, HashSet, VecDeque};
 use std::convert::Infallible;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
+use raftlab_actors::{
+    Bounds, Event, HostBug, NO_PANIC, PROPERTIES, Property, RaftModel, Renaming, SESSIONS, Seen,
+    Server, ServerActor, Setup, State, StepOutput, WITNESSES, Weakening, Witness, actor_id,
+    is_dead, server_id,
+};
 use raftlab_core::{
     Answer, Body, Command, Config, Driver, Durable, Effects, Index, Input, LogId, Message, Names,
     Raft, Round, Rule, ServerId, Term, Time, Timer,
 };
 use raftlab_engine::Permutation;
-use raftlab_model::{
-    Bounds, Event, HostBug, NO_PANIC, PROPERTIES, Property, RaftModel, Renaming, SESSIONS, Seen,
-    Server, ServerActor, Setup, State, StepOutput, WITNESSES, Weakening, Witness, actor_id,
-    is_dead, server_id,
-};
 use raftlab_testing::{Share, long_test};
 
 /// A function that renames a server. The audit must detect wrong ones.

@@ -13,13 +13,13 @@ use std::panic::catch_unwind;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
+use raftlab_actors::{
+    Bounds, COMPACTION, Disk, Event, FEATURES, Fault, Label, MEMBERSHIP, PROPERTIES,
+    Reconfiguration, SESSIONS, Sent, Server, ServerActor, Tick,
+};
 use raftlab_core::{
     Answer, AppendResult, Body, Change, Driver, Durable, Entry, Index, Input, Lease, Log, LogId,
     Membership, Message, Payload, Raft, ReadMode, Role, ServerId, Span, Term, Time, Voters,
-};
-use raftlab_model::{
-    Bounds, COMPACTION, Disk, Event, FEATURES, Fault, Label, MEMBERSHIP, PROPERTIES,
-    Reconfiguration, SESSIONS, Sent, Server, ServerActor, Tick,
 };
 
 /// The commands of a script. Where a command names a link without a kind, it applies to all messages on that link.

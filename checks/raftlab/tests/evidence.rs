@@ -1,4 +1,4 @@
-//! The simulated recordings in `checks/lab/evidence` still show what they claim.
+//! The simulated recordings in `checks/evidence` still show what they claim.
 //!
 //! A recording's page has a claim, a command, quotations from that command's report, and a link to the whole report.
 //! `UPDATE_GOLDENFILES=1` rewrites the report and the charts, but of a quotation only the time. So a lost claim cannot be
@@ -21,7 +21,7 @@ const COMMAND: &str = "**Simulated.** To repeat it: `cargo run --bin raftlab -- 
 const LINK: &str = "[The whole recording](";
 
 fn dir() -> PathBuf {
-    crate::repository().join("checks/lab/evidence")
+    crate::repository().join("checks/evidence")
 }
 
 #[test]

@@ -6,13 +6,13 @@
     reason = "only a part of each table is tested here"
 )]
 
-#[path = "../src/store/chunks.rs"]
+#[path = "../engine/src/store/chunks.rs"]
 mod chunks;
-#[path = "../src/store/hash.rs"]
+#[path = "../engine/src/store/hash.rs"]
 mod hash;
-#[path = "../src/store/sync.rs"]
+#[path = "../engine/src/store/sync.rs"]
 mod sync;
-#[path = "../src/store/visited.rs"]
+#[path = "../engine/src/store/visited.rs"]
 mod visited;
 
 use chunks::{CHUNKS, locate};

@@ -11,9 +11,9 @@ use clap::{Arg, ArgMatches, Args, CommandFactory, Parser, Subcommand, ValueEnum}
 use raftlab_common::Failure;
 use raftlab_common::os::quoted;
 use raftlab_core::Body;
+use raftlab_suites::catalogue::Tier;
+use raftlab_suites::search::{Engine, Plan};
 use raftlab_terminal::{Choices, Common, SWITCH, Shard, one_of};
-use raftlab_worlds::catalogue::Tier;
-use raftlab_worlds::search::{Engine, Plan};
 
 pub use self::bounds::BoundsArgs;
 pub use self::search::engine_name;

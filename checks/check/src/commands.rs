@@ -15,7 +15,7 @@ use raftlab_common::{Failure, Verdict, exit};
 use raftlab_terminal::console::Console;
 use raftlab_terminal::rundir::RunDir;
 use raftlab_terminal::{Common, WriteOut, help, random_seed};
-use raftlab_worlds::gallery;
+use raftlab_traces::gallery;
 use serde_json::Value;
 
 use crate::cli::{Cli, Command};

@@ -1,4 +1,4 @@
-//! The program `check`: arguments and printing for [`raftlab_worlds`], which explores every reachable state of small
+//! The program `check`: arguments and printing for [`raftlab_suites`], which explores every reachable state of small
 //! Raft clusters.
 //!
 //! `cli` is the command line, [`commands`] has one file for each command, and [`report`] formats their results.
@@ -15,8 +15,8 @@ use std::sync::atomic::Ordering;
 
 use clap::{CommandFactory, FromArgMatches};
 use raftlab_common::{exit, os};
+use raftlab_suites::search::INTERRUPTED;
 use raftlab_terminal::{console, help, rundir};
-use raftlab_worlds::search::INTERRUPTED;
 
 use crate::cli::Cli;
 

@@ -16,14 +16,15 @@ use raftlab_common::{Failure, Verdict};
 use raftlab_engine::{
     Coverage, Distribution, Growth, Level, Limit, Mode, Progress, Report, Spilled,
 };
+use raftlab_suites::catalogue::{Check, Tier};
+use raftlab_suites::one_server::ServerResult;
+use raftlab_suites::recount::{self, Recount};
+use raftlab_suites::search::{Engine, Plan, SearchResult};
 use raftlab_terminal::console::{self, Console, fit, text_width, wrap_list, wrap_words};
+use raftlab_traces::execution::Violation;
+use raftlab_traces::gallery::{self, Code, counted_states};
 use raftlab_viewer::draw;
 use raftlab_viewer::overview::{self, Part};
-use raftlab_worlds::catalogue::{Check, Tier};
-use raftlab_worlds::gallery::{self, Code};
-use raftlab_worlds::one_server::ServerResult;
-use raftlab_worlds::recount::{self, Recount};
-use raftlab_worlds::search::{Engine, Plan, SearchResult, Violation, counted};
 use serde_json::{Value, json};
 
 pub(crate) use self::main_properties::{FAULTS, HEADING, MainResult};
@@ -235,7 +236,7 @@ impl Suite {
 
     fn effort(&self) -> String {
         let totals = WorldReport::total(&self.worlds);
-        let states = counted(totals.states, totals.full_states);
+        let states = counted_states(totals.states, totals.full_states);
         format!("{states} in {:.1} s", self.seconds)
     }
 
@@ -680,7 +681,7 @@ fn kept(result: &SearchResult) -> Vec<String> {
 /// Returns lines about the size and the cost of a search, about what it moved to disk, and about its processes.
 fn figures(report: &Report<RaftModel>) -> Vec<String> {
     let progress = &report.progress;
-    let states = counted(progress.states, report.full_states);
+    let states = counted_states(progress.states, report.full_states);
     let transitions = grouped(progress.generated);
     let seconds = progress.elapsed.as_secs_f64();
     let rate = grouped(progress.rate());

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use std::process::{Output, Stdio};
 
 use raftlab_common::os::{self, Signal};
-use raftlab_worlds::catalogue::{CHECKS, WALKED};
-use raftlab_worlds::gallery;
+use raftlab_suites::catalogue::{CHECKS, WALKED};
+use raftlab_traces::gallery;
 
 /// Creates a directory for a test.
 fn scratch(name: &str) -> PathBuf {
@@ -729,7 +729,7 @@ fn writing_the_gallery_needs_its_directory() {
     assert_eq!(exit(&check("gallery", &args)), 0);
     let steps = |path: &std::path::Path| {
         let text = fs::read_to_string(path).expect("a trace");
-        raftlab_worlds::trace::Trace::parse(&text)
+        raftlab_traces::trace::Trace::parse(&text)
             .expect("it is valid")
             .steps
     };

@@ -5,7 +5,7 @@ use std::net::TcpStream;
 use std::process::{Child, Stdio};
 use std::time::Duration;
 
-use raftlab_worlds::main_checks::MAIN_CHECKS;
+use raftlab_suites::main_checks::MAIN_CHECKS;
 use serde_json::Value;
 
 /// Header of a request from the Explorer's own page.

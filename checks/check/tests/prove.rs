@@ -96,7 +96,7 @@ fn the_obligations_name_each_guard_whose_trace_breaks_safety() {
         "electing quorums overlap",
         "snapshots match the state machine",
     ];
-    let guards = raftlab_worlds::gallery::all().filter_map(|trace| match trace.weakening {
+    let guards = raftlab_traces::gallery::all().filter_map(|trace| match trace.weakening {
         Weakening::Rule(guard) if safety.contains(&trace.property) => Some(guard.name()),
         _ => None,
     });

@@ -4,7 +4,7 @@ use raftlab_actors::Weakening;
 use raftlab_runner::simulated::host_bugs::simulated;
 use raftlab_scenario::library::SCENARIOS;
 use raftlab_scenario::{Command, Load, Scenario, Syntax, lesson};
-use raftlab_worlds::gallery::{self, Code, Counterexample};
+use raftlab_traces::gallery::{self, Code, Counterexample};
 use serde::Serialize;
 
 use crate::lesson::{BASIC_LESSONS, COURSE, Lesson};

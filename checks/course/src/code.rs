@@ -2,7 +2,7 @@
 //! such lookup, because macros mark their lines.
 
 use raftlab_actors::HostBug;
-use raftlab_worlds::gallery::Code;
+use raftlab_traces::gallery::Code;
 
 macro_rules! source {
     ($name:literal) => {

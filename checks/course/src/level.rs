@@ -8,11 +8,11 @@ use std::iter::zip;
 use std::sync::LazyLock;
 
 use raftlab_actors::{Bounds, NetworkKind, Property, RaftModel, Server, Setup, State};
+use raftlab_suites::search::{SearchResult, search};
+use raftlab_traces::browse;
+use raftlab_traces::execution::{Execution, Transition};
+use raftlab_traces::gallery::{self, Counterexample};
 use raftlab_viewer::stream::Stream;
-use raftlab_worlds::browse;
-use raftlab_worlds::execution::{Execution, Transition};
-use raftlab_worlds::gallery::{self, Counterexample};
-use raftlab_worlds::search::{SearchResult, search};
 use serde::{Deserialize, Serialize};
 
 use crate::puzzle::Puzzle;

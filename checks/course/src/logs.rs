@@ -3,8 +3,8 @@
 use raftlab_actors::Server;
 use raftlab_logs::words::{self, Claim, Section};
 use raftlab_logs::{Inquiry, Picture, Round, replay};
+use raftlab_traces::execution::Execution;
 use raftlab_viewer::stream::Stream;
-use raftlab_worlds::execution::Execution;
 use serde::{Deserialize, Serialize};
 
 use crate::Refused;

@@ -15,12 +15,12 @@ use raftlab_judge::journals::{self, decode_commands, describe_command};
 use raftlab_runner::Journals;
 use raftlab_runner::record::Samples;
 use raftlab_runner::report::replay;
+use raftlab_suites::search::{Plan, search};
+use raftlab_traces::execution::Execution;
+use raftlab_traces::gallery::{self, Counterexample};
+use raftlab_traces::trace::Trace;
+use raftlab_traces::{browse, explain, stream};
 use raftlab_viewer::stream::{Event as StreamEvent, Stream};
-use raftlab_worlds::execution::Execution;
-use raftlab_worlds::gallery::{self, Counterexample};
-use raftlab_worlds::search::{Plan, search};
-use raftlab_worlds::trace::Trace;
-use raftlab_worlds::{browse, explain, stream};
 use serde::Serialize;
 
 use crate::{Cancel, Progress, Refused, session, snapshots};

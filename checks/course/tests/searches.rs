@@ -2,7 +2,7 @@
 
 use raftlab_course::Cancel;
 use raftlab_course::search::{Searched, counterexample, follow, violation};
-use raftlab_worlds::gallery;
+use raftlab_traces::gallery;
 
 /// Returns the property that a search has violated with the servers of its session.
 fn violated(searched: &Searched) -> Option<&str> {

@@ -25,7 +25,7 @@ use raftlab_scenario::plan::Plan;
 use raftlab_terminal::console::{Console, fit, rerun, wrap_list, wrap_words};
 use raftlab_terminal::rundir::RunDir;
 use raftlab_terminal::{Common, Shard};
-use raftlab_worlds::gallery::{self, Counterexample};
+use raftlab_traces::gallery::{self, Counterexample};
 use rayon::prelude::*;
 
 use self::trial::{Problem, Trial, shrink};

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use raftlab_testing::{Share, long_test};
-use raftlab_worlds::gallery;
+use raftlab_traces::gallery;
 
 fn checks_dir() -> PathBuf {
     crate::repository().join("checks")

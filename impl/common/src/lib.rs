@@ -1,12 +1,13 @@
 //! Code that all programs share. They parse and [format](mod@format) durations and numbers in the same way.
 //! They also share the defences against [`untrusted`] input, suggestions for mistyped names ([`suggest`]), commands
 //! for a [`shell`], and the two ways in which a program ends, each with its exit code: a [`Verdict`] or a [`Failure`].
-//! What differs between operating systems is in [`os`].
+//! What differs between operating systems is in [`os`], and [`shrink`] shortens a failing test case.
 
 mod failure;
 pub mod format;
 pub mod os;
 pub mod shell;
+pub mod shrink;
 pub mod suggest;
 pub mod untrusted;
 mod verdict;

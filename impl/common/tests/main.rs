@@ -1,5 +1,7 @@
 //! Parsing and formatting of durations and numbers.
 
+mod shrink;
+
 use std::time::Duration;
 
 use raftlab_common::format::{self, grouped, size};

@@ -5,7 +5,7 @@
 //! |---|---|---|---|
 //! | `datagram` | `raftlab-replica` | datagrams | wire format, and Raft cores in every role |
 //! | `log` | `raftlab-replica` | files on disk | recovery |
-//! | `trace` | `raftlab-worlds` | text | parser and replay of counterexamples |
+//! | `trace` | `raftlab-traces` | text | parser and replay of counterexamples |
 //! | `history` | `raftlab-judge` | text | client histories, and the linearizability check |
 //! | `scenario` | `raftlab-scenario` | text | parser of scenarios |
 //! | `journal` | `raftlab-judge` | files on disk | recorded inputs of servers, and their replay |

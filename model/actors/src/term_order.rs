@@ -1,7 +1,7 @@
 //! Term order: the search explores one term after another, and forgets the earlier ones.
 //!
 //! [`Terms`] has the general argument, and the premises that the engine checks. This file has the rest of the argument
-//! for Raft. `model/worlds/tests/reductions.rs` compares the search with the full one.
+//! for Raft. `model/suites/tests/reductions.rs` compares the search with the full one.
 //!
 //! # What is forgotten
 //!

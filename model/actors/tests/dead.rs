@@ -1,5 +1,5 @@
 //! Removing dead messages must not remove any state of the servers. Each search by the engine also tests the messages
-//! that it drops: see `model/worlds/tests/reductions.rs`.
+//! that it drops: see `model/suites/tests/reductions.rs`.
 
 use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash, Hasher};

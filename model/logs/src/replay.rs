@@ -2,8 +2,8 @@
 
 use raftlab_actors::{Action, Bounds, NetworkKind, RaftModel, Setup, Tick, actor_id};
 use raftlab_core::{Raft, ServerId};
-use raftlab_worlds::browse;
-use raftlab_worlds::execution::Execution;
+use raftlab_traces::browse;
+use raftlab_traces::execution::Execution;
 
 use crate::{Round, Server};
 

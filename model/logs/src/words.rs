@@ -1,6 +1,6 @@
 //! The answers as text, for the terminal and for the course.
 
-use raftlab_worlds::execution::log_text;
+use raftlab_traces::execution::log_text;
 use serde::Serialize;
 
 use crate::inquiry::ELECTIONS_AHEAD;

@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 use raftlab_actors::{RaftModel, Setup};
 use raftlab_engine::walk::Rng;
 use raftlab_logs::{Inquiry, Log, Obstacle, Occurrence, Outlook, Picture, Round, replay};
+use raftlab_suites::walk::walk;
 use raftlab_testing::Share;
-use raftlab_worlds::trace::Trace;
-use raftlab_worlds::walk::walk;
+use raftlab_traces::trace::Trace;
 
 const CONFLICTS: u64 = 100_000;
 
@@ -202,7 +202,7 @@ fn no_state_of_the_real_model_is_called_impossible(share: Share) {
         let mut state = model.initial();
         for action in walk(&model, 1, number, 400).actions {
             state = model.next(&state, action).unwrap();
-            seen.insert(raftlab_worlds::execution::logs(&state));
+            seen.insert(raftlab_traces::execution::logs(&state));
         }
         if seen.len() >= share.of(0..10_000).count() {
             break;

@@ -7,7 +7,7 @@ use clap::Args;
 use raftlab_common::Failure;
 use raftlab_common::os::memory;
 use raftlab_engine::{Cluster, Mode, Reductions};
-use raftlab_worlds::search::{Engine, Plan};
+use raftlab_suites::search::{Engine, Plan};
 
 use super::{Choices, SWITCH, one_of};
 use crate::commands::{invalid, read};

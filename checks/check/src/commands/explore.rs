@@ -7,11 +7,12 @@ use std::sync::atomic::Ordering;
 use raftlab_actors::Setup;
 use raftlab_common::Failure;
 use raftlab_common::os::{self, memory};
+use raftlab_suites::catalogue;
+use raftlab_suites::search::INTERRUPTED;
 use raftlab_terminal::console::open_for_person;
-use raftlab_worlds::browse::path;
-use raftlab_worlds::search::INTERRUPTED;
-use raftlab_worlds::trace::Trace;
-use raftlab_worlds::{catalogue, gallery};
+use raftlab_traces::browse::path;
+use raftlab_traces::gallery;
+use raftlab_traces::trace::Trace;
 
 use super::{Context, invalid};
 use crate::cli::{BoundsArgs, ExploreArgs};

@@ -2,11 +2,11 @@
 
 use comfy_table::{ColumnConstraint, Table, Width, presets};
 use raftlab_actors::{Property, WITNESSES};
+use raftlab_suites::catalogue::{CHECKS, Check};
+use raftlab_suites::main_checks::MAIN_CHECKS;
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::{self, text_width};
-use raftlab_worlds::catalogue::{CHECKS, Check};
-use raftlab_worlds::gallery;
-use raftlab_worlds::main_checks::MAIN_CHECKS;
+use raftlab_traces::gallery;
 use serde_json::{Value, json};
 
 use super::Context;

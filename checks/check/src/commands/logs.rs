@@ -7,7 +7,7 @@ use raftlab_logs::{Inquiry, Occurrence, Picture, replay};
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::{columns, wrap_words};
 use raftlab_terminal::rundir::RunDir;
-use raftlab_worlds::trace::Trace;
+use raftlab_traces::trace::Trace;
 use serde_json::json;
 
 use super::Context;

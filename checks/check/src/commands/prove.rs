@@ -10,11 +10,11 @@ use raftlab_common::{Failure, Verdict, suggest};
 use raftlab_proof::language::{self, Keyword, Statement};
 use raftlab_proof::proof::Proof;
 use raftlab_proof::{OBLIGATIONS, ProofObligation};
+use raftlab_suites::search::INTERRUPTED;
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::fit;
 use raftlab_terminal::rundir::RunDir;
-use raftlab_worlds::gallery;
-use raftlab_worlds::search::INTERRUPTED;
+use raftlab_traces::gallery;
 use rayon::prelude::*;
 use serde_json::json;
 

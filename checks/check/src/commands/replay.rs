@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use raftlab_common::{Failure, exit};
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::text_width;
+use raftlab_traces::execution::Execution;
+use raftlab_traces::trace::{Trace, TraceError};
 use raftlab_viewer::draw::{self, Selection};
 use raftlab_viewer::stream::Stream;
 use raftlab_viewer::{BYTES_MAX, page_within};
-use raftlab_worlds::execution::Execution;
-use raftlab_worlds::trace::{Trace, TraceError};
 use serde_json::json;
 
 use super::{Context, invalid};

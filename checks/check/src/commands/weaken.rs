@@ -8,13 +8,14 @@ use std::sync::OnceLock;
 use raftlab_actors::Setup;
 use raftlab_common::format::grouped;
 use raftlab_common::{Failure, Verdict};
+use raftlab_suites::experiment::Experiment;
+use raftlab_suites::search::{Engine, Plan, SearchResult, search};
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::{Console, fit, rerun, text_width};
 use raftlab_terminal::rundir::RunDir;
+use raftlab_traces::gallery::{self, Counterexample};
+use raftlab_traces::trace::{NO_RULE, Trace};
 use raftlab_viewer::draw;
-use raftlab_worlds::gallery::{self, Counterexample, Experiment};
-use raftlab_worlds::search::{Engine, Plan, SearchResult, search};
-use raftlab_worlds::trace::{NO_RULE, Trace};
 use rayon::prelude::*;
 use serde_json::{Value, json};
 

@@ -2,10 +2,10 @@
 
 use raftlab_actors::witness::{ENTRY_REPLICATED, LEADER_STEPPED_DOWN, NOOP_COMMITTED};
 use raftlab_actors::{Property, RaftModel, Setup, Witness, label};
-use raftlab_worlds::browse;
-use raftlab_worlds::execution::Execution;
-use raftlab_worlds::main_checks::MAIN_CHECKS;
-use raftlab_worlds::search::SearchResult;
+use raftlab_suites::main_checks::MAIN_CHECKS;
+use raftlab_suites::search::SearchResult;
+use raftlab_traces::browse;
+use raftlab_traces::execution::Execution;
 use stateright::Expectation;
 
 use super::World;

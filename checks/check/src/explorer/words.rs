@@ -1,8 +1,8 @@
 //! The text in and below the Explorer's picture.
 
 use raftlab_actors::Event;
+use raftlab_traces::execution::Execution;
 use raftlab_viewer::stream::ServerState;
-use raftlab_worlds::execution::Execution;
 
 /// Describes the last step of an execution, if it has one, and then each server.
 pub fn outcome(execution: &Execution) -> String {

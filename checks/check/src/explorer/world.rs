@@ -2,11 +2,10 @@
 
 use raftlab_actors::{RaftModel, Setup};
 use raftlab_common::Failure;
-use raftlab_worlds::browse;
-use raftlab_worlds::gallery::{self, Counterexample, End, Searched};
-use raftlab_worlds::main_checks::MAIN_CHECKS;
-use raftlab_worlds::search::counted;
-use raftlab_worlds::trace::Trace;
+use raftlab_suites::main_checks::MAIN_CHECKS;
+use raftlab_traces::browse;
+use raftlab_traces::gallery::{self, Counterexample, End, Searched, counted_states};
+use raftlab_traces::trace::Trace;
 
 /// A world as the Explorer offers it.
 pub struct World {
@@ -111,7 +110,7 @@ impl World {
         if let Some(searched) = Searched::parse(entry.header, "rule on")
             && searched.end == End::Exhausted
         {
-            let states = counted(searched.states, searched.full_states);
+            let states = counted_states(searched.states, searched.full_states);
             sentences.push(format!(
                 "The gallery's search found no violation in {states}."
             ));

@@ -3,8 +3,8 @@
 use raftlab_actors::Bounds;
 use raftlab_common::Verdict;
 use raftlab_common::format::grouped;
+use raftlab_suites::catalogue::replaced::{self, FEATURES, Feature};
 use raftlab_viewer::overview::Part;
-use raftlab_worlds::catalogue::replaced::{self, FEATURES, Feature};
 
 use super::WorldReport;
 

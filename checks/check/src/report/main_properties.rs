@@ -7,10 +7,10 @@ use raftlab_actors::{Bounds, Setup};
 use raftlab_common::Verdict;
 use raftlab_common::format::grouped;
 use raftlab_proof::OBLIGATIONS;
+use raftlab_suites::main_checks::MainCheck;
+use raftlab_suites::one_server::ServerCheck;
+use raftlab_suites::search::{Assumption, Engine, SearchResult};
 use raftlab_terminal::console::{wrap_list, wrap_words};
-use raftlab_worlds::main_checks::MainCheck;
-use raftlab_worlds::one_server::ServerCheck;
-use raftlab_worlds::search::{Assumption, Engine, SearchResult};
 use serde_json::{Value, json};
 
 use super::{Suite, listed, premises};

@@ -2,13 +2,13 @@
 
 use raftlab_common::format::grouped;
 use raftlab_core::Apply;
-use raftlab_terminal::console::{Console, fit};
-use raftlab_worlds::gallery::{suspects_of_input, suspects_of_property};
-use raftlab_worlds::one_server::bursts::BurstViolation;
-use raftlab_worlds::one_server::{
+use raftlab_suites::one_server::bursts::BurstViolation;
+use raftlab_suites::one_server::{
     Broken, Ending, Event, ServerCheck, ServerResult, StepDetails, StepsViolation,
     describe_features,
 };
+use raftlab_terminal::console::{Console, fit};
+use raftlab_traces::gallery::{suspects_of_input, suspects_of_property};
 use serde_json::{Value, json};
 
 use super::{growth, mark};

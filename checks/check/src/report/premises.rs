@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use raftlab_common::Verdict;
 use raftlab_common::format::grouped;
+use raftlab_suites::search::{Assumption, SearchResult};
 use raftlab_terminal::console::wrap_words;
-use raftlab_worlds::search::{Assumption, SearchResult};
 
 use super::TEXT_COLUMN;
 

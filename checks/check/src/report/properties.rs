@@ -1,9 +1,9 @@
 //! The result for each property in one world, and the gaps in the search's coverage.
 
 use raftlab_actors::{Property, UnreachedBound};
+use raftlab_suites::main_checks::MAIN_CHECKS;
+use raftlab_suites::search::SearchResult;
 use raftlab_terminal::console::Console;
-use raftlab_worlds::main_checks::MAIN_CHECKS;
-use raftlab_worlds::search::SearchResult;
 use serde_json::{Value, json};
 
 use super::{Detail, listed};

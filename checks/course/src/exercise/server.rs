@@ -8,8 +8,8 @@ use raftlab_core::{
     AppendResult, Body, Command, Config, Durable, Entry, Index, Input, LogId, Message, Payload,
     Raft, Round, ServerId, Span, Term, Time, Timer, Voters,
 };
+use raftlab_traces::explain::{explain, of_copies};
 use raftlab_viewer::decision::{Decision, Grounds, Subject};
-use raftlab_worlds::explain::{explain, of_copies};
 
 use super::{Answer, Case, Matter};
 

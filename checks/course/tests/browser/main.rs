@@ -176,7 +176,7 @@ fn every_counterexample_fits_into_windows_of_three_sizes() {
 /// Opens each counterexample at its conclusion, and has `check` look at it.
 fn open_counterexamples(page: &Page, check: fn(&Page)) {
     page.see("Start the course");
-    for entry in raftlab_worlds::gallery::all() {
+    for entry in raftlab_traces::gallery::all() {
         page.link(&json!({ "counterexample": entry.name, "at": 1000 }));
         page.see(&entry.title.replace('`', ""));
         page.see(&format!("“{}” is violated", entry.property));

@@ -3,7 +3,7 @@
 
 use raftlab_core::DiskIo;
 use raftlab_replica::protocol::Protocol;
-use raftlab_worlds::one_server::{SHIPPED_FEATURES, shipped_limits};
+use raftlab_suites::one_server::{SHIPPED_FEATURES, shipped_limits};
 
 #[test]
 fn one_server_is_checked_with_the_default_settings_of_the_server() {

@@ -1,6 +1,6 @@
 //! Samples the executions of one replica, without a cluster around it.
 //!
-//! Its messages and timeouts come from the [sampler of one server](raftlab_worlds::one_server::sample), with real commands
+//! Its messages and timeouts come from the [sampler of one server](raftlab_suites::one_server::sample), with real commands
 //! and snapshots in them. Its writes, jobs and their results finish in any order that a real process allows, and its
 //! limits are so small that a few entries reach them. [`LoneReplica`] checks each step.
 //!
@@ -12,10 +12,10 @@ mod witnesses;
 
 use std::collections::BTreeSet;
 
+use raftlab_common::shrink::shrink;
 use raftlab_engine::{catch_panic, located_panic_message};
 use raftlab_sim::Violation;
 use raftlab_sim::lone::{Event, LoneReplica, LoneSettings};
-use raftlab_worlds::shrink::shrink;
 
 use self::events::Events;
 use self::witnesses::Before;

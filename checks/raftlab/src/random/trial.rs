@@ -311,7 +311,7 @@ impl Shrinker {
     }
 
     fn remove_faults(&mut self) {
-        raftlab_worlds::shrink::shrink(self.plan.faults.clone(), |faults| {
+        raftlab_common::shrink::shrink(self.plan.faults.clone(), |faults| {
             self.try_plan(Plan {
                 faults: faults.to_vec(),
                 ..self.plan.clone()

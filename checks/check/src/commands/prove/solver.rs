@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use std::sync::atomic::Ordering;
 
 use raftlab_common::{Failure, exit};
-use raftlab_worlds::search::INTERRUPTED;
+use raftlab_suites::search::INTERRUPTED;
 
 /// Time for each attempt at a query, in seconds. Another seed helps more often than more time.
 const ATTEMPTS: [u64; 5] = [2, 2, 2, 5, 15];

@@ -2,11 +2,11 @@
 
 use raftlab_common::{Failure, Verdict};
 use raftlab_core::Rule;
+use raftlab_suites::one_server::{ServerCheck, ServerResult};
+use raftlab_suites::search::Plan;
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::fit;
 use raftlab_terminal::rundir::RunDir;
-use raftlab_worlds::one_server::{ServerCheck, ServerResult};
-use raftlab_worlds::search::Plan;
 use serde_json::json;
 
 use super::{refuse_options, run_until_decided};

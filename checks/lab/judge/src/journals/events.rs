@@ -14,11 +14,11 @@ use raftlab_core::{
     Timer,
 };
 use raftlab_replica::kv::{self, Operation};
+use raftlab_traces::explain::{self, Reason};
+use raftlab_traces::stream;
 use raftlab_viewer::stream::{
     EntryKind, Event, Kind, Mark, Message, ServerState, Stream, Violation,
 };
-use raftlab_worlds::explain::{self, Reason};
-use raftlab_worlds::stream;
 
 use super::periods::Periods;
 use super::properties::Violated;

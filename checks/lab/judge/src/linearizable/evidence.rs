@@ -15,7 +15,7 @@ use std::collections::HashMap;
 use std::fmt;
 use std::ops::Range;
 
-use raftlab_worlds::shrink::shrink_with;
+use raftlab_common::shrink::shrink_with;
 
 use super::picture;
 use super::register::{ABSENT, NEVER, Op, Value};

@@ -10,9 +10,9 @@ use raftlab_core::{
     Batch, Command, DiskIo, Durable, Input, ReadId, Rule, ServerId, Snapshot, Time, Timer,
 };
 use raftlab_judge::journals::{IncarnationId, Options, When, when};
-use raftlab_worlds::execution::{self, Execution};
-use raftlab_worlds::gallery;
-use raftlab_worlds::trace::Trace;
+use raftlab_traces::execution::{self, Execution};
+use raftlab_traces::gallery;
+use raftlab_traces::trace::Trace;
 
 use super::helpers::{DIVERGED, VACUOUS, VERIFIED, VIOLATED, findings, grade, scratch, validate};
 use crate::recorded_driver::RecordedDriver;

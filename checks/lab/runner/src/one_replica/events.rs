@@ -15,7 +15,7 @@ use raftlab_replica::wal::Damage;
 use raftlab_sim::host::HostSettings;
 use raftlab_sim::lone::{ArrivingChunk, Event, LoneReplica, LoneSettings, Thread};
 use raftlab_sim::server::address_of;
-use raftlab_worlds::one_server::sample::{Generator, LONG_LEASE};
+use raftlab_suites::one_server::sample::{Generator, LONG_LEASE};
 
 /// The replica under test.
 const ME: ServerId = ServerId(1);

@@ -5,7 +5,7 @@ use raftlab_replica::replica::Replica;
 use raftlab_replica::role::Role;
 use raftlab_replica::snapshots::SnapshotInput;
 use raftlab_sim::lone::{Event, LoneReplica};
-use raftlab_worlds::one_server::sample::{PROMISE_WITNESS, is_promise_witness};
+use raftlab_suites::one_server::sample::{PROMISE_WITNESS, is_promise_witness};
 
 /// A rare situation.
 #[derive(Clone, Copy, Debug)]

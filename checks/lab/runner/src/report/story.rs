@@ -10,11 +10,11 @@ use raftlab_common::format::float;
 use raftlab_judge::journals::Outages;
 use raftlab_monitoring::{Sample, Second};
 use raftlab_scenario::{Fault, Proposal, Target};
+use raftlab_traces::explain::Reason;
 use raftlab_viewer::stream::{
     self, Badge, Curve, Detail, Event, Kind, Mark, Request, ServerState, Status, Stream, Unit,
 };
 use raftlab_workload::operation::{Action, Operation, Outcome};
-use raftlab_worlds::explain::Reason;
 
 use super::followed::{followed, results};
 use super::text::Section;

@@ -8,7 +8,7 @@ use raftlab_core::{Body, Message, Raft, Role, Round, ServerId, Span, Write};
 use raftlab_replica::kv::Command;
 use raftlab_replica::replica::Request;
 use raftlab_sim::{Flaw, HostBugs, Simulation};
-use raftlab_worlds::gallery::Counterexample;
+use raftlab_traces::gallery::Counterexample;
 
 /// The program around a simulated Raft core, with this bug injected.
 #[derive(Clone, Copy, Debug)]

@@ -11,7 +11,7 @@ use raftlab_replica::protocol::{FLAGS, Protocol, parse};
 use raftlab_replica::replica::ReplicaLimits;
 use raftlab_replica::wire;
 use raftlab_sim::{Bandwidth, Durations, Latency, Spec};
-use raftlab_worlds::gallery;
+use raftlab_traces::gallery;
 
 use crate::simulated::host_bugs::simulated;
 

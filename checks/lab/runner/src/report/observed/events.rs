@@ -7,11 +7,11 @@ use raftlab_judge::journals::{Events, Figures};
 use raftlab_monitoring::{EventLine, Sample};
 use raftlab_replica::event::EventKind;
 use raftlab_replica::role::Role;
+use raftlab_traces::explain::Reason;
+use raftlab_traces::stream::explained;
 use raftlab_viewer::stream::{
     self, Disk, EntryKind, Event, Kind, LogEntry, Mark, Progress, ServerState,
 };
-use raftlab_worlds::explain::Reason;
-use raftlab_worlds::stream::explained;
 
 use super::log::{Entry, EntryId, Log};
 use crate::record::Record;

@@ -1,0 +1,22 @@
+//! The model checker for the Raft core: explores every reachable state of small clusters, and finds the shortest
+//! execution that violates a property. The program `check` is its command line.
+//!
+//! This crate decides what to search, and [`raftlab_traces`] explains the executions that a search finds. Start with
+//! [`catalogue`], which lists what is explored.
+//!
+//! | module | subject |
+//! |---|---|
+//! | [`catalogue`] | the checks: small clusters, and what a search of them must show |
+//! | [`one_server`] | the checks of a single server, under any input |
+//! | [`main_checks`] | the searches behind the four rows of `check` |
+//! | [`recount`] | one world, counted again by stateright's own checker |
+//! | [`experiment`] | one world, searched without a rule and with it |
+//! | [`search`], [`walk`] | exhaustive search, and random walks |
+
+pub mod catalogue;
+pub mod experiment;
+pub mod main_checks;
+pub mod one_server;
+pub mod recount;
+pub mod search;
+pub mod walk;

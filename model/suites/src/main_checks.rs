@@ -1,0 +1,168 @@
+//! The searches by which `check` shows that each main property holds, and that it fails without its rule.
+
+use raftlab_actors::main_properties::{
+    CURRENT_TERM_COMMIT_RULE, ELECTION_SAFETY, LEADER_COMPLETENESS, SINGLE_STEP_MEMBERSHIP,
+};
+use raftlab_actors::{Bounds, Property, RaftModel, Setup};
+use raftlab_common::Failure;
+use raftlab_engine::Reductions;
+use raftlab_traces::gallery::{self, Counterexample};
+
+use crate::catalogue::Tier;
+use crate::search::{Engine, Plan, SearchResult, search};
+use crate::walk;
+
+/// A main property, with the rule that it needs.
+#[derive(Debug)]
+pub struct MainCheck {
+    /// The property.
+    pub property: &'static Property,
+    /// Name of the entry in the gallery that disables its rule.
+    pub rule: &'static str,
+    /// Bounds of the catalogue's world in which the property is shown to hold, in the quick tier.
+    quick: &'static str,
+    /// Bounds of that world in the deep tier.
+    deep: &'static str,
+    /// Number of steps of the gallery's trace from which stateright starts, because a whole search would take too long.
+    prefix: usize,
+}
+
+/// All four.
+pub const MAIN_CHECKS: [MainCheck; 4] = [
+    MainCheck {
+        property: &ELECTION_SAFETY,
+        rule: "one-vote-per-term",
+        quick: "5 servers · terms <= 2 · timeouts <= 2 · crashes <= 1",
+        deep: "5 servers · terms <= 2 · crashes <= 2",
+        prefix: 0,
+    },
+    MainCheck {
+        property: &LEADER_COMPLETENESS,
+        rule: "up-to-date-log",
+        quick: "3 servers · terms <= 2 · commands <= 2 · crashes <= 1",
+        deep: "3 servers · terms <= 4 · timeouts <= 4 · commands <= 1 · crashes <= 1",
+        prefix: 0,
+    },
+    MainCheck {
+        property: &CURRENT_TERM_COMMIT_RULE,
+        rule: "commit-own-term",
+        quick: "3 servers · terms <= 4 · crashes <= 1",
+        deep: "3 servers · terms <= 5 · crashes <= 1",
+        // After these steps, three terms have had a leader, and the one of term 3 has an entry from term 1.
+        prefix: 11,
+    },
+    MainCheck {
+        property: &SINGLE_STEP_MEMBERSHIP,
+        rule: "one-server-at-a-time",
+        quick: "3 servers · terms <= 2 · timeouts <= 2 · crashes <= 1 · changes <= 2 · entries per message <= 2",
+        deep: "4 servers · 3 initial voters · from a stable leader · terms <= 2 · timeouts <= 1 · crashes <= 1 · changes <= 2 · entries per message <= 8",
+        prefix: 0,
+    },
+];
+
+impl MainCheck {
+    /// Returns the name of the property on the command line, such as `leader-completeness`.
+    pub fn name(&self) -> String {
+        self.property.name.to_lowercase().replace(' ', "-")
+    }
+
+    /// Returns the bounds of the world in which the property is shown to hold, as the catalogue writes them.
+    pub fn world(&self, tier: Tier) -> &'static str {
+        match tier {
+            Tier::Quick => self.quick,
+            Tier::Deep => self.deep,
+        }
+    }
+
+    /// Returns the number of steps that an engine is given before it searches.
+    pub fn given_steps(&self, engine: Engine) -> usize {
+        if engine == Engine::Raftlab {
+            0
+        } else {
+            self.prefix
+        }
+    }
+
+    /// Disables the rule, and searches for an execution of `world` in which a guarantee fails. stateright's engines use no
+    /// reduction and no result of ours, so they search the smaller world of the gallery. The result has the bounds.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the search has a bug, or if the core no longer follows the gallery's trace.
+    pub fn refute(&self, world: &Bounds, plan: &Plan) -> Result<SearchResult, Failure> {
+        let entry = gallery::find(self.rule)?;
+        let mut setup = entry.setup();
+
+        if plan.engine != Engine::Raftlab {
+            setup.bounds.unreduced = true;
+            return self.search_after_prefix(entry, setup, plan);
+        }
+
+        // None of the four violations needs a crash, so the executions without one are searched.
+        setup.bounds = Bounds {
+            max_crashes: 0,
+            ..world.clone()
+        };
+
+        // Where the search for a shortest execution takes long, take any, and remove the steps that it does not need.
+        let plan = Plan {
+            reductions: Reductions::ALL,
+            takes_any_violation: self.prefix > 0,
+            ..plan.clone()
+        };
+        let mut result = search(self.rule, setup, &plan, &|_| ())?;
+        result.setup.bounds = world.clone();
+        if let Some(violation) = &mut result.violation {
+            let model = RaftModel::new(result.setup.clone());
+            let steps = violation.execution.steps.iter();
+            let actions: Vec<_> = steps.map(|step| step.action.clone()).collect();
+            if let Some(shorter) = walk::shrink(&model, &actions, violation.property) {
+                *violation = shorter;
+            }
+        }
+        Ok(result)
+    }
+
+    /// Returns whether the property's own function finds a violation in the execution that [`refute`](MainCheck::refute) found.
+    ///
+    /// That search goes on to the harm: without the commit rule, for example, until a committed entry is lost.
+    pub fn is_violated_in(&self, refutation: &SearchResult) -> bool {
+        let Some(violation) = &refutation.violation else {
+            return false;
+        };
+        let model = RaftModel::new(Setup {
+            focus: Some(self.property),
+            ..refutation.setup.clone()
+        });
+        violation
+            .execution
+            .steps_to_violation(&model, self.property)
+            .is_some()
+    }
+
+    /// Searches from the end of the prefix. The execution in the result includes the prefix.
+    fn search_after_prefix(
+        &self,
+        entry: &Counterexample,
+        setup: Setup,
+        plan: &Plan,
+    ) -> Result<SearchResult, Failure> {
+        let mut execution = raftlab_traces::gallery::opening(
+            entry.trace,
+            &RaftModel::new(setup.clone()),
+            self.prefix,
+        )?;
+        let resumed = Setup {
+            position: Some(execution.last().clone()),
+            ..setup.clone()
+        };
+        let mut result = search(self.rule, resumed, plan, &|_| ())?;
+
+        if let Some(violation) = &mut result.violation {
+            execution.steps.append(&mut violation.execution.steps);
+            violation.execution = execution;
+            violation.shortest &= self.prefix == 0;
+        }
+        Ok(SearchResult { setup, ..result })
+    }
+}

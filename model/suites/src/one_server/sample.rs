@@ -1,0 +1,364 @@
+//! Samples the executions of one server with all features on, guided by what has not been seen yet.
+//!
+//! **Problem.** With pre-vote, leases, membership changes, snapshots and a slow disk all at once, even one server has
+//! too many states to visit. Plain random inputs do not help: they mostly repeat the common situations, and a bug that
+//! needs four features at once stays hidden.
+//!
+//! **Idea.** A state is summed up by some thirty *traits*, such as its role, or whether a chunk waits for the disk. A
+//! state is *new* if it has three values of traits that no earlier state had together. New states are kept, and each
+//! short random walk starts from one of them. So a rare situation need be reached only once, and is then explored as
+//! much as a common one. This is novelty search of width 3 (Lipovetzky and Geffner, ECAI 2012), with the archive of
+//! Go-Explore (Ecoffet et al., 2019).
+//!
+//! **Example.** One walk leaves a chunk waiting at a follower. A later walk starts there, and begins a pre-vote. That is
+//! new, too, so further walks try what can happen to a pre-candidate with a waiting chunk.
+//!
+//! The seeds are fixed, so every run takes the same steps.
+
+mod events;
+mod traits;
+
+use std::fmt;
+use std::sync::Arc;
+
+use raftlab_common::shrink::shrink;
+use raftlab_core::{
+    Compaction, Config, DiskIo, Entry, Features, Lease, Limits, Options, Raft, ReadMode, Rule,
+    ServerId, Span, Timer, Timing, Voters,
+};
+use raftlab_engine::walk::Rng;
+
+pub use self::events::Generator;
+use self::traits::Seen;
+use super::host::Host;
+use super::{ELECTION, Ending, Event, FAR, LEASES, ME, MustStop, StepsViolation, shipped_limits};
+use crate::catalogue::Tier;
+
+/// Number of events in one walk.
+const WALK_LENGTH: u64 = 12;
+
+/// Greatest depth of a kept state. Deeper states have longer logs, which cost time and show nothing new.
+const DEPTH_MAX: usize = 100;
+
+/// Depths to which the campaign is repeated after a violation, in the hope of one that is easier to read.
+const SHORTER_DEPTHS: [usize; 3] = [8, 14, 22];
+
+/// Situation that each campaign must reach.
+const WITNESS: &str = "a leader with a snapshot commits a membership change";
+
+/// A lease whose promise outlasts any election timeout, and so decides when a follower may vote again.
+pub const LONG_LEASE: Lease = Lease {
+    promise: Span(3 * ELECTION),
+    drift: Span(1),
+};
+
+/// Situation that a campaign with the [`LONG_LEASE`] must reach, too.
+pub const PROMISE_WITNESS: &str = "a promise from before a restart decides a timer";
+
+/// One run of the sampler: the settings with which the server starts, and the effort.
+#[derive(Clone, Copy, Debug)]
+pub struct Campaign {
+    /// Number of voters at the start.
+    voters: u64,
+    variant: Variant,
+    /// Way to read at the start. A restart can change it, and can turn any feature off.
+    reads: ReadMode,
+    /// Number of events to try.
+    steps: u64,
+    seed: u64,
+}
+
+/// Setting that no restart changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Variant {
+    /// Messages, windows and the entries behind a snapshot have room for two or three entries.
+    SmallLimits,
+    /// The limits are those of `raftlab-server`.
+    ShippedLimits,
+    /// Small limits, and the server starts without a configuration.
+    Joining,
+    /// Small limits, and ids that are 2^32 apart. Terms and rounds can also jump by that much.
+    LargeNumbers,
+    /// Small limits, and a simpler host: it waits for each write, and compacts after a number of entries.
+    InlineWrites,
+}
+
+/// A state that was new when a walk reached it.
+struct Kept {
+    host: Host,
+    /// Position of the state from which that walk started. `None` for the initial state.
+    parent: Option<usize>,
+    /// Events that lead here from the parent.
+    events: Vec<Event>,
+    /// Number of events that lead here from the initial state.
+    depth: usize,
+    /// Number of walks that have started here.
+    walks: u32,
+}
+
+impl Campaign {
+    /// Returns the campaigns of a tier. The deep tier has other seeds, and ten times the steps.
+    pub(super) fn all(tier: Tier) -> impl Iterator<Item = Campaign> {
+        let lease = ReadMode::Lease(LEASES[0]);
+        let settings = [
+            (3, Variant::SmallLimits, lease),
+            (2, Variant::SmallLimits, ReadMode::Index),
+            (3, Variant::ShippedLimits, ReadMode::Index),
+            (1, Variant::SmallLimits, lease),
+            (4, Variant::SmallLimits, ReadMode::Lease(LONG_LEASE)),
+            (2, Variant::Joining, ReadMode::Log),
+            (5, Variant::LargeNumbers, ReadMode::Index),
+            (3, Variant::InlineWrites, ReadMode::Log),
+        ];
+        let (steps, first_seed) = match tier {
+            Tier::Quick => (150_000, 0),
+            Tier::Deep => (1_500_000, 100),
+        };
+
+        let campaign = move |(seed, (voters, variant, reads))| Campaign {
+            voters,
+            variant,
+            reads,
+            steps,
+            seed,
+        };
+        (first_seed..).zip(settings).map(campaign)
+    }
+
+    /// Takes the walks, optionally with a disabled rule of the core. Returns the number of checked steps.
+    pub(super) fn run(self, without: Option<Rule>, must_stop: MustStop) -> (u64, Ending) {
+        let config = Arc::new(without.into_iter().fold(self.config(), Config::without));
+        let start = Host::with_all_properties(&config, self.options());
+
+        let (steps, ending) = self.explore(&start, DEPTH_MAX, must_stop);
+        let Ending::Steps(first) = ending else {
+            return (steps, ending);
+        };
+
+        for depth_max in SHORTER_DEPTHS {
+            if depth_max < first.steps.len()
+                && let (_, Ending::Steps(other)) = self.explore(&start, depth_max, must_stop)
+                && other.steps.len() < first.steps.len()
+            {
+                return (steps, Ending::Steps(other));
+            }
+        }
+        (steps, Ending::Steps(first))
+    }
+
+    /// Takes walks from states that are at most `depth_max` events away from `start`, until one finds a violation.
+    fn explore(self, start: &Host, depth_max: usize, must_stop: MustStop) -> (u64, Ending) {
+        if !start.broken.is_empty() {
+            let broken = start.broken[0].clone();
+            return (0, Ending::Case("the server starts".into(), broken));
+        }
+
+        let mut generator = self.generator();
+        let mut random = Rng::for_walk(self.seed, 1);
+        let mut seen = Seen::default();
+        let mut archive = vec![Kept {
+            host: start.clone(),
+            parent: None,
+            events: Vec::new(),
+            depth: 0,
+            walks: 0,
+        }];
+
+        let mut steps = 0;
+        while steps < self.steps {
+            if must_stop(steps) {
+                return (steps, Ending::Stopped);
+            }
+
+            let mut origin = pick_origin(&mut archive, &mut random);
+            let mut host = archive[origin].host.clone();
+            let mut events = Vec::new();
+            generator.begin_walk();
+
+            for _ in 0..WALK_LENGTH {
+                steps += 1;
+                let event = generator.event(&host);
+                let Some(next) = host.after_or_panic(&event) else {
+                    continue;
+                };
+                events.push(event);
+
+                if !next.broken.is_empty() {
+                    let path = [path_to(&archive, origin), events].concat();
+                    return (steps, Ending::Steps(shortened(start, path).into()));
+                }
+
+                let depth = archive[origin].depth + events.len();
+                if depth <= depth_max && seen.insert(&host, &next) {
+                    archive.push(Kept {
+                        host: next.clone(),
+                        parent: Some(origin),
+                        events: std::mem::take(&mut events),
+                        depth,
+                        walks: 0,
+                    });
+                    origin = archive.len() - 1;
+                }
+                host = next;
+            }
+        }
+
+        (steps, self.ending(&archive))
+    }
+
+    /// Returns the ending of a campaign without a violation, which has kept the states in `archive`.
+    fn ending(self, archive: &[Kept]) -> Ending {
+        let hosts = || archive.iter().map(|kept| &kept.host);
+        let has_long_lease = self.reads == ReadMode::Lease(LONG_LEASE);
+
+        if !hosts().any(is_witness) {
+            Ending::Missed(WITNESS)
+        } else if has_long_lease && !hosts().any(|host| is_promise_witness(host.raft())) {
+            Ending::Missed(PROMISE_WITNESS)
+        } else {
+            Ending::Passed
+        }
+    }
+
+    fn generator(self) -> Generator {
+        let jump = if self.variant == Variant::LargeNumbers {
+            FAR
+        } else {
+            2
+        };
+        Generator::new(self.servers(), jump, Rng::for_walk(self.seed, 0))
+    }
+
+    /// Returns the initial voters, and then two servers that can join. The first is the server under test.
+    fn servers(self) -> Vec<ServerId> {
+        let distance = if self.variant == Variant::LargeNumbers {
+            FAR
+        } else {
+            1
+        };
+        let id = |position| ServerId(ME.0 + position * distance);
+        (0..self.voters + 2).map(id).collect()
+    }
+
+    fn options(self) -> Options {
+        let (disk_io, compaction) = if self.variant == Variant::InlineWrites {
+            (DiskIo::Inline, Compaction::Entries(3))
+        } else {
+            (
+                DiskIo::Parallel,
+                Compaction::Bytes(3 * Entry::OVERHEAD_BYTES),
+            )
+        };
+        let heartbeats_per_election = if self.voters % 2 == 1 { 10 } else { 3 };
+        let heartbeat = Span(ELECTION / heartbeats_per_election);
+        Options {
+            timing: Timing::new(heartbeat, Span(ELECTION)).ok(),
+            disk_io,
+            compaction: Some(compaction),
+            ..Options::default()
+        }
+    }
+
+    fn config(self) -> Config {
+        let features = Features {
+            pre_vote: true,
+            check_quorum: true,
+            disregard_votes: true,
+            reads: self.reads,
+        };
+
+        let entry = Entry::OVERHEAD_BYTES;
+        let limits = match self.variant {
+            Variant::ShippedLimits => shipped_limits(),
+            _ => Limits {
+                message_entries: 3,
+                message_bytes: 2 * entry + 10,
+                chunk_bytes: 1,
+                window_bytes_min: 2,
+                window_bytes_max: 3 * entry,
+                kept_bytes: 3 * entry,
+            },
+        };
+
+        let mut voters = self.servers();
+        voters.truncate(voters.len() - 2);
+        let config = match self.variant {
+            Variant::Joining => Ok(Config::joining(ME)),
+            _ => Config::new(ME, Voters::new(voters)),
+        };
+        let config = config.and_then(|config| config.with_limits(limits));
+        config.expect("the settings are valid").with(features)
+    }
+}
+
+/// Returns the position of the state from which the next walk starts: the less explored of two random ones.
+fn pick_origin(archive: &mut [Kept], random: &mut Rng) -> usize {
+    let first = random.below(archive.len());
+    let second = random.below(archive.len());
+    let origin = if archive[first].walks <= archive[second].walks {
+        first
+    } else {
+        second
+    };
+    archive[origin].walks += 1;
+    origin
+}
+
+/// Returns the events that lead from the initial state to a kept one.
+fn path_to(archive: &[Kept], position: usize) -> Vec<Event> {
+    let ancestors = std::iter::successors(Some(&archive[position]), |kept| {
+        kept.parent.map(|parent| &archive[parent])
+    });
+    let mut pieces: Vec<&[Event]> = ancestors.map(|kept| kept.events.as_slice()).collect();
+    pieces.reverse();
+    pieces.concat()
+}
+
+/// Removes the events that are not needed for the same violation.
+fn shortened(start: &Host, events: Vec<Event>) -> StepsViolation {
+    let replay = |events: &[Event]| StepsViolation::replay(start.clone(), events);
+    let whole = replay(&events).expect("the core is deterministic");
+    let name = whole.broken[0].name;
+
+    let breaks_the_same = |events: &[Event]| {
+        replay(events)
+            .is_some_and(|shorter| shorter.broken.iter().any(|broken| broken.name == name))
+    };
+    replay(&shrink(events, breaks_the_same)).unwrap_or(whole)
+}
+
+fn is_witness(host: &Host) -> bool {
+    let raft = host.raft();
+    let is_own_and_committed =
+        |index| index <= raft.commit() && raft.log().term_at(index) == Some(raft.term());
+    let has_changed = raft
+        .log()
+        .changes()
+        .any(|(index, _)| is_own_and_committed(index));
+    raft.is_leader() && raft.snapshot().is_some() && has_changed
+}
+
+/// Returns whether a server waits out the promise of the [`LONG_LEASE`], although it has restarted without that lease.
+pub fn is_promise_witness(raft: &Raft) -> bool {
+    let has_other_settings = raft.config().features().reads != ReadMode::Lease(LONG_LEASE);
+    has_other_settings && raft.promise() == LONG_LEASE.promise && raft.runs(Timer::LeaderContact)
+}
+
+impl fmt::Display for Campaign {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let plural = if self.voters == 1 { "" } else { "s" };
+        let reads = match self.reads {
+            ReadMode::Log => "log reads",
+            ReadMode::Index => "index reads",
+            ReadMode::Lease(_) => "leases",
+        };
+        let variant = match self.variant {
+            Variant::SmallLimits => "",
+            Variant::ShippedLimits => " · real limits",
+            Variant::Joining => " · joining",
+            Variant::LargeNumbers => " · large numbers",
+            Variant::InlineWrites => " · inline writes",
+        };
+        write!(f, "{} voter{plural} · {reads}{variant}", self.voters)
+    }
+}

@@ -1,0 +1,347 @@
+//! One search of one world, and its result.
+//!
+//! There are several engines: our own, and those of stateright. All of them fill the same
+//! [`Report`], so that a verdict means the same with each of them.
+
+mod engine;
+mod growth;
+mod stateright;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::time::{Duration, Instant};
+
+use raftlab_actors::{
+    Action, Disk, Kind, Property, RaftModel, Seen, Setup, UnreachedBound, Witness,
+};
+use raftlab_common::{Failure, Verdict};
+use raftlab_core::DiskIo;
+use raftlab_engine::{
+    Cluster, Coverage, Explorable, Exploration, Limit, Mode, Progress, Reductions, Report,
+};
+use raftlab_traces::execution::{Execution, Violation};
+use serde::Serialize;
+use tracing::{info, info_span};
+
+/// Number of states after which a search stops if it would never end.
+const ENDLESS_STATES_MAX: u64 = 100_000;
+
+/// A search engine.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Engine {
+    /// Our own engine: breadth first, on all cores. Finds the shortest counterexample with any number of threads.
+    #[default]
+    Raftlab,
+    /// stateright's breadth-first search. Finds the shortest counterexample with one thread.
+    StaterightBfs,
+    /// stateright's depth-first search.
+    StaterightDfs,
+    /// stateright's random walks. Never complete; prefer `--walks`, which gives the same result on every machine.
+    StaterightSimulation,
+}
+
+/// Settings of a search. The default is our own engine on one thread, with symmetry reduction, whole states and no limits.
+#[derive(Clone, Debug, Default)]
+pub struct Plan {
+    /// Engine.
+    pub engine: Engine,
+    /// Number of threads; 0 counts as 1. With more than one, a counterexample of stateright may not be the shortest.
+    pub threads: usize,
+    /// True to search all states that differ only in the names of the servers, and not just one of them.
+    pub without_symmetry: bool,
+    /// Reductions that our own engine uses where they are sound. With them, depths are not those of real executions.
+    pub reductions: Reductions,
+    /// True to report a violation as a reduced search has found it, and not to search for the shortest one.
+    pub takes_any_violation: bool,
+    /// Method by which our own engine compares states.
+    pub mode: Mode,
+    /// Maximum number of steps from the initial state. States at this depth are tested but not expanded.
+    pub max_depth: Option<u32>,
+    /// Maximum number of distinct states.
+    pub max_states: Option<u64>,
+    /// Maximum duration of the search.
+    pub timeout: Option<Duration>,
+    /// Maximum memory in bytes: of our own engine's tables, or of this process with stateright's.
+    pub max_memory: Option<u64>,
+    /// Flag that stops a search of our own engine, in place of [`INTERRUPTED`].
+    pub interrupt: Option<Arc<AtomicBool>>,
+    /// Directory in which the search is saved, at intervals and when a limit stops it.
+    pub checkpoint: Option<PathBuf>,
+    /// Time between two checkpoints. `None` for five minutes, because that of a large search takes a while to write.
+    pub checkpoint_every: Option<Duration>,
+    /// Directory of a saved search to continue.
+    pub resume: Option<PathBuf>,
+    /// Directory for data that does not fit into memory.
+    pub spill: Option<PathBuf>,
+    /// Processes that share the search, if there are several.
+    pub cluster: Option<Cluster>,
+    /// Seed for [`Engine::StaterightSimulation`]. The other engines ignore it.
+    pub seed: u64,
+}
+
+impl Plan {
+    fn interrupt_flag(&self) -> &AtomicBool {
+        self.interrupt.as_deref().unwrap_or(&INTERRUPTED)
+    }
+
+    /// Returns whether work that began at `start` is interrupted, or out of time.
+    pub(crate) fn must_stop(&self, start: Instant) -> bool {
+        let is_late = self.timeout.is_some_and(|max| start.elapsed() >= max);
+        is_late || self.interrupt_flag().load(Ordering::Relaxed)
+    }
+
+    /// Returns the exploration with the threads and the limits of this plan.
+    pub(crate) fn limit<'a, S: Explorable>(
+        &'a self,
+        exploration: Exploration<'a, S>,
+    ) -> Exploration<'a, S> {
+        let mut exploration = exploration
+            .threads(self.threads.max(1))
+            .interrupt(self.interrupt_flag());
+
+        if let Some(states) = self.max_states {
+            exploration = exploration.max_states(states);
+        }
+        if let Some(depth) = self.max_depth {
+            exploration = exploration.max_depth(depth);
+        }
+        if let Some(timeout) = self.timeout {
+            exploration = exploration.timeout(timeout);
+        }
+        if let Some(bytes) = self.max_memory {
+            exploration = exploration.max_memory(usize::try_from(bytes).unwrap_or(usize::MAX));
+        }
+        exploration
+    }
+}
+
+/// Result of a search.
+pub struct SearchResult {
+    /// World that was searched, and properties that were tested.
+    pub setup: Setup,
+    /// Counts, and the reason why the search stopped early. With stateright's engines, it has no levels and no
+    /// discoveries, and its memory is that of the whole process.
+    pub report: Report<RaftModel>,
+    /// True if the search was stopped because it would never end. [`Report::growing`] names the fields that grow.
+    pub is_endless: bool,
+    /// Depth up to which all states were checked. `None` unless the search went level by level.
+    pub complete_depth: Option<u32>,
+    /// First violation, confirmed by a replay.
+    pub violation: Option<Violation>,
+    /// Watched situations, each with the depth at which the search first reached it, or `None`.
+    pub witnesses: Vec<(&'static str, Option<usize>)>,
+    /// Bounds that no execution has reached. Raising only these would not make the world larger.
+    pub unreached_bounds: Vec<UnreachedBound>,
+}
+
+/// A premise of a search that was not tested in every case. A core that breaks it may have a violation that the search
+/// has missed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Assumption {
+    /// The premises of term order hold. [`Report::premise_pairs`] has the size of the sample.
+    TermOrder,
+    /// The core treats all names of servers alike. Tested on a sample of the steps and renamings.
+    Symmetry,
+    /// A follower's events can wait for its disk. Tested for each event, but not for several during one write.
+    EventsWait,
+    /// Adding a removed server again does no harm. Not tested.
+    NoReturn,
+    /// It makes no difference that a leader's retry timers for all followers fire together. Not tested.
+    RetriesTogether,
+}
+
+/// Flag that stops every search while it is true. Ctrl-C sets it, and so does the first violation of a run.
+pub static INTERRUPTED: AtomicBool = AtomicBool::new(false);
+
+/// Searches a world. `name` is for the log, and `watch` receives the progress.
+///
+/// # Errors
+///
+/// Fails if a checkpoint, the disk or another process fails. The failure is internal if the engine or the model has a
+/// bug, for example if a replay does not confirm a counterexample.
+pub fn search(
+    name: &str,
+    setup: Setup,
+    plan: &Plan,
+    watch: Watch,
+) -> Result<SearchResult, Failure> {
+    let _check =
+        info_span!("check", name, bounds = %setup.bounds, without = ?setup.weakening).entered();
+
+    // Log each level once, even if several threads report it or a report skips it.
+    let logged = AtomicU32::new(0);
+    let watch_and_log = |progress: &Progress| {
+        watch(progress);
+        let Progress {
+            states,
+            generated,
+            frontier,
+            ..
+        } = progress;
+        let last_logged = logged.fetch_max(progress.depth, Ordering::Relaxed);
+        for depth in last_logged + 1..=progress.depth {
+            info_span!("level", depth).in_scope(|| info!(states, generated, frontier, "entered"));
+        }
+    };
+
+    // If the search would never end, it still gets some time to find a violation, which would say more.
+    let growing = growth::endless_fields(&setup);
+    let mut plan = plan.clone();
+    if !growing.is_empty() {
+        let limit = plan.max_states.unwrap_or(u64::MAX);
+        plan.max_states = Some(limit.min(ENDLESS_STATES_MAX));
+    }
+
+    let watches_depth = plan.engine == Engine::Raftlab && plan.max_depth.is_none();
+    if watches_depth {
+        plan.max_depth = Some(growth::depth_max(&setup.bounds));
+    }
+
+    let mut result = match plan.engine {
+        Engine::Raftlab => engine::search(setup, &plan, &watch_and_log)?,
+        _ => stateright::search(setup, &plan, &watch_and_log)?,
+    };
+    match result.report.limit {
+        Some(Limit::States) if !growing.is_empty() => {
+            result.is_endless = true;
+            result.report.growing = growing;
+        }
+        Some(Limit::Depth) => result.is_endless = watches_depth,
+        _ => {}
+    }
+
+    for witness in result.setup.watched() {
+        if let Seen::Term(limit) = witness.seen
+            && !result.has_reached(witness)
+        {
+            result.unreached_bounds.push(UnreachedBound {
+                name: "terms",
+                limit,
+                highest: None,
+            });
+        }
+    }
+    let Progress {
+        states, generated, ..
+    } = result.report.progress;
+    info!(states, generated, ending = result.ending(), "finished");
+    Ok(result)
+}
+
+/// A function that receives the progress of a search.
+pub type Watch<'a> = &'a (dyn Fn(&Progress) + Sync);
+
+/// Returns the failure for a bug in the model or in the engine.
+fn failed(why: impl std::fmt::Display) -> Failure {
+    Failure::internal(format!("the search failed: {why}"))
+}
+
+/// Replays the counterexample of an engine.
+fn confirm(
+    model: &RaftModel,
+    property: &'static Property,
+    actions: Vec<Action>,
+    shortest: bool,
+) -> Result<Violation, Failure> {
+    let unconfirmed = || failed(format!("a replay does not violate `{}`", property.name));
+    let execution = Execution::of(model, actions).ok_or_else(unconfirmed)?;
+    let why = execution.violation(property).ok_or_else(unconfirmed)?;
+    Ok(Violation {
+        property,
+        execution,
+        why,
+        shortest,
+    })
+}
+
+impl SearchResult {
+    /// Returns the verdict.
+    pub fn verdict(&self) -> Verdict {
+        match &self.violation {
+            Some(_) => Verdict::Violated,
+            None if !self.is_complete() => Verdict::Incomplete,
+            None if self.is_vacuous() => Verdict::Vacuous,
+            None => Verdict::Verified,
+        }
+    }
+
+    /// Returns whether the search has missed a witness, or has never taken a kind of action that the bounds allow. A
+    /// world without witnesses, such as a user's own, promises neither.
+    fn is_vacuous(&self) -> bool {
+        let witnesses = &self.setup.witnesses;
+        let has_missed = witnesses.iter().any(|witness| !self.has_reached(witness));
+        has_missed || (!witnesses.is_empty() && self.actions().any(|kind| kind.taken == 0))
+    }
+
+    /// Returns whether the search has looked for a situation, and has reached it.
+    pub fn has_reached(&self, situation: &Witness) -> bool {
+        let mut watched = self.witnesses.iter();
+        watched.any(|(name, depth)| *name == situation.name && depth.is_some())
+    }
+
+    /// Returns whether all states were visited, without a violation.
+    pub fn is_complete(&self) -> bool {
+        self.report.is_complete() && self.violation.is_none()
+    }
+
+    /// Returns the counts for all kinds of action that the bounds allow.
+    pub fn actions(&self) -> impl Iterator<Item = &Coverage> {
+        let allowed = Kind::ALL
+            .into_iter()
+            .filter(|kind| kind.is_allowed_by(&self.setup.bounds));
+        allowed.map(|kind| &self.report.coverage[kind as usize])
+    }
+
+    /// Returns what the search has assumed about the core, and has tested only in part or not at all.
+    pub fn assumptions(&self) -> Vec<Assumption> {
+        let Report {
+            premise_pairs: (tested, all),
+            symmetry,
+            ..
+        } = &self.report;
+        let bounds = &self.setup.bounds;
+        let followers_wait = bounds.disk == Disk::Buffered
+            && bounds.disk_io == DiskIo::Parallel
+            && bounds.servers > 1;
+
+        // Each assumption comes with the condition under which this search has relied on it.
+        let assumptions = [
+            (Assumption::TermOrder, tested < all),
+            (Assumption::Symmetry, *symmetry > 1),
+            (Assumption::EventsWait, followers_wait && !bounds.unreduced),
+            (
+                Assumption::NoReturn,
+                bounds.max_config_changes > 1 && !bounds.unreduced,
+            ),
+            (
+                Assumption::RetriesTogether,
+                bounds.max_retries > 0 && bounds.servers > 2 && !bounds.unreduced,
+            ),
+        ];
+        assumptions
+            .into_iter()
+            .filter_map(|(assumption, applies)| applies.then_some(assumption))
+            .collect()
+    }
+
+    /// Describes how the search ended.
+    pub fn ending(&self) -> &'static str {
+        let limit = if self.violation.is_some() {
+            Some(Limit::Violation)
+        } else {
+            self.report.limit
+        };
+        match limit {
+            None => "complete",
+            Some(Limit::Violation) => "stopped at the first violation",
+            Some(_) if self.is_endless => "stopped because it would never end",
+            Some(Limit::States) => "stopped at the state limit",
+            Some(Limit::Depth) => "stopped at --max-depth",
+            Some(Limit::Time) => "stopped at the time limit",
+            Some(Limit::Memory) => "stopped at the memory limit (see --max-memory)",
+            Some(Limit::Interrupt) => "stopped by Ctrl-C",
+        }
+    }
+}

@@ -1,0 +1,325 @@
+//! Searches with our own engine.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::Path;
+use std::time::Duration;
+
+use raftlab_actors::{Action, Property, RaftModel, Setup, label, panic_message};
+use raftlab_common::Failure;
+use raftlab_engine::{
+    Discovery, Error, Exploration, Limit, PANIC, Permutation, Reductions, Report, Spill, System,
+    explore,
+};
+use raftlab_traces::execution::Execution;
+use stateright::actor::Envelope;
+use tracing::warn;
+
+use super::{Plan, SearchResult, Watch, confirm, failed};
+
+/// Time between two checkpoints, unless the plan has its own.
+const CHECKPOINT_EVERY: Duration = Duration::from_secs(5 * 60);
+
+/// Maximum number of servers for symmetry reduction. Six servers have 720 permutations, and each costs one addition per
+/// step. With seven servers, the reduction costs more than it gains.
+const SYMMETRIC_SERVERS_MAX: usize = 6;
+
+/// Maximum number of states that are visited to find the shortest counterexample, after a reduced search has found one.
+const SHORTENING_STATES_MAX: u64 = 5_000_000;
+
+/// Maximum number of states that are visited if a reduction has failed, unless the plan has its own limit. Without that
+/// reduction, only a violation is likely to end the search of a large world.
+const FALLBACK_STATES_MAX: u64 = 20_000_000;
+
+/// Searches the world of `setup`. If a reduction turns out to be wrong for this core, searches again without it.
+pub(super) fn search(setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchResult, Failure> {
+    let model = RaftModel::new(setup.clone());
+    let exploration = planned(&model, plan).on_progress(watch);
+    let result = catch_unwind(AssertUnwindSafe(|| exploration.run()))
+        .map_err(|panic| failed(panic_message(&*panic)))?;
+
+    // A bug in the Raft core can break the symmetry of servers. Search again without it, to find any violation.
+    if let Err(Error::NotSymmetric(why)) = &result
+        && !plan.without_symmetry
+    {
+        warn!(
+            why,
+            "the servers are not interchangeable: searching again without symmetry reduction"
+        );
+        let plan = Plan {
+            without_symmetry: true,
+            ..plan.clone()
+        };
+        return search(setup, &plan, watch);
+    }
+
+    // A bug can also break a premise of term order. Besides, term order adds executions that cannot really happen, so a
+    // violation may turn out not to be real. In both cases, search again without term order.
+    if let Err(why @ (Error::NotOrdered(_) | Error::Unconfirmed(_))) = &result
+        && plan.reductions.term_order
+    {
+        warn!(%why, "searching again without term order");
+        let mut plan = fallback(plan);
+        plan.reductions.term_order = false;
+        return search(setup, &plan, watch);
+    }
+
+    // The core may also react to a message that was dropped as dead. Only a search that keeps such messages shows
+    // whether that does any harm.
+    let kept = model.must_keep();
+    let violating = result
+        .as_ref()
+        .ok()
+        .filter(|report| report.violations().next().is_some());
+    // If a search with reductions has found a violation, `conclude` searches again for a shorter one, so there is no
+    // need to search again here.
+    let will_be_shortened = violating.is_some_and(|report| report.reductions.any());
+    if kept != setup.kept && !will_be_shortened {
+        warn!(
+            ?kept,
+            "the core reacts to dead messages: searching again with them"
+        );
+        let again = search(Setup { kept, ..setup }, &fallback(plan), watch)?;
+        // Prefer the new result, unless that would lose a violation that only the first search has found.
+        if again.violation.is_some() || violating.is_none() {
+            return Ok(again);
+        }
+    }
+
+    let report = result.map_err(|error| failure(&error, plan))?;
+    conclude(&model, report, plan, watch)
+}
+
+/// Returns the plan for searching again, after a reduction has turned out to be wrong for this core.
+fn fallback(plan: &Plan) -> Plan {
+    Plan {
+        max_states: plan.max_states.or(Some(FALLBACK_STATES_MAX)),
+        resume: None,
+        ..plan.clone()
+    }
+}
+
+/// Turns the engine's report into a result. Confirms its first violation, and tries to find a shorter one.
+fn conclude(
+    model: &RaftModel,
+    report: Report<RaftModel>,
+    plan: &Plan,
+    watch: Watch,
+) -> Result<SearchResult, Failure> {
+    let setup = model.setup().clone();
+
+    // If several violations are equally short, the order of the properties decides.
+    let violations = report
+        .violations()
+        .filter_map(|found| Some((&found.path, violated(model, found)?)));
+    let first = violations.min_by_key(|(path, property)| (path.len(), property.index()));
+
+    // A panic, or a violation that no replay confirms, is a bug in the model or in the engine.
+    if let (None, Some(panic)) = (first, report.discovery(PANIC)) {
+        let message = panic.message.as_deref().unwrap_or_default();
+        let last_step = panic
+            .path
+            .last()
+            .map_or_else(|| "the initial state".to_string(), label);
+        return Err(failed(format!(
+            "{message} (after {} steps, in `{last_step}`)",
+            panic.path.len()
+        )));
+    }
+    if first.is_none() && report.violations().next().is_some() {
+        return Err(failed("a replay does not confirm the violation"));
+    }
+
+    // Reductions distort the depths, so a search without them may find a shorter execution.
+    if let Some((path, _)) = first
+        && report.reductions.any()
+        && !plan.takes_any_violation
+    {
+        let unreduced = search(setup.clone(), &shortening(plan, path.len()), watch)?;
+        if unreduced.violation.is_some() {
+            return Ok(unreduced);
+        }
+    }
+
+    let is_shortest = report.violations().all(|found| found.is_shortest);
+    let violation = match first {
+        Some((path, property)) => Some(confirm(
+            model,
+            property,
+            with_servers_in_order(model, path),
+            is_shortest,
+        )?),
+        None => None,
+    };
+
+    let depth = |name| report.discovery(name).map(|found| found.path.len());
+    let witnesses = setup
+        .watched()
+        .map(|witness| (witness.name, depth(witness.name)))
+        .collect();
+    let is_within_level = report.limit.is_some_and(|limit| limit != Limit::Depth);
+    Ok(SearchResult {
+        complete_depth: Some(report.depth.saturating_sub(is_within_level.into())),
+        setup,
+        report,
+        is_endless: false,
+        violation,
+        witnesses,
+        unreached_bounds: model.unreached_bounds(),
+    })
+}
+
+/// Returns the plan of a short search without reductions, for a violation that takes at most `steps`.
+fn shortening(plan: &Plan, steps: usize) -> Plan {
+    Plan {
+        threads: plan.threads,
+        without_symmetry: plan.without_symmetry,
+        mode: plan.mode,
+        max_depth: steps.try_into().ok(),
+        max_states: Some(SHORTENING_STATES_MAX),
+        timeout: plan.timeout,
+        max_memory: plan.max_memory,
+        interrupt: plan.interrupt.clone(),
+        ..Plan::default()
+    }
+}
+
+/// Returns the property that a discovery violates, or `None` for a panic. The model may present several properties to
+/// the engine under one name. In that case, a replay shows which of them is violated.
+fn violated(model: &RaftModel, found: &Discovery<RaftModel>) -> Option<&'static Property> {
+    if found.property == PANIC {
+        return None;
+    }
+    Property::named(found.property).or_else(|| {
+        let execution = Execution::of(model, found.path.clone())?;
+        model
+            .setup()
+            .judged()
+            .find(|property| execution.violation(property).is_some())
+    })
+}
+
+/// Converts an error of the engine to a failure. The error counts as a bug, unless its cause is outside the search: a
+/// checkpoint that cannot be read or written, a lost process, or a full disk.
+fn failure(error: &Error, plan: &Plan) -> Failure {
+    let is_resumed = |dir: &Path| {
+        plan.resume
+            .as_ref()
+            .is_some_and(|resume| dir.starts_with(resume))
+    };
+    match error {
+        Error::Checkpoint(dir, _) if is_resumed(Path::new(dir)) => Failure::data(error.to_string()),
+        Error::Checkpoint(..) | Error::Cluster(_) | Error::Spill(..) => {
+            Failure::io(error.to_string())
+        }
+        Error::Lost { checkpoint, .. } => {
+            let advice = match checkpoint {
+                Some(dir) => format!(
+                    "to continue from the last checkpoint, start all processes again with --resume {}",
+                    dir.display()
+                ),
+                None if plan.checkpoint.is_some() => {
+                    "there is no checkpoint yet, so start all processes again".to_string()
+                }
+                None => "start all processes again, with --checkpoint DIR if you want to be able to resume".to_string(),
+            };
+            Failure::io(format!("{error}; {advice}"))
+        }
+        _ => failed(error),
+    }
+}
+
+/// Returns an exploration with the settings of `plan`.
+fn planned<'a>(model: &'a RaftModel, plan: &'a Plan) -> Exploration<'a, RaftModel> {
+    let is_unreduced = model.setup().bounds.unreduced;
+    let symmetry = !plan.without_symmetry && !is_unreduced && is_symmetric(model);
+    let reductions = if is_unreduced {
+        Reductions::default()
+    } else {
+        plan.reductions
+    };
+    let mut exploration = plan
+        .limit(explore(model))
+        .mode(plan.mode)
+        .reductions(reductions)
+        .symmetry(symmetry)
+        .model_id(model_id(model.setup()));
+
+    if let Some(dir) = &plan.checkpoint {
+        exploration =
+            exploration.checkpoint(dir, plan.checkpoint_every.unwrap_or(CHECKPOINT_EVERY));
+    }
+    if let Some(dir) = &plan.resume {
+        exploration = exploration.resume(dir);
+    }
+    if let Some(dir) = &plan.spill {
+        exploration = exploration.spill(Spill::new(dir));
+    }
+    #[cfg(feature = "distributed")]
+    if let Some(cluster) = &plan.cluster {
+        exploration = exploration.distributed(cluster.clone());
+    }
+    exploration
+}
+
+/// Returns a text that differs between any two setups, and is the same in every run.
+fn model_id(setup: &Setup) -> String {
+    // The `Debug` text of properties and witnesses has the addresses of functions, so their names stand for them.
+    let focus = setup.focus.map(|property| property.name);
+    let liveness: Vec<_> = setup
+        .liveness
+        .iter()
+        .map(|property| property.name)
+        .collect();
+    let witnesses: Vec<_> = setup.watched().map(|witness| witness.name).collect();
+    let rest = Setup {
+        focus: None,
+        liveness: Vec::new(),
+        witnesses: Vec::new(),
+        situations: Vec::new(),
+        ..setup.clone()
+    };
+    format!("{focus:?} {liveness:?} {witnesses:?} {rest:?}")
+}
+
+/// Returns whether the servers are interchangeable, and few enough for symmetry reduction.
+fn is_symmetric(model: &RaftModel) -> bool {
+    let setup = model.setup();
+    !setup.is_under_way() && setup.bounds.servers <= SYMMETRIC_SERVERS_MAX
+}
+
+/// Renames the servers so that the execution is easy to read: `n1` acts before `n2`. This is possible only if the
+/// servers are interchangeable.
+fn with_servers_in_order(model: &RaftModel, path: &[Action]) -> Vec<Action> {
+    if !is_symmetric(model) {
+        return path.to_vec();
+    }
+    // Try every renaming, and keep the path whose labels come first in alphabetical order.
+    let symmetries = model.symmetries().into_iter();
+    let paths = symmetries.map(|by| {
+        path.iter()
+            .map(|action| renamed(model, action, &by))
+            .collect::<Vec<_>>()
+    });
+    paths
+        .min_by_key(|path| path.iter().map(label).collect::<Vec<_>>())
+        .unwrap_or_default()
+}
+
+fn renamed(model: &RaftModel, action: &Action, by: &Permutation) -> Action {
+    let mut action = action.clone();
+    match &mut action {
+        Action::Deliver { src, dst, msg } | Action::Drop(Envelope { src, dst, msg }) => {
+            *src = by.of(*src);
+            *dst = by.of(*dst);
+            *msg = model.permute_message(msg, by);
+        }
+        Action::Timeout(id, timer) => {
+            *id = by.of(*id);
+            *timer = model.permute_timer(timer, by);
+        }
+        Action::Crash(id) | Action::Recover(id) | Action::SelectRandom { actor: id, .. } => {
+            *id = by.of(*id);
+        }
+    }
+    action
+}

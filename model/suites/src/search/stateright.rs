@@ -1,0 +1,217 @@
+//! Searches with one of stateright's engines.
+//!
+//! stateright reports a search as done even if a limit stopped it, and keeps only the last of several violations. The
+//! verdict is therefore based on the model's own counters and on the limit.
+
+use std::sync::atomic::Ordering;
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use raftlab_actors::{Kind, Property, RaftModel, Setup, panic_message};
+use raftlab_common::Failure;
+use raftlab_common::format::float;
+use raftlab_common::os::memory;
+use raftlab_engine::{Coverage, Limit, Progress, Reductions, Report};
+use stateright::{Checker, HasDiscoveries, Model, UniformChooser};
+
+use super::{Engine, INTERRUPTED, Plan, SearchResult, Violation, Watch, confirm, engine, failed};
+
+/// Maximum time between two checks of the progress and the limits.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Searches the world of `setup`.
+pub(super) fn search(setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchResult, Failure> {
+    if plan.engine == Engine::StaterightSimulation {
+        let setup = Setup {
+            only_changes: true,
+            remove_dead: false,
+            ..setup
+        };
+        return spawn(RaftModel::new(setup), plan, watch);
+    }
+
+    let (setup, dropped_pairs) = with_tested_drops(setup, plan)?;
+    let mut result = spawn(RaftModel::new(setup), plan, watch)?;
+    result.report.dropped_pairs = dropped_pairs;
+    Ok(result)
+}
+
+/// Returns a setup that drops only messages which the core really ignores, and the number of cases that were tested.
+/// stateright cannot test that, so our own engine searches the world first, in a small part of the time.
+fn with_tested_drops(setup: Setup, plan: &Plan) -> Result<(Setup, u64), Failure> {
+    if !setup.removes_dead() {
+        return Ok((setup, 0));
+    }
+
+    let plan = Plan {
+        engine: Engine::Raftlab,
+        reductions: Reductions::NONE,
+        ..plan.clone()
+    };
+    let tested = engine::search(setup.clone(), &plan, &|_| ())?;
+    if tested.is_complete() {
+        Ok((tested.setup, tested.report.dropped_pairs))
+    } else if tested.violation.is_some() {
+        Ok((tested.setup, 0))
+    } else {
+        // A limit has stopped the test, so it is not known which messages can be dropped.
+        let setup = Setup {
+            remove_dead: false,
+            ..setup
+        };
+        Ok((setup, 0))
+    }
+}
+
+fn spawn(model: RaftModel, plan: &Plan, watch: Watch) -> Result<SearchResult, Failure> {
+    let builder = model
+        .checker()
+        .finish_when(HasDiscoveries::AnyFailures)
+        .threads(plan.threads.max(1));
+    match plan.engine {
+        Engine::StaterightDfs => drive(builder.spawn_dfs(), plan, watch),
+        Engine::StaterightSimulation => drive(
+            builder.spawn_simulation(plan.seed, UniformChooser),
+            plan,
+            watch,
+        ),
+        Engine::Raftlab | Engine::StaterightBfs => drive(builder.spawn_bfs(), plan, watch),
+    }
+}
+
+/// Watches a search until it ends, and stops it at a limit.
+fn drive(
+    mut checker: impl Checker<RaftModel>,
+    plan: &Plan,
+    watch: Watch,
+) -> Result<SearchResult, Failure> {
+    let start = Instant::now();
+    let handles = checker.handles();
+    let setup = checker.model().setup().clone();
+    let counters = checker.model().counters();
+
+    let mut limit = None;
+    let mut peak_bytes = 0;
+    while !handles.iter().all(JoinHandle::is_finished) {
+        // Poll more often at first, so that a short search does not have to wait.
+        std::thread::sleep(POLL_INTERVAL.min(start.elapsed() / 4 + Duration::from_millis(1)));
+        let progress = measure_progress(&checker, start, plan.engine);
+        peak_bytes = progress.bytes.max(peak_bytes);
+        watch(&progress);
+        if !counters.is_stopped() {
+            limit = reached(&progress, plan);
+            if limit.is_some() {
+                counters.stop();
+            }
+        }
+    }
+    for handle in handles {
+        handle
+            .join()
+            .map_err(|panic| failed(panic_message(&*panic)))?;
+    }
+
+    let progress = measure_progress(&checker, start, plan.engine);
+    let coverage = Kind::ALL.map(|kind| {
+        let (enabled, taken) = counters.coverage(kind);
+        Coverage {
+            kind: kind.name(),
+            enabled,
+            taken,
+            first_depth: None,
+        }
+    });
+    let report = Report {
+        full_states: progress.states,
+        symmetry: 1,
+        depth: progress.depth,
+        // Random walks never cover all states, so they always count as stopped by a limit.
+        limit: limit.or((plan.engine == Engine::StaterightSimulation).then_some(Limit::States)),
+        coverage: coverage.to_vec(),
+        // A state is missed if its fingerprint equals that of another one. There are n(n - 1) / 2 pairs of states, and
+        // each pair collides with a probability of 2^-64.
+        missed_states_expected: float(progress.states) * float(progress.states.saturating_sub(1))
+            / 2f64.powi(65),
+        peak_bytes: progress.bytes.max(peak_bytes),
+        progress,
+        ..Report::default()
+    };
+
+    // A stopped model takes no steps, so it must be resumed before a replay can confirm the violation.
+    counters.resume();
+
+    // A stopped search still empties its queue, which has states of two levels.
+    let is_by_levels = plan.engine == Engine::StaterightBfs && plan.threads <= 1;
+    Ok(SearchResult {
+        complete_depth: is_by_levels.then_some(report.depth.saturating_sub(limit.is_some().into())),
+        setup,
+        report,
+        is_endless: false,
+        violation: violation(&checker, plan).transpose()?,
+        witnesses: checker.model().seen(),
+        unreached_bounds: checker.model().unreached_bounds(),
+    })
+}
+
+/// Returns the progress of a search that began at `start`.
+fn measure_progress(checker: &impl Checker<RaftModel>, start: Instant, engine: Engine) -> Progress {
+    let counters = checker.model().counters();
+    let is_sampling = engine == Engine::StaterightSimulation;
+    let generated = checker.state_count() as u64;
+    // Random walks do not know which of their states are distinct.
+    let states = if is_sampling {
+        generated
+    } else {
+        checker.unique_state_count() as u64
+    };
+    let frontier = states.saturating_sub(counters.expanded());
+
+    // stateright counts the states of a path, which is one more than its steps. The depth in our own counters is used
+    // only for random walks: it includes steps that led to no new state, so it can be one too high.
+    let steps = u32::try_from(checker.max_depth())
+        .unwrap_or(u32::MAX)
+        .saturating_sub(1);
+    let depth = if is_sampling { counters.depth() } else { steps };
+
+    let bytes = usize::try_from(memory::current()).unwrap_or(usize::MAX);
+    Progress {
+        states,
+        generated,
+        frontier,
+        depth,
+        bytes,
+        elapsed: start.elapsed(),
+    }
+}
+
+/// Returns the limit at which the search has to stop now, if there is one.
+fn reached(progress: &Progress, plan: &Plan) -> Option<Limit> {
+    if INTERRUPTED.load(Ordering::Relaxed) {
+        Some(Limit::Interrupt)
+    } else if plan.max_states.is_some_and(|max| progress.states >= max) {
+        Some(Limit::States)
+    } else if plan.timeout.is_some_and(|max| progress.elapsed >= max) {
+        Some(Limit::Time)
+    } else if plan
+        .max_memory
+        .is_some_and(|max| progress.bytes as u64 >= max)
+    {
+        Some(Limit::Memory)
+    } else {
+        None
+    }
+}
+
+/// Returns the violation with the fewest steps, if there is one.
+fn violation(checker: &impl Checker<RaftModel>, plan: &Plan) -> Option<Result<Violation, Failure>> {
+    let counters = checker.model().counters();
+    let violated = Property::all()
+        .filter_map(|property| Some((counters.violated_at(property.index())?, property)));
+    let (_, property) = violated.min_by_key(|(depth, property)| (*depth, property.index()))?;
+    let actions = checker
+        .discovery(property.name)
+        .map(stateright::Path::into_actions)
+        .unwrap_or_default();
+    let shortest = plan.engine == Engine::StaterightBfs && plan.threads <= 1;
+    Some(confirm(checker.model(), property, actions, shortest))
+}

@@ -1,0 +1,6 @@
+//! The integration tests of the searches.
+
+mod catalogue;
+mod engines;
+mod one_server;
+mod outcomes;

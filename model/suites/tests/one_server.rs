@@ -1,0 +1,142 @@
+//! The checks of one server notice when a guard of the core is missing.
+
+use raftlab_common::Verdict;
+use raftlab_core::{
+    AppendResult, Body, Chunk, Config, Durable, Features, Index, Input, LogId, Membership, Message,
+    Raft, Round, Rule, ServerId, Span, Term, Time, Timer, Voters,
+};
+use raftlab_proof::OBLIGATIONS;
+use raftlab_suites::catalogue::Tier;
+use raftlab_suites::one_server::rows::{Extra, ServerBounds};
+use raftlab_suites::one_server::{Ending, ServerCheck, ServerResult};
+use raftlab_suites::search::Plan;
+
+fn run(check: ServerCheck, without: Option<Rule>) -> ServerResult {
+    check.run(without, &Plan::default()).unwrap()
+}
+
+/// Returns the first violation that the checks of the quick tier find without a guard.
+fn first_violation(guard: Rule) -> ServerResult {
+    let checks = ServerCheck::all(Tier::Quick).into_iter();
+    let mut results = checks.map(|check| run(check, Some(guard)));
+    let violation = results.find(|result| result.verdict() == Verdict::Violated);
+    violation.unwrap_or_else(|| panic!("nothing breaks without {}", guard.name()))
+}
+
+#[test]
+#[ignore = "slow"]
+fn every_guard_that_an_obligation_names_is_missed() {
+    for guard in OBLIGATIONS.iter().flat_map(|obligation| obligation.guards) {
+        first_violation(Rule::named(guard).expect(guard));
+    }
+}
+
+/// This bug was in version 0.2.0. In a cluster, it takes four features at once.
+#[test]
+#[ignore = "slow"]
+fn a_server_that_campaigns_after_its_demotion_is_noticed() {
+    let violation = first_violation(Rule::PreCandidateStillVotes);
+    assert!(matches!(violation.ending, Ending::Steps(_)));
+}
+
+/// The second cause of that bug: the server never stepped down, because only its snapshot had the configuration.
+#[test]
+fn a_leader_that_its_snapshot_demotes_steps_down() {
+    let [n1, n2] = [1, 2].map(ServerId);
+    let features = Features {
+        pre_vote: true,
+        ..Features::default()
+    };
+    let config = Config::new(n1, Voters::new([n1, n2])).unwrap();
+    let config = config.with(features).without(Rule::PreCandidateStillVotes);
+    let (mut raft, _) = Raft::recover(config, Durable::default());
+
+    let from_n2 = |term, body| Input::Receive {
+        from: n2,
+        message: Message {
+            term: Term(term),
+            body,
+        },
+    };
+    let demotion = Chunk {
+        last: LogId::new(Term(1), Index(1)),
+        membership: Membership::of(Voters::new([n2])).with_learners([n1]).into(),
+        offset: 0,
+        length: 1,
+        data: [0].into(),
+    };
+    let pre_vote = Body::PreVoteReply {
+        asked: Term(1),
+        granted: true,
+    };
+
+    step(
+        &mut raft,
+        from_n2(1, Body::InstallSnapshot(demotion.clone())),
+    );
+    step(&mut raft, Input::Timeout(Timer::Election));
+    step(&mut raft, demotion.completed([0].into()));
+    step(&mut raft, from_n2(1, pre_vote));
+    step(&mut raft, from_n2(2, Body::VoteReply { granted: true }));
+    assert!(raft.is_leader(), "{raft}");
+
+    let acknowledgement = Body::AppendReply {
+        answer: AppendResult::Accepted { matched: Index(2) },
+        round: Round(0),
+        promise: Span(0),
+    };
+    step(&mut raft, from_n2(2, acknowledgement));
+    assert!(!raft.is_leader(), "{raft}");
+}
+
+/// Steps a server, and confirms its writes at once.
+fn step(raft: &mut Raft, input: Input) {
+    let effects = raft.step(Time(0), input);
+    let outbox = effects.persist(|_| Ok::<(), ()>(())).unwrap();
+    if let Some(persisted) = outbox.persisted {
+        step(raft, Input::Persisted(persisted));
+    }
+}
+
+#[test]
+fn long_bursts_notice_a_missing_guard() {
+    let guards = [
+        (Rule::MajorityCommits, "majority-commits"),
+        (Rule::RoundAfterRead, "round-after-read"),
+    ];
+    for (guard, obligation) in guards {
+        let broken = run(ServerCheck::Bursts(12), Some(guard)).broken();
+        assert!(broken.contains(&obligation), "{broken:?}");
+    }
+}
+
+/// Threads find the states in any order, so the count is the same only if each state has exactly one representative.
+#[test]
+#[ignore = "slow"]
+fn a_row_has_the_same_states_on_any_number_of_threads() {
+    for with in [&[Extra::Queue][..], &[Extra::Changes]] {
+        let check = ServerCheck::Exhaustive(ServerBounds::new(3, 2, 1, with));
+
+        let counts = [1, 4].map(|threads| {
+            let plan = Plan {
+                threads,
+                ..Plan::default()
+            };
+            check.run(None, &plan).unwrap().count
+        });
+        assert_eq!(counts[0], counts[1], "{with:?}");
+    }
+}
+
+/// Safety does not need these guards, so no obligation speaks of them.
+#[test]
+fn the_sample_notices_a_neglected_duty() {
+    let guards = [
+        (Rule::CompactionWaitsForTransfer, "snapshots-when-due"),
+        (Rule::TimeoutNowRepeated, "servers do their part"),
+    ];
+    for (guard, duty) in guards {
+        let broken = first_violation(guard).broken();
+        assert!(broken.contains(&duty), "{broken:?}");
+    }
+}

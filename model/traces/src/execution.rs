@@ -1,0 +1,481 @@
+//! An execution, step by step: what each server did, and why. Traces record it, and the viewer draws it.
+
+mod damage;
+mod mistake;
+
+use raftlab_actors::{
+    Action, Check, Event, NO_PANIC, Property, RaftModel, Sent, Server, State, StepOutput, at, label,
+};
+use raftlab_core::{Command, Index, Raft, Role, ServerId, Standing, Timer};
+use raftlab_viewer::stream::EntryKind;
+use stateright::Model;
+
+pub use self::damage::Damage;
+use crate::explain::{Reason, Weight, explain};
+use crate::stream::role;
+
+/// An execution of the model.
+#[derive(Clone, Debug)]
+pub struct Execution {
+    /// State before the first step.
+    pub initial: State,
+    /// Steps in order.
+    pub steps: Vec<Transition>,
+    /// Returns the kind and the text of a command, for the viewer. The model's own commands are text already.
+    pub describe: fn(&Command) -> (EntryKind, String),
+    /// True if the bounds allow membership changes. Each step then shows the configuration of its server.
+    pub changes_configuration: bool,
+}
+
+/// One step of an execution.
+#[derive(Clone, Debug)]
+pub struct Transition {
+    /// Action of the model.
+    pub action: Action,
+    /// Server and event of this step, or `None` if only the network changes.
+    pub at: Option<(ServerId, Event)>,
+    /// The step in one line.
+    pub label: String,
+    /// Writes that reached the disk of the server, and messages that it sent.
+    pub done: StepOutput,
+    /// State of the world after the step.
+    pub after: State,
+    /// Reasons for the step.
+    pub reasons: Vec<Reason>,
+    /// For a faulty step, the words that follow "a correct server would". Only a disabled rule makes steps faulty.
+    pub mistake: Option<String>,
+}
+
+impl Transition {
+    /// Takes a step, which may have no effect.
+    fn new(model: &RaftModel, before: &State, action: Action) -> Transition {
+        let after = model
+            .next(before, action.clone())
+            .unwrap_or_else(|| before.clone());
+        let done = model.explain(before, &action);
+        let at = at(&action);
+        let reasons = match &at {
+            Some((id, event)) => reasons(server(before, *id), event, &after, &done),
+            None => vec![Reason::remark("networks can lose messages")],
+        };
+        Transition {
+            label: label(&action),
+            action,
+            at,
+            done,
+            after,
+            reasons,
+            mistake: None,
+        }
+    }
+
+    /// Returns the reasons that traces and pictures show. Many steps have none.
+    pub fn highlights(&self) -> impl Iterator<Item = String> {
+        let notable = self
+            .reasons
+            .iter()
+            .filter(|reason| reason.weight >= Weight::Notable);
+        notable.map(Reason::text)
+    }
+
+    /// Returns the sentence that marks a faulty step in every format.
+    pub fn mark(&self) -> Option<String> {
+        let correct = self.mistake.as_ref()?;
+        Some(format!("⚠ The mistake: a correct server would {correct}"))
+    }
+}
+
+/// A violated property, and the execution that violates it.
+#[derive(Debug)]
+pub struct Violation {
+    /// Violated property.
+    pub property: &'static Property,
+    /// Execution that violates it.
+    pub execution: Execution,
+    /// Description of the violation in the last state.
+    pub why: String,
+    /// True if no shorter execution violates the property.
+    pub shortest: bool,
+}
+
+impl Execution {
+    /// Creates an execution without steps that starts in `initial`.
+    pub fn at(model: &RaftModel, initial: State) -> Execution {
+        let changes_configuration = model.setup().bounds.max_config_changes > 0;
+        let describe = |command: &Command| (EntryKind::Command, command.to_string());
+        Execution {
+            initial,
+            steps: Vec::new(),
+            describe,
+            changes_configuration,
+        }
+    }
+
+    /// Takes `actions` from the initial state of `model`. Returns `None` if one of them is not possible.
+    pub fn of(model: &RaftModel, actions: impl IntoIterator<Item = Action>) -> Option<Execution> {
+        let mut execution = Execution::at(model, model.initial());
+        for action in actions {
+            execution.push(model, action)?;
+        }
+        Some(execution)
+    }
+
+    /// Takes one more step. Returns `None` if it is not possible.
+    pub fn push(&mut self, model: &RaftModel, action: Action) -> Option<&Transition> {
+        let before = self.last();
+        model.next(before, action.clone())?;
+        let mut step = Transition::new(model, before, action);
+        let setup = model.setup();
+        if setup.weakening.is_some() {
+            mistake::mark(&mut step, before, &model.intact());
+        }
+        self.steps.push(step);
+
+        if setup.weakening.is_some()
+            && let Some(violated) = setup
+                .judged()
+                .find(|property| self.violation(property).is_some())
+        {
+            mistake::keep_decisive(self, model, violated);
+        }
+        self.steps.last()
+    }
+
+    /// Takes the step with this [`label`]. Returns `None` if the bounds allow no such step, or it would change nothing.
+    pub fn take(&mut self, model: &RaftModel, wanted: &str) -> Option<&Transition> {
+        let state = self.last();
+        let mut possible = Vec::new();
+        model.actions(state, &mut possible);
+
+        let has_effect = |action: &Action| {
+            model
+                .next(state, action.clone())
+                .is_some_and(|next| next != *state)
+        };
+        let action = possible
+            .into_iter()
+            .find(|action| label(action) == wanted && has_effect(action))?;
+        self.push(model, action)
+    }
+
+    /// Returns the first `count` steps, after which the servers follow the rules of another `model`.
+    #[must_use]
+    pub fn continued_in(&self, model: &RaftModel, count: usize) -> Execution {
+        let mut execution = self.clone();
+        execution.steps.truncate(count);
+        let last = execution
+            .steps
+            .last_mut()
+            .map_or(&mut execution.initial, |step| &mut step.after);
+        *last = model.adopt(last);
+        execution
+    }
+
+    /// Describes how the last state violates `property`: by the harm to a client, if there is any.
+    pub fn ending(&self, property: &Property) -> Option<String> {
+        let why = self.violation(property)?;
+        Some(match self.damage() {
+            Some(Damage::TwoLeaders(_)) | None => why,
+            Some(damage) => damage.to_string(),
+        })
+    }
+
+    /// Returns the events after the last step that violate a liveness `property`. There are none for any other.
+    pub fn sequel(&self, property: &Property) -> Vec<String> {
+        let Check::Liveness(schedule) = property.check else {
+            return Vec::new();
+        };
+        let failure = schedule.run(&self.last().servers()).err();
+        failure.map(|(_, timeline)| timeline).unwrap_or_default()
+    }
+
+    /// Returns the state after the last step.
+    pub fn last(&self) -> &State {
+        self.steps.last().map_or(&self.initial, |step| &step.after)
+    }
+
+    /// Returns the [`logs`] of the last state.
+    pub fn logs(&self) -> Vec<Vec<u64>> {
+        logs(self.last())
+    }
+
+    /// Returns how the last state violates `property`, or `None` if it does not.
+    pub fn violation(&self, property: &Property) -> Option<String> {
+        property.holds(&self.last().servers()).err()
+    }
+
+    /// Repeats these steps in another `model`, and returns after how many of them `property` is first violated.
+    pub fn steps_to_violation(&self, model: &RaftModel, property: &Property) -> Option<usize> {
+        let mut state = model.initial();
+        let mut taken = 0;
+        while property.holds(&state.servers()).is_ok() {
+            state = model.next(&state, self.steps.get(taken)?.action.clone())?;
+            taken += 1;
+        }
+        Some(taken)
+    }
+
+    /// Returns the state before step `index`, counted from 0.
+    pub fn before(&self, index: usize) -> &State {
+        match index {
+            0 => &self.initial,
+            _ => &self.steps[index - 1].after,
+        }
+    }
+
+    /// Returns what happened in step `index`, counted from 0, as the indented lines of a trace.
+    pub fn record(&self, index: usize) -> Vec<String> {
+        let step = &self.steps[index];
+        let Some((id, event)) = &step.at else {
+            return Vec::new();
+        };
+        let before = server(self.before(index), *id);
+        let after = server(&step.after, *id);
+
+        // First come the changes to the server's disk and Raft state.
+        let mut lines = Vec::new();
+        for write in &step.done.written {
+            lines.push(format!("{id} disk: {write}"));
+        }
+        if matches!(event, Event::Fault(fault) if fault.is_restart()) {
+            lines.push(format!("{id} restarts with {after}"));
+            lines.extend(surviving_state_machine(after));
+        } else {
+            lines.extend(changes(before.raft(), after.raft()));
+            lines.extend(contacts(before.raft(), after.raft()));
+        }
+        if self.changes_configuration {
+            lines.push(configuration(after.raft()));
+        }
+
+        // Then comes what its state machine has done.
+        lines.extend(applications(before, after));
+        if let (None, Some(through)) = (before.saving, after.saving) {
+            lines.push(format!("{id} starts a snapshot up to index {through}"));
+        }
+        lines.extend(after.executions_since(before));
+
+        for (to, message) in &step.done.sent {
+            let sent = Sent {
+                from: *id,
+                to: *to,
+                message,
+            };
+            lines.push(sent.to_string());
+        }
+
+        lines.extend(step.highlights().chain(step.mark()));
+        lines
+    }
+}
+
+/// Returns the log of each server, as the terms of its entries.
+pub fn logs(state: &State) -> Vec<Vec<u64>> {
+    let terms = |server: &Server| {
+        let entries = server.raft().log().entries().iter();
+        entries.map(|entry| entry.id.term.0).collect()
+    };
+    state.servers().into_iter().map(terms).collect()
+}
+
+/// Writes a log as `check logs` reads it: `1,1,2`, or `-` if it is empty.
+pub fn log_text(log: &[u64]) -> String {
+    let terms: Vec<_> = log.iter().map(u64::to_string).collect();
+    if terms.is_empty() {
+        "-".into()
+    } else {
+        terms.join(",")
+    }
+}
+
+/// Explains the step of a server that has led to the state `after`.
+fn reasons(was: &Server, event: &Event, after: &State, done: &StepOutput) -> Vec<Reason> {
+    let is = server(after, was.raft().id());
+    let mut reasons = explain(was.raft(), event, is.raft(), &done.sent);
+
+    // Raft's rules do not explain a step that violates a property, and a panic leaves no outcome to explain.
+    if let Some(violation) = &is.violation {
+        reasons.retain(|reason| {
+            reason.weight == Weight::AgainstRule && violation.property != NO_PANIC
+        });
+    }
+    let remarks = damage::remarks(was, event, after).into_iter();
+    reasons.extend(remarks.map(|text| Reason::remark(text).notable()));
+    reasons
+}
+
+/// Returns the server called `id` in `state`.
+///
+/// # Panics
+///
+/// Panics if the world has no such server.
+pub fn server(state: &State, id: ServerId) -> &Server {
+    state
+        .servers()
+        .into_iter()
+        .find(|server| server.raft().id() == id)
+        .expect("the world has this server")
+}
+
+/// Returns lines about the changes of the Raft state. Role and term share one line. votedFor has none here, because its
+/// changes appear among the disk writes.
+fn changes(before: &Raft, after: &Raft) -> Vec<String> {
+    let id = after.id();
+    let mut lines = Vec::new();
+
+    let term_and_role =
+        |raft: &Raft| format!("{}@{} {}", raft.id(), raft.term(), role(raft.role()).name());
+    if term_and_role(before) != term_and_role(after) {
+        lines.push(format!(
+            "{} ⇨ {}",
+            term_and_role(before),
+            term_and_role(after)
+        ));
+    }
+
+    if before.log() != after.log() {
+        lines.push(format!("{id} log {} ⇨ {}", before.log(), after.log()));
+    }
+    if before.snapshot() != after.snapshot()
+        && let Some(snapshot) = after.snapshot()
+    {
+        lines.push(format!("{id} snapshot {snapshot}"));
+    }
+    if before.kept() != after.kept()
+        && let Some(kept) = after.kept()
+    {
+        lines.push(format!("{id} keeps {kept} for its followers"));
+    }
+    if after.is_removed() && !before.is_removed() {
+        lines.push(format!("{id} knows that it is removed"));
+    }
+    if before.incoming() != after.incoming()
+        && let Some(part) = after.incoming()
+    {
+        lines.push(format!("{id} holds {part}"));
+    }
+
+    for peer in after.peers() {
+        if let (Some(old), Some(new)) = (before.progress(peer), after.progress(peer))
+            && (old.match_index, old.next_index, old.flow)
+                != (new.match_index, new.next_index, new.flow)
+        {
+            lines.push(format!("{id} match/next of {peer} {old} ⇨ {new}"));
+        }
+    }
+    if before.commit() != after.commit() {
+        lines.push(format!(
+            "{id} commit {} ⇨ {}",
+            before.commit(),
+            after.commit()
+        ));
+    }
+    lines
+}
+
+/// Returns lines about contact with the leader and about leadership transfers, if these features are enabled.
+fn contacts(before: &Raft, after: &Raft) -> Vec<String> {
+    let id = after.id();
+    let mut lines = Vec::new();
+
+    let is_in_contact = |raft: &Raft| {
+        matches!(
+            raft.role(),
+            Role::Follower {
+                in_contact: true,
+                ..
+            }
+        )
+    };
+    match (is_in_contact(before), is_in_contact(after), after.leader()) {
+        (false, true, Some(leader)) => lines.push(format!("{id} is in contact with {leader}")),
+        (true, false, Some(leader)) if before.leader() == Some(leader) => {
+            lines.push(format!("{id} has lost contact with {leader}"));
+        }
+        (true, false, None) if before.term() == after.term() => {
+            lines.push(format!("{id} no longer expects messages from a leader"));
+        }
+        _ => {}
+    }
+
+    let is_transferring = |raft: &Raft| raft.runs(Timer::Transfer);
+    match (is_transferring(before), is_transferring(after)) {
+        (false, true) => lines.push(format!(
+            "{id} transfers leadership, and accepts no proposals"
+        )),
+        (true, false) if after.is_leader() => {
+            lines.push(format!("{id} has ended the leadership transfer"));
+        }
+        _ => {}
+    }
+    lines
+}
+
+/// Returns lines about entries and snapshots that were applied to the state machine.
+fn applications(before: &Server, after: &Server) -> Vec<String> {
+    let id = after.raft().id();
+    let base = after.raft().log().base();
+    let new = after
+        .ghosts
+        .applied
+        .iter()
+        .skip(before.ghosts.applied.len());
+    // Entries up to the base of the log have reached the state machine through a snapshot.
+    let (restored, applied): (Vec<_>, Vec<_>) = new
+        .filter(|entry| entry.id.index <= after.applied)
+        .partition(|entry| entry.id.index <= base.index);
+
+    let mut lines = Vec::new();
+    if !restored.is_empty() {
+        lines.push(format!("{id} restores its state machine as of {base}"));
+    }
+    if let (None, Some(entry)) = (&before.ghosts.misapplied, &after.ghosts.misapplied) {
+        lines.push(format!("{id} applies {entry}"));
+    }
+    for entry in applied {
+        lines.push(format!("{id} applies {entry}"));
+    }
+    lines
+}
+
+/// Returns a line about a state machine that is not empty after a restart: it is durable by itself, or its host has a bug.
+fn surviving_state_machine(server: &Server) -> Option<String> {
+    let executed = &server.machine.as_ref()?.executed;
+    let applied = server.applied;
+    if executed.is_empty() && applied == Index(0) {
+        return None;
+    }
+
+    let id = server.raft().id();
+    let commands: Vec<_> = executed
+        .iter()
+        .map(|(command, _)| command.to_string())
+        .collect();
+    Some(format!(
+        "{id} treats its log as applied up to {applied}, and has executed [{}]",
+        commands.join(" ")
+    ))
+}
+
+/// Describes the configuration that a server uses:
+/// `n1 is a voter in {n1 n2 n3 | n4}: 3 voters, quorum 2, tolerates 1 failed`.
+fn configuration(raft: &Raft) -> String {
+    let id = raft.id();
+    let members = raft.membership();
+    let voters = members.voters();
+    if voters.is_empty() {
+        return format!("{id} has no configuration");
+    }
+
+    let standing = match members.standing(id) {
+        Standing::Voter => "is a voter",
+        Standing::Learner => "is a learner",
+        Standing::NonMember => "is not",
+    };
+    let count = voters.len();
+    let quorum = voters.majority();
+    let tolerates = members.tolerates();
+    format!(
+        "{id} {standing} in {members}: {count} voters, quorum {quorum}, tolerates {tolerates} failed"
+    )
+}

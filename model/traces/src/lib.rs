@@ -1,0 +1,18 @@
+//! Executions of the Raft model: takes their steps, explains them, and reads and writes their files. This crate never
+//! searches; `raftlab-suites` does.
+//!
+//! Start with [`execution`].
+//!
+//! | module | subject |
+//! |---|---|
+//! | [`execution`], [`trace`] | one execution, step by step, and the file that records it |
+//! | [`browse`] | executions that a person chooses step by step |
+//! | [`explain`], [`stream`] | a step in plain words, and an execution as the events that the viewer draws |
+//! | [`gallery`] | the rules of Raft that can be disabled, and what breaks without each of them |
+
+pub mod browse;
+pub mod execution;
+pub mod explain;
+pub mod gallery;
+pub mod stream;
+pub mod trace;

@@ -1,0 +1,11 @@
+//! The integration tests of traces, and of the gallery.
+
+mod fuzz;
+mod gallery;
+
+use std::path::{Path, PathBuf};
+
+/// Returns the repository's directory.
+fn repository() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
+}

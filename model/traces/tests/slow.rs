@@ -1,0 +1,3 @@
+//! Tests that take long to build and to run: executions in every output format.
+
+mod render;

@@ -20,8 +20,8 @@ pub fn preventing(bug: HostBug) -> Option<Code> {
     let raft = source!("core/src/raft.rs");
     let election = source!("core/src/election.rs");
     let replication = source!("core/src/replication.rs");
-    let store = source!("replica/src/kv.rs");
-    let stream = source!("replica/src/kv/stream.rs");
+    let store = source!("replica/src/store.rs");
+    let stream = source!("replica/src/store/stream.rs");
 
     // The file, and a text by which the line can be found in it.
     let ((file, source), part) = match bug {
@@ -38,14 +38,14 @@ pub fn preventing(bug: HostBug) -> Option<Code> {
         Bug::PrevZeroAlwaysAccepted => (replication, "if self.is_compacted(next)"),
         Bug::MatchSeeded => (source!("core/src/flow.rs"), "match_index: Index(0)"),
         Bug::CompactedBeforeSnapshot => (source!("core/src/snapshot.rs"), "effects.writes.push(Write::Snapshot"),
-        Bug::WriteErrorSwallowed | Bug::RewriteAfterError => (source!("replica/src/wal.rs"), "self.failed = written"),
-        Bug::CorruptTailTruncated => (source!("replica/src/wal/recover.rs"), "Found::Damaged(what) => return"),
+        Bug::WriteErrorSwallowed | Bug::RewriteAfterError => (source!("replica/src/storage/wal.rs"), "self.failed = written"),
+        Bug::CorruptTailTruncated => (source!("replica/src/storage/wal/recover.rs"), "Found::Damaged(what) => return"),
         Bug::AnswersBeforeApply => (source!("core/src/driver.rs"), "map(Apply::Read)"),
         Bug::NoSessions => (store, "sessions.apply("),
         Bug::EffectsOutliveApplied | Bug::CommittedTakenForApplied => (stream, "let store = Store {"),
         Bug::ApplyErrorSwallowed => (store, "entries are applied in order"),
         Bug::SnapshotWithoutSessions => (stream, "let head = Head {"),
-        Bug::WipedServerReturns => (source!("replica/src/amnesia.rs"), "let proof = Amnesia {"),
+        Bug::WipedServerReturns => (source!("replica/src/storage/amnesia.rs"), "let proof = Amnesia {"),
         Bug::NowSampledBeforeReceive => (source!("server/src/process/core_thread.rs"), "step(self.now(), input)"),
         Bug::ClockStopsInPause => (source!("server/src/process/shared.rs"), "self.started.elapsed()"),
     };

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use raftlab::live::processes::disks::{heal, inject, move_log};
-use raftlab_replica::disk::{LOCK, PROFILE};
+use raftlab_replica::storage::disk::{LOCK, PROFILE};
 use raftlab_scenario::DataFault;
 
 #[test]

@@ -2,7 +2,7 @@
 
 use raftlab::live::processes::udp::links::Links;
 use raftlab_core::ServerId;
-use raftlab_replica::chaos::{ChaosRequest, Direction, LinkFault};
+use raftlab_replica::faults::chaos::{ChaosRequest, Direction, LinkFault};
 
 const CUT: LinkFault = LinkFault {
     cut: true,

@@ -41,7 +41,7 @@ fn the_store_matches_its_model() {
 
 #[test]
 fn a_store_that_skips_long_commands_is_a_violation() {
-    let skip_long = |store: &mut raftlab_replica::kv::Store, entry: &raftlab_core::Entry| {
+    let skip_long = |store: &mut raftlab_replica::store::Store, entry: &raftlab_core::Entry| {
         let mut entry = entry.clone();
         if matches!(&entry.payload, raftlab_core::Payload::Command(command) if command.0.len() > 32_000)
         {

@@ -23,7 +23,7 @@ use comfy_table::{Table, presets};
 use raftlab_common::untrusted::printable;
 use raftlab_common::{Failure, exit};
 use raftlab_replica::api::Code;
-use raftlab_replica::peers::HostPort;
+use raftlab_replica::network::peers::HostPort;
 use serde::Serialize;
 
 pub use self::args::Cli;

@@ -7,9 +7,9 @@ use clap::Parser;
 use raftlab_client::commands::{Cli, execute};
 use raftlab_core::{Entry, Index, LogId, Payload, ServerId, Term, Write};
 use raftlab_replica::api::Code;
-use raftlab_replica::disk::Directory;
-use raftlab_replica::kv::{self, Operation};
-use raftlab_replica::wal::{Identity, Wal};
+use raftlab_replica::storage::disk::Directory;
+use raftlab_replica::storage::wal::{Identity, Wal};
+use raftlab_replica::store::{self, Operation};
 use raftlab_testing::wording;
 use serde_json::{Value, json};
 
@@ -496,7 +496,7 @@ fn wal_verify_and_dump_find_damage() {
             value: value.into(),
         };
         Payload::Command(
-            kv::Command::Execute {
+            store::Command::Execute {
                 request: None,
                 operation,
             }

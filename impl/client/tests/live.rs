@@ -3,8 +3,8 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use raftlab_replica::chaos::ChaosRequest;
-use raftlab_replica::wire::Key;
+use raftlab_replica::faults::chaos::ChaosRequest;
+use raftlab_replica::network::wire::Key;
 use raftlab_testing::wording;
 use raftlab_workload::load::{Mix, Plan};
 use raftlab_workload::operation::{Action, Operation, Outcome};

@@ -13,8 +13,8 @@ use raftlab_replica::api::{
     Code, ErrorDocument, KvRequest, Member, MemberRequest, Members, PeerStatus, SessionRequest,
     Standing, StatusDocument,
 };
-use raftlab_replica::event::{Event, EventKind};
-use raftlab_replica::role::Role;
+use raftlab_replica::telemetry::event::{Event, EventKind};
+use raftlab_replica::telemetry::role::Role;
 
 /// Failure of one request to `/v1/kv` or `/v1/members`.
 #[derive(Clone, Debug, PartialEq)]

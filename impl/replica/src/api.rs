@@ -6,20 +6,20 @@
 //! | `GET /v1/members` | | [`Members`] |
 //! | `POST /v1/members` | [`MemberRequest`] | [`Members`] |
 //! | `GET /status` | | [`StatusDocument`] |
-//! | `GET /events` | | server-sent [`Event`](crate::event::Event)s |
+//! | `GET /events` | | server-sent [`Event`](crate::telemetry::event::Event)s |
 //! | `GET /livez`, `GET /readyz` | | `ok`, or 503 with the reason |
 //! | `GET /metrics` | | metrics in the Prometheus text format |
 //! | `GET /v1/chaos` | | [`ChaosDocument`] |
-//! | `POST /v1/chaos` | [`ChaosRequest`](crate::chaos::ChaosRequest), and `Authorization: Bearer` with the cluster's [token](crate::wire::Key::fault_token) | [`ChaosDocument`] |
+//! | `POST /v1/chaos` | [`ChaosRequest`](crate::faults::chaos::ChaosRequest), and `Authorization: Bearer` with the cluster's [token](crate::network::wire::Key::fault_token) | [`ChaosDocument`] |
 //!
 //! Under `/v1`, every response with a status other than 200 has an [`ErrorDocument`] as its body. Its [`Code`] tells a
 //! client whether the request may have taken effect.
 
 use serde::{Deserialize, Serialize};
 
-use crate::chaos::FaultCount;
-use crate::peers::HostPort;
-use crate::role::Role;
+use crate::faults::chaos::FaultCount;
+use crate::network::peers::HostPort;
+use crate::telemetry::role::Role;
 
 /// Request to the key-value store.
 #[derive(
@@ -278,7 +278,7 @@ pub struct StatusDocument {
     pub role: Role,
     /// Current term.
     pub term: u64,
-    /// Current leader, if this server has [recent evidence](crate::readiness) that it works.
+    /// Current leader, if this server has [recent evidence](crate::replica::readiness) that it works.
     pub leader: Option<String>,
     /// commitIndex.
     pub commit: u64,

@@ -1,6 +1,6 @@
 //! Comparisons of derived state with its definition. Only the simulator makes them.
 //!
-//! The [`Replica`](crate::replica::Replica), the [`Wal`](crate::wal::Wal) and the [`Store`](crate::kv::Store) each have a
+//! The [`Replica`](crate::replica::Replica), the [`Wal`](crate::storage::wal::Wal) and the [`Store`](crate::store::Store) each have a
 //! method `audit` for their private fields. As in the core, it takes its struct apart, so that a new field does not compile
 //! until its author has decided what it must equal.
 

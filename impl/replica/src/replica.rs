@@ -14,7 +14,7 @@
 //! | read | the value | the state machine contains every write that was acknowledged before the read |
 //! | both | the current leader, if known | this server is not the leader, or lost leadership before it answered a read |
 //! | both | busy | too many requests are waiting |
-//! | both | over quota | the request needs more space than the [quota](crate::quota) allows |
+//! | both | over quota | the request needs more space than the [quota](crate::store::quota) allows |
 //! | both | unknown | [`WAIT_MAX`] has passed, or a snapshot covers the command |
 //!
 //! A promotion, a demotion or a removal first waits up to an election timeout for the servers that it relies on: see
@@ -27,7 +27,10 @@ mod audit;
 mod catch_up;
 mod hand_over;
 mod health;
+mod lag;
 mod pending;
+pub mod protocol;
+pub mod readiness;
 mod space;
 mod upkeep;
 
@@ -49,12 +52,12 @@ pub(crate) use self::health::PeerReports;
 pub use self::pending::PendingWork;
 use self::space::Space;
 use self::upkeep::Upkeep;
-use crate::kv::{Applied, Bytes, Command, FoundingId, MemberChange, Pair, Store};
-use crate::lag::Lag;
-use crate::peers::{Address, Peers};
-use crate::quota::Exceeded;
-use crate::role::{Before, RoleReason};
-use crate::snapshots::{Job, SnapshotInput};
+use crate::network::peers::{Address, Peers};
+use crate::replica::lag::Lag;
+use crate::storage::snapshots::{Job, SnapshotInput};
+use crate::store::quota::Exceeded;
+use crate::store::{Applied, Bytes, Command, FoundingId, MemberChange, Pair, Store};
+use crate::telemetry::role::{Before, RoleReason};
 
 /// Maximum time until a client gets a reply. Without this limit, clients of a disconnected leader could wait without
 /// end.
@@ -180,7 +183,7 @@ pub struct Settings {
     pub seed: u64,
     /// Behavior of a leader while its disk writes.
     pub disk_io: DiskIo,
-    /// Policy for taking snapshots. With `None`, one is taken only when the [quota](crate::quota) demands it.
+    /// Policy for taking snapshots. With `None`, one is taken only when the [quota](crate::store::quota) demands it.
     pub compaction: Option<Compaction>,
 }
 
@@ -245,7 +248,7 @@ pub enum Reply {
     Replaced,
     /// The request had no effect, because too many requests are waiting.
     Busy,
-    /// The request had no effect, because it needs more space than the [quota](crate::quota) allows.
+    /// The request had no effect, because it needs more space than the [quota](crate::store::quota) allows.
     OverQuota(Exceeded),
     /// The outcome is unknown: a snapshot covers the entry, or [`WAIT_MAX`] has passed.
     Unknown,
@@ -296,7 +299,7 @@ pub struct Counters {
 
 impl Replica {
     /// Starts a server from the contents of its disk. `store` is the initial state of the state machine: that of the
-    /// snapshot, if there is one ([`load`](crate::snapshots::load)). `observer` sees every step of the core.
+    /// snapshot, if there is one ([`load`](crate::storage::snapshots::load)). `observer` sees every step of the core.
     pub fn recover(
         config: Config,
         durable: Durable,

@@ -1,12 +1,12 @@
 //! Who may accuse a server of having lost data, and whom a new server believes.
 
 use raftlab_core::{Membership, ServerId, Span, Time, Timing, Voters};
-use raftlab_replica::amnesia::{AmnesiaGuard, Claims, GuardError, WriteId};
-use raftlab_replica::disk::MemoryDisk;
-use raftlab_replica::kv::FoundingId;
-use raftlab_replica::peers::Address;
-use raftlab_replica::wal::{Identity, Wal};
-use raftlab_replica::wire::{Announcement, Codec, Content, Header, Key, Part, Received};
+use raftlab_replica::network::peers::Address;
+use raftlab_replica::network::wire::{Announcement, Codec, Content, Header, Key, Part, Received};
+use raftlab_replica::storage::amnesia::{AmnesiaGuard, Claims, GuardError, WriteId};
+use raftlab_replica::storage::disk::MemoryDisk;
+use raftlab_replica::storage::wal::{Identity, Wal};
+use raftlab_replica::store::FoundingId;
 
 const OURS: FoundingId = FoundingId(1);
 const THEIRS: FoundingId = FoundingId(2);

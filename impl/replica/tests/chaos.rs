@@ -1,7 +1,7 @@
 //! Faults of links, and requests that inject faults.
 
 use raftlab_core::ServerId;
-use raftlab_replica::chaos::{
+use raftlab_replica::faults::chaos::{
     ChaosRequest, Delivery, Direction, Fault, FaultCounters, LinkFault, Links,
 };
 

@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use raftlab_core::{Span, Time};
-use raftlab_replica::clock::Clock;
+use raftlab_replica::faults::clock::Clock;
 
 #[test]
 fn a_clock_without_faults_shows_real_time() {

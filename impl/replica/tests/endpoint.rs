@@ -9,15 +9,15 @@ use raftlab_core::{
     Body, Command, Config, Durable, Entry, Index, LogId, Message, Payload, Round, ServerId, Term,
     Time, Voters,
 };
-use raftlab_replica::amnesia::AmnesiaGuard;
-use raftlab_replica::disk::MemoryDisk;
-use raftlab_replica::endpoint::{Datagram, Effects, Endpoint};
-use raftlab_replica::kv::Store;
-use raftlab_replica::peers::Peers;
-use raftlab_replica::protocol::Protocol;
+use raftlab_replica::network::endpoint::{Datagram, Effects, Endpoint};
+use raftlab_replica::network::peers::Peers;
+use raftlab_replica::network::wire::{Content, Part, Received};
 use raftlab_replica::replica::Replica;
-use raftlab_replica::wal::{Identity, Wal};
-use raftlab_replica::wire::{Content, Part, Received};
+use raftlab_replica::replica::protocol::Protocol;
+use raftlab_replica::storage::amnesia::AmnesiaGuard;
+use raftlab_replica::storage::disk::MemoryDisk;
+use raftlab_replica::storage::wal::{Identity, Wal};
+use raftlab_replica::store::Store;
 
 const N1: ServerId = ServerId(1);
 const N2: ServerId = ServerId(2);

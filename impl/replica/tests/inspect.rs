@@ -4,8 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use raftlab_core::{Command, Entry, Index, LogId, Payload, ServerId, Term, Write};
-use raftlab_replica::disk::{Directory, MemoryDisk};
-use raftlab_replica::wal::{Identity, OpenError, Wal, inspect};
+use raftlab_replica::storage::disk::{Directory, MemoryDisk};
+use raftlab_replica::storage::wal::{Identity, OpenError, Wal, inspect};
 
 const OURS: Identity = Identity {
     cluster: 0x5eed,

@@ -9,13 +9,13 @@ use raftlab_core::{
     Body, Change, Command, Config, DiskIo, Durable, Features, Index, Input, Lease, Limits, LogId,
     Message, Part, Raft, ReadId, ReadMode, Round, ServerId, Span, Term, Time, Timer, Voters,
 };
-use raftlab_replica::journal::{
+use raftlab_replica::replica::protocol::Protocol;
+use raftlab_replica::replica::{Observer, Replica, ReplicaInput};
+use raftlab_replica::storage::wal::Identity;
+use raftlab_replica::store::Store;
+use raftlab_replica::telemetry::journal::{
     self, CoreConfig, Journal, Kind, ReadError, Reader, Record, Recorder, StepDigest,
 };
-use raftlab_replica::kv::Store;
-use raftlab_replica::protocol::Protocol;
-use raftlab_replica::replica::{Observer, Replica, ReplicaInput};
-use raftlab_replica::wal::Identity;
 
 const N1: ServerId = ServerId(1);
 const IDENTITY: Identity = Identity {

@@ -6,10 +6,10 @@ use std::num::NonZeroUsize;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use raftlab_core::{Entry, Index, LogId, Payload, Request, Sequence, ServerId, SessionId, Term};
-use raftlab_replica::kv::{
+use raftlab_replica::network::peers::{Address, Peers};
+use raftlab_replica::store::{
     Applied, Bytes, Command, MemberChange, Operation, Response, RestoreError, Store,
 };
-use raftlab_replica::peers::{Address, Peers};
 use raftlab_testing::wording;
 
 const SESSIONS: NonZeroUsize = NonZeroUsize::new(2).unwrap();

@@ -1,8 +1,8 @@
 //! Parsing of the list of servers.
 
 use raftlab_core::ServerId;
-use raftlab_replica::kv::{Command, MemberChange};
-use raftlab_replica::peers::{Address, HostPort, Peers};
+use raftlab_replica::network::peers::{Address, HostPort, Peers};
+use raftlab_replica::store::{Command, MemberChange};
 use raftlab_testing::wording;
 
 #[test]

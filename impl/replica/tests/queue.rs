@@ -1,7 +1,7 @@
 //! The queue of future events.
 
 use raftlab_core::Time;
-use raftlab_replica::queue::Queue;
+use raftlab_replica::faults::queue::Queue;
 
 #[test]
 fn events_are_ordered_by_time_and_then_by_insertion() {

@@ -11,13 +11,13 @@ use raftlab_core::{
     Message, Payload, Request, Round, Sequence, ServerId, SessionId, Span, Term, Time, Timing,
     Voters,
 };
-use raftlab_replica::disk::{Fault, MemoryDisk};
-use raftlab_replica::kv::{Applied, Bytes, Command, Operation, Response};
 use raftlab_replica::replica::{
     self, Replica, ReplicaInput, Reply, RequestId, Settings, UNCOMMITTED_MAX, WAIT_MAX,
 };
-use raftlab_replica::snapshots::{self, Done, Job, Snapshots};
-use raftlab_replica::wal::{Identity, Wal};
+use raftlab_replica::storage::disk::{Fault, MemoryDisk};
+use raftlab_replica::storage::snapshots::{self, Done, Job, Snapshots};
+use raftlab_replica::storage::wal::{Identity, Wal};
+use raftlab_replica::store::{Applied, Bytes, Command, Operation, Response};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 

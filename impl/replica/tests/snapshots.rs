@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use raftlab_core::{Chunk, Entry, Index, LogId, Payload, Term};
-use raftlab_replica::disk::{Disk, Fault, MemoryDisk};
-use raftlab_replica::kv::{Command, Operation, Store};
-use raftlab_replica::snapshots::{Done, Job, JobError, SnapshotInput, Snapshots};
-use raftlab_replica::wal::snapshot_name;
+use raftlab_replica::storage::disk::{Disk, Fault, MemoryDisk};
+use raftlab_replica::storage::snapshots::{Done, Job, JobError, SnapshotInput, Snapshots};
+use raftlab_replica::storage::wal::snapshot_name;
+use raftlab_replica::store::{Command, Operation, Store};
 
 fn store() -> Store {
     let mut store = Store::default();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raftlab_replica::syncs::{SYNC_BUCKETS_US, SyncCounts, SyncDurations};
+use raftlab_replica::telemetry::syncs::{SYNC_BUCKETS_US, SyncCounts, SyncDurations};
 
 #[test]
 fn syncs_are_counted_in_buckets_and_percentiles() {

@@ -1,8 +1,8 @@
 //! Counters of the traffic between servers, and datagrams that arrive too late.
 
 use raftlab_core::ServerId;
-use raftlab_replica::traffic::Traffic;
-use raftlab_replica::wire::{Content, Header, Received};
+use raftlab_replica::network::wire::{Content, Header, Received};
+use raftlab_replica::telemetry::traffic::Traffic;
 
 /// Time for which an overtaken datagram is accepted, in microseconds.
 const LATE_MAX: u64 = 2_000_000;

@@ -4,8 +4,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use proptest::prelude::*;
 use raftlab_core::{Command, Durable, Entry, Index, LogId, Payload, ServerId, Span, Term, Write};
-use raftlab_replica::disk::{Directory, Disk, Fault, MemoryDisk};
-use raftlab_replica::wal::{Identity, OpenError, Opened, Wal};
+use raftlab_replica::storage::disk::{Directory, Disk, Fault, MemoryDisk};
+use raftlab_replica::storage::wal::{Identity, OpenError, Opened, Wal};
 use raftlab_testing::wording;
 
 use crate::writes::{snapshot, write};

@@ -9,13 +9,13 @@ use raftlab_core::{
     AppendResult, Body, Chunk, Command, Entry, Index, LogId, Membership, Message, Payload, Round,
     ServerId, Span, Term, Voters,
 };
-use raftlab_replica::amnesia::{Claims, WriteId};
-use raftlab_replica::kv::FoundingId;
-use raftlab_replica::wire::{
+use raftlab_replica::network::wire::{
     Arrival, Arrivals, Codec, Content, DATAGRAM_BYTES_MAX, Dropped, Header, Key, KeyError,
     PACKET_BYTES, PACKET_HEADER_BYTES, PART_BYTES_MAX, PIECE_BYTES, Part, Received, RoundTrip,
     Stamps, WINDOW,
 };
+use raftlab_replica::storage::amnesia::{Claims, WriteId};
+use raftlab_replica::store::FoundingId;
 use raftlab_testing::wording;
 use strum::VariantArray;
 

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use raftlab_core::{Index, LogId, Membership, ServerId, Snapshot, Term, Voters, Write};
-use raftlab_replica::disk::{Disk, File};
-use raftlab_replica::wal::{Wal, snapshot_index, snapshot_name};
+use raftlab_replica::storage::disk::{Disk, File};
+use raftlab_replica::storage::wal::{Wal, snapshot_index, snapshot_name};
 
 /// Returns the write of a snapshot with `bytes` bytes and a checksum.
 pub fn snapshot(term: u64, index: u64, bytes: u64) -> Write {

@@ -38,7 +38,7 @@
 //! | time that a request waits for the cluster | 5 s, or its `timeout_ms` up to 60 s | | the response says that the outcome is unknown |
 //! | uncommitted entries, or unconfirmed reads, of a leader | 16,384 | | refused |
 //! | sessions | 10,000 | | the least recently used one expires; unused ones go first if they fill half of the table |
-//! | keys and values in the store | 256 MiB | `--quota-backend-bytes` | puts are refused; the [quota](raftlab_replica::quota) also bounds the log, the sessions and past members |
+//! | keys and values in the store | 256 MiB | `--quota-backend-bytes` | puts are refused; the [quota](raftlab_replica::store::quota) also bounds the log, the sessions and past members |
 //! | host name in an address | 253 bytes | | refused |
 //! | HTTP threads | half of the processors, 1 to 4 | `--http-threads` | requests wait |
 //! | growth of the log before compaction | a third of the last snapshot, and at least 64 MiB | `--snapshot-bytes`, or `--snapshot-count` | a snapshot replaces the entries |
@@ -56,7 +56,7 @@
 //!   servers can read them.
 //! - **Authentication of clients.** By default, a server listens for clients on loopback only; see [`http::guard`].
 //! - **Binary data over HTTP.** Keys and values are text there, and bytes everywhere else.
-//! - **Repair of a lost disk.** A server that has lost data exits ([`amnesia`](raftlab_replica::amnesia)), and must be
+//! - **Repair of a lost disk.** A server that has lost data exits ([`amnesia`](raftlab_replica::storage::amnesia)), and must be
 //!   replaced under a new name.
 
 pub mod http;

@@ -17,7 +17,7 @@
 //!
 //! **Errors.** If the disk fails, its files are gone, or a leader sends an invalid snapshot, the whole process stops, and
 //! [`Process::join`] returns why. Everything that was acknowledged is on disk, and the next start continues from
-//! there. It also stops if a peer proves that the log has lost data ([`amnesia`](raftlab_replica::amnesia)).
+//! there. It also stops if a peer proves that the log has lost data ([`amnesia`](raftlab_replica::storage::amnesia)).
 
 mod core_thread;
 mod disk_thread;
@@ -45,21 +45,21 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use raftlab_core::{Config, DiskIo, Durable, Message, ServerId, Span, Time};
-use raftlab_replica::amnesia::{Amnesia, AmnesiaGuard};
-use raftlab_replica::chaos::{ChaosRequest, DiskFault, FaultCounters};
-use raftlab_replica::clock::TRUE_RATE_PPM;
-use raftlab_replica::disk::{Directory, SharedDiskFault, create_durably};
-use raftlab_replica::endpoint::Endpoint;
-use raftlab_replica::event::EventKind;
-use raftlab_replica::journal::Journal;
-use raftlab_replica::peers::{Address, AddressBook, Peers, server_name};
-use raftlab_replica::quota::Quota;
+use raftlab_replica::faults::chaos::{ChaosRequest, DiskFault, FaultCounters};
+use raftlab_replica::faults::clock::TRUE_RATE_PPM;
+use raftlab_replica::network::endpoint::Endpoint;
+use raftlab_replica::network::peers::{Address, AddressBook, Peers, server_name};
+use raftlab_replica::network::wire::{self, COMMAND_BYTES_MAX, Codec, Key, cluster_id};
 use raftlab_replica::replica::{Observer, Replica, Reply, Request, Settings};
-use raftlab_replica::snapshots::{self, JobError, SnapshotInput};
-use raftlab_replica::status::Status;
-use raftlab_replica::traffic::Kind;
-use raftlab_replica::wal::{Identity, Opened, Recovery, Wal};
-use raftlab_replica::wire::{self, COMMAND_BYTES_MAX, Codec, Key, cluster_id};
+use raftlab_replica::storage::amnesia::{Amnesia, AmnesiaGuard};
+use raftlab_replica::storage::disk::{Directory, SharedDiskFault, create_durably};
+use raftlab_replica::storage::snapshots::{self, JobError, SnapshotInput};
+use raftlab_replica::storage::wal::{Identity, Opened, Recovery, Wal};
+use raftlab_replica::store::quota::Quota;
+use raftlab_replica::telemetry::event::EventKind;
+use raftlab_replica::telemetry::journal::Journal;
+use raftlab_replica::telemetry::status::Status;
+use raftlab_replica::telemetry::traffic::Kind;
 
 use self::core_thread::{Core, Disk};
 use self::disk_thread::Log;

@@ -8,7 +8,7 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use raftlab_core::{Body, Message, ServerId, Term};
-use raftlab_replica::wire::{
+use raftlab_replica::network::wire::{
     Codec, Content, Header, Key, PACKET_BYTES, PACKET_HEADER_BYTES, cluster_id,
 };
 

@@ -2,7 +2,7 @@
 
 use std::io::{Seek, SeekFrom, Write};
 
-use raftlab_replica::chaos::{ChaosRequest, DiskFault};
+use raftlab_replica::faults::chaos::{ChaosRequest, DiskFault};
 use raftlab_testing::wording;
 use serde_json::json;
 

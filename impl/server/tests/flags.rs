@@ -2,7 +2,7 @@
 
 use clap::Parser;
 use raftlab_core::{Lease, ReadMode, Span};
-use raftlab_replica::wire::cluster_id;
+use raftlab_replica::network::wire::cluster_id;
 use raftlab_server::program::Flags;
 use raftlab_testing::wording;
 

@@ -4,8 +4,8 @@ use std::fs;
 use std::path::PathBuf;
 
 use raftlab_common::os::{self, Signal};
-use raftlab_replica::chaos::{ChaosRequest, Direction, LinkFault};
-use raftlab_replica::wal::segment_number;
+use raftlab_replica::faults::chaos::{ChaosRequest, Direction, LinkFault};
+use raftlab_replica::storage::wal::segment_number;
 use serde_json::json;
 
 use crate::catching_up::{put, wait_for_readyz};

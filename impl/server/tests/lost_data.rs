@@ -4,9 +4,9 @@ use std::fs;
 use std::path::Path;
 
 use raftlab_core::{Index, Payload, ServerId, Write};
-use raftlab_replica::disk::Directory;
-use raftlab_replica::kv::{Command, FoundingId};
-use raftlab_replica::wal::{self, Identity, Wal};
+use raftlab_replica::storage::disk::Directory;
+use raftlab_replica::storage::wal::{self, Identity, Wal};
+use raftlab_replica::store::{Command, FoundingId};
 use serde_json::json;
 
 use crate::support::{Cluster, free_tcp, free_udp, wait_for};

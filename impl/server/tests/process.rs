@@ -10,14 +10,14 @@ use raftlab_core::{
     Compaction, Config, DiskIo, Features, Request, Sequence, ServerId, SessionId, Span, Timing,
     Voters,
 };
-use raftlab_replica::chaos::{ChaosRequest, DiskFault};
-use raftlab_replica::event::EventKind;
-use raftlab_replica::kv::{Applied, Bytes, Command, Operation};
-use raftlab_replica::peers::{Address, Peers};
-use raftlab_replica::quota::Quota;
+use raftlab_replica::faults::chaos::{ChaosRequest, DiskFault};
+use raftlab_replica::network::peers::{Address, Peers};
+use raftlab_replica::network::wire::{Key, KeyError};
 use raftlab_replica::replica::{self, Reply, Settings};
-use raftlab_replica::role::Role;
-use raftlab_replica::wire::{Key, KeyError};
+use raftlab_replica::store::quota::Quota;
+use raftlab_replica::store::{Applied, Bytes, Command, Operation};
+use raftlab_replica::telemetry::event::EventKind;
+use raftlab_replica::telemetry::role::Role;
 use raftlab_server::process::{Handle, Options, Process, StartError};
 use raftlab_testing::wording;
 

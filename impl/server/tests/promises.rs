@@ -47,7 +47,8 @@ fn tree(path: &Path) -> Vec<PathBuf> {
 /// Returns the first segment of a server's log.
 fn segment(cluster: &Cluster, at: usize) -> PathBuf {
     let is_segment = |path: &PathBuf| {
-        raftlab_replica::wal::segment_number(&path.file_name().unwrap().to_string_lossy()).is_some()
+        raftlab_replica::storage::wal::segment_number(&path.file_name().unwrap().to_string_lossy())
+            .is_some()
     };
     tree(&cluster.data_dir(at))
         .into_iter()

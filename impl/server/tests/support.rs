@@ -8,7 +8,7 @@ use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use raftlab_common::os;
-use raftlab_replica::wire::Key;
+use raftlab_replica::network::wire::Key;
 use serde_json::Value;
 
 /// Timeout of each wait.

@@ -54,9 +54,9 @@ use std::path::PathBuf;
 
 use raftlab_actors::{Server, Weakening};
 use raftlab_core::{Rule, ServerId};
-use raftlab_replica::journal::Record;
-use raftlab_replica::kv::{SESSIONS_MAX, Store};
-use raftlab_replica::peers::Peers;
+use raftlab_replica::network::peers::Peers;
+use raftlab_replica::store::{SESSIONS_MAX, Store};
+use raftlab_replica::telemetry::journal::Record;
 
 pub use self::brief::brief;
 pub use self::events::{

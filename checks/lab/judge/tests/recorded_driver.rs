@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use raftlab_core::{Config, DiskIo, Driver, Durable, Input, Options, Output, Time};
-use raftlab_replica::journal::Journal;
 use raftlab_replica::replica::Observer;
-use raftlab_replica::wal::Identity;
+use raftlab_replica::storage::wal::Identity;
+use raftlab_replica::telemetry::journal::Journal;
 
 pub struct RecordedDriver {
     pub driver: Driver,

@@ -2,7 +2,7 @@
 //! copy true.
 
 use raftlab_core::DiskIo;
-use raftlab_replica::protocol::Protocol;
+use raftlab_replica::replica::protocol::Protocol;
 use raftlab_suites::one_server::{SHIPPED_FEATURES, shipped_limits};
 
 #[test]
@@ -10,6 +10,6 @@ fn one_server_is_checked_with_the_default_settings_of_the_server() {
     let shipped = Protocol::default();
 
     assert_eq!(SHIPPED_FEATURES, shipped.features());
-    assert_eq!(shipped_limits(), raftlab_replica::wire::limits());
+    assert_eq!(shipped_limits(), raftlab_replica::network::wire::limits());
     assert_eq!(shipped.settings(0).unwrap().disk_io, DiskIo::default());
 }

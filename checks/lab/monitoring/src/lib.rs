@@ -10,7 +10,7 @@ mod span;
 use std::fmt;
 
 use raftlab_common::format::duration;
-use raftlab_replica::event::Event;
+use raftlab_replica::telemetry::event::Event;
 use serde::{Deserialize, Serialize};
 
 pub use self::sample::{PeerSample, Role, Sample, majority_heard_ms_ago};

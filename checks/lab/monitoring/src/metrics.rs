@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::iter;
 
-use raftlab_replica::chaos::FaultCount;
+use raftlab_replica::faults::chaos::FaultCount;
 
 /// A line of a page: `name{label="value"} 1.5`. A timestamp after the value is ignored.
 #[derive(Clone, Copy, Debug)]

@@ -3,9 +3,9 @@
 //! It contains what a monitoring system would scrape, and nothing else.
 
 use raftlab_replica::api::{PeerStatus, StatusDocument};
-use raftlab_replica::metrics::Metrics;
-pub use raftlab_replica::role::Role;
-use raftlab_replica::syncs::SYNC_BUCKETS_US;
+use raftlab_replica::telemetry::metrics::Metrics;
+pub use raftlab_replica::telemetry::role::Role;
+use raftlab_replica::telemetry::syncs::SYNC_BUCKETS_US;
 use serde::{Deserialize, Serialize};
 
 use crate::metrics::{count, values};

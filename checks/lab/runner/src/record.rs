@@ -14,7 +14,7 @@ use raftlab_common::Failure;
 use raftlab_core::ServerId;
 use raftlab_monitoring::{EventLine, Monitoring, Sample, Second, Span, seconds};
 use raftlab_replica::api::Consistency;
-use raftlab_replica::chaos::FaultCount;
+use raftlab_replica::faults::chaos::FaultCount;
 use raftlab_scenario::{Command, Expect, Measure, Operate, Scenario};
 use raftlab_sim::Moment;
 use raftlab_workload::operation::Operation;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use raftlab_core::ServerId;
-use raftlab_replica::event::{Event, EventKind};
+use raftlab_replica::telemetry::event::{Event, EventKind};
 use raftlab_scenario::{Command, Expected, ExpectedOutcome};
 
 use crate::record::{Checked, Entry, Fact, Record};

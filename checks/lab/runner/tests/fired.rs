@@ -1,7 +1,7 @@
 //! Counts of fired faults.
 
 use raftlab_core::ServerId;
-use raftlab_replica::chaos::FaultCount;
+use raftlab_replica::faults::chaos::FaultCount;
 use raftlab_runner::recording::FaultCounts;
 
 const N1: ServerId = ServerId(1);

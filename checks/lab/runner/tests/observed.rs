@@ -2,8 +2,8 @@
 
 use raftlab_monitoring::PeerSample;
 use raftlab_monitoring::Sample;
-use raftlab_replica::event::EventKind;
-use raftlab_replica::role::Role;
+use raftlab_replica::telemetry::event::EventKind;
+use raftlab_replica::telemetry::role::Role;
 use raftlab_runner::record::disk_log::DiskWrite;
 use raftlab_runner::report::Check;
 use raftlab_runner::{Journals, Report, Verdict};

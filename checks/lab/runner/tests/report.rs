@@ -2,7 +2,7 @@
 
 use raftlab_monitoring::roles::{RoleInterval, State, Timeline};
 use raftlab_monitoring::{Sample, Span};
-use raftlab_replica::role::{Role, RoleReason};
+use raftlab_replica::telemetry::role::{Role, RoleReason};
 use raftlab_runner::record::{Entry, Fact, ServerFailure};
 use raftlab_runner::report::failovers::Failover;
 use raftlab_runner::report::outages::last_worked_us;

@@ -2,7 +2,7 @@
 
 use raftlab_core::{ServerId, Time};
 use raftlab_monitoring::Sample;
-use raftlab_replica::metrics::page;
+use raftlab_replica::telemetry::metrics::page;
 use raftlab_runner::simulated::spec;
 use raftlab_sim::{JoinMode, NoObserver, Simulation};
 

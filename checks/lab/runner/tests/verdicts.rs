@@ -3,8 +3,8 @@
 use raftlab_common::Failure;
 use raftlab_judge::history::HistoryReport;
 use raftlab_monitoring::Sample;
-use raftlab_replica::event::EventKind;
-use raftlab_replica::role::Role;
+use raftlab_replica::telemetry::event::EventKind;
+use raftlab_replica::telemetry::role::Role;
 use raftlab_runner::record::{ChangeKind, ServerFailure, Story};
 use raftlab_runner::report::Check;
 use raftlab_runner::{Record, Report, Verdict};

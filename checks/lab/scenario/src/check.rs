@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use raftlab_common::suggest::{similar, unknown};
 use raftlab_core::ServerId;
-use raftlab_replica::protocol::FLAGS;
+use raftlab_replica::replica::protocol::FLAGS;
 
 use crate::{Command, Fault, Member, Mistake, Proposal, Statement, Target};
 

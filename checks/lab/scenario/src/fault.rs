@@ -13,8 +13,8 @@ use std::time::Duration;
 
 use raftlab_common::duration;
 use raftlab_core::ServerId;
-use raftlab_replica::chaos::{DiskFault, LinkFault, millis};
-use raftlab_replica::wal::Damage;
+use raftlab_replica::faults::chaos::{DiskFault, LinkFault, millis};
+use raftlab_replica::storage::wal::Damage;
 use serde::{Deserialize, Serialize};
 
 use crate::Mistake;

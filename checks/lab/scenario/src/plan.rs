@@ -14,7 +14,7 @@ use std::mem;
 use std::time::Duration;
 
 use raftlab_core::ServerId;
-use raftlab_replica::wal::Damage;
+use raftlab_replica::storage::wal::Damage;
 
 pub use self::ending::{Check, LIVENESS, LargeCheck};
 use self::ending::{each, lost_by};

@@ -8,7 +8,7 @@ use std::time::Duration;
 use raftlab_common::duration;
 use raftlab_common::suggest::{similar, unknown};
 use raftlab_core::ServerId;
-use raftlab_replica::peers;
+use raftlab_replica::network::peers;
 
 use crate::{Mistake, Target};
 

@@ -26,14 +26,14 @@ use std::collections::BTreeMap;
 
 use raftlab_core::{Answer, Body, Durable, Effects, Index, Input, LogId, Span, Stored, Term, Time};
 use raftlab_replica::audit::{AuditResult, Mismatch, equal, equal_durable, within};
-use raftlab_replica::disk::{Disk, MemoryDisk};
 use raftlab_replica::replica::{
     Blockage, Counters, Output, Replica, ReplicaInput, Reply, Request, RequestId,
 };
-use raftlab_replica::role::Role;
-use raftlab_replica::snapshots::{Job, SnapshotInput};
-use raftlab_replica::status::Status;
-use raftlab_replica::wal::{Wal, snapshot_name};
+use raftlab_replica::storage::disk::{Disk, MemoryDisk};
+use raftlab_replica::storage::snapshots::{Job, SnapshotInput};
+use raftlab_replica::storage::wal::{Wal, snapshot_name};
+use raftlab_replica::telemetry::role::Role;
+use raftlab_replica::telemetry::status::Status;
 
 pub(crate) use self::core_steps::CoreSteps;
 use self::machine::{Machine, Read};

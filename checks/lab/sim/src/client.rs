@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 
 use raftlab_core::{Change, Request, Sequence, ServerId, SessionId, Span, Time};
-use raftlab_replica::kv::{Applied, Bytes, Command, Operation, Response};
 use raftlab_replica::replica::{self, Reply};
+use raftlab_replica::store::{Applied, Bytes, Command, Operation, Response};
 use raftlab_workload::retry::{FailedAttempt, NextServer, Retry, RetryDecision};
 use rand_chacha::ChaCha8Rng;
 

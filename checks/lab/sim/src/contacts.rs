@@ -9,8 +9,8 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use raftlab_core::{Body, Index, Message, Raft, Role, ServerId, Span, Term, Time};
-use raftlab_replica::readiness::Unready;
 use raftlab_replica::replica::Replica;
+use raftlab_replica::replica::readiness::Unready;
 
 /// Record of the messages that one process has received.
 #[derive(Debug, Default)]

@@ -7,15 +7,15 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use raftlab_core::{Batch, Config, ConfigError, Durable, Entry, Index, ServerId, Time, Write};
-use raftlab_replica::amnesia::{Amnesia, AmnesiaGuard, GuardError};
 use raftlab_replica::audit::{AuditResult, equal_durable};
-use raftlab_replica::disk::{Disk, Fault, MemoryDisk};
-use raftlab_replica::endpoint::{Endpoint, OtherCluster};
-use raftlab_replica::kv::{FoundingId, RestoreError, Store};
-use raftlab_replica::peers::{Address, Peers};
+use raftlab_replica::network::endpoint::{Endpoint, OtherCluster};
+use raftlab_replica::network::peers::{Address, Peers};
 use raftlab_replica::replica::{Observer, Output, Replica, ReplicaInput, ReplicaLimits, Settings};
-use raftlab_replica::snapshots::{self, JobError, Snapshots};
-use raftlab_replica::wal::{Identity, OpenError, Wal, WriteError};
+use raftlab_replica::storage::amnesia::{Amnesia, AmnesiaGuard, GuardError};
+use raftlab_replica::storage::disk::{Disk, Fault, MemoryDisk};
+use raftlab_replica::storage::snapshots::{self, JobError, Snapshots};
+use raftlab_replica::storage::wal::{Identity, OpenError, Wal, WriteError};
+use raftlab_replica::store::{FoundingId, RestoreError, Store};
 
 use crate::audit::{Auditor, CoreSteps};
 use crate::host_bugs::{Flaw, HostBugs, NoBugs};

@@ -21,7 +21,7 @@ pub enum Flaw {
     /// A server whose log is rejected starts with an empty one, under its old name.
     ErasesRejectedLog,
     /// The host never checks that it and its peers still have their data
-    /// ([`amnesia`](raftlab_replica::amnesia)).
+    /// ([`amnesia`](raftlab_replica::storage::amnesia)).
     TrustsDisks,
     /// Servers accept members with whatever data they have, once a majority has lost its disks.
     ForgetsPeersAfterLostMajority,

@@ -14,19 +14,19 @@ use raftlab_core::{
     Body, ChunkToSend, Compaction, Index, Input as CoreInput, LogId, Message, Raft, ServerId,
     Snapshot, Span, Time, Write,
 };
-use raftlab_replica::amnesia::Amnesia;
-use raftlab_replica::chaos::{DiskFault, Fault, FaultCounters};
-use raftlab_replica::clock::Clock;
-use raftlab_replica::disk::MemoryDisk;
-use raftlab_replica::endpoint::{Datagram, Effects};
-use raftlab_replica::event::EventKind;
-use raftlab_replica::kv::Store;
+use raftlab_replica::faults::chaos::{DiskFault, Fault, FaultCounters};
+use raftlab_replica::faults::clock::Clock;
+use raftlab_replica::network::endpoint::{Datagram, Effects};
+use raftlab_replica::network::wire::Codec;
 use raftlab_replica::replica::{Output, PendingWork, ReplicaInput, Reply, Request};
-use raftlab_replica::snapshots::{self, Done, Job, SnapshotInput};
-use raftlab_replica::status::Status;
-use raftlab_replica::syncs::SyncDurations;
-use raftlab_replica::wal::snapshot_name;
-use raftlab_replica::wire::Codec;
+use raftlab_replica::storage::amnesia::Amnesia;
+use raftlab_replica::storage::disk::MemoryDisk;
+use raftlab_replica::storage::snapshots::{self, Done, Job, SnapshotInput};
+use raftlab_replica::storage::wal::snapshot_name;
+use raftlab_replica::store::Store;
+use raftlab_replica::telemetry::event::EventKind;
+use raftlab_replica::telemetry::status::Status;
+use raftlab_replica::telemetry::syncs::SyncDurations;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::RngCore;
 

@@ -6,7 +6,7 @@
 //!
 //! ```
 //! # use raftlab_core::{DiskIo, Features, Limits, ServerId, Span, Time, Timing};
-//! # use raftlab_replica::kv::Operation;
+//! # use raftlab_replica::store::Operation;
 //! use raftlab_sim::{ClientRequest, ClientResponse, Durations, JoinMode, NoObserver, Spec, Simulation};
 //!
 //! # let spec = Spec {
@@ -17,7 +17,7 @@
 //! #     limits: Limits::default(),
 //! #     segment_bytes: 1 << 16,
 //! #     replica_limits: raftlab_replica::replica::ReplicaLimits::default(),
-//! #     sessions_max: raftlab_replica::kv::SESSIONS_MAX,
+//! #     sessions_max: raftlab_replica::store::SESSIONS_MAX,
 //! # };
 //! let mut simulation = Simulation::new(42, spec, Durations::default(), Box::new(NoObserver));
 //! let ids = [1, 2, 3].map(ServerId);

@@ -15,14 +15,14 @@ use std::mem;
 
 use raftlab_core::{Body, Config, Durable, Entry, Input, LogId, Message, Span, Time};
 use raftlab_replica::audit::{AuditResult, equal};
-use raftlab_replica::disk::MemoryDisk;
-use raftlab_replica::kv::Store;
-use raftlab_replica::peers::Peers;
-use raftlab_replica::quota::Quota;
+use raftlab_replica::network::peers::Peers;
 use raftlab_replica::replica::{Replica, ReplicaInput, Request};
-use raftlab_replica::snapshots::{Job, SnapshotInput};
-use raftlab_replica::status::Status;
-use raftlab_replica::wal::Identity;
+use raftlab_replica::storage::disk::MemoryDisk;
+use raftlab_replica::storage::snapshots::{Job, SnapshotInput};
+use raftlab_replica::storage::wal::Identity;
+use raftlab_replica::store::Store;
+use raftlab_replica::store::quota::Quota;
+use raftlab_replica::telemetry::status::Status;
 
 use self::entries::{EntryTree, store_after};
 pub use self::event::{ArrivingChunk, Event, Thread};

@@ -8,21 +8,21 @@ use raftlab_core::{
     Compaction, Config, ConfigError, DiskIo, Features, Index, Limits, ServerId, Time, Timing,
     Voters, Write,
 };
-use raftlab_replica::amnesia::GuardError;
-use raftlab_replica::chaos::{DiskFault, Fault, FaultCounters, Links};
-use raftlab_replica::clock::{Clock, TRUE_RATE_PPM};
-use raftlab_replica::disk::{self, Disk, MemoryDisk};
-use raftlab_replica::event::EventKind;
-use raftlab_replica::kv::FoundingId;
-use raftlab_replica::metrics::Metrics;
-use raftlab_replica::peers::{Address, Peers};
+use raftlab_replica::faults::chaos::{DiskFault, Fault, FaultCounters, Links};
+use raftlab_replica::faults::clock::{Clock, TRUE_RATE_PPM};
+use raftlab_replica::network::peers::{Address, Peers};
+use raftlab_replica::network::wire::{Codec, Key};
 use raftlab_replica::replica::{Observer, PendingWork, Replica, ReplicaLimits, Settings};
-use raftlab_replica::snapshots::JobError;
-use raftlab_replica::status::Status;
-use raftlab_replica::syncs::SyncDurations;
-use raftlab_replica::traffic::Traffic;
-use raftlab_replica::wal::{Damage, Identity, Wal};
-use raftlab_replica::wire::{Codec, Key};
+use raftlab_replica::storage::amnesia::GuardError;
+use raftlab_replica::storage::disk::{self, Disk, MemoryDisk};
+use raftlab_replica::storage::snapshots::JobError;
+use raftlab_replica::storage::wal::{Damage, Identity, Wal};
+use raftlab_replica::store::FoundingId;
+use raftlab_replica::telemetry::event::EventKind;
+use raftlab_replica::telemetry::metrics::Metrics;
+use raftlab_replica::telemetry::status::Status;
+use raftlab_replica::telemetry::syncs::SyncDurations;
+use raftlab_replica::telemetry::traffic::Traffic;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::RngCore;
 

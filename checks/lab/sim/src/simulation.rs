@@ -14,11 +14,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use raftlab_core::{Config, LogId, ServerId, Span, Time};
-use raftlab_replica::event::{Event, EventKind};
-use raftlab_replica::queue::Queue;
+use raftlab_replica::faults::queue::Queue;
 use raftlab_replica::replica::Request;
-use raftlab_replica::status::Status;
-use raftlab_replica::wal::snapshot_name;
+use raftlab_replica::storage::wal::snapshot_name;
+use raftlab_replica::telemetry::event::{Event, EventKind};
+use raftlab_replica::telemetry::status::Status;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 

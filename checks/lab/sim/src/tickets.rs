@@ -10,9 +10,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftlab_core::{Change, Index, LogId, Raft, Role, ServerId, Standing, Term, Time};
-use raftlab_replica::kv::{Applied, Command, Operation, Response, Store};
-use raftlab_replica::quota::Exceeded;
 use raftlab_replica::replica::{Replica, Reply, Request, RequestId};
+use raftlab_replica::store::quota::Exceeded;
+use raftlab_replica::store::{Applied, Command, Operation, Response, Store};
 
 use crate::audit::space;
 use crate::client::ClientId;

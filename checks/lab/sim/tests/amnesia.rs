@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use raftlab_core::{Change, ServerId};
-use raftlab_replica::kv::Operation;
-use raftlab_replica::role::Role;
-use raftlab_replica::wal::Damage;
+use raftlab_replica::storage::wal::Damage;
+use raftlab_replica::store::Operation;
+use raftlab_replica::telemetry::role::Role;
 use raftlab_sim::{
     ClientRequest, ClientResponse, Durations, Flaw, HostBugs, JoinMode, NoBugs, NoObserver,
     Refusal, Simulation, Spec,

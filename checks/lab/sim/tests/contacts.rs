@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use raftlab_core::{Span, Time};
-use raftlab_replica::readiness::Unready;
+use raftlab_replica::replica::readiness::Unready;
 use raftlab_sim::contacts::Contacts;
 use raftlab_sim::{Flaw, HostBugs, NoBugs, Violation};
 

@@ -1,6 +1,6 @@
 //! Faults for tests.
 
-use raftlab_replica::chaos::LinkFault;
+use raftlab_replica::faults::chaos::LinkFault;
 
 /// Returns the fault of a link that loses everything.
 pub fn cut() -> LinkFault {

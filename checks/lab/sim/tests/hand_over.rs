@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use raftlab_core::{Change, ServerId};
-use raftlab_replica::chaos::DiskFault;
+use raftlab_replica::faults::chaos::DiskFault;
 use raftlab_sim::{ClientRequest, ClientResponse, NoBugs, Simulation};
 
 use crate::clients::{request, run_for};

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use raftlab_core::{
     Config, DiskIo, Durable, Input, ServerId, Span, Term, Time, Timer, Timing, Voters, Write,
 };
-use raftlab_replica::disk::MemoryDisk;
-use raftlab_replica::kv::SESSIONS_MAX;
 use raftlab_replica::replica::ReplicaLimits;
 use raftlab_replica::replica::{ReplicaInput, Settings};
-use raftlab_replica::wal::{Identity, Wal};
+use raftlab_replica::storage::disk::MemoryDisk;
+use raftlab_replica::storage::wal::{Identity, Wal};
+use raftlab_replica::store::SESSIONS_MAX;
 use raftlab_sim::Host;
 use raftlab_sim::host::HostSettings;
 use raftlab_sim::server::address_of;

@@ -7,10 +7,10 @@ use raftlab_core::{
     AppendResult, Body, Entry, Features, Lease, Message, Payload, Raft, ReadMode, Round, ServerId,
     Span, Time, Write,
 };
-use raftlab_replica::chaos::LinkFault;
-use raftlab_replica::kv::{Command, Operation};
+use raftlab_replica::faults::chaos::LinkFault;
 use raftlab_replica::replica::Request;
-use raftlab_replica::wal::Damage;
+use raftlab_replica::storage::wal::Damage;
+use raftlab_replica::store::{Command, Operation};
 use raftlab_sim::{ClientRequest, ClientResponse, Flaw, HostBugs, NoBugs, Simulation, Spec};
 
 use crate::clients::{execute, request, run_for};

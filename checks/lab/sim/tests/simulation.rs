@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use raftlab_core::Timing;
 use raftlab_core::{Features, Lease, ReadMode, ServerId, Span, Time};
-use raftlab_replica::chaos::{DiskFault, Fault};
-use raftlab_replica::kv::{Bytes, Operation, Response};
-use raftlab_replica::role::Role;
-use raftlab_replica::wal::Damage;
+use raftlab_replica::faults::chaos::{DiskFault, Fault};
+use raftlab_replica::storage::wal::Damage;
+use raftlab_replica::store::{Bytes, Operation, Response};
+use raftlab_replica::telemetry::role::Role;
 use raftlab_sim::host::StartError;
 use raftlab_sim::{ClientRequest, ClientResponse, JoinMode, NoBugs, Simulation, Spec};
 
@@ -156,7 +156,8 @@ fn a_crashed_leader_is_replaced() {
     let second = elect_leader(&mut simulation);
     assert!(second != first && simulation.status(second).unwrap().term > term);
     let notes = simulation.take_events();
-    let became_leader = |note: &&raftlab_replica::event::Event| note.role() == Some(Role::Leader);
+    let became_leader =
+        |note: &&raftlab_replica::telemetry::event::Event| note.role() == Some(Role::Leader);
     assert_eq!(notes.iter().filter(became_leader).count(), 2, "{notes:?}");
 }
 

@@ -3,8 +3,8 @@
 use raftlab_core::{
     Config, DiskIo, Durable, Index, Input, LogId, ServerId, Span, Time, Timer, Timing, Voters,
 };
-use raftlab_replica::kv::{Applied, Command, Operation, Store};
 use raftlab_replica::replica::{Replica, ReplicaInput, Reply, Request, Settings};
+use raftlab_replica::store::{Applied, Command, Operation, Store};
 use raftlab_sim::ClientId;
 use raftlab_sim::tickets::Tickets;
 

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use raftlab_common::Failure;
 use raftlab_judge::journals::{self, IncarnationId, Journals, Options};
-use raftlab_replica::journal;
+use raftlab_replica::telemetry::journal;
 use raftlab_terminal::console::{Console, fit, wrap_words};
 
 use super::start::{is_good, print_verdict};

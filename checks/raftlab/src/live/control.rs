@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use raftlab_common::{Failure, exit, os};
 use raftlab_core::ServerId;
 use raftlab_monitoring::Second;
-use raftlab_replica::chaos::FaultCount;
+use raftlab_replica::faults::chaos::FaultCount;
 use raftlab_terminal::rundir::follow_latest;
 use serde::{Deserialize, Serialize};
 use tokio::net::TcpListener;

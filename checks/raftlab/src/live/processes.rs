@@ -36,9 +36,9 @@ use raftlab_common::os::{monotonic_micros, this_program};
 use raftlab_common::{Failure, exit};
 use raftlab_core::{ServerId, Voters};
 use raftlab_replica::api::StatusDocument;
-use raftlab_replica::event::{Event, EventKind};
-use raftlab_replica::journal;
-use raftlab_replica::role::Role;
+use raftlab_replica::telemetry::event::{Event, EventKind};
+use raftlab_replica::telemetry::journal;
+use raftlab_replica::telemetry::role::Role;
 use raftlab_runner::backend::{
     Backend, FaultInjector, JoinMode, KnownDifferences, Lifecycle, LogRepair, Monitor, Pending,
     Process, Request, StopMode, Workload,

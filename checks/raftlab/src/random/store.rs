@@ -10,8 +10,8 @@ use std::fmt::Debug;
 
 use raftlab_actors::{catch_panic, located_panic_message};
 use raftlab_core::{Entry, Index, LogId, Payload, Term};
-use raftlab_replica::kv::{Applied, Command, Store};
-use raftlab_replica::peers::Peers;
+use raftlab_replica::network::peers::Peers;
+use raftlab_replica::store::{Applied, Command, Store};
 
 use self::load::{EntryContents, Load, SERVERS};
 use self::model::Model;

@@ -83,7 +83,7 @@ impl HttpRequest {
         }
     }
 
-    /// Adds the cluster's [token for fault injection](raftlab_replica::wire::Key::fault_token).
+    /// Adds the cluster's [token for fault injection](raftlab_replica::network::wire::Key::fault_token).
     #[must_use]
     pub fn with_token(self, token: &str) -> HttpRequest {
         let token = HeaderValue::try_from(format!("Bearer {token}")).ok();

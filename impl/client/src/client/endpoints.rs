@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use raftlab_replica::peers::HostPort;
+use raftlab_replica::network::peers::HostPort;
 
 /// Reason why a list of endpoints is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use raftlab_replica::event::Event;
+use raftlab_replica::telemetry::event::Event;
 
 use super::connection::Stream;
 use super::outcome::Reason;

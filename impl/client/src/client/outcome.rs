@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use raftlab_replica::api::Code;
-use raftlab_replica::peers::HostPort;
+use raftlab_replica::network::peers::HostPort;
 
 /// Error of a request that may change something. Together with success, these are all possible outcomes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

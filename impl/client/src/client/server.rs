@@ -6,7 +6,7 @@ use std::time::Duration;
 use raftlab_replica::api::{
     ChaosDocument, Code, Consistency, KvRequest, Members, StatusDocument, Value,
 };
-use raftlab_replica::chaos::ChaosRequest;
+use raftlab_replica::faults::chaos::ChaosRequest;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
@@ -63,7 +63,7 @@ impl ServerHandle {
     }
 
     /// Injects a fault, or heals all faults. `token` is the cluster's [token for fault
-    /// injection](raftlab_replica::wire::Key::fault_token).
+    /// injection](raftlab_replica::network::wire::Key::fault_token).
     ///
     /// # Errors
     ///

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::{ArgAction, ArgGroup, Args, Parser, Subcommand, ValueEnum};
 use raftlab_common::duration;
 use raftlab_replica::api::Consistency;
-use raftlab_replica::peers::{HostPort, PeersError, server_name};
+use raftlab_replica::network::peers::{HostPort, PeersError, server_name};
 
 /// Read, write and administer a raftlab cluster
 #[derive(Debug, Parser)]

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use raftlab_common::Failure;
 use raftlab_replica::api::StatusDocument;
-use raftlab_replica::peers::HostPort;
+use raftlab_replica::network::peers::HostPort;
 
 use super::{Context, unavailable};
 use crate::client::{ServerHandle, resolve};

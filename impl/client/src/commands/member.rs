@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use raftlab_common::Failure;
 use raftlab_common::shell::ShellCommand;
 use raftlab_replica::api::{Member, MemberRequest, Members, Standing};
-use raftlab_replica::peers::HostPort;
+use raftlab_replica::network::peers::HostPort;
 use serde_json::json;
 
 use super::args::{AddArgs, MemberCommand};

@@ -5,9 +5,9 @@ use std::path::Path;
 
 use raftlab_common::Failure;
 use raftlab_core::{Entry, Payload, Write};
-use raftlab_replica::disk::Directory;
-use raftlab_replica::kv;
-use raftlab_replica::wal::{Identity, Inspected, OpenError, Record, inspect};
+use raftlab_replica::storage::disk::Directory;
+use raftlab_replica::storage::wal::{Identity, Inspected, OpenError, Record, inspect};
+use raftlab_replica::store;
 use serde_json::json;
 
 use super::{Context, try_again};
@@ -119,9 +119,11 @@ fn describe(write: &Write) -> String {
     };
 
     let describe_entry = |Entry { id, payload }: &Entry| match payload {
-        Payload::Command(bytes) => match kv::Command::decode(bytes) {
+        Payload::Command(bytes) => match store::Command::decode(bytes) {
             Ok(command) => format!(" {id} {command}"),
-            Err(kv::Malformed) => format!(" {id} {} bytes that are not a command", bytes.0.len()),
+            Err(store::Malformed) => {
+                format!(" {id} {} bytes that are not a command", bytes.0.len())
+            }
         },
         _ => format!(" {id} {payload}"),
     };

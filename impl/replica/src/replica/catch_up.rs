@@ -34,7 +34,7 @@ use raftlab_core::{Change, Index, Input, Membership, ServerId, Time};
 
 use super::hand_over::HandOver;
 use super::{Replica, Reply, RequestId};
-use crate::kv::Command;
+use crate::store::Command;
 
 /// Round of replication for which a request waits.
 #[derive(Clone, Debug)]

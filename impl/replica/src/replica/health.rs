@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use raftlab_core::{Body, Index, Message, ServerId, Span, Term, Time};
 
 use super::Replica;
-use crate::readiness::Evidence;
+use crate::replica::readiness::Evidence;
 
 /// Number of election timeouts for which a leader may commit nothing while entries wait.
 const STALL_TIMEOUTS: u64 = 3;

@@ -1,4 +1,4 @@
-//! Enforcement of the [quota](crate::quota): which requests a leader admits, and how every server bounds its log.
+//! Enforcement of the [quota](crate::store::quota): which requests a leader admits, and how every server bounds its log.
 
 use std::collections::VecDeque;
 
@@ -6,8 +6,8 @@ use raftlab_core::{Body, Change, Entry, Index, Input, Log, LogId, ReadMode, Span
 
 use super::{FULL_DISK_PAUSE, Replica, Reply, Request};
 use crate::audit::{AuditResult, equal, log_bytes};
-use crate::kv::{Command, Operation, SESSIONS_MAX, UNANSWERED_MAX};
-use crate::quota::{Exceeded, Quota};
+use crate::store::quota::{Exceeded, Quota};
+use crate::store::{Command, Operation, SESSIONS_MAX, UNANSWERED_MAX};
 
 /// Upper limit for the bytes around an entry that has a record of the write-ahead log to itself.
 const RECORD_OVERHEAD_BYTES: u64 = 96;

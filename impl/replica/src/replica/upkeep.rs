@@ -5,7 +5,7 @@ use std::sync::Arc;
 use raftlab_core::{Index, Input, LogId, Span, Stored, Time};
 
 use super::Replica;
-use crate::snapshots::Job;
+use crate::storage::snapshots::Job;
 
 /// Least number of election timeouts between two checks of the files.
 const CHECK_TIMEOUTS: u64 = 2;

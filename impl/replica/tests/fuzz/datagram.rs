@@ -12,11 +12,11 @@ use raftlab_core::{
     LogId, Membership, Message, Payload, Raft, ReadMode, Round, ServerId, Snapshot, Span, Term,
     Time, Timer, Voters, Write,
 };
-use raftlab_replica::amnesia::{Claims, WriteId};
-use raftlab_replica::kv;
-use raftlab_replica::wire::{
+use raftlab_replica::network::wire::{
     Arrivals, Codec, Content, DATAGRAM_BYTES_MAX, Dropped, Header, Key, RoundTrip, Stamps,
 };
+use raftlab_replica::storage::amnesia::{Claims, WriteId};
+use raftlab_replica::store;
 use raftlab_testing::fuzz::{Reached, Source};
 
 const CLUSTER: u128 = 0xfeed;
@@ -118,7 +118,7 @@ fn datagram(source: &mut Source) -> Vec<u8> {
         last: write(),
         earlier: write(),
         of_receiver: write(),
-        founding_id: Some(raftlab_replica::kv::FoundingId(u64::MAX)),
+        founding_id: Some(raftlab_replica::store::FoundingId(u64::MAX)),
     };
     let header = Header {
         receiver_incarnation,
@@ -374,7 +374,7 @@ impl Server {
         for entry in outbox.committed {
             reached.note("committed entries");
             if let Payload::Command(command) = entry.payload {
-                let _ = kv::Command::decode(&command);
+                let _ = store::Command::decode(&command);
             }
         }
 

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
 use raftlab_core::{Command, Durable, Entry, Index, LogId, Payload, ServerId, Span, Term, Write};
-use raftlab_replica::amnesia::KnownWrites;
-use raftlab_replica::disk::{Disk, File, MemoryDisk};
-use raftlab_replica::wal::{Identity, OpenError, Wal};
+use raftlab_replica::storage::amnesia::KnownWrites;
+use raftlab_replica::storage::disk::{Disk, File, MemoryDisk};
+use raftlab_replica::storage::wal::{Identity, OpenError, Wal};
 use raftlab_testing::fuzz::{Reached, Source};
 
 use crate::writes::{snapshot, write};

@@ -3,7 +3,7 @@
 use std::sync::OnceLock;
 
 use raftlab_core::{Entry, Index, LogId, Payload, Request, Sequence, SessionId, Term};
-use raftlab_replica::kv::{Command, Operation, RestoreError, Store};
+use raftlab_replica::store::{Command, Operation, RestoreError, Store};
 use raftlab_testing::fuzz::{Reached, Source};
 
 /// Decodes a randomly mutated command or snapshot.
@@ -89,7 +89,7 @@ fn request(sequence: u64) -> Request {
 fn all() -> Vec<Command> {
     let [peer, http] =
         ["127.0.0.1:7004", "raft-4:9004"].map(|text| text.parse().expect("it is an address"));
-    let address = raftlab_replica::peers::Address {
+    let address = raftlab_replica::network::peers::Address {
         peer,
         http: Some(http),
     };

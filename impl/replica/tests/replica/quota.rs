@@ -1,10 +1,10 @@
 //! The quota, against every kind of request that takes space.
 
 use raftlab_core::{DiskIo, Entry, Request, Sequence, ServerId, SessionId, Span};
-use raftlab_replica::kv::{Applied, Command, Operation, Store};
-use raftlab_replica::peers::Address;
-use raftlab_replica::quota::{Exceeded, Quota};
+use raftlab_replica::network::peers::Address;
 use raftlab_replica::replica::{self, Blockage, Reply};
+use raftlab_replica::store::quota::{Exceeded, Quota};
+use raftlab_replica::store::{Applied, Command, Operation, Store};
 
 use super::{Change, MS, Process, World};
 

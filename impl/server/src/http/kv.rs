@@ -7,8 +7,8 @@ use raftlab_core::{Index, Request, Sequence, SessionId};
 use raftlab_replica::api::{
     Code, Consistency, KvRequest, Opened, SessionRequest, Swapped, Value, Written,
 };
-use raftlab_replica::kv::{Applied, Command, Operation, Response, UNANSWERED_MAX};
 use raftlab_replica::replica::{self, Reply};
+use raftlab_replica::store::{Applied, Command, Operation, Response, UNANSWERED_MAX};
 use tracing::{Instrument, debug_span};
 
 use super::{App, ErrorResponse, error_response, ok, read};
@@ -212,11 +212,11 @@ fn in_session(session: SessionRequest) -> Result<Request, ErrorResponse> {
     })
 }
 
-fn bytes(text: &str) -> raftlab_replica::kv::Bytes {
+fn bytes(text: &str) -> raftlab_replica::store::Bytes {
     text.into()
 }
 
 /// Converts a value to text. Clients can only write text over HTTP.
-fn text(bytes: &raftlab_replica::kv::Bytes) -> String {
+fn text(bytes: &raftlab_replica::store::Bytes) -> String {
     String::from_utf8_lossy(&bytes.0).into_owned()
 }

@@ -8,10 +8,10 @@ use axum::http::HeaderMap;
 use axum::response::Response;
 use raftlab_core::{Change, Index, ServerId};
 use raftlab_replica::api::{Code, MemberRequest};
-use raftlab_replica::metrics::members;
-use raftlab_replica::peers::{Address, server_name};
+use raftlab_replica::network::peers::{Address, server_name};
 use raftlab_replica::replica::{Reply, Request};
-use raftlab_replica::status::Status;
+use raftlab_replica::telemetry::metrics::members;
+use raftlab_replica::telemetry::status::Status;
 
 use super::views::bearer_token;
 use super::{App, ErrorResponse, error_response, ok, read};

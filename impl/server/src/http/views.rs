@@ -8,8 +8,8 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use raftlab_core::Time;
 use raftlab_replica::api::{ChaosDocument, Code};
-use raftlab_replica::chaos::ChaosRequest;
-use raftlab_replica::metrics;
+use raftlab_replica::faults::chaos::ChaosRequest;
+use raftlab_replica::telemetry::metrics;
 
 use super::{App, ErrorResponse, error_response, ok, read};
 use crate::process::{ChaosError, Shared};

@@ -18,11 +18,11 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use raftlab_core::{Batch, Input as CoreInput, Span, Time, Timer};
-use raftlab_replica::chaos::Fault;
-use raftlab_replica::clock::{Clock, TRUE_RATE_PPM};
-use raftlab_replica::journal::Journal;
+use raftlab_replica::faults::chaos::Fault;
+use raftlab_replica::faults::clock::{Clock, TRUE_RATE_PPM};
 use raftlab_replica::replica::{Output, Replica, ReplicaInput, RequestId};
-use raftlab_replica::status::Status;
+use raftlab_replica::telemetry::journal::Journal;
+use raftlab_replica::telemetry::status::Status;
 use tracing::trace_span;
 
 use super::disk_thread::{self, Log};

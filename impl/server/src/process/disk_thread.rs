@@ -5,8 +5,8 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use raftlab_core::{Batch, Write};
-use raftlab_replica::disk::Directory;
-use raftlab_replica::wal::{Wal, WriteError};
+use raftlab_replica::storage::disk::Directory;
+use raftlab_replica::storage::wal::{Wal, WriteError};
 
 use super::inputs::Inputs;
 use super::shared::Shared;

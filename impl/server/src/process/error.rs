@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 
 use raftlab_common::{DURATION_MAX, Failure};
 use raftlab_core::ServerId;
-use raftlab_replica::amnesia::{Amnesia, GuardError};
-use raftlab_replica::endpoint::OtherCluster;
-use raftlab_replica::kv::RestoreError;
-use raftlab_replica::peers::PeersError;
-use raftlab_replica::snapshots::JobError;
-use raftlab_replica::wal::{OpenError, WriteError};
-use raftlab_replica::wire::KeyError;
+use raftlab_replica::network::endpoint::OtherCluster;
+use raftlab_replica::network::peers::PeersError;
+use raftlab_replica::network::wire::KeyError;
+use raftlab_replica::storage::amnesia::{Amnesia, GuardError};
+use raftlab_replica::storage::snapshots::JobError;
+use raftlab_replica::storage::wal::{OpenError, WriteError};
+use raftlab_replica::store::RestoreError;
 
 /// Advice for a server whose data is gone for good.
 const REPLACE: &str = "remove this server from the cluster, and add an empty one under a new name";

@@ -7,7 +7,7 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
-use raftlab_replica::disk::replace_file;
+use raftlab_replica::storage::disk::replace_file;
 
 use super::StartError;
 

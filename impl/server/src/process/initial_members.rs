@@ -10,8 +10,8 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use raftlab_core::Config;
-use raftlab_replica::disk::{Directory, replace_file};
-use raftlab_replica::wal;
+use raftlab_replica::storage::disk::{Directory, replace_file};
+use raftlab_replica::storage::wal;
 
 use super::{Options, StartError};
 

@@ -1,8 +1,8 @@
 //! Log lines about datagrams that are ignored, and about peers whose settings differ.
 
 use raftlab_core::ServerId;
-use raftlab_replica::endpoint::Notice;
-use raftlab_replica::wire::{Dropped, VERSION};
+use raftlab_replica::network::endpoint::Notice;
+use raftlab_replica::network::wire::{Dropped, VERSION};
 use tracing::{info, warn};
 
 /// Logs a notice of the server `own`.

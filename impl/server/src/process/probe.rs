@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use raftlab_core::Timing;
-use raftlab_replica::disk::{Disk, File};
+use raftlab_replica::storage::disk::{Disk, File};
 use tracing::{debug, warn};
 
 /// Maximum number of syncs to measure.

@@ -4,8 +4,8 @@ use std::path::Path;
 use std::{fs, io};
 
 use raftlab_common::format::size;
-use raftlab_replica::disk::{Directory, Disk};
-use raftlab_replica::quota::Quota;
+use raftlab_replica::storage::disk::{Directory, Disk};
+use raftlab_replica::store::quota::Quota;
 use tracing::warn;
 
 use super::{Options, StartError, incarnation};

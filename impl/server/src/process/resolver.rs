@@ -11,7 +11,7 @@ use std::thread;
 use std::time::Duration;
 
 use raftlab_core::ServerId;
-use raftlab_replica::peers::HostPort;
+use raftlab_replica::network::peers::HostPort;
 use tracing::{info, warn};
 
 use super::transport::Port;

@@ -9,13 +9,13 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use parking_lot::{Mutex, MutexGuard};
 use raftlab_common::micros;
 use raftlab_core::{ServerId, Term, Time};
-use raftlab_replica::chaos::{FaultCounters, Links};
-use raftlab_replica::disk::SharedDiskFault;
-use raftlab_replica::endpoint::Endpoint;
-use raftlab_replica::event::{Event, EventKind};
-use raftlab_replica::status::Status;
-use raftlab_replica::syncs::SyncDurations;
-use raftlab_replica::traffic::Traffic;
+use raftlab_replica::faults::chaos::{FaultCounters, Links};
+use raftlab_replica::network::endpoint::Endpoint;
+use raftlab_replica::storage::disk::SharedDiskFault;
+use raftlab_replica::telemetry::event::{Event, EventKind};
+use raftlab_replica::telemetry::status::Status;
+use raftlab_replica::telemetry::syncs::SyncDurations;
+use raftlab_replica::telemetry::traffic::Traffic;
 use tokio::sync::broadcast;
 
 /// Number of events that a reader may lag behind before it misses some.

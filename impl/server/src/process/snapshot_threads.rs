@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::{self, JoinHandle};
 
-use raftlab_replica::disk::Directory;
-use raftlab_replica::snapshots::{Done, Job, Snapshots};
+use raftlab_replica::storage::disk::Directory;
+use raftlab_replica::storage::snapshots::{Done, Job, Snapshots};
 
 use super::Input;
 use super::inputs::Inputs;

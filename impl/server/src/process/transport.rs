@@ -8,10 +8,10 @@ use std::time::Duration;
 use parking_lot::{Condvar, Mutex};
 use raftlab_common::micros;
 use raftlab_core::{ServerId, Span, Time};
-use raftlab_replica::chaos::Delivery;
-use raftlab_replica::endpoint::{Datagram, Effects, Endpoint};
-use raftlab_replica::queue::Queue;
-use raftlab_replica::wire::{Codec, DATAGRAM_BYTES_MAX, Dropped, Received};
+use raftlab_replica::faults::chaos::Delivery;
+use raftlab_replica::faults::queue::Queue;
+use raftlab_replica::network::endpoint::{Datagram, Effects, Endpoint};
+use raftlab_replica::network::wire::{Codec, DATAGRAM_BYTES_MAX, Dropped, Received};
 use tracing::warn;
 
 use super::inputs::Inputs;

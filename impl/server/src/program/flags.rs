@@ -11,10 +11,10 @@ use clap::{
 };
 use raftlab_common::Failure;
 use raftlab_core::{Config, ServerId, Voters};
-use raftlab_replica::peers::{Address, HostPort, Peers, server_name};
-use raftlab_replica::protocol::{FLAGS, Protocol};
-use raftlab_replica::quota::Quota;
-use raftlab_replica::wire::{Key, cluster_id};
+use raftlab_replica::network::peers::{Address, HostPort, Peers, server_name};
+use raftlab_replica::network::wire::{Key, cluster_id};
+use raftlab_replica::replica::protocol::{FLAGS, Protocol};
+use raftlab_replica::store::quota::Quota;
 use tracing_subscriber::filter::Targets;
 
 use crate::http::CONNECTIONS_MAX;

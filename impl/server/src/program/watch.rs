@@ -5,8 +5,8 @@ use std::time::Duration;
 use std::{fs, thread};
 
 use raftlab_core::ServerId;
-use raftlab_replica::disk::replace_file;
-use raftlab_replica::peers::{Address, AddressBook, Peers};
+use raftlab_replica::network::peers::{Address, AddressBook, Peers};
+use raftlab_replica::storage::disk::replace_file;
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 

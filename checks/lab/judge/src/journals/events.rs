@@ -13,7 +13,7 @@ use raftlab_core::{
     Answer, AppendResult, Body, Change, Command, Entry, Index, Input, Payload, Raft, ServerId,
     Timer,
 };
-use raftlab_replica::kv::{self, Operation};
+use raftlab_replica::store::{self, Operation};
 use raftlab_traces::explain::{self, Reason};
 use raftlab_traces::stream;
 use raftlab_viewer::stream::{
@@ -568,7 +568,7 @@ fn has_named(message: &raftlab_core::Message) -> bool {
 
 /// Returns whether a command is a client's write that is not from a load generator, judging by its key.
 fn is_named(command: &Command) -> bool {
-    let Ok(kv::Command::Execute { operation, .. }) = kv::Command::decode(command) else {
+    let Ok(store::Command::Execute { operation, .. }) = store::Command::decode(command) else {
         return false;
     };
     !is_generated(&operation.key().0)
@@ -641,22 +641,22 @@ fn describe(
 
 /// Explains why the leader `id` proposes a command that no client has sent. Returns `None` for a client's command.
 fn explain_own_entry(id: ServerId, command: &Command) -> Option<Reason> {
-    Some(match kv::Command::decode(command).ok()? {
-        kv::Command::Open | kv::Command::Execute { .. } => return None,
-        kv::Command::Found(_) => Reason::plain(
+    Some(match store::Command::decode(command).ok()? {
+        store::Command::Open | store::Command::Execute { .. } => return None,
+        store::Command::Found(_) => Reason::plain(
             format_args!("{id} gives the cluster an id"),
             "servers and clients must be able to tell it from any other cluster",
         ),
-        kv::Command::Note { server, .. }
-        | kv::Command::Prepare(kv::MemberChange::Add(server, _)) => Reason::plain(
+        store::Command::Note { server, .. }
+        | store::Command::Prepare(store::MemberChange::Add(server, _)) => Reason::plain(
             format_args!("{id} puts the address of {server} into the log"),
             format_args!("every server must be able to reach {server}"),
         ),
-        kv::Command::Prepare(kv::MemberChange::Remove(server)) => Reason::plain(
+        store::Command::Prepare(store::MemberChange::Remove(server)) => Reason::plain(
             format_args!("{id} retires the name {server}"),
             "a late message from a removed server must never count for a new one",
         ),
-        kv::Command::Probe(learner) => Reason::citing(
+        store::Command::Probe(learner) => Reason::citing(
             "D 4.2.1",
             format_args!("{id} sends a probe"),
             format_args!("{learner} must show that it keeps up before it gets a vote"),
@@ -684,8 +684,8 @@ fn state_of(server: &model::Server) -> ServerState {
             return false;
         };
         matches!(
-            kv::Command::decode(command),
-            Ok(kv::Command::Execute { .. })
+            store::Command::decode(command),
+            Ok(store::Command::Execute { .. })
         ) && !is_named(command)
     };
 
@@ -742,7 +742,7 @@ pub fn readable(text: String) -> String {
             .filter_map(|index| u8::from_str_radix(&hex[2 * index..][..2], 16).ok())
             .collect();
 
-        match kv::Command::decode(&Command(bytes.into())) {
+        match store::Command::decode(&Command(bytes.into())) {
             Ok(command) => result.push_str(&command_text(&command)),
             Err(_) => result.extend(["0x", hex]),
         }
@@ -753,32 +753,32 @@ pub fn readable(text: String) -> String {
 
 /// Returns the kind of a command, and its text, such as `x=1`.
 pub fn describe_command(command: &Command) -> (EntryKind, String) {
-    match kv::Command::decode(command) {
-        Ok(open @ kv::Command::Open) => (EntryKind::Session, command_text(&open)),
+    match store::Command::decode(command) {
+        Ok(open @ store::Command::Open) => (EntryKind::Session, command_text(&open)),
         Ok(decoded) if is_named(command) => (EntryKind::Command, command_text(&decoded)),
-        Ok(write @ kv::Command::Execute { .. }) => (EntryKind::Routine, command_text(&write)),
+        Ok(write @ store::Command::Execute { .. }) => (EntryKind::Routine, command_text(&write)),
         Ok(decoded) => (EntryKind::Bookkeeping, command_text(&decoded)),
         Err(_) => (EntryKind::Command, command.to_string()),
     }
 }
 
-fn command_text(command: &kv::Command) -> String {
+fn command_text(command: &store::Command) -> String {
     const SHOWN_BYTES_MAX: usize = 64;
-    let text = |bytes: &kv::Bytes| match bytes.0.split_at_checked(SHOWN_BYTES_MAX) {
+    let text = |bytes: &store::Bytes| match bytes.0.split_at_checked(SHOWN_BYTES_MAX) {
         Some((shown, [_, ..])) => format!("{}…", String::from_utf8_lossy(shown)),
         _ => String::from_utf8_lossy(&bytes.0).into_owned(),
     };
 
     match command {
-        kv::Command::Open => "session".to_string(),
-        kv::Command::Probe(learner) => format!("probe-{learner}"),
-        kv::Command::Found(_) => "founding-id".to_string(),
-        kv::Command::Note { server, .. }
-        | kv::Command::Prepare(kv::MemberChange::Add(server, _)) => {
+        store::Command::Open => "session".to_string(),
+        store::Command::Probe(learner) => format!("probe-{learner}"),
+        store::Command::Found(_) => "founding-id".to_string(),
+        store::Command::Note { server, .. }
+        | store::Command::Prepare(store::MemberChange::Add(server, _)) => {
             format!("address-of-{server}")
         }
-        kv::Command::Prepare(kv::MemberChange::Remove(server)) => format!("retire-{server}"),
-        kv::Command::Execute { operation, .. } => match operation {
+        store::Command::Prepare(store::MemberChange::Remove(server)) => format!("retire-{server}"),
+        store::Command::Execute { operation, .. } => match operation {
             Operation::Put { key, value } => format!("{}={}", text(key), text(value)),
             Operation::Delete { key } => format!("delete-{}", text(key)),
             Operation::CompareAndSwap { key, value, .. } => {

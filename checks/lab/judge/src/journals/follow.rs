@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::path::PathBuf;
 
 use raftlab_core::ServerId;
-use raftlab_replica::journal::Reader;
+use raftlab_replica::telemetry::journal::Reader;
 use raftlab_viewer::stream::Event;
 
 use super::read::{self, ServerJournals, Source};

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::slice;
 
 use raftlab_core::ServerId;
-use raftlab_replica::journal::{self, Kind, ReadError, Reader, Record};
+use raftlab_replica::telemetry::journal::{self, Kind, ReadError, Reader, Record};
 
 use super::report::{ReplayFinding, refused};
 use super::{Journals, Options};

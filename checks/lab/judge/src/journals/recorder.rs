@@ -8,9 +8,9 @@ use std::{io, mem};
 
 use parking_lot::Mutex;
 use raftlab_core::{Body, Config, DiskIo, Durable, Effects, Input, Raft, Rule, ServerId, Time};
-use raftlab_replica::journal::{CoreConfig, CoreStart, Journal, Record, RecordedInput};
 use raftlab_replica::replica::Observer;
-use raftlab_replica::wal::Identity;
+use raftlab_replica::storage::wal::Identity;
+use raftlab_replica::telemetry::journal::{CoreConfig, CoreStart, Journal, Record, RecordedInput};
 
 use super::Journals;
 

@@ -8,7 +8,7 @@ use raftlab_common::Verdict;
 use raftlab_core::{
     Config, Driver, Durable, Index, Input, Membership, Message, Raft, ServerId, Span, Voters,
 };
-use raftlab_replica::journal::{CoreStart, Record, RecordedInput};
+use raftlab_replica::telemetry::journal::{CoreStart, Record, RecordedInput};
 use raftlab_viewer::stream::Event;
 
 use super::applied_log::AppliedLog;

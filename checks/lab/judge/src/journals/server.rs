@@ -14,8 +14,8 @@ use raftlab_core::{
     Answer, Apply, Batch, Body, Config, Driver, Durable, Effects, Index, Input, Message, Options,
     Part, Raft, ServerId, Snapshot, Time, Timer, Voters, Write,
 };
-use raftlab_replica::journal::{CoreStart, RecordedInput, StepDigest};
-use raftlab_replica::kv::Store;
+use raftlab_replica::store::Store;
+use raftlab_replica::telemetry::journal::{CoreStart, RecordedInput, StepDigest};
 
 use super::properties::PropertyChecks;
 use super::state_machine::StateMachine;

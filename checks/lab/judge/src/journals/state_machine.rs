@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use raftlab_actors::CheckResult;
 use raftlab_core::{Entry, LogId, Membership, ServerId, Snapshot};
-use raftlab_replica::kv::{Store, Summary};
+use raftlab_replica::store::{Store, Summary};
 
 use super::applied_log::fingerprint;
 use super::figures::Digest;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashSet};
 
 use raftlab_core::{Entry, Payload, Sequence, SessionId};
-use raftlab_replica::kv::{Applied, Bytes, Command, Operation, Response, Store};
+use raftlab_replica::store::{Applied, Bytes, Command, Operation, Response, Store};
 
 use crate::history::LoggedWrite;
 

@@ -12,8 +12,8 @@ use raftlab_core::{
     Config, Durable, Features, Input, Message, ReadId, ServerId, Time, Timer, Voters,
 };
 use raftlab_judge::journals::{Journals, Options, judge};
-use raftlab_replica::journal::Reader;
-use raftlab_replica::kv::{Command, Operation};
+use raftlab_replica::store::{Command, Operation};
+use raftlab_replica::telemetry::journal::Reader;
 
 use crate::recorded_driver::RecordedDriver;
 

@@ -9,8 +9,8 @@ use raftlab_core::{
 };
 use raftlab_judge::journals::run::Run;
 use raftlab_judge::journals::{Journals, Options};
-use raftlab_replica::journal::{CoreConfig, CoreStart, Record, StepDigest};
-use raftlab_replica::kv::{Store, Summary};
+use raftlab_replica::store::{Store, Summary};
+use raftlab_replica::telemetry::journal::{CoreConfig, CoreStart, Record, StepDigest};
 use raftlab_testing::wording;
 
 const N1: ServerId = ServerId(1);

@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::Path;
 
-use raftlab_replica::journal::{RecordedInput, StepDigest};
+use raftlab_replica::telemetry::journal::{RecordedInput, StepDigest};
 
 const FILE_HEAD: usize = 72;
 const HEAD: usize = 12;

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use raftlab_common::Verdict;
 use raftlab_judge::journals::{FindingKind, Journals, Options, Report, judge};
-use raftlab_replica::kv::{Command, Operation};
 use raftlab_replica::replica::Request;
+use raftlab_replica::store::{Command, Operation};
 
 pub const MS: u64 = 1000;
 

@@ -11,11 +11,11 @@ use raftlab_core::{
     Config, DiskIo, Durable, Input, Limits, Message, Rule, ServerId, Span, Time, Timing, Voters,
 };
 use raftlab_judge::journals::{IncarnationId, Options, Report};
-use raftlab_replica::disk::MemoryDisk;
-use raftlab_replica::journal::Journal;
 use raftlab_replica::replica::{Replica, ReplicaInput, Request, RequestId, Settings};
-use raftlab_replica::snapshots::{self, Done, Job, Snapshots};
-use raftlab_replica::wal::Identity;
+use raftlab_replica::storage::disk::MemoryDisk;
+use raftlab_replica::storage::snapshots::{self, Done, Job, Snapshots};
+use raftlab_replica::storage::wal::Identity;
+use raftlab_replica::telemetry::journal::Journal;
 
 use super::helpers::{MS, put, validate};
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use raftlab_core::{Config, Durable, Input, Rule, ServerId, Time, Timer, Voters};
 use raftlab_judge::journals::{self, Options, Recorder, Report, judge};
-use raftlab_replica::journal::{Reader, Record, named};
+use raftlab_replica::telemetry::journal::{Reader, Record, named};
 use raftlab_testing::wording;
 
 use super::helpers::{

@@ -8,8 +8,8 @@ use raftlab_core::{
 use raftlab_judge::journals::applied_log::AppliedLog;
 use raftlab_judge::journals::properties::{CheckedProperty, MOMENTS, PropertyChecks, When};
 use raftlab_judge::journals::server::ReplayedServer;
-use raftlab_replica::journal::{CoreConfig, CoreStart, StepDigest};
-use raftlab_replica::kv::Store;
+use raftlab_replica::store::Store;
+use raftlab_replica::telemetry::journal::{CoreConfig, CoreStart, StepDigest};
 use raftlab_testing::wording;
 
 #[test]

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 
 use raftlab_core::{Body, Durable, Input, Lease, Message, Part, ReadMode, ServerId, Span, Term};
 use raftlab_judge::journals::{Options, Report};
-use raftlab_replica::journal::{CoreConfig, StepDigest};
 use raftlab_replica::replica::ReplicaInput;
-use raftlab_replica::snapshots::SnapshotInput;
+use raftlab_replica::storage::snapshots::SnapshotInput;
+use raftlab_replica::telemetry::journal::{CoreConfig, StepDigest};
 
 use super::forge::Forged;
 use super::helpers::{

@@ -7,8 +7,8 @@ use raftlab_core::ServerId;
 use raftlab_monitoring::majority_heard_ms_ago;
 use raftlab_replica::api::Standing;
 use raftlab_replica::api::StatusDocument;
-use raftlab_replica::peers::server_name;
-use raftlab_replica::role::Role;
+use raftlab_replica::network::peers::server_name;
+use raftlab_replica::telemetry::role::Role;
 
 /// Status of each running server; `None` if it does not answer.
 #[derive(Clone, Debug, Default)]

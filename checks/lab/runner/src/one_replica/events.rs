@@ -7,11 +7,11 @@ use raftlab_core::{
     Payload, Raft, ReadMode, Request as InSession, Sequence, ServerId, Span, Term, Timing, Voters,
 };
 use raftlab_engine::walk::Rng;
-use raftlab_replica::disk::Fault;
-use raftlab_replica::kv::{Bytes, Command, FoundingId, MemberChange, Operation, Store};
-use raftlab_replica::quota::Quota;
 use raftlab_replica::replica::{ReplicaLimits, Request, Settings};
-use raftlab_replica::wal::Damage;
+use raftlab_replica::storage::disk::Fault;
+use raftlab_replica::storage::wal::Damage;
+use raftlab_replica::store::quota::Quota;
+use raftlab_replica::store::{Bytes, Command, FoundingId, MemberChange, Operation, Store};
 use raftlab_sim::host::HostSettings;
 use raftlab_sim::lone::{ArrivingChunk, Event, LoneReplica, LoneSettings, Thread};
 use raftlab_sim::server::address_of;

@@ -2,8 +2,8 @@
 
 use raftlab_core::{AppendResult, Body, Effects, Index, Payload, Write};
 use raftlab_replica::replica::Replica;
-use raftlab_replica::role::Role;
-use raftlab_replica::snapshots::SnapshotInput;
+use raftlab_replica::storage::snapshots::SnapshotInput;
+use raftlab_replica::telemetry::role::Role;
 use raftlab_sim::lone::{Event, LoneReplica};
 use raftlab_suites::one_server::sample::{PROMISE_WITNESS, is_promise_witness};
 

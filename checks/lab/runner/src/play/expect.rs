@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use raftlab_core::ServerId;
 use raftlab_replica::api::{Standing, StatusDocument};
-use raftlab_replica::role::Role;
+use raftlab_replica::telemetry::role::Role;
 use raftlab_scenario::{Expect, Expected, ExpectedOutcome};
 use raftlab_workload::operation::Outcome;
 

@@ -3,7 +3,7 @@
 use raftlab_common::micros;
 use raftlab_core::ServerId;
 use raftlab_monitoring::Span;
-use raftlab_replica::chaos::{DiskFault, LinkFault};
+use raftlab_replica::faults::chaos::{DiskFault, LinkFault};
 use raftlab_scenario::{Fault, Injection};
 
 use super::{Change, ChangeKind, Record, ServerFailure};

@@ -10,7 +10,7 @@ use raftlab_common::Failure;
 use raftlab_core::ServerId;
 use raftlab_monitoring::Second;
 use raftlab_replica::api::Consistency;
-use raftlab_replica::syncs::percentile;
+use raftlab_replica::telemetry::syncs::percentile;
 use raftlab_scenario::Load;
 use raftlab_workload::load::{Mix, Plan, Report};
 use raftlab_workload::operation::{Action, Operation, Outcome};

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use raftlab_core::ServerId;
-use raftlab_replica::chaos::FaultCount;
+use raftlab_replica::faults::chaos::FaultCount;
 
 /// Counts by the name of the fault.
 type Counts = BTreeMap<String, u64>;

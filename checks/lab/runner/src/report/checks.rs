@@ -7,7 +7,7 @@ use raftlab_common::{Verdict, micros};
 use raftlab_judge::history::HistoryReport;
 use raftlab_judge::journals::brief;
 use raftlab_monitoring::{Monitoring, Sample};
-use raftlab_replica::role::Role;
+use raftlab_replica::telemetry::role::Role;
 
 use super::{Analysis, Check, CheckResult, Replay, excuses};
 use crate::record::{Change, Fact, Record, Samples, ServerFailure};

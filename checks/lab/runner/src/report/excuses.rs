@@ -1,8 +1,8 @@
 //! Expected failures under injected faults. Any other failure of a server is an error.
 
 use raftlab_monitoring::{EventLine, Monitoring, Sample};
-use raftlab_replica::event::EventKind;
-use raftlab_replica::wal::Damage;
+use raftlab_replica::storage::wal::Damage;
+use raftlab_replica::telemetry::event::EventKind;
 use raftlab_scenario::{DataFault, Fault};
 
 use super::Analysis;

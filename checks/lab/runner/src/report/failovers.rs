@@ -6,7 +6,7 @@
 use raftlab_common::format::float;
 use raftlab_monitoring::EventLine;
 use raftlab_monitoring::roles::Leadership;
-use raftlab_replica::role::{Role, RoleReason};
+use raftlab_replica::telemetry::role::{Role, RoleReason};
 use raftlab_scenario::Fault;
 use serde::Serialize;
 

@@ -3,7 +3,7 @@
 
 use raftlab_common::format::{duration, grouped, latency, seconds};
 use raftlab_monitoring::roles::{Leadership, leader_at};
-use raftlab_replica::event::EventKind;
+use raftlab_replica::telemetry::event::EventKind;
 use raftlab_scenario::{Command, Expect, Expected, ExpectedOutcome, Fault, Proposal};
 use raftlab_viewer::stream::Kind;
 use raftlab_workload::operation::Action;

@@ -6,9 +6,9 @@ use std::sync::atomic::Ordering;
 use raftlab_core::{ServerId, Time};
 use raftlab_judge::journals::Recorder;
 use raftlab_monitoring::{EventLine, Sample};
-use raftlab_replica::event::EventKind;
-use raftlab_replica::metrics::{self, Metrics};
-use raftlab_replica::peers::server_name;
+use raftlab_replica::network::peers::server_name;
+use raftlab_replica::telemetry::event::EventKind;
+use raftlab_replica::telemetry::metrics::{self, Metrics};
 use raftlab_sim::{ClientId, ClientResponse, FinishedRequest, Simulation, Violation};
 use raftlab_workload::operation::Outcome;
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use raftlab_actors::{HostBug, Weakening};
 use raftlab_common::Failure;
 use raftlab_core::{Body, Message, Raft, Role, Round, ServerId, Span, Write};
-use raftlab_replica::kv::Command;
 use raftlab_replica::replica::Request;
+use raftlab_replica::store::Command;
 use raftlab_sim::{Flaw, HostBugs, Simulation};
 use raftlab_traces::gallery::Counterexample;
 

@@ -2,8 +2,8 @@
 
 use raftlab_common::{Failure, micros};
 use raftlab_core::{ServerId, Span};
-use raftlab_replica::chaos::{Direction, DiskFault, LinkFault};
-use raftlab_replica::wal::Damage;
+use raftlab_replica::faults::chaos::{Direction, DiskFault, LinkFault};
+use raftlab_replica::storage::wal::Damage;
 use raftlab_scenario::{DataFault, Injection, Proposal};
 use raftlab_sim::{ClientId, JoinMode, Simulation};
 

@@ -6,10 +6,10 @@ use raftlab_actors::Weakening;
 use raftlab_common::suggest::similar;
 use raftlab_common::{Failure, duration, micros, size};
 use raftlab_core::{Features, Limits, Rule, Span, Time};
-use raftlab_replica::kv::SESSIONS_MAX;
-use raftlab_replica::protocol::{FLAGS, Protocol, parse};
+use raftlab_replica::network::wire;
 use raftlab_replica::replica::ReplicaLimits;
-use raftlab_replica::wire;
+use raftlab_replica::replica::protocol::{FLAGS, Protocol, parse};
+use raftlab_replica::store::SESSIONS_MAX;
 use raftlab_sim::{Bandwidth, Durations, Latency, Spec};
 use raftlab_traces::gallery;
 

@@ -2,7 +2,7 @@
 
 use raftlab_core::{ServerId, Span};
 use raftlab_judge::history::{Action, Operation, Outcome};
-use raftlab_replica::kv::{Bytes, Operation as Write, Response};
+use raftlab_replica::store::{Bytes, Operation as Write, Response};
 use raftlab_sim::{
     ClientId, ClientOptions, ClientRequest, ClientResponse, FinishedRequest, Simulation,
 };

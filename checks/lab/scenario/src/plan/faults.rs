@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use raftlab_common::format::float;
 use raftlab_core::ServerId;
-use raftlab_replica::chaos::{DiskFault, LinkFault};
-use raftlab_replica::wal::Damage;
+use raftlab_replica::faults::chaos::{DiskFault, LinkFault};
+use raftlab_replica::storage::wal::Damage;
 
 use super::random::Random;
 use crate::words::NAME_MAX;

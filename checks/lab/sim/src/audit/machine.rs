@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, VecDeque};
 
 use raftlab_core::{Index, LogId, Snapshot};
 use raftlab_replica::audit::{AuditResult, equal, within};
-use raftlab_replica::kv::{Bytes, Pair, Store};
 use raftlab_replica::replica::{Counters, Output, Replica, Reply};
-use raftlab_replica::snapshots::Job;
+use raftlab_replica::storage::snapshots::Job;
+use raftlab_replica::store::{Bytes, Pair, Store};
 
 use super::core_steps::Committed;
 

@@ -1,10 +1,10 @@
-//! The decisions of the [quota](raftlab_replica::quota), computed from the entries of the log instead of running totals.
+//! The decisions of the [quota](raftlab_replica::store::quota), computed from the entries of the log instead of running totals.
 
 use raftlab_core::{Change, Index, ReadMode};
 use raftlab_replica::audit::log_bytes;
-use raftlab_replica::kv::Command;
-use raftlab_replica::quota::{Exceeded, Quota};
 use raftlab_replica::replica::{Replica, Reply, Request};
+use raftlab_replica::store::Command;
+use raftlab_replica::store::quota::{Exceeded, Quota};
 
 /// Returns the reply with which a server must refuse a request for lack of space, if it must, and its limits are small.
 pub fn refusal(request: &Request, replica: &Replica) -> Option<Reply> {

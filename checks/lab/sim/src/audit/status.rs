@@ -6,12 +6,12 @@ use std::sync::Arc;
 use raftlab_core::{Payload, Role as CoreRole, ServerId, Time};
 use raftlab_replica::api::{Standing, StatusDocument};
 use raftlab_replica::audit::{AuditResult, equal};
-use raftlab_replica::event::EventKind;
-use raftlab_replica::metrics::{self, Metrics};
-use raftlab_replica::peers::Peers;
+use raftlab_replica::network::peers::Peers;
 use raftlab_replica::replica::Replica;
-use raftlab_replica::role::{Role, RoleReason};
-use raftlab_replica::status::Status;
+use raftlab_replica::telemetry::event::EventKind;
+use raftlab_replica::telemetry::metrics::{self, Metrics};
+use raftlab_replica::telemetry::role::{Role, RoleReason};
+use raftlab_replica::telemetry::status::Status;
 
 /// Compares a status with the replica that it describes. Readiness and the named leader also depend on other servers, and
 /// have their definitions in [`contacts`](crate::contacts).

@@ -2,7 +2,7 @@
 
 use raftlab_core::{Input, Time};
 use raftlab_replica::replica::ReplicaInput;
-use raftlab_replica::status::Status;
+use raftlab_replica::telemetry::status::Status;
 
 use super::Incarnation;
 use crate::host_bugs::Flaw;

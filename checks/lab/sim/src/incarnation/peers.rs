@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use raftlab_core::{Body, Message, ServerId, Time};
-use raftlab_replica::amnesia::Claims;
-use raftlab_replica::peers::Peers;
-use raftlab_replica::wire::Received;
+use raftlab_replica::network::peers::Peers;
+use raftlab_replica::network::wire::Received;
+use raftlab_replica::storage::amnesia::Claims;
 use rand_chacha::ChaCha8Rng;
 
 use super::{Incarnation, Input, receive};

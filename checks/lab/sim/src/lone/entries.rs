@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use raftlab_core::{Entry, Index, Log, LogId, Payload};
-use raftlab_replica::kv::{Command, Operation, Store};
+use raftlab_replica::store::{Command, Operation, Store};
 
 /// A tree of entries, in which each entry has one predecessor.
 #[derive(Debug, Default)]

@@ -4,9 +4,9 @@ use std::ops::ControlFlow;
 
 use raftlab_core::{Body, Chunk, Durable, Index, Input, LogId};
 use raftlab_replica::audit::{AuditResult, equal, equal_durable};
-use raftlab_replica::disk::{Disk, Fault, MemoryDisk};
-use raftlab_replica::snapshots::{Done, Job, SnapshotInput};
-use raftlab_replica::wal::{self, Damage, snapshot_index, snapshot_name};
+use raftlab_replica::storage::disk::{Disk, Fault, MemoryDisk};
+use raftlab_replica::storage::snapshots::{Done, Job, SnapshotInput};
+use raftlab_replica::storage::wal::{self, Damage, snapshot_index, snapshot_name};
 
 use super::{LoneReplica, Thread};
 use crate::contacts::Contacts;

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use raftlab_common::micros;
 use raftlab_core::{ServerId, Span};
-use raftlab_replica::chaos::{Delivery, FaultCounters};
-use raftlab_replica::endpoint::Datagram;
-use raftlab_replica::wire::Content;
+use raftlab_replica::faults::chaos::{Delivery, FaultCounters};
+use raftlab_replica::network::endpoint::Datagram;
+use raftlab_replica::network::wire::Content;
 
 use super::{Scheduled, Simulation};
 use crate::incarnation::Arrived;

@@ -1,11 +1,11 @@
 //! Fault injection: crashes, pauses, and faulty links, disks and clocks.
 
 use raftlab_core::{ServerId, Span, Timer};
-use raftlab_replica::chaos::{Direction, DiskFault, Fault, LinkFault};
-use raftlab_replica::clock::TRUE_RATE_PPM;
-use raftlab_replica::disk::{self, MemoryDisk};
+use raftlab_replica::faults::chaos::{Direction, DiskFault, Fault, LinkFault};
+use raftlab_replica::faults::clock::TRUE_RATE_PPM;
 use raftlab_replica::replica::ReplicaInput;
-use raftlab_replica::wal::Damage;
+use raftlab_replica::storage::disk::{self, MemoryDisk};
+use raftlab_replica::storage::wal::Damage;
 use rand_chacha::rand_core::RngCore;
 
 use super::{Scheduled, Simulation};

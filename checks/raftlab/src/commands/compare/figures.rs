@@ -4,7 +4,7 @@ use std::fmt;
 
 use raftlab_common::format::{duration, float, grouped};
 use raftlab_monitoring::EventLine;
-use raftlab_replica::event::EventKind;
+use raftlab_replica::telemetry::event::EventKind;
 use raftlab_runner::{Record, Report, Verdict};
 use raftlab_workload::operation::{Operation, Outcome};
 

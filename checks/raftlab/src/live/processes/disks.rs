@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use fs_err as fs;
 use raftlab_common::{Failure, os};
-use raftlab_replica::disk::{Directory, LOCK, PROFILE};
-use raftlab_replica::wal::Damage;
+use raftlab_replica::storage::disk::{Directory, LOCK, PROFILE};
+use raftlab_replica::storage::wal::Damage;
 
 use raftlab_scenario::DataFault;
 

@@ -21,9 +21,9 @@ use raftlab_core::{Membership, ServerId, Voters};
 use raftlab_judge::history::Outcome;
 use raftlab_monitoring::metrics::{self, Labels};
 use raftlab_replica::api::{Member, Members, PeerStatus, Standing, StatusDocument};
-use raftlab_replica::event::{Event, EventKind};
-use raftlab_replica::peers::server_name;
-use raftlab_replica::role::Role;
+use raftlab_replica::network::peers::server_name;
+use raftlab_replica::telemetry::event::{Event, EventKind};
+use raftlab_replica::telemetry::role::Role;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use raftlab_client::client::ServerHandle;
 use raftlab_common::os;
 use raftlab_core::ServerId;
-use raftlab_replica::event::Event;
+use raftlab_replica::telemetry::event::Event;
 use raftlab_scenario::{Fault, Target};
 
 use futures_util::future::join_all;

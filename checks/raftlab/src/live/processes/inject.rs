@@ -4,7 +4,7 @@ use std::path::Path;
 
 use raftlab_common::Failure;
 use raftlab_core::ServerId;
-use raftlab_replica::wal::Damage;
+use raftlab_replica::storage::wal::Damage;
 
 use super::system::System;
 use super::udp::Udp;

@@ -13,10 +13,10 @@ use raftlab_common::micros;
 use raftlab_common::os::Signal;
 use raftlab_core::ServerId;
 use raftlab_replica::api::Consistency;
-use raftlab_replica::chaos::{
+use raftlab_replica::faults::chaos::{
     Delivery, Direction, DiskFault, Fault as Counter, FaultCounters, Links,
 };
-use raftlab_replica::wal::Damage;
+use raftlab_replica::storage::wal::Damage;
 
 use self::disk::Tracer;
 pub use self::proxy::{listen, source};

@@ -15,10 +15,10 @@ use raftlab_core::ServerId;
 use raftlab_judge::history::Outcome;
 use raftlab_monitoring::metrics;
 use raftlab_replica::api::{Consistency, MemberRequest};
-use raftlab_replica::chaos::{ChaosRequest, LinkFault};
-use raftlab_replica::peers::{Address, Peers};
-use raftlab_replica::wal::segment_number;
-use raftlab_replica::wire::Key;
+use raftlab_replica::faults::chaos::{ChaosRequest, LinkFault};
+use raftlab_replica::network::peers::{Address, Peers};
+use raftlab_replica::network::wire::Key;
+use raftlab_replica::storage::wal::segment_number;
 use raftlab_server::program::Flags;
 
 use self::links::Links;

@@ -5,9 +5,9 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use raftlab_core::{Payload, Request, Sequence, ServerId, SessionId};
-use raftlab_replica::kv::{Bytes, Command, FoundingId, MemberChange, Operation};
-use raftlab_replica::peers::Address;
-use raftlab_replica::wire::COMMAND_BYTES_MAX;
+use raftlab_replica::network::peers::Address;
+use raftlab_replica::network::wire::COMMAND_BYTES_MAX;
+use raftlab_replica::store::{Bytes, Command, FoundingId, MemberChange, Operation};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftlab_core::{Index, LogId, Request, Sequence, ServerId, SessionId};
-use raftlab_replica::kv::{
+use raftlab_replica::network::peers::Address;
+use raftlab_replica::store::{
     Applied, Bytes, Command, FoundingId, MemberChange, Operation, Pair, Response,
 };
-use raftlab_replica::peers::Address;
 
 use super::load::EntryContents;
 

@@ -5,8 +5,8 @@ use std::ops::RangeInclusive;
 
 use raftlab_judge::journals::{Events, Figures};
 use raftlab_monitoring::{EventLine, Sample};
-use raftlab_replica::event::EventKind;
-use raftlab_replica::role::Role;
+use raftlab_replica::telemetry::event::EventKind;
+use raftlab_replica::telemetry::role::Role;
 use raftlab_traces::explain::Reason;
 use raftlab_traces::stream::explained;
 use raftlab_viewer::stream::{

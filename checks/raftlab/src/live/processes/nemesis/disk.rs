@@ -9,7 +9,7 @@ use fs_err as fs;
 use raftlab_common::micros;
 use raftlab_common::{Failure, os};
 use raftlab_core::ServerId;
-use raftlab_replica::chaos::{DiskFault, Fault as Counter};
+use raftlab_replica::faults::chaos::{DiskFault, Fault as Counter};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 use tokio::sync::watch;

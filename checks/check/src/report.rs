@@ -97,7 +97,7 @@ impl Suite {
     }
 
     /// Returns whether a world was stopped by the limit on states, and nothing worse has happened.
-    pub fn has_only_outgrown_the_state_limit(&self) -> bool {
+    pub(crate) fn has_only_outgrown_the_state_limit(&self) -> bool {
         let results = self.results();
         let is_too_large = |result: &&SearchResult| result.report.limit == Some(Limit::States);
         self.verdict() == Verdict::Incomplete

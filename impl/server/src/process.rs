@@ -562,7 +562,7 @@ impl Handle {
     }
 
     /// Tells the server to stop, without waiting for it. A leader first hands over, for at most one election timeout.
-    pub fn hand_over_and_stop(&self) {
+    pub(crate) fn hand_over_and_stop(&self) {
         // This fails only if the server has already ended.
         let _ = self.inputs.send(Input::HandOverAndStop);
     }
@@ -602,7 +602,7 @@ impl Handle {
     /// # Errors
     ///
     /// Returns an error if fault injection is disabled, or the token is not the [cluster's](Key::fault_token).
-    pub fn authorize_fault(&self, token: Option<&str>) -> Result<(), ChaosError> {
+    pub(crate) fn authorize_fault(&self, token: Option<&str>) -> Result<(), ChaosError> {
         let key = self.fault_key.as_ref().ok_or(ChaosError::NotOffered)?;
         if token.is_some_and(|token| key.is_fault_token(token)) {
             Ok(())

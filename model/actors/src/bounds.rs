@@ -303,12 +303,12 @@ impl Bounds {
     }
 
     /// Returns whether a server in this term may start an election.
-    pub fn allows_election_after(&self, term: Term) -> bool {
+    pub(crate) fn allows_election_after(&self, term: Term) -> bool {
         term.0 < self.max_term
     }
 
     /// Returns the features of a server that has restarted.
-    pub fn restart_features(&self) -> Features {
+    pub(crate) fn restart_features(&self) -> Features {
         Features {
             reads: self.restart_reads.unwrap_or(self.features.reads),
             ..self.features
@@ -323,7 +323,7 @@ impl Bounds {
 
     /// Returns an upper bound for the length of any log: one no-op per term, plus all proposals, retries, reads and
     /// changes.
-    pub fn max_index(&self) -> Index {
+    pub(crate) fn max_index(&self) -> Index {
         let client_requests = [
             self.max_proposals,
             self.max_resends,

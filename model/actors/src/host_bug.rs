@@ -170,7 +170,7 @@ impl HostBug {
     }
 
     /// Returns whether this bug sends `message` before the writes that the message depends on are durable.
-    pub fn leaves_early(self, message: &Message) -> bool {
+    pub(crate) fn leaves_early(self, message: &Message) -> bool {
         match self {
             HostBug::RequestVoteBeforeSync => matches!(message.body, Body::RequestVote { .. }),
             HostBug::AckBeforeSync => matches!(message.body, Body::AppendReply { .. }),

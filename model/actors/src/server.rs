@@ -269,7 +269,7 @@ impl Server {
     }
 
     /// Records the current term for all entries that the server has learned to be committed since the last call.
-    pub fn note_committed(&mut self) {
+    pub(crate) fn note_committed(&mut self) {
         let commit = usize::try_from(self.raft().commit().0).unwrap_or(usize::MAX);
         let known = self.ghosts.committed_in.len();
         let count = known.max(commit).max(self.ghosts.applied.len());
@@ -289,7 +289,7 @@ impl Server {
 
     /// Returns the index of the last command that the state machine ever applied, or 0. The client of that command may
     /// have got its response.
-    pub fn last_command(&self) -> Index {
+    pub(crate) fn last_command(&self) -> Index {
         let is_command = |entry: &&Entry| matches!(entry.payload, Payload::Command(_));
         self.ghosts
             .applied

@@ -265,7 +265,7 @@ pub const NEW_SERVER_LED: &Witness = &one("a server that joined later became lea
 });
 
 // Reads and leases.
-pub const READ_ANSWERED: &Witness = &step("a read was answered", answered);
+pub(crate) const READ_ANSWERED: &Witness = &step("a read was answered", answered);
 pub const READ_AFTER_ROUND: &Witness = &step(
     "a read was answered after a heartbeat round",
     |before, after| {
@@ -564,7 +564,7 @@ const fn all(name: &'static str, seen: fn(&[&Server]) -> bool) -> Witness {
 impl Witness {
     /// Returns whether the witness is seen in a step from `before` to `after`. A server that did not act must be the
     /// same `Arc` in both.
-    pub fn is_seen_in(&self, before: &[Arc<Server>], after: &[Arc<Server>]) -> bool {
+    pub(crate) fn is_seen_in(&self, before: &[Arc<Server>], after: &[Arc<Server>]) -> bool {
         if let Seen::Step(seen) = self.seen {
             let mut pairs = before.iter().zip(after);
             return pairs.any(|(old, new)| !Arc::ptr_eq(old, new) && seen(old, new));

@@ -93,7 +93,7 @@ impl<'a> Formula<'a> {
     }
 
     /// Returns the assumptions that the servers have the logs of the picture at the end of a term.
-    pub fn shows_picture(&mut self, term: u64) -> Vec<Lit> {
+    pub(crate) fn shows_picture(&mut self, term: u64) -> Vec<Lit> {
         let roles = self.layer(term).roles.clone();
         let mut assumptions = Vec::new();
         for (server, log) in self.picture.known() {

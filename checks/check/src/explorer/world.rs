@@ -52,7 +52,7 @@ impl World {
     /// # Errors
     ///
     /// If the gallery lacks one of the rules.
-    pub fn of_main_properties() -> Result<Vec<World>, Failure> {
+    pub(crate) fn of_main_properties() -> Result<Vec<World>, Failure> {
         let mut worlds = Vec::new();
         for check in &MAIN_CHECKS {
             let entry = gallery::find(check.rule)?;

@@ -25,7 +25,7 @@ pub struct Election {
 
 impl Election {
     /// Returns whether the winner still led at a time.
-    pub fn leads_at(&self, at: u64) -> bool {
+    pub(crate) fn leads_at(&self, at: u64) -> bool {
         self.at <= at && self.ended_at.is_none_or(|end| end > at)
     }
 }

@@ -67,14 +67,14 @@ impl Moment<'_> {
     }
 
     /// Returns the faults that are over.
-    pub fn ended_faults(&self) -> impl Iterator<Item = &Fault> {
+    pub(crate) fn ended_faults(&self) -> impl Iterator<Item = &Fault> {
         let now = self.event.at;
         let faults = self.observed.stream.faults.iter();
         faults.filter(move |fault| fault.to.is_some_and(|to| to <= now))
     }
 
     /// Returns the time at which a server was first seen with an entry.
-    pub fn append_time(&self, name: &str, entry: &LogEntry) -> Option<u64> {
+    pub(crate) fn append_time(&self, name: &str, entry: &LogEntry) -> Option<u64> {
         let has_entry = |event: &&Event| {
             event
                 .after
@@ -85,13 +85,13 @@ impl Moment<'_> {
         Some(event.at)
     }
 
-    pub fn has_slow_disk(&self, name: &String) -> bool {
+    pub(crate) fn has_slow_disk(&self, name: &String) -> bool {
         self.faults()
             .any(|fault| fault.kind == "disk" && fault.servers.contains(name))
     }
 
     /// Returns the number of running voters with which a server can exchange messages, including itself.
-    pub fn reachable_voters(&self, name: &String) -> usize {
+    pub(crate) fn reachable_voters(&self, name: &String) -> usize {
         let voters = &self.after[name].voters;
         self.running()
             .filter(|(other, _)| voters.contains(other) && !self.is_cut(name, other))
@@ -106,7 +106,7 @@ impl Moment<'_> {
     }
 
     /// Returns the time since which the same links are cut, or `None` if none is.
-    pub fn partition_start(&self) -> Option<u64> {
+    pub(crate) fn partition_start(&self) -> Option<u64> {
         let cuts = self.faults().filter(|fault| !fault.cut.is_empty());
         let last_start = cuts.map(|fault| fault.from).max()?;
 
@@ -131,7 +131,7 @@ impl Moment<'_> {
     }
 
     /// Returns the entry, in the log of `state`, of the last write that has been confirmed by now.
-    pub fn last_confirmed_entry<'s>(&self, state: &'s ServerState) -> Option<&'s LogEntry> {
+    pub(crate) fn last_confirmed_entry<'s>(&self, state: &'s ServerState) -> Option<&'s LogEntry> {
         let mut confirmed = self.observed.confirmed.iter();
         let write = confirmed.rfind(|write| write.at <= self.event.at)?;
         writes(state).rfind(|entry| entry.value == write.command)

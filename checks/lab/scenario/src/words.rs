@@ -120,7 +120,7 @@ impl<'a> Words<'a> {
     }
 
     /// Takes all remaining words.
-    pub fn take_all(&mut self) -> Vec<String> {
+    pub(crate) fn take_all(&mut self) -> Vec<String> {
         self.rest
             .drain(..)
             .map(|word| word.text.to_string())

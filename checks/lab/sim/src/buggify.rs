@@ -37,36 +37,36 @@ impl Rare {
 }
 
 /// The core's thread waits for a processor, and then finds several inputs at once.
-pub const LATE_TURN: Rare = Rare::one_in(100).up_to_ms(10);
+pub(crate) const LATE_TURN: Rare = Rare::one_in(100).up_to_ms(10);
 /// The state machine lags behind commitIndex.
-pub const SLOW_APPLY: Rare = Rare::one_in(500).up_to_ms(500);
+pub(crate) const SLOW_APPLY: Rare = Rare::one_in(500).up_to_ms(500);
 /// A step of taking a snapshot is slow.
-pub const SLOW_SNAPSHOT: Rare = Rare::one_in(3).up_to_ms(5000);
+pub(crate) const SLOW_SNAPSHOT: Rare = Rare::one_in(3).up_to_ms(5000);
 /// Storing a chunk is slow.
-pub const SLOW_CHUNK: Rare = Rare::one_in(20).up_to_ms(1000);
+pub(crate) const SLOW_CHUNK: Rare = Rare::one_in(20).up_to_ms(1000);
 /// Storing the last chunk and loading the snapshot is slow.
-pub const SLOW_LOAD: Rare = Rare::one_in(1).up_to_ms(5000);
+pub(crate) const SLOW_LOAD: Rare = Rare::one_in(1).up_to_ms(5000);
 /// The disk is too full for the server's own snapshot.
-pub const NO_ROOM_FOR_SNAPSHOT: Rare = Rare::one_in(10);
+pub(crate) const NO_ROOM_FOR_SNAPSHOT: Rare = Rare::one_in(10);
 /// The disk is too full for a chunk.
-pub const NO_ROOM_FOR_CHUNK: Rare = Rare::one_in(200);
+pub(crate) const NO_ROOM_FOR_CHUNK: Rare = Rare::one_in(200);
 /// A server begins a snapshot just before a message that changes its log, its members or its term.
-pub const AIMED_SNAPSHOT: Rare = Rare::one_in(2);
+pub(crate) const AIMED_SNAPSHOT: Rare = Rare::one_in(2);
 /// The core gets a message a second time, much later. The endpoint would prevent this and the next two, but Raft must not
 /// depend on that.
-pub const LATE_DUPLICATE: Rare = Rare::one_in(50).up_to_ms(2000);
+pub(crate) const LATE_DUPLICATE: Rare = Rare::one_in(50).up_to_ms(2000);
 /// The core gets a message after later ones.
-pub const LATE_MESSAGE: Rare = Rare::one_in(50).up_to_ms(50);
+pub(crate) const LATE_MESSAGE: Rare = Rare::one_in(50).up_to_ms(50);
 /// The core does not get a message.
-pub const LOST_MESSAGE: Rare = Rare::one_in(200);
+pub(crate) const LOST_MESSAGE: Rare = Rare::one_in(200);
 /// The process or the machine crashes during recovery, and starts again.
-pub const INTERRUPTED_START: Rare = Rare::one_in(3);
+pub(crate) const INTERRUPTED_START: Rare = Rare::one_in(3);
 /// During a write that only appends, a copy of the disk loses power, to test that the server could recover from it.
-pub const TEST_CUT_IN_APPEND: Rare = Rare::one_in(400);
+pub(crate) const TEST_CUT_IN_APPEND: Rare = Rare::one_in(400);
 /// A copy of the disk loses power while a write removes entries and a snapshot is being taken.
-pub const TEST_CUT_IN_SNAPSHOT: Rare = Rare::one_in(1);
+pub(crate) const TEST_CUT_IN_SNAPSHOT: Rare = Rare::one_in(1);
 /// A copy of the disk loses power while a write removes entries, or after old snapshots were deleted.
-pub const TEST_CUT_IN_REMOVAL: Rare = Rare::one_in(8);
+pub(crate) const TEST_CUT_IN_REMOVAL: Rare = Rare::one_in(8);
 
 impl Buggify {
     /// Returns the duration of an event if it happens now. Short durations are more likely than long ones.

@@ -288,7 +288,7 @@ impl Clients {
 
     /// Starts a request that times out after `timeout`, including all retries. A request that the client was still
     /// working on is dropped.
-    pub fn start_request(
+    pub(crate) fn start_request(
         &mut self,
         client: ClientId,
         request: ClientRequest,

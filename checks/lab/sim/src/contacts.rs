@@ -27,7 +27,7 @@ pub struct Contacts {
 
 impl Contacts {
     /// Notes a message that `replica` is about to handle at the time `now`.
-    pub fn note_message(
+    pub(crate) fn note_message(
         &mut self,
         from: ServerId,
         message: &Message,

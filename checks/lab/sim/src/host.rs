@@ -251,7 +251,7 @@ impl Host {
     }
 
     /// Returns whether the writes in progress remove entries, by a snapshot or by a truncation.
-    pub fn removes_entries(&self) -> bool {
+    pub(crate) fn removes_entries(&self) -> bool {
         let is_snapshot = |write: &Write| matches!(write, Write::Snapshot(_));
         self.replaces().is_some() || self.writing().iter().any(is_snapshot)
     }
@@ -342,7 +342,7 @@ impl Host {
     /// # Errors
     ///
     /// If the disk fails. The process must then end.
-    pub fn finish_unsynced(&mut self, now: Time) -> Result<(), WriteError> {
+    pub(crate) fn finish_unsynced(&mut self, now: Time) -> Result<(), WriteError> {
         self.disk.skip_syncs(true);
         let finished = self.finish(now);
         self.disk.skip_syncs(false);
@@ -375,7 +375,7 @@ impl Host {
     }
 
     /// Saves the proof that this server has lost data, before the process ends. If that fails, the process still ends.
-    pub fn save_refusal(&mut self) {
+    pub(crate) fn save_refusal(&mut self) {
         let _ = self.write_with_ids(&[]);
     }
 

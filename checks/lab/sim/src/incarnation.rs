@@ -269,7 +269,7 @@ impl Incarnation {
     }
 
     /// Clears the stall of the write in progress. Returns whether there was one.
-    pub fn end_stall(&mut self) -> bool {
+    pub(crate) fn end_stall(&mut self) -> bool {
         self.writing
             .as_mut()
             .is_some_and(|writing| mem::take(&mut writing.stalls))
@@ -337,7 +337,7 @@ impl Incarnation {
     }
 
     /// Returns the rare moments that a crash would reach now.
-    pub fn moments_of_crash(&self) -> impl Iterator<Item = Moment> {
+    pub(crate) fn moments_of_crash(&self) -> impl Iterator<Item = Moment> {
         let event = moments::CRASH;
         self.snapshot_work
             .iter()
@@ -801,7 +801,7 @@ impl Incarnation {
     }
 
     /// Returns the true time of the server's next work: a timer fires, or a delayed state machine applies entries again.
-    pub fn next_wake(&self, clock: &Clock, now: Time) -> Option<Time> {
+    pub(crate) fn next_wake(&self, clock: &Clock, now: Time) -> Option<Time> {
         if !self.takes_input() {
             return None;
         }

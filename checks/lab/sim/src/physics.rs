@@ -42,7 +42,7 @@ pub struct Durations {
 
 impl Bandwidth {
     /// Returns the time that this many bytes take.
-    pub fn time_for(self, bytes: u64) -> Span {
+    pub(crate) fn time_for(self, bytes: u64) -> Span {
         Span(bytes.saturating_mul(1_000_000).div_ceil(self.0))
     }
 }

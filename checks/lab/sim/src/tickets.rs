@@ -134,7 +134,7 @@ impl Tickets {
 
     /// Notes the entry of a change that has waited for a round, if the core has appended one after `before`. The client's time
     /// limit then begins again at `now`, on the server's clock.
-    pub fn note_change(&mut self, before: LogId, raft: &Raft, now: Time) {
+    pub(crate) fn note_change(&mut self, before: LogId, raft: &Raft, now: Time) {
         let latest_change = raft.log().changes().next_back();
         let Some((index, members)) = latest_change.filter(|(index, _)| *index > before.index)
         else {
@@ -192,7 +192,7 @@ impl Tickets {
     }
 
     /// Returns whether a request has waited for as long as `replica` may let it wait.
-    pub fn is_any_overdue(&self, replica: &Replica, now: Time) -> bool {
+    pub(crate) fn is_any_overdue(&self, replica: &Replica, now: Time) -> bool {
         let Some(oldest) = self.open.values().next() else {
             return false;
         };
@@ -204,7 +204,7 @@ impl Tickets {
     }
 
     /// Returns the waiting clients, each with its attempt.
-    pub fn into_clients(self) -> impl Iterator<Item = (ClientId, u64)> {
+    pub(crate) fn into_clients(self) -> impl Iterator<Item = (ClientId, u64)> {
         self.open
             .into_values()
             .map(|ticket| (ticket.client, ticket.attempt))
@@ -570,7 +570,7 @@ fn require(holds: bool, otherwise: &'static str) -> Possible {
 }
 
 /// Returns the name of a request in the HTTP API: its `op`, for a read with its consistency, or else its path.
-pub fn operation_name(request: &Request, raft: &Raft) -> &'static str {
+pub(crate) fn operation_name(request: &Request, raft: &Raft) -> &'static str {
     match request {
         Request::Execute(Command::Open) => "open",
         Request::Execute(Command::Execute { operation, .. }) => match operation {

@@ -278,7 +278,7 @@ pub fn is_good(report: &Report) -> bool {
 }
 
 /// Prints a verdict with its explanation, and returns its exit code.
-pub fn print_verdict(verdict: Verdict, explanation: &str, console: &Console) -> u8 {
+pub(crate) fn print_verdict(verdict: Verdict, explanation: &str, console: &Console) -> u8 {
     console.print(&fit(&format!(
         "VERDICT {}\n",
         verdict.line(explanation, verdict.exit())

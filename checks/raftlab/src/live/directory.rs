@@ -117,7 +117,7 @@ pub fn size(dir: &Path) -> u64 {
 }
 
 /// Returns whether this is the directory of one run.
-pub fn is_run(dir: &Path) -> bool {
+pub(crate) fn is_run(dir: &Path) -> bool {
     dir.join(RECORD).exists()
 }
 
@@ -273,7 +273,7 @@ fn simulated_log(record: &Record, server: &str) -> String {
 /// # Errors
 ///
 /// If a file cannot be written.
-pub fn save_report(dir: &Path, report: &Report) -> Result<(), Failure> {
+pub(crate) fn save_report(dir: &Path, report: &Report) -> Result<(), Failure> {
     // Remove the old files first, for two reasons. If this function is interrupted, no outdated verdict is left behind.
     // And if the directory comes from another person, a symbolic link in it cannot redirect the writes.
     for name in [REPORT, PAGE] {

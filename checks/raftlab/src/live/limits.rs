@@ -9,7 +9,7 @@ use raftlab_runner::recording::Recording;
 use super::directory::{JOURNALS, RECORD, size};
 
 /// Limit on the memory of the lab and its servers together, and on the size of the run's directory, in GiB.
-pub const GIB_MAX: u64 = 4;
+pub(crate) const GIB_MAX: u64 = 4;
 
 /// Usage in bytes at which a run is ended. The rest is for the operations that are under way by then.
 const ENDS_AT_BYTES: u64 = (GIB_MAX << 30) / 4 * 3;
@@ -24,7 +24,7 @@ const COPIES: u64 = 4;
 const OPERATION_BYTES: u64 = 1500;
 
 /// Waits until the run in `dir` comes near one of its limits, and returns a sentence that says so.
-pub async fn await_limit(run: &Recording, dir: &Path) -> String {
+pub(crate) async fn await_limit(run: &Recording, dir: &Path) -> String {
     let resource = loop {
         tokio::time::sleep(MEASURES_EVERY).await;
         if size(dir) >= ENDS_AT_BYTES {

@@ -95,7 +95,7 @@ impl Show {
     }
 
     /// Returns whether a page has shown the cluster. It may have gone on to the course, which this process serves.
-    pub fn was_watched(&self) -> bool {
+    pub(crate) fn was_watched(&self) -> bool {
         self.watched_at.lock().is_some()
     }
 
@@ -106,12 +106,12 @@ impl Show {
     }
 
     /// Returns whether a person has acted on the cluster.
-    pub fn is_taken_over(&self) -> bool {
+    pub(crate) fn is_taken_over(&self) -> bool {
         *self.context.is_taken_over.borrow()
     }
 
     /// Waits until a page shows the cluster, but at most for `timeout`.
-    pub async fn await_page(&self, timeout: Duration) {
+    pub(crate) async fn await_page(&self, timeout: Duration) {
         let start = Instant::now();
         while !self.is_watched() && start.elapsed() < timeout {
             tokio::time::sleep(POLL).await;
@@ -119,7 +119,7 @@ impl Show {
     }
 
     /// Gives an open page time to fetch the result of the run, which has ended.
-    pub fn let_page_finish(&self) {
+    pub(crate) fn let_page_finish(&self) {
         let start = Instant::now();
         while self.is_watched() && start.elapsed() < PAGE_OPEN_FOR {
             std::thread::sleep(POLL);

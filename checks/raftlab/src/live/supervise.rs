@@ -48,7 +48,7 @@ static INTERRUPTS: LazyLock<watch::Sender<()>> = LazyLock::new(|| {
 pub type Drive<'a> = Box<dyn FnOnce(ControlContext) -> LocalBoxFuture<'a, ()> + 'a>;
 
 /// Returns the function that plays the run's scenario.
-pub fn playing() -> Drive<'static> {
+pub(crate) fn playing() -> Drive<'static> {
     Box::new(|context| Box::pin(async move { _ = play(&context.cluster).await }))
 }
 

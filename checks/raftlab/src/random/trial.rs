@@ -141,7 +141,7 @@ impl Problem {
     }
 
     /// Returns the problem of a walk of one replica. Its details list the last events.
-    pub fn of_walk(walk: FailedWalk) -> Problem {
+    pub(crate) fn of_walk(walk: FailedWalk) -> Problem {
         let mut lines = vec!["in a walk of one replica, without a cluster:".to_string()];
         let hidden = walk.events.len().saturating_sub(SHOWN_EVENTS_MAX);
         if hidden > 0 {

@@ -138,7 +138,7 @@ impl Connection {
     /// # Errors
     ///
     /// Returns an error if there is no response, or its status is not 200.
-    pub async fn send_ok(
+    pub(crate) async fn send_ok(
         &mut self,
         request: &HttpRequest,
         deadline: Instant,

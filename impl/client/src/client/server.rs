@@ -119,7 +119,7 @@ impl ServerHandle {
     /// # Errors
     ///
     /// Returns an error if the server does neither.
-    pub async fn try_read(&mut self) -> Result<(), Reason> {
+    pub(crate) async fn try_read(&mut self) -> Result<(), Reason> {
         let read = KvRequest::Get {
             key: String::new(),
             consistency: Consistency::Linearizable,

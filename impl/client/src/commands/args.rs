@@ -143,7 +143,7 @@ pub enum Command {
 
 impl Command {
     /// Returns whether the command talks to running servers. The others work on files alone.
-    pub fn needs_servers(&self) -> bool {
+    pub(crate) fn needs_servers(&self) -> bool {
         !matches!(self, Command::Wal(_))
     }
 }

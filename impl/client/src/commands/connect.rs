@@ -55,7 +55,10 @@ impl Context<'_> {
     }
 
     /// Fails if two endpoints belong to different clusters. Otherwise returns the endpoints that did not respond in time.
-    pub async fn check_one_cluster(&self, timeout: Duration) -> Result<Vec<SocketAddr>, Failure> {
+    pub(crate) async fn check_one_cluster(
+        &self,
+        timeout: Duration,
+    ) -> Result<Vec<SocketAddr>, Failure> {
         if self.endpoints.len() < 2 {
             return Ok(Vec::new());
         }

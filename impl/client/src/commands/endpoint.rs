@@ -153,7 +153,7 @@ impl Context<'_> {
 
     /// Returns the endpoints, or with `--cluster` all members of their cluster. If the member list lacks a member's
     /// address, or another server responds there, uses the endpoint at which that member responds.
-    pub async fn selected_servers(&self) -> Result<Vec<ServerAddress>, Failure> {
+    pub(crate) async fn selected_servers(&self) -> Result<Vec<ServerAddress>, Failure> {
         if !self.flags.cluster {
             return Ok(self.endpoints.iter().copied().map(Ok).collect());
         }
@@ -189,7 +189,7 @@ impl Context<'_> {
     }
 
     /// Returns the client address of a member, if it is known and resolves.
-    pub async fn client_address(&self, member: &Member) -> Option<SocketAddr> {
+    pub(crate) async fn client_address(&self, member: &Member) -> Option<SocketAddr> {
         resolve(member.http.as_ref()?, self.flags.timeout).await
     }
 

@@ -407,7 +407,7 @@ impl AmnesiaGuard {
     }
 
     /// Returns whether a datagram shows that its sender still has the write that this server knows of.
-    pub fn is_from_intact_log(&self, received: &Received) -> bool {
+    pub(crate) fn is_from_intact_log(&self, received: &Received) -> bool {
         let Claims { last, earlier, .. } = received.header.claims;
         let known = self.known.last_of_peer(received.from);
         let shows_known = |write: WriteId| write.implies(known) || write.predates_empty_log(known);

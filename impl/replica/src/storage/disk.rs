@@ -23,7 +23,7 @@ pub use memory::{Fault, MemoryDisk};
 pub use profile::SharedDiskFault;
 
 /// Number of bytes that the disk writes atomically.
-pub const SECTOR_BYTES: usize = 512;
+pub(crate) const SECTOR_BYTES: usize = 512;
 
 /// Flat directory that belongs to one process.
 pub trait Disk {

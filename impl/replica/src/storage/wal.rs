@@ -395,7 +395,7 @@ impl<D: Disk> Wal<D> {
     }
 
     /// Returns the ids of writes that the log contains.
-    pub fn known_writes(&self) -> &KnownWrites {
+    pub(crate) fn known_writes(&self) -> &KnownWrites {
         &self.known
     }
 

@@ -2,7 +2,6 @@
 //! them.
 
 mod page;
-mod values;
 
 use std::sync::Arc;
 

@@ -202,7 +202,7 @@ impl Traffic {
     }
 
     /// Returns the state of each peer.
-    pub fn by_peer(&self) -> BTreeMap<ServerId, Peer> {
+    pub(crate) fn by_peer(&self) -> BTreeMap<ServerId, Peer> {
         self.peers.lock().clone()
     }
 }

@@ -36,7 +36,7 @@ impl Log {
     }
 
     /// Checks that the next start would find the server's files, if that check is due.
-    pub fn check_files(&mut self) -> Result<(), EndError> {
+    pub(crate) fn check_files(&mut self) -> Result<(), EndError> {
         if self.checked_at.elapsed() < FILE_CHECK_INTERVAL {
             return Ok(());
         }

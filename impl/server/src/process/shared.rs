@@ -113,7 +113,7 @@ impl Shared {
     }
 
     /// Publishes the time of the clock that drives the timers.
-    pub fn set_timers(&self, shown_us: u64) {
+    pub(crate) fn set_timers(&self, shown_us: u64) {
         let ahead = i128::from(shown_us) - i128::from(self.micros());
         self.timers_ahead_us
             .store(i64::try_from(ahead).unwrap_or(i64::MAX), Ordering::Relaxed);
@@ -127,7 +127,7 @@ impl Shared {
     }
 
     /// Returns the time since the core thread last published a status.
-    pub fn since_published(&self) -> Duration {
+    pub(crate) fn since_published(&self) -> Duration {
         let now_us = self.micros();
         let published_at_us = self.published_at_us.load(Ordering::Relaxed);
         Duration::from_micros(now_us.saturating_sub(published_at_us))
@@ -162,7 +162,7 @@ impl Shared {
     }
 
     /// Tells all threads to end.
-    pub fn stop_all(&self) {
+    pub(crate) fn stop_all(&self) {
         self.is_stopping.store(true, Ordering::Relaxed);
     }
 }

@@ -61,7 +61,7 @@ impl Port {
     }
 
     /// Calls the endpoint with the present time, and carries out the effects. Inputs for the core are added to `inputs`.
-    pub fn with_endpoint<T>(
+    pub(crate) fn with_endpoint<T>(
         self: &Arc<Port>,
         inputs: &mut Vec<Input>,
         call: impl FnOnce(&mut Endpoint, Time, &mut Effects) -> T,
@@ -87,7 +87,7 @@ impl Port {
     }
 
     /// Does the same for a call that only sends.
-    pub fn send_with<T>(
+    pub(crate) fn send_with<T>(
         self: &Arc<Port>,
         call: impl FnOnce(&mut Endpoint, Time, &mut Effects) -> T,
     ) -> T {
@@ -157,7 +157,7 @@ impl Port {
     }
 
     /// Sends or delivers each datagram that was held back when it is due, until the process ends.
-    pub fn deliver_delayed(self: &Arc<Port>, core: &Inputs) {
+    pub(crate) fn deliver_delayed(self: &Arc<Port>, core: &Inputs) {
         let mut inputs = Vec::new();
         while !self.shared.is_stopping() {
             let mut delayed = self.delayed.lock();

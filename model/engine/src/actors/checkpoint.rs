@@ -23,7 +23,7 @@ pub(super) enum Creation {
 
 impl Machine<'_> {
     /// Writes everything that is needed to restore the tables.
-    pub fn save_tables(&self, to: &mut Writer) -> io::Result<()> {
+    pub(crate) fn save_tables(&self, to: &mut Writer) -> io::Result<()> {
         to.put_all(self.creations().into_iter())?;
 
         let cells = (0..self.cells.len()).map(|number| {
@@ -75,7 +75,7 @@ impl Machine<'_> {
     }
 
     /// Recreates all tables, in a machine that has only its initial state.
-    pub fn restore_tables(&self, from: &mut Reader) -> io::Result<()> {
+    pub(crate) fn restore_tables(&self, from: &mut Reader) -> io::Result<()> {
         let require_same = |is_same: bool| {
             if is_same {
                 Ok(())

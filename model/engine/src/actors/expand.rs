@@ -651,7 +651,11 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
     }
 
     /// Adds the states that were confirmed to be new.
-    pub fn add_confirmed_states(&mut self, level: &LevelContext<W>, partition: &Partition<W>) {
+    pub(crate) fn add_confirmed_states(
+        &mut self,
+        level: &LevelContext<W>,
+        partition: &Partition<W>,
+    ) {
         let records = level.known.records;
         while let Some(fresh) = partition.take_fresh() {
             let fresh_before = self.tally.fresh;

@@ -37,7 +37,7 @@ impl Machine<'_> {
 
     /// Takes `length` steps from the initial state. `is_next` gets a position on the path, a step from there and
     /// its next state, and returns whether that is the step to take.
-    pub fn follow_by(
+    pub(crate) fn follow_by(
         self,
         length: usize,
         is_next: &impl Fn(usize, StepId, &[u32]) -> bool,

@@ -48,7 +48,7 @@ impl Settings<'_> {
     }
 
     /// Returns the limit that is reached, if any, apart from depth and memory.
-    pub fn reached_limit(&self, start: Instant, states: u64) -> Option<Limit> {
+    pub(crate) fn reached_limit(&self, start: Instant, states: u64) -> Option<Limit> {
         let is_interrupted = self
             .interrupt
             .is_some_and(|flag| flag.load(Ordering::Relaxed));

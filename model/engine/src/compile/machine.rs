@@ -247,12 +247,12 @@ impl Tables {
         self.error.get().cloned()
     }
 
-    pub fn record_error(&self, error: Error) {
+    pub(crate) fn record_error(&self, error: Error) {
         self.error.get_or_init(|| error);
     }
 
     /// Records that one step leads from the actor state `before` to `after`.
-    pub fn record_step(&self, before: u32, after: u32) {
+    pub(crate) fn record_step(&self, before: u32, after: u32) {
         if self.removes_dead && before != after {
             self.local_steps.lock().push((before, after));
         }
@@ -278,20 +278,20 @@ impl Tables {
 
     /// Returns what `global` adds to the fingerprint of a state.
     #[inline]
-    pub fn global_fingerprint(&self, global: u32) -> u64 {
+    pub(crate) fn global_fingerprint(&self, global: u32) -> u64 {
         self.global_fingerprints(global)[0].load(Ordering::Relaxed)
     }
 
     /// Returns what `global` adds to the fingerprint of a state under each permutation, followed by what it adds to the
     /// check fingerprint under each permutation.
     #[inline]
-    pub fn global_fingerprints(&self, global: u32) -> &[AtomicU64] {
+    pub(crate) fn global_fingerprints(&self, global: u32) -> &[AtomicU64] {
         self.global_fingerprints.all(global)
     }
 
     /// Sets the fingerprints of a cell or of a global state. `key` returns its content hash under the permutation with
     /// a given index.
-    pub fn set_fingerprints(&self, fingerprints: &[AtomicU64], key: impl Fn(usize) -> u128) {
+    pub(crate) fn set_fingerprints(&self, fingerprints: &[AtomicU64], key: impl Fn(usize) -> u128) {
         let permutations = self.group.len();
         for by in 0..permutations {
             let key = key(by);
@@ -303,7 +303,7 @@ impl Tables {
     }
 
     /// Returns the content hash of an inbox under the permutation with the index `by`.
-    pub fn inbox_key(&self, inbox: &[u32], by: usize) -> u128 {
+    pub(crate) fn inbox_key(&self, inbox: &[u32], by: usize) -> u128 {
         self.network.key(
             inbox,
             |message| self.envelopes.get(message).keys[by],
@@ -312,12 +312,12 @@ impl Tables {
     }
 
     /// Returns whether one more actor may crash in a state with these cells.
-    pub fn may_crash(&self, cells: &[&Cell]) -> bool {
+    pub(crate) fn may_crash(&self, cells: &[&Cell]) -> bool {
         self.max_crashes > 0 && cells.iter().filter(|cell| cell.crashed).count() < self.max_crashes
     }
 
     /// Returns the id of an effect: a step's change to the global state. The empty effect has id 0.
-    pub fn effect_number(&self, effect: Effect) -> u32 {
+    pub(crate) fn effect_number(&self, effect: Effect) -> u32 {
         self.effects
             .intern(content_hash(Domain::Effect, &effect), || effect)
             .0
@@ -347,7 +347,7 @@ impl Machine<'_> {
     }
 
     /// Returns the global state after `effect`, or [`NOT_AFFORDABLE`] if a budget is used up.
-    pub fn apply_effect(self, global: u32, effect: u32) -> u32 {
+    pub(crate) fn apply_effect(self, global: u32, effect: u32) -> u32 {
         let key = u64::from(global) << 32 | u64::from(effect);
         if let Some(next) = self.effects_applied.get(&key) {
             return *next;

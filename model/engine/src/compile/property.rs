@@ -46,7 +46,7 @@ impl<S: System + ?Sized> Properties<S> {
     }
 
     /// Returns the same as `findings`, without evaluating the `skipped` properties.
-    pub fn findings_except(
+    pub(crate) fn findings_except(
         &self,
         skipped: PropertySet,
         is_found: impl Fn(&Reads<S>, bool) -> bool,
@@ -64,7 +64,7 @@ impl<S: System + ?Sized> Properties<S> {
     }
 
     /// Returns the properties of single actors that this actor state violates or reaches, as a bit set.
-    pub fn of_local(&self, id: Id, state: &State<S>) -> u32 {
+    pub(crate) fn of_local(&self, id: Id, state: &State<S>) -> u32 {
         self.findings(
             |reads, reported| matches!(reads, Reads::One(holds) if holds(id, state) == reported),
         )
@@ -78,14 +78,14 @@ impl<S: System + ?Sized> Properties<S> {
     }
 
     /// Returns the properties that this pair of actors violates or reaches, in either order, as a bit set.
-    pub fn of_pair(&self, a: (Id, &State<S>), b: (Id, &State<S>)) -> u32 {
+    pub(crate) fn of_pair(&self, a: (Id, &State<S>), b: (Id, &State<S>)) -> u32 {
         self.findings(|reads, reported| {
             matches!(reads, Reads::Pair(holds) if holds(a, b) == reported || holds(b, a) == reported)
         })
     }
 
     /// Returns the properties that the states of all actors together violate or reach, as a bit set.
-    pub fn of_tuple(&self, states: &[&State<S>]) -> u32 {
+    pub(crate) fn of_tuple(&self, states: &[&State<S>]) -> u32 {
         self.findings(
             |reads, reported| matches!(reads, Reads::All(holds) if holds(states) == reported),
         )

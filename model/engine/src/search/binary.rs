@@ -82,7 +82,7 @@ impl Reader {
     }
 
     /// Reads a list that [`Writer::put_all`] wrote, and calls `each` for each item.
-    pub fn get_all<T: DeserializeOwned>(
+    pub(crate) fn get_all<T: DeserializeOwned>(
         &mut self,
         mut each: impl FnMut(T) -> io::Result<()>,
     ) -> io::Result<()> {
@@ -99,7 +99,10 @@ impl Reader {
     }
 
     /// Reads a list like `get_all`, for items that cannot be wrong.
-    pub fn get_each<T: DeserializeOwned>(&mut self, mut each: impl FnMut(T)) -> io::Result<()> {
+    pub(crate) fn get_each<T: DeserializeOwned>(
+        &mut self,
+        mut each: impl FnMut(T),
+    ) -> io::Result<()> {
         self.get_all(|item| {
             each(item);
             Ok(())

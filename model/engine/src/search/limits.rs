@@ -77,11 +77,11 @@ impl Clock {
         }
     }
 
-    pub fn since_checkpoint(&self) -> Duration {
+    pub(crate) fn since_checkpoint(&self) -> Duration {
         self.last_checkpoint.elapsed()
     }
 
-    pub fn note_checkpoint(&mut self) {
+    pub(crate) fn note_checkpoint(&mut self) {
         self.last_checkpoint = Instant::now();
     }
 }
@@ -107,14 +107,14 @@ impl Limits {
 
     /// Notes that nothing is left to expand. The exploration is then complete even if it has reached a limit, unless
     /// it has lost states.
-    pub fn note_exhausted(&mut self) {
+    pub(crate) fn note_exhausted(&mut self) {
         if !self.has_lost_states {
             self.reached = None;
         }
     }
 
     /// Notes that the search has run out of state numbers.
-    pub fn note_lost_states(&mut self) {
+    pub(crate) fn note_lost_states(&mut self) {
         self.has_lost_states = true;
     }
 
@@ -124,7 +124,7 @@ impl Limits {
     }
 
     /// Returns the limit that the threads have run into since the last call, if any.
-    pub fn take_noticed(&mut self) -> Option<Limit> {
+    pub(crate) fn take_noticed(&mut self) -> Option<Limit> {
         let noticed = self.noticed.take();
         if self.has_lost_states {
             Some(Limit::States)
@@ -134,7 +134,7 @@ impl Limits {
     }
 
     /// Notes that the search uses this much memory now.
-    pub fn note_bytes(&mut self, bytes: usize) {
+    pub(crate) fn note_bytes(&mut self, bytes: usize) {
         self.peak_bytes = self.peak_bytes.max(bytes);
     }
 
@@ -143,7 +143,7 @@ impl Limits {
     }
 
     #[cfg(feature = "distributed")]
-    pub fn has_lost_states(&self) -> bool {
+    pub(crate) fn has_lost_states(&self) -> bool {
         self.has_lost_states
     }
 }

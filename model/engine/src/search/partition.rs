@@ -104,7 +104,7 @@ impl<const W: usize> Partition<W> {
     }
 
     /// Removes and returns the batches whose owners must be asked.
-    pub fn take_outgoing(&self) -> Vec<Batch<W>> {
+    pub(crate) fn take_outgoing(&self) -> Vec<Batch<W>> {
         std::mem::take(&mut self.outgoing.lock())
     }
 
@@ -115,12 +115,12 @@ impl<const W: usize> Partition<W> {
     }
 
     /// Removes and returns candidates that their owners have confirmed to be new.
-    pub fn take_fresh(&self) -> Option<Batch<W>> {
+    pub(crate) fn take_fresh(&self) -> Option<Batch<W>> {
         self.fresh.lock().pop_front()
     }
 
     /// Returns whether threads must wait before they expand more states.
-    pub fn has_too_many_pending(&self) -> bool {
+    pub(crate) fn has_too_many_pending(&self) -> bool {
         self.waiting.load(Ordering::Relaxed) > PENDING_MAX
     }
 }

@@ -24,7 +24,7 @@ impl Peers {
 
     /// Estimates how many states all processes have now. It assumes that each has found as many as this one since the
     /// last synchronization.
-    pub fn estimate_states(&self, here: Counts) -> u64 {
+    pub(crate) fn estimate_states(&self, here: Counts) -> u64 {
         // Until the states are divided, all processes find the same ones.
         if self.distribution.split_depth.is_none() {
             return self.total(here).states;
@@ -36,7 +36,7 @@ impl Peers {
 
     /// Records the counts of `all` processes together, and the part of them that this one has contributed.
     #[cfg(feature = "distributed")]
-    pub fn synchronize(&mut self, all: Counts, here: Counts) {
+    pub(crate) fn synchronize(&mut self, all: Counts, here: Counts) {
         self.counts = Counts {
             states: all.states - here.states,
             steps: all.steps - here.steps,
@@ -49,7 +49,7 @@ impl Peers {
         &self.distribution
     }
 
-    pub fn distribution_mut(&mut self) -> &mut Distribution {
+    pub(crate) fn distribution_mut(&mut self) -> &mut Distribution {
         &mut self.distribution
     }
 }

@@ -86,7 +86,7 @@ impl<S: Explorable> Default for Report<S> {
 impl Numbered {
     /// Returns whether the search has run out of time or memory, or was interrupted. It must then end at once, without
     /// testing what its reductions have assumed.
-    pub fn must_end(&self) -> bool {
+    pub(crate) fn must_end(&self) -> bool {
         matches!(
             self.limit,
             Some(Limit::Time | Limit::Memory | Limit::Interrupt)

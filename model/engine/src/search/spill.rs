@@ -74,7 +74,7 @@ impl Files {
     }
 
     /// Returns whether fingerprints are on disk. If so, a state that is not in memory may still be known.
-    pub fn defers(&self) -> bool {
+    pub(crate) fn defers(&self) -> bool {
         !self.runs.is_empty()
     }
 
@@ -124,7 +124,7 @@ impl Files {
     }
 
     /// Returns the memory that [`Files::resolve`] needs for the states below `next_number`, in bytes.
-    pub fn bytes_to_resolve(&self, next_number: u32) -> usize {
+    pub(crate) fn bytes_to_resolve(&self, next_number: u32) -> usize {
         if !self.defers() {
             return 0;
         }
@@ -132,12 +132,12 @@ impl Files {
     }
 
     /// Removes and returns the states of the next level that are known to be new.
-    pub fn take_confirmed(&mut self) -> Vec<Range<u32>> {
+    pub(crate) fn take_confirmed(&mut self) -> Vec<Range<u32>> {
         std::mem::take(&mut self.confirmed)
     }
 
     /// Moves the parents and steps of the states below `number` to disk, once the table has moved there.
-    pub fn spill_links<const W: usize>(
+    pub(crate) fn spill_links<const W: usize>(
         &mut self,
         records: &mut Records<W>,
         number: u32,

@@ -55,7 +55,7 @@ impl Totals {
 
     /// Counts new `states`, and `others`: new words in the table that are not known to be new states of this process.
     #[inline]
-    pub fn add_words(&self, states: u64, others: u64) {
+    pub(crate) fn add_words(&self, states: u64, others: u64) {
         self.states.fetch_add(states, Ordering::Relaxed);
         self.other_words.fetch_add(others, Ordering::Relaxed);
     }
@@ -117,14 +117,14 @@ impl Tally {
 
     /// Counts a step.
     #[inline]
-    pub fn count_step(&mut self, kind: u8) {
+    pub(crate) fn count_step(&mut self, kind: u8) {
         let taken = &mut self.taken[usize::from(kind)];
         *taken = taken.wrapping_add(1);
     }
 
     /// Subtracts a step that is included in precomputed counts (a `Summary`), but cannot be taken in this state. These
     /// counts may be added later, so counters wrap around.
-    pub fn uncount_step(&mut self, kind: u8) {
+    pub(crate) fn uncount_step(&mut self, kind: u8) {
         let taken = &mut self.taken[usize::from(kind)];
         *taken = taken.wrapping_sub(1);
     }

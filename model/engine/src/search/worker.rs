@@ -148,7 +148,7 @@ impl<C> Worker<C> {
 
     /// Records that the step `last` has panicked with `message`. Of several such steps, the first in their order is kept.
     #[cold]
-    pub fn record_panic(&mut self, mut last: LastStep, message: &str) {
+    pub(crate) fn record_panic(&mut self, mut last: LastStep, message: &str) {
         let Some(best) = self.found.last_mut() else {
             return;
         };

@@ -21,7 +21,7 @@ impl<T: Default> Chunks<T> {
     }
 
     /// Creates an array with `stride` items in each slot.
-    pub fn with_stride(stride: usize) -> Chunks<T> {
+    pub(crate) fn with_stride(stride: usize) -> Chunks<T> {
         let allocations = (0..CHUNKS).map(|_| OnceLock::new()).collect();
         Chunks {
             allocations,
@@ -36,7 +36,7 @@ impl<T: Default> Chunks<T> {
     }
 
     /// Returns the items of slot `slot`. Allocates their chunk if necessary.
-    pub fn make_all(&self, slot: u32) -> &[T] {
+    pub(crate) fn make_all(&self, slot: u32) -> &[T] {
         let (chunk, offset, size) = locate(slot);
         let chunk = self.allocations[chunk].get_or_init(|| {
             let items = size * self.stride;
@@ -75,7 +75,7 @@ impl<T: Default> Chunks<T> {
     }
 
     /// Frees all chunks that contain only slots below `slot`.
-    pub fn drop_below(&mut self, slot: u32) {
+    pub(crate) fn drop_below(&mut self, slot: u32) {
         let (keep, _, _) = locate(slot);
         for chunk in &mut self.allocations[..keep] {
             if let Some(dropped) = chunk.take() {

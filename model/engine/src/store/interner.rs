@@ -38,7 +38,7 @@ impl<T> Interner<T> {
     /// Returns the number of the content with this hash, and whether it is new. `make` creates new contents, and is
     /// called with their number.
     #[expect(clippy::cast_possible_truncation, reason = "parts of a hash")]
-    pub fn intern_at(&self, key: u128, make: impl FnOnce(u32) -> T) -> (u32, bool) {
+    pub(crate) fn intern_at(&self, key: u128, make: impl FnOnce(u32) -> T) -> (u32, bool) {
         let part = key as u32;
         let hash = |part: u32| mix(u64::from(part));
         let shard = self.shards[(key >> 64) as usize % SHARDS].lock();
@@ -91,7 +91,7 @@ impl<T> Interner<T> {
     }
 
     /// Sets the next number to assign. Used to restore a checkpoint with its old numbers.
-    pub fn number_from(&self, next: u32) {
+    pub(crate) fn number_from(&self, next: u32) {
         self.next.store(next, Ordering::Relaxed);
     }
 

@@ -171,7 +171,7 @@ impl<const W: usize> Records<W> {
     }
 
     /// Returns the parent of state `number` and the step from there. `number` may be a reserved number that no state has yet.
-    pub fn link_of(&self, number: u32) -> (u32, u32) {
+    pub(crate) fn link_of(&self, number: u32) -> (u32, u32) {
         let via = self
             .vias
             .as_ref()
@@ -180,7 +180,7 @@ impl<const W: usize> Records<W> {
     }
 
     /// Sets the lowest number that threads may reserve, to continue after a checkpoint.
-    pub fn number_from(&self, numbers: u32) {
+    pub(crate) fn number_from(&self, numbers: u32) {
         self.blocks.store(numbers / BLOCK, Ordering::Relaxed);
     }
 
@@ -194,7 +194,7 @@ impl<const W: usize> Records<W> {
     }
 
     /// Stores the parent and step of a state from a checkpoint.
-    pub fn restore_link(&self, number: u32, parent: u32, via: u32) {
+    pub(crate) fn restore_link(&self, number: u32, parent: u32, via: u32) {
         self.parents.make(number);
         if let Some(vias) = &self.vias {
             vias.make(number);
@@ -203,13 +203,13 @@ impl<const W: usize> Records<W> {
     }
 
     /// Frees the states with numbers below `number`. Their parents and steps remain.
-    pub fn forget_below(&mut self, number: u32) {
+    pub(crate) fn forget_below(&mut self, number: u32) {
         self.states.drop_below(number);
     }
 
     /// Moves the parents and steps of states with numbers below `number` to the file at `path`. Returns the number of bytes
     /// written.
-    pub fn spill_links(&mut self, path: &Path, number: u32) -> io::Result<u64> {
+    pub(crate) fn spill_links(&mut self, path: &Path, number: u32) -> io::Result<u64> {
         let mut disk = match self.on_disk.take() {
             Some(disk) => disk,
             None => OnDisk {
@@ -278,7 +278,7 @@ impl Cursor {
 
     /// Returns the lowest number that this thread may still assign from its current block, or [`NONE`] if there is
     /// none.
-    pub fn floor(&self) -> u32 {
+    pub(crate) fn floor(&self) -> u32 {
         if self.next < self.end {
             self.next
         } else {
@@ -300,12 +300,12 @@ impl Cursor {
     }
 
     /// Adds numbers that were assigned by another thread.
-    pub fn add_assigned(&mut self, assigned: Vec<Range<u32>>) {
+    pub(crate) fn add_assigned(&mut self, assigned: Vec<Range<u32>>) {
         self.assigned.extend(assigned);
     }
 
     /// Returns the numbers assigned since the last [`Cursor::take`].
-    pub fn assigned(&self) -> Vec<Range<u32>> {
+    pub(crate) fn assigned(&self) -> Vec<Range<u32>> {
         let mut assigned = self.assigned.clone();
         if self.start < self.next {
             assigned.push(self.start..self.next);

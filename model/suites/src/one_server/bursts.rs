@@ -23,7 +23,7 @@ use super::host::{Host, receive, reference};
 use super::{Broken, Ending, Event, LEASES, ME, MustStop, SHIPPED_FEATURES};
 
 /// Number of voters in the largest cluster. A real server accepts no more.
-pub const VOTERS_MAX: u64 = 100;
+pub(crate) const VOTERS_MAX: u64 = 100;
 /// Number of inputs in the longest burst. A real server lets 16,384 clients wait.
 pub const INPUTS_MAX: u64 = 20_000;
 

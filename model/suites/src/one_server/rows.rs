@@ -60,14 +60,14 @@ pub enum Extra {
 }
 
 /// The rows of the default check.
-pub const QUICK: &[ServerBounds] = &[
+pub(crate) const QUICK: &[ServerBounds] = &[
     ServerBounds::new(3, 3, 2, &[]),
     ServerBounds::new(7, 2, 1, &[]),
     ServerBounds::new(3, 1, 1, &[Reads, Leases]),
 ];
 
 /// The rows of the deep tier.
-pub const DEEP: &[ServerBounds] = &[
+pub(crate) const DEEP: &[ServerBounds] = &[
     ServerBounds::new(5, 3, 2, &[]),
     ServerBounds::new(3, 2, 2, &[PreVote]),
     ServerBounds::new(3, 2, 2, &[Queue]),

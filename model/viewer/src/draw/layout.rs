@@ -164,7 +164,7 @@ impl<'a> Layout<'a> {
     }
 
     /// Returns the horizontal center of a server's lane.
-    pub fn x_of(&self, server: &str) -> i32 {
+    pub(crate) fn x_of(&self, server: &str) -> i32 {
         let lane = self.stream.servers.iter().position(|name| name == server);
         lane.map_or(0, |lane| self.lanes[lane])
     }
@@ -295,7 +295,7 @@ impl<'a> Note<'a> {
     }
 
     /// Returns the top of the log's boxes.
-    pub fn log_top(&self) -> i32 {
+    pub(crate) fn log_top(&self) -> i32 {
         self.y + LEADING * px(self.lines.len() + self.dropped.iter().len()) - 8
     }
 

@@ -76,7 +76,7 @@ impl Solver {
     /// Decides a query like `solve`. `attempts` has the time limit of each attempt, in seconds. `values` has one
     /// command per line, each of which prints a value of the model that the solver finds. It is empty unless the query
     /// asks for a counterexample in the small instance.
-    pub fn solve_within(
+    pub(crate) fn solve_within(
         &self,
         attempts: &[u64],
         query: &str,

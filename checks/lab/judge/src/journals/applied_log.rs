@@ -67,13 +67,13 @@ impl AppliedLog {
     }
 
     /// Returns a digest of all entries up to `index`.
-    pub fn digest_at(&self, index: Index) -> Digest {
+    pub(crate) fn digest_at(&self, index: Index) -> Digest {
         self.summary(index)
             .map_or(Digest::default(), |summary| summary.digest)
     }
 
     /// Returns the server that applied the entry at `index` first.
-    pub fn first_applied_by(&self, index: Index) -> Option<ServerId> {
+    pub(crate) fn first_applied_by(&self, index: Index) -> Option<ServerId> {
         self.summary(index).map(|summary| summary.server)
     }
 

@@ -220,7 +220,7 @@ impl PropertyChecks {
     }
 
     /// Checks the contract between a core and its host in one step.
-    pub fn check_core_step(&mut self, step: &CoreStep) {
+    pub(crate) fn check_core_step(&mut self, step: &CoreStep) {
         self.check(When::CoreStep, |property| match property.check {
             Check::Core(judge) => judge(step),
             _ => Ok(()),

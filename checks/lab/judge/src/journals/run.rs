@@ -204,7 +204,7 @@ impl Run {
 
     /// Returns the current state of each server in the form of the model. Unsynced writes count as written. A server
     /// that is not in `running` is returned as it is after a restart.
-    pub fn model_servers(&self, running: &[ServerId]) -> Vec<model::Server> {
+    pub(crate) fn model_servers(&self, running: &[ServerId]) -> Vec<model::Server> {
         let terms = self.servers.values().map(|server| server.raft().term());
         let highest_term = terms.max().unwrap_or_default();
 

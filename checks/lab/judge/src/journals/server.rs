@@ -173,7 +173,7 @@ impl ReplayedServer {
     ///
     /// Confirmed writes survive. Of the batch in progress, a first part may survive. All writes between two snapshots
     /// are one record of the log, which survives completely or not at all (`wal.rs`).
-    pub fn can_contain_after_crash(&self, found: &Durable) -> bool {
+    pub(crate) fn can_contain_after_crash(&self, found: &Durable) -> bool {
         if self.disk == *found {
             return true;
         }
@@ -193,7 +193,7 @@ impl ReplayedServer {
     }
 
     /// Returns this server in the form of the model, with `raft` as its core and without ghost variables.
-    pub fn in_model(&self, raft: &Raft) -> model::Server {
+    pub(crate) fn in_model(&self, raft: &Raft) -> model::Server {
         let mut driver = self.driver.clone();
         driver.raft_mut().clone_from(raft);
         model::Server {

@@ -56,7 +56,7 @@ impl Links {
     }
 
     /// Puts back the number that was removed last.
-    pub fn put_back(&mut self, number: usize) {
+    pub(crate) fn put_back(&mut self, number: usize) {
         let next = self.next[number];
         let previous = self.previous[number];
         let number = u32::try_from(number).unwrap_or(u32::MAX);

@@ -70,7 +70,7 @@ impl Op {
     }
 
     /// Returns the value that the operation observes and replaces. `None` unless it does both.
-    pub fn replaced_value(&self) -> Option<Value> {
+    pub(crate) fn replaced_value(&self) -> Option<Value> {
         self.observes.filter(|_| self.writes.is_some())
     }
 

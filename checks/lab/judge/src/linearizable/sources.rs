@@ -61,18 +61,18 @@ impl Overwrites {
 
     /// Returns the last moment at which an observation can start and still see something that took effect before `end`.
     /// This is the earliest end among the required writes that start after `end`.
-    pub fn visible_until(&self, end: u64) -> u64 {
+    pub(crate) fn visible_until(&self, end: u64) -> u64 {
         let first_later = self.starts.partition_point(|start| *start <= end);
         self.ends.get(first_later).copied().unwrap_or(NEVER)
     }
 
     /// Returns the last moment at which an observation can start and still see the initial state of the key.
-    pub fn initial_visible_until(&self) -> u64 {
+    pub(crate) fn initial_visible_until(&self) -> u64 {
         self.ends.first().copied().unwrap_or(NEVER)
     }
 
     /// Returns whether `observer` can have seen `write`, if the values match.
-    pub fn can_be_seen(&self, write: &Op, observer: &Op) -> bool {
+    pub(crate) fn can_be_seen(&self, write: &Op, observer: &Op) -> bool {
         write.start <= observer.end && observer.start <= self.visible_until(write.end)
     }
 }

@@ -255,7 +255,7 @@ fn lag(leader: &StatusDocument, server: &str) -> Option<u64> {
 }
 
 /// Returns the number of voters in a server's configuration.
-pub fn voters_of(status: &StatusDocument) -> u64 {
+pub(crate) fn voters_of(status: &StatusDocument) -> u64 {
     status
         .members
         .members

@@ -38,7 +38,7 @@ pub fn outages(record: &Record, analysis: &Analysis) -> Vec<Span> {
 
 /// Returns the length up to which an outage may go unnoticed, in microseconds. Heartbeats and samples leave shorter gaps
 /// in the evidence even if the cluster is healthy.
-pub fn resolution_us(analysis: &Analysis) -> u64 {
+pub(crate) fn resolution_us(analysis: &Analysis) -> u64 {
     analysis.election_timeout_us.max(5 * SAMPLES_EVERY_US)
 }
 

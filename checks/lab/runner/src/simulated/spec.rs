@@ -22,7 +22,7 @@ const SEGMENT_BYTES: u64 = 64 << 10;
 const ELECTION_TIMEOUT_US: u64 = 1_000_000;
 
 /// Flag that disables a rule of Raft. Only simulated servers have it.
-pub const WITHOUT: &str = "--without";
+pub(crate) const WITHOUT: &str = "--without";
 
 /// Returns the rule that `--without` disables, if any, and the other flags.
 ///
@@ -56,7 +56,7 @@ pub fn sessions_max(flags: &[String]) -> Option<NonZeroUsize> {
 }
 
 /// Returns the election timeout in the flags of any system's servers, or the default, in microseconds.
-pub fn election_timeout_us(flags: &[String]) -> u64 {
+pub(crate) fn election_timeout_us(flags: &[String]) -> u64 {
     let words: Vec<&str> = flags.iter().flat_map(|flag| flag.split('=')).collect();
     let given = words
         .windows(2)

@@ -90,7 +90,7 @@ impl Workers {
     }
 
     /// Returns whether no client waits for a response.
-    pub fn are_idle(&self) -> bool {
+    pub(crate) fn are_idle(&self) -> bool {
         self.0
             .iter()
             .all(|connected| connected.worker.due_at_us().is_some())

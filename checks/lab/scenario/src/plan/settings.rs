@@ -102,11 +102,11 @@ impl Settings {
         };
     }
 
-    pub fn reads_by_lease(&self) -> bool {
+    pub(crate) fn reads_by_lease(&self) -> bool {
         self.read_mode == "lease"
     }
 
-    pub fn heartbeat_ms(&self) -> u64 {
+    pub(crate) fn heartbeat_ms(&self) -> u64 {
         self.election_ms / self.heartbeats_per_election
     }
 

@@ -19,7 +19,7 @@ impl Incarnation {
 
     /// Checks the leader and the readiness that the server would report at the time `local` on its clock, at most once per
     /// heartbeat interval. A paused server is checked too, because a real one answers from another thread.
-    pub fn check_claims(&mut self, local: Time) -> Option<Violation> {
+    pub(crate) fn check_claims(&mut self, local: Time) -> Option<Violation> {
         let replica = &self.host.replica;
         if local < self.claims_due {
             return None;

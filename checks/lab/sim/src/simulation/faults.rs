@@ -182,7 +182,7 @@ impl Simulation {
     }
 
     /// Removes all faults from the links, disk and clock of a server.
-    pub fn heal_server(&mut self, id: ServerId) {
+    pub(crate) fn heal_server(&mut self, id: ServerId) {
         self.set_disk(id, DiskFault::default());
         if let Some(server) = self.servers.get_mut(&id) {
             server.links.heal();

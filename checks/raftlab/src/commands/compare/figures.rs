@@ -64,7 +64,7 @@ impl Amount {
     }
 
     /// Returns whether the value is missing, 0 or empty.
-    pub fn is_nothing(&self) -> bool {
+    pub(crate) fn is_nothing(&self) -> bool {
         match self {
             Amount::Missing => true,
             Amount::Facts(facts) => facts.is_empty(),

@@ -112,7 +112,7 @@ fn replace_files(from: &Path, to: &Path) -> io::Result<()> {
 /// # Errors
 ///
 /// If the file cannot be read or written.
-pub fn flip_bit(path: &Path) -> Result<Option<String>, Failure> {
+pub(crate) fn flip_bit(path: &Path) -> Result<Option<String>, Failure> {
     let failed = |error: io::Error| Failure::at(path, &error);
     let mut bytes = fs::read(path).map_err(failed)?;
     let used: Vec<_> = (0..bytes.len())

@@ -87,12 +87,12 @@ impl Incarnation {
     }
 
     /// Returns the exit status, if the process has ended.
-    pub fn exit_status(&self) -> Option<ExitStatus> {
+    pub(crate) fn exit_status(&self) -> Option<ExitStatus> {
         *self.ended.borrow()
     }
 
     /// Returns whether the supervisor has sent the process a signal to end.
-    pub fn is_asked_to_end(&self) -> bool {
+    pub(crate) fn is_asked_to_end(&self) -> bool {
         self.is_asked_to_end.load(Ordering::Relaxed)
     }
 
@@ -120,7 +120,11 @@ impl Incarnation {
     }
 
     /// Does the same as [`stop`](Incarnation::stop), but closes the stdin of the process instead of sending a signal.
-    pub async fn stop_by_stdin(&self, mode: StopMode, is_orderly: fn(ExitStatus) -> bool) -> bool {
+    pub(crate) async fn stop_by_stdin(
+        &self,
+        mode: StopMode,
+        is_orderly: fn(ExitStatus) -> bool,
+    ) -> bool {
         self.is_asked_to_end.store(true, Ordering::Relaxed);
         if self.exit_status().is_some() {
             return true;

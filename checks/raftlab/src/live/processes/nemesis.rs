@@ -58,19 +58,19 @@ impl Nemesis {
     }
 
     /// Removes the faults of all links.
-    pub fn heal_links(&self) {
+    pub(crate) fn heal_links(&self) {
         for injector in self.0.lock().values() {
             injector.links.heal();
         }
     }
 
     /// Forgets the fault of a server's disk, so that it is not injected again.
-    pub fn heal_disk(&self, server: ServerId) {
+    pub(crate) fn heal_disk(&self, server: ServerId) {
         *self.of(server).disk.lock() = DiskFault::default();
     }
 
     /// Returns whether the disk of a server is slow or stalled.
-    pub fn is_disk_slow(&self, server: ServerId) -> bool {
+    pub(crate) fn is_disk_slow(&self, server: ServerId) -> bool {
         *self.of(server).disk.lock() != DiskFault::default()
     }
 
@@ -288,7 +288,7 @@ pub async fn release<S: System>(processes: &Processes<S>, server: ServerId) {
 }
 
 /// Removes what would keep a server from stopping: the fault of its disk, and at the end of the run those of all links.
-pub async fn release_all<S: System>(processes: &Processes<S>, server: ServerId) {
+pub(crate) async fn release_all<S: System>(processes: &Processes<S>, server: ServerId) {
     release(processes, server).await;
     if *processes.stops_monitoring.borrow() {
         processes.nemesis.heal_links();
@@ -296,7 +296,7 @@ pub async fn release_all<S: System>(processes: &Processes<S>, server: ServerId) 
 }
 
 /// Records how often each fault took effect at a server.
-pub fn count_faults<S: System>(processes: &Processes<S>, server: ServerId) {
+pub(crate) fn count_faults<S: System>(processes: &Processes<S>, server: ServerId) {
     let counts = processes.nemesis.of(server).fired.counts();
     // The lab keeps these counts across the server's restarts, so they are all recorded under incarnation 0.
     processes.run.fault_counts().update(server, 0, &counts);

@@ -44,7 +44,7 @@ impl Model {
     }
 
     /// Returns the id that a session has if the last applied entry opens it.
-    pub fn latest_session(&self) -> SessionId {
+    pub(crate) fn latest_session(&self) -> SessionId {
         let offset = self.founding_id.map_or(0, |id| id.0 % (1 << 52));
         SessionId(Index(self.applied.index.0 + offset))
     }

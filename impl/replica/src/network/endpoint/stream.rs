@@ -145,7 +145,7 @@ impl Sender {
     }
 
     /// Drops the messages that the follower can no longer be waiting for.
-    pub fn forget_old(&mut self, now: Time, pace: Pace) {
+    pub(crate) fn forget_old(&mut self, now: Time, pace: Pace) {
         while let Some(oldest) = self.kept.front() {
             let is_old = oldest.at.after(pace.round_trip).after(pace.patience) < now;
             if !is_old && self.end - oldest.start <= KEPT_BYTES_MAX {

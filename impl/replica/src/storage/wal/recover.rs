@@ -429,7 +429,7 @@ impl Starts {
     }
 
     /// Returns the segment from which on all entries after `index` were written.
-    pub fn segment_after(&self, index: Index) -> Option<u64> {
+    pub(crate) fn segment_after(&self, index: Index) -> Option<u64> {
         self.0
             .iter()
             .rfind(|(_, lowest)| **lowest <= index)

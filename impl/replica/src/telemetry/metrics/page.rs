@@ -128,7 +128,7 @@ fn leadership(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
 }
 
 /// Returns the age of the leader's latest contact with a majority, in microseconds. The leader itself has age 0.
-pub(super) fn quorum_age_us(metrics: &Metrics) -> Option<u64> {
+fn quorum_age_us(metrics: &Metrics) -> Option<u64> {
     let status = &metrics.status;
     let peers = metrics.traffic.by_peer();
     let heard_at = |voter| {

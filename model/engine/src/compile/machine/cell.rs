@@ -116,7 +116,7 @@ impl Tables {
     }
 
     /// Records that the message `envelope` is dropped while its receiver is in the state `local`.
-    pub fn record_dropped(&self, local: u32, envelope: u32) {
+    pub(crate) fn record_dropped(&self, local: u32, envelope: u32) {
         let ordinal = self.envelopes.get(envelope).ordinal;
         let word = ordinal / u32::BITS;
         let bit = 1 << (ordinal % u32::BITS);
@@ -129,7 +129,7 @@ impl Tables {
     }
 
     /// Returns the numbers of the messages that were dropped while their receiver was in the state `local`.
-    pub fn dropped_at(&self, local: u32) -> Vec<u32> {
+    pub(crate) fn dropped_at(&self, local: u32) -> Vec<u32> {
         let receiver = self.locals.get(local);
         let count = if self.removes_dead {
             self.arrivals[receiver.actor].count.load(Ordering::Relaxed)
@@ -240,7 +240,7 @@ impl Machine<'_> {
     /// Returns the number of the cell that follows `cell` after `event`. `number` is the number of `cell`, and
     /// `next_local` is the actor's state after the event. The new inbox lacks the consumed message and those that the
     /// actor will ignore forever, and gains the messages `to_self`.
-    pub fn next_cell(
+    pub(crate) fn next_cell(
         &self,
         number: u32,
         cell: &Cell,
@@ -365,7 +365,7 @@ impl Machine<'_> {
     }
 
     /// Returns `messages` without those that an actor in state `local` ignores, now and forever.
-    pub fn without_dead(&self, local: u32, mut messages: Vec<u32>) -> Vec<u32> {
+    pub(crate) fn without_dead(&self, local: u32, mut messages: Vec<u32>) -> Vec<u32> {
         messages.retain(|&envelope| !self.is_dead(local, envelope));
         messages
     }

@@ -48,7 +48,7 @@ pub(crate) struct Routed {
 
 impl Machine<'_> {
     /// Returns the id of the `Reaction` of an actor in state `local` to the message `envelope`.
-    pub fn on_arrival(&self, local: u32, envelope: u32) -> u32 {
+    pub(crate) fn on_arrival(&self, local: u32, envelope: u32) -> u32 {
         let known = &self.locals.get(local).on_arrival;
         let ordinal = self.envelopes.get(envelope).ordinal;
         if let Some(number) = known.get(ordinal) {
@@ -61,7 +61,7 @@ impl Machine<'_> {
 
     /// Returns the numbers of the reactions to all events without a message in this actor state: timeouts, crashes,
     /// recovery and random choices.
-    pub fn on_internal(&self, local: u32) -> &[u32] {
+    pub(crate) fn on_internal(&self, local: u32) -> &[u32] {
         let known = self.locals.get(local);
         known.on_internal.get_or_init(|| {
             let events = self.code.events(local).into_iter();
@@ -73,7 +73,7 @@ impl Machine<'_> {
 
     /// Returns the number of the reaction to the loss of a message. It is the same for every state `local` of the
     /// receiver.
-    pub fn on_loss(&self, local: u32, envelope: u32) -> u32 {
+    pub(crate) fn on_loss(&self, local: u32, envelope: u32) -> u32 {
         *self.envelopes.get(envelope).on_loss.get_or_init(|| {
             let reaction = self.code.react(local, Event::Drop(envelope));
             self.keep(Reaction {

@@ -13,7 +13,7 @@ const REPLY_ROUNDS_MAX: u32 = 1000;
 impl<'m> Machine<'m> {
     /// Returns whether this reaction of an actor in state `local` happens at once: it is a delivery that only sends
     /// messages to others.
-    pub fn happens_at_once(self, local: u32, reaction: &Reaction) -> bool {
+    pub(crate) fn happens_at_once(self, local: u32, reaction: &Reaction) -> bool {
         let stays =
             matches!(&reaction.result, ReactionResult::Step { to_self, .. } if to_self.is_empty());
         self.reductions.replies_at_once
@@ -25,7 +25,10 @@ impl<'m> Machine<'m> {
     }
 
     /// Returns the reactions to the messages of `cell` that happen at once.
-    pub fn reactions_at_once(self, cell: &Cell) -> impl Iterator<Item = &'m Reaction> + use<'m> {
+    pub(crate) fn reactions_at_once(
+        self,
+        cell: &Cell,
+    ) -> impl Iterator<Item = &'m Reaction> + use<'m> {
         let local = cell.local;
         let messages = self.messages(cell).into_iter();
         let reactions =
@@ -64,7 +67,7 @@ impl<'m> Machine<'m> {
     /// A cell holds an actor's state and its incoming messages. These replies only add messages to cells, and change no
     /// actor's state, so the result does not depend on the order in which they are sent.
     #[inline]
-    pub fn send_replies(
+    pub(crate) fn send_replies(
         self,
         state: &mut [u32],
         before: &[u32],
@@ -97,7 +100,7 @@ impl<'m> Machine<'m> {
 
     /// Makes all actors of `state` enter the lowest term for which one of them waits. Returns the properties that they
     /// violate or reach by it, as a bit set, or `None` if no actor waits.
-    pub fn begin_next_term(self, state: &mut [u32]) -> Option<u32> {
+    pub(crate) fn begin_next_term(self, state: &mut [u32]) -> Option<u32> {
         let cells: SmallVec<[&Cell; 8]> = state[..self.actors]
             .iter()
             .map(|&cell| self.cells.get(cell))

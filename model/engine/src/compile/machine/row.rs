@@ -127,7 +127,7 @@ impl<'m> Machine<'m> {
 
     /// Returns all steps from `cell`, like `row`, for a caller that already has the cell and its id `number`.
     #[inline]
-    pub fn row_of(self, number: u32, cell: &'m Cell) -> &'m Row {
+    pub(crate) fn row_of(self, number: u32, cell: &'m Cell) -> &'m Row {
         cell.row.get_or_init(|| self.make_row(number, cell))
     }
 

@@ -163,7 +163,7 @@ impl Link {
     }
 
     /// Tells all processes to end the current round early.
-    pub fn request_round_end(&mut self) {
+    pub(crate) fn request_round_end(&mut self) {
         let round = self.round();
         let below = round + 1;
         for to in self.others() {
@@ -175,7 +175,7 @@ impl Link {
     }
 
     /// Returns whether the current round must end early.
-    pub fn is_round_end_requested(&self) -> bool {
+    pub(crate) fn is_round_end_requested(&self) -> bool {
         self.mailbox.borrow().ended_below > self.round()
     }
 
@@ -185,7 +185,7 @@ impl Link {
     }
 
     /// Declares that this process sends no more queries in this round.
-    pub fn close_round(&mut self) {
+    pub(crate) fn close_round(&mut self) {
         self.input.advance_to(self.round() + 1);
     }
 
@@ -195,7 +195,7 @@ impl Link {
     }
 
     /// Removes and returns a query that is not answered yet.
-    pub fn take_query(&mut self) -> Option<Query> {
+    pub(crate) fn take_query(&mut self) -> Option<Query> {
         self.mailbox.borrow_mut().queries.pop_front()
     }
 
@@ -214,7 +214,7 @@ impl Link {
     }
 
     /// Removes and returns the answers that arrived.
-    pub fn take_answers(&mut self) -> Vec<Answer> {
+    pub(crate) fn take_answers(&mut self) -> Vec<Answer> {
         std::mem::take(&mut self.mailbox.borrow_mut().answers)
     }
 

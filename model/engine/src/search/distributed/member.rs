@@ -69,7 +69,7 @@ impl<const W: usize> Member<W> {
     }
 
     /// Sends the queries that the workers have queued. Returns whether there were any.
-    pub fn send_queries(&mut self) -> bool {
+    pub(crate) fn send_queries(&mut self) -> bool {
         let outgoing = self.partition.take_outgoing();
         let has_queries = !outgoing.is_empty();
         let processes = self.link.processes as usize;
@@ -150,12 +150,12 @@ impl<const W: usize> Member<W> {
         }
     }
 
-    pub fn has_unanswered_queries(&self) -> bool {
+    pub(crate) fn has_unanswered_queries(&self) -> bool {
         !self.pending.is_empty()
     }
 
     /// Returns the number of fingerprints that were sent to their owners since the last call.
-    pub fn take_queries_sent(&mut self) -> u64 {
+    pub(crate) fn take_queries_sent(&mut self) -> u64 {
         std::mem::take(&mut self.queries_sent)
     }
 }

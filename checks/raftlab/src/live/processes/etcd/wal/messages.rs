@@ -14,8 +14,8 @@ pub struct Record {
 
 impl Record {
     pub const ENTRY: u64 = 2;
-    pub const HARD_STATE: u64 = 3;
-    pub const SNAPSHOT: u64 = 5;
+    pub(crate) const HARD_STATE: u64 = 3;
+    pub(crate) const SNAPSHOT: u64 = 5;
 }
 
 /// `raftpb.Entry`.

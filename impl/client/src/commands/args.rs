@@ -98,6 +98,10 @@ pub enum Command {
     },
     /// Compare and swap: write or delete a key if it has the expected value
     #[command(group = ArgGroup::new("before").required(true), group = ArgGroup::new("after").required(true))]
+    // The generated line would put the key last.
+    #[command(
+        override_usage = "raftlab client cas [OPTIONS] <KEY> <VALUE|--delete> <--expected <VALUE>|--absent>"
+    )]
     Cas {
         /// Key to compare and write
         key: String,

@@ -45,60 +45,86 @@ const TRACE: &str = concat!(
 
 const SMALL: [&str; 3] = ["run", "--max-term=1", "--max-commands=0"];
 
+// Exit codes of `check`.
+const USAGE_ERROR: i32 = 2;
+const INCOMPLETE: i32 = 3;
+const VIOLATED: i32 = 12;
+const INVALID_DATA: i32 = 65;
+const IO_ERROR: i32 = 74;
+
+/// Fields of a world's report that must not depend on how its search was carried out.
+const RESULT_FIELDS: [&str; 7] = [
+    "verdict",
+    "states",
+    "generated",
+    "depth",
+    "levels",
+    "actions",
+    "properties",
+];
+
 /// Runs a command line whose arguments have no spaces.
 pub fn line(command: &str) -> Output {
-    check("lines", &command.split(' ').collect::<Vec<_>>())
+    line_in("lines", command)
 }
 
+/// Runs a command line whose arguments have no spaces, in the scratch directory with this `name`.
+fn line_in(name: &str, command: &str) -> Output {
+    check(name, &command.split(' ').collect::<Vec<_>>())
+}
+
+/// Returns the part of a JSON report about the first world.
+fn first_world(output: &Output) -> serde_json::Value {
+    json(output)["checks"][0].clone()
+}
+
+#[track_caller]
+fn assert_same_fields(world: &serde_json::Value, expected: &serde_json::Value, fields: &[&str]) {
+    for &field in fields {
+        assert_eq!(world[field], expected[field], "{field}");
+    }
+}
+
+/// Searches a tiny world to its end, and checks that the JSON report is consistent.
 #[test]
 fn a_complete_search_is_verified() {
     let output = check("verified", &[&SMALL[..], &["-w", "json"]].concat());
     let report = json(&output);
     assert_eq!((exit(&output), &report["verdict"]), (0, &"VERIFIED".into()));
     assert_eq!(report["schema"], "raftlab-check/3");
+
+    // By default, our own engine compares whole states, and treats the 3! = 6 ways to name three servers as one.
     let world = &report["checks"][0];
-    assert_eq!(
-        (
-            &world["engine"],
-            &world["symmetry"],
-            &world["told_apart_by"]
-        ),
-        (&"raftlab".into(), &6.into(), &"states".into())
-    );
-    assert_eq!(
-        (&world["states_full"], &world["limit"]),
-        (&158.into(), &().into())
-    );
+    assert_eq!(world["engine"], "raftlab");
+    assert_eq!(world["told_apart_by"], "states");
+    assert_eq!(world["symmetry"], 6);
+
+    // No limit has stopped the search. The world has 158 states, and each visited state stands for up to 6 of them.
+    assert!(world["limit"].is_null(), "{}", world["limit"]);
+    assert_eq!(world["states_full"], 158);
     let states = world["states"].as_u64().expect("a count");
     assert!(
         (158 / 6..80).contains(&states),
         "{states} states with symmetry reduction"
     );
+
+    // The counts of the levels of the breadth-first search add up to the totals.
     let sum = |field: &str| -> u64 {
         let levels = world["levels"].as_array().expect("levels").iter();
         levels
             .map(|level| level[field].as_u64().expect("a count"))
             .sum()
     };
-    assert_eq!(
-        (sum("states"), Some(sum("generated"))),
-        (states, world["generated"].as_u64())
-    );
-    let holds = |property: &serde_json::Value| property["violated"] != true;
-    assert!(
-        world["properties"]
-            .as_array()
-            .expect("properties")
-            .iter()
-            .all(holds)
-    );
-    assert!(
-        world["actions"]
-            .as_array()
-            .expect("actions")
-            .iter()
-            .all(|action| action["taken"].as_u64() > Some(0))
-    );
+    assert_eq!(sum("states"), states);
+    assert_eq!(Some(sum("generated")), world["generated"].as_u64());
+
+    // Every property holds, and every kind of action was taken.
+    for property in world["properties"].as_array().expect("properties") {
+        assert_ne!(property["violated"], true, "{property}");
+    }
+    for action in world["actions"].as_array().expect("actions") {
+        assert!(action["taken"].as_u64() > Some(0), "{action}");
+    }
 }
 
 #[test]
@@ -196,40 +222,30 @@ fn output_that_cannot_be_written_is_no_success() {
 
 #[test]
 fn a_random_walk_with_a_violation_writes_a_trace_that_replays() {
-    let args = [
-        "run",
-        "--walks",
-        "2000",
-        "--without",
-        "one-vote-per-term",
-        "--seed",
-        "7",
-        "-w",
-        "json",
-    ];
-    let output = check("violated", &args);
-    let report = json(&output);
-    assert_eq!(
-        (exit(&output), &report["verdict"]),
-        (12, &"VIOLATED".into())
-    );
-    let again = check("violated", &args);
-    let world = &report["checks"][0];
-    let text_of = |world: &serde_json::Value| {
+    // If servers may vote twice in a term, random walks soon find a violation.
+    let command = "run --walks 2000 --without one-vote-per-term --seed 7 -w json";
+    let output = line_in("violated", command);
+    assert_eq!(exit(&output), VIOLATED);
+    assert_eq!(json(&output)["verdict"], "VIOLATED");
+
+    // A second run with the same seed saves the same trace.
+    let again = line_in("violated", command);
+    let world = first_world(&output);
+    let trace_text = |world: &serde_json::Value| {
         let path = world["trace"].as_str().expect("a trace");
         fs::read_to_string(scratch("violated").join(path)).expect("the trace is saved")
     };
     assert_eq!(
-        text_of(&json(&again)["checks"][0]),
-        text_of(world),
+        trace_text(&first_world(&again)),
+        trace_text(&world),
         "the same seed must have the same result"
     );
-    let trace = world["trace"].as_str().expect("a trace");
-    let replayed = check("violated", &["replay", trace, "-w", "json"]);
-    assert_eq!(
-        (exit(&replayed), &json(&replayed)["reproduced"]),
-        (0, &true.into())
-    );
+
+    // `check replay` reproduces that trace.
+    let path = world["trace"].as_str().expect("a trace");
+    let replayed = check("violated", &["replay", path, "-w", "json"]);
+    assert_eq!(exit(&replayed), 0);
+    assert_eq!(json(&replayed)["reproduced"], true);
 }
 
 #[test]
@@ -253,7 +269,7 @@ fn random_walks_reach_what_no_search_can() {
 fn all_engines_count_the_same_states() {
     let count = |args: &[&str]| {
         let output = check("engines", &[&SMALL[..], args, &["-w", "json"]].concat());
-        let world = json(&output)["checks"][0].clone();
+        let world = first_world(&output);
         (
             world["states_full"].clone(),
             world["depth"].clone(),
@@ -283,54 +299,38 @@ fn all_engines_count_the_same_states() {
     assert_eq!(exit(&simulated), 3);
 }
 
+/// `--unreduced` turns off all reductions, just as the catalogue does for a world that it marks as unreduced.
 #[test]
 #[ignore = "slow"]
 fn a_world_is_unreduced_by_its_flag_as_by_the_catalogue() {
-    let world = |args: &[&str]| {
-        let output = check(
-            "unreduced",
-            &[&["run", "replication", "-w", "json"], args].concat(),
-        );
-        json(&output)["checks"][0].clone()
+    let search = |flags: &str| {
+        let command = format!("run replication -w json {flags}");
+        first_world(&line_in("unreduced", &command))
     };
-    let by_bounds = world(&["--world", "6"]);
-    let flags = [
-        "--world",
-        "1",
-        "--servers",
-        "2",
-        "--max-term",
-        "3",
-        "--max-commands",
-        "0",
-        "--unreduced",
-    ];
-    let by_flag = world(&flags);
-    let by_stateright = world(&[&flags[..], &["--engine", "stateright-bfs"]].concat());
 
-    for other in [&by_flag, &by_stateright] {
-        for field in [
-            "bounds",
-            "states",
-            "states_full",
-            "symmetry",
-            "drops_dead",
-            "assumptions",
-        ] {
-            assert_eq!(other[field], by_bounds[field], "{field}");
-        }
-    }
+    // The catalogue marks world 6 as unreduced. The flags give world 1 the same bounds.
+    let by_catalogue = search("--world 6");
+    let flags = "--world 1 --servers 2 --max-term 3 --max-commands 0 --unreduced";
+    let by_flag = search(flags);
+    let by_stateright = search(&format!("{flags} --engine stateright-bfs"));
+
+    // All three searches visit the same states, and rest on no assumption of a reduction.
+    let fields = [
+        "bounds",
+        "states",
+        "states_full",
+        "symmetry",
+        "drops_dead",
+        "assumptions",
+    ];
+    assert_same_fields(&by_flag, &by_catalogue, &fields);
+    assert_same_fields(&by_stateright, &by_catalogue, &fields);
     assert_eq!(by_flag["assumptions"], serde_json::json!([]));
 
+    // A flag that turns on a reduction contradicts `--unreduced`.
     for flag in [["--reduce", "all"], ["--symmetry", "on"]] {
-        assert_eq!(
-            exit(&check(
-                "unreduced",
-                &[&SMALL[..], &["--unreduced"], &flag].concat()
-            )),
-            2,
-            "{flag:?}"
-        );
+        let args = [&SMALL[..], &["--unreduced"], &flag].concat();
+        assert_eq!(exit(&check("unreduced", &args)), USAGE_ERROR, "{flag:?}");
     }
 }
 
@@ -398,56 +398,30 @@ fn flags_that_an_engine_does_not_support_are_rejected() {
 /// A resumed search has the same result as one that was never stopped.
 #[test]
 fn a_search_can_be_saved_and_resumed() {
-    let world = [
-        "run",
-        "replication",
-        "--world",
-        "1",
-        "--symmetry",
-        "off",
-        "-w",
-        "json",
-    ];
-    let complete = json(&check("kept", &world))["checks"][0].clone();
+    let run = |command: &str| line_in("kept", command);
+    let search = "run replication --world 1 --symmetry off -w json";
+    let complete = first_world(&run(search));
+
+    // Stop the same search after 700 states, and save it in the directory `here`.
     let _ = fs::remove_dir_all(scratch("kept").join("here"));
-    let first = check(
-        "kept",
-        &[&world[..], &["--max-states", "700", "--checkpoint", "here"]].concat(),
-    );
-    assert_eq!(
-        (exit(&first), &json(&first)["checks"][0]["limit"]),
-        (3, &"states".into())
-    );
-    let resumed = check("kept", &[&world[..], &["--resume", "here"]].concat());
-    let rest = json(&resumed)["checks"][0].clone();
+    let stopped = run(&format!("{search} --max-states 700 --checkpoint here"));
+    assert_eq!(exit(&stopped), INCOMPLETE);
+    assert_eq!(first_world(&stopped)["limit"], "states");
+
+    let resumed = run(&format!("{search} --resume here"));
     assert_eq!(exit(&resumed), 0, "{}", stderr(&resumed));
-    for field in [
-        "verdict",
-        "states",
-        "generated",
-        "depth",
-        "levels",
-        "actions",
-        "properties",
-    ] {
-        assert_eq!(rest[field], complete[field], "{field}");
-    }
-    let another = check(
-        "kept",
-        &["run", "replication", "--world", "2", "--resume", "here"],
-    );
-    assert_eq!(exit(&another), 65, "{}", stderr(&another));
-    assert_eq!(
-        exit(&check(
-            "kept",
-            &[&world[..], &["--resume", "nowhere"]].concat()
-        )),
-        74
-    );
+    assert_same_fields(&first_world(&resumed), &complete, &RESULT_FIELDS);
+
+    // A checkpoint must belong to the same world, and it must exist.
+    let other_world = run("run replication --world 2 --resume here");
+    assert_eq!(exit(&other_world), INVALID_DATA, "{}", stderr(&other_world));
+    assert_eq!(exit(&run(&format!("{search} --resume nowhere"))), IO_ERROR);
+
+    // A checkpoint holds one world, so a whole suite is refused, with the advice to choose a world.
     for flag in ["--resume", "--checkpoint"] {
-        let several = check("kept", &["run", "replication", flag, "here"]);
-        assert_eq!(exit(&several), 2);
-        assert!(stderr(&several).contains("--world"), "{}", stderr(&several));
+        let suite = run(&format!("run replication {flag} here"));
+        assert_eq!(exit(&suite), USAGE_ERROR);
+        assert!(stderr(&suite).contains("--world"), "{}", stderr(&suite));
     }
 }
 
@@ -505,63 +479,29 @@ fn stateright_finds_a_counterexample_without_our_reductions() {
 #[test]
 #[ignore = "slow"]
 fn a_search_can_continue_on_disk() {
-    let world = [
-        "run",
-        "--max-commands=2",
-        "--symmetry",
-        "off",
-        "--reduce",
-        "dead",
-        "-w",
-        "json",
-    ];
-    let complete = json(&check(
-        "spilled",
-        &[&world[..], &["--fingerprints"]].concat(),
-    ))["checks"][0]
-        .clone();
-    let memory = (complete["peak_bytes"].as_u64().expect("bytes") / 8 * 7).to_string();
-    let limited = check(
-        "spilled",
-        &[&world[..], &["--fingerprints", "--max-memory", &memory]].concat(),
-    );
-    assert_eq!(
-        (exit(&limited), &json(&limited)["checks"][0]["limit"]),
-        (3, &"memory".into())
-    );
-    let spilled = check(
-        "spilled",
-        &[&world[..], &["--max-memory", &memory, "--spill", "disk"]].concat(),
-    );
-    let report = json(&spilled)["checks"][0].clone();
+    let search = "run --max-commands=2 --symmetry off --reduce dead -w json";
+    let run = |flags: &str| line_in("spilled", &format!("{search} {flags}"));
+
+    // `--spill` implies fingerprints, so the search in memory uses them, too.
+    let complete = first_world(&run("--fingerprints"));
+
+    // With 7/8 of the memory that it needs, the search stops early.
+    let memory = complete["peak_bytes"].as_u64().expect("bytes") / 8 * 7;
+    let limited = run(&format!("--fingerprints --max-memory {memory}"));
+    assert_eq!(exit(&limited), INCOMPLETE);
+    assert_eq!(first_world(&limited)["limit"], "memory");
+
+    // With the same limit and `--spill`, it finishes. `runs` counts how often it has written its states to disk.
+    let spilled = run(&format!("--max-memory {memory} --spill disk"));
     assert_eq!(exit(&spilled), 0, "{}", stderr(&spilled));
-    for field in [
-        "verdict",
-        "states",
-        "generated",
-        "depth",
-        "levels",
-        "actions",
-        "properties",
-    ] {
-        assert_eq!(report[field], complete[field], "{field}");
-    }
-    assert!(
-        report["spilled"]["runs"]
-            .as_u64()
-            .is_some_and(|runs| runs > 0),
-        "{report}"
-    );
-    for flag in [
-        &["--exact"][..],
-        &["--checkpoint", "here"],
-        &["--resume", "here"],
-    ] {
-        let refused = check(
-            "spilled",
-            &[&world[..], &["--spill", "disk"], flag].concat(),
-        );
-        assert_eq!(exit(&refused), 2, "{flag:?}");
+    let report = first_world(&spilled);
+    assert_same_fields(&report, &complete, &RESULT_FIELDS);
+    assert!(report["spilled"]["runs"].as_u64() > Some(0), "{report}");
+
+    // Spilling works neither with whole states nor with checkpoints.
+    for flag in ["--exact", "--checkpoint here", "--resume here"] {
+        let refused = run(&format!("--spill disk {flag}"));
+        assert_eq!(exit(&refused), USAGE_ERROR, "{flag}");
         assert!(stderr(&refused).contains("--spill"), "{}", stderr(&refused));
     }
 }
@@ -570,31 +510,25 @@ fn a_search_can_continue_on_disk() {
 #[cfg(feature = "distributed")]
 #[test]
 fn two_processes_can_share_a_search() {
-    // Processes divide a search only once a level has 10,000 states.
-    let world = ["run", "crash-5", "--world", "1", "-w", "json"];
-    let complete = json(&check("shared", &world))["checks"][0].clone();
-    assert_eq!(complete["reductions"]["term_order"], true);
+    // Processes divide a search only once a level has 10,000 states, so the world must be this large. Its search goes
+    // term by term, a reduction that the processes must also agree on.
+    let search = "run crash-5 --world 1 -w json";
+    let alone = first_world(&line_in("shared", search));
+    assert_eq!(alone["reductions"]["term_order"], true);
+
+    // List two free ports in the file `hosts`, which may also have comments and empty lines.
     let free = || TcpListener::bind("127.0.0.1:0").expect("a free port");
     let ports = [free(), free()].map(|socket| socket.local_addr().expect("an address"));
     let hosts = format!("# addresses\n{}\n\n{} # the second\n", ports[0], ports[1]);
     fs::write(scratch("shared").join("hosts"), hosts).expect("a file");
+
+    // Start both processes before waiting for either, each with a directory of its own.
     let start = |process: &str| {
-        let args = [
-            &world[..],
-            &[
-                "--threads",
-                "2",
-                "--hosts",
-                "hosts",
-                "--process",
-                process,
-                "--dir",
-                process,
-            ],
-        ];
+        let args =
+            format!("{search} --threads 2 --hosts hosts --process {process} --dir {process}");
         let mut command = crate::check();
         command
-            .args(args.concat())
+            .args(args.split(' '))
             .current_dir(scratch("shared"))
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
@@ -603,68 +537,43 @@ fn two_processes_can_share_a_search() {
     for process in ["0", "1"].map(start) {
         let output = process.wait_with_output().expect("check ends");
         assert_eq!(exit(&output), 0, "{}", stderr(&output));
-        let report = json(&output)["checks"][0].clone();
-        for field in [
-            "verdict",
-            "states",
-            "states_full",
-            "generated",
-            "depth",
-            "levels",
-            "actions",
-            "properties",
-            "reductions",
-            "dropped_pairs",
-        ] {
-            assert_eq!(report[field], complete[field], "{field}");
-        }
+        let report = first_world(&output);
+        assert_same_fields(&report, &alone, &RESULT_FIELDS);
+        let reduction_fields = ["states_full", "reductions", "dropped_pairs"];
+        assert_same_fields(&report, &alone, &reduction_fields);
+
+        // The work was really divided: `asked` counts the fingerprints that were sent to the other process.
         assert_eq!(report["told_apart_by"], "fingerprints");
         let shared = &report["processes"];
         assert_eq!(shared["count"], 2);
-        assert!(
-            shared["asked"].as_u64().is_some_and(|asked| asked > 0),
-            "{shared}"
-        );
+        assert!(shared["asked"].as_u64() > Some(0), "{shared}");
     }
 }
 
 #[cfg(feature = "distributed")]
 #[test]
 fn invalid_lists_of_processes_are_rejected() {
-    let world = ["run", "crash", "--world", "2"];
-    let hosts = |text: &str| fs::write(scratch("unshared").join("hosts"), text).expect("a file");
-    let refused = |flags: &[&str]| {
-        let output = check("unshared", &[&world[..], flags].concat());
-        (exit(&output), stderr(&output))
-    };
-    assert_eq!(refused(&["--hosts", "hosts"]).0, 2);
-    assert_eq!(refused(&["--process", "0"]).0, 2);
-    assert_eq!(refused(&["--hosts", "nowhere", "--process", "0"]).0, 74);
-    for (text, flags, code, expected) in [
-        (
-            "127.0.0.1:7101\n",
-            &["--process", "1"][..],
-            2,
-            "from 0 to 0",
-        ),
-        (
-            "127.0.0.1:7101\n",
-            &["--process", "0", "--exact"],
-            2,
-            "--exact",
-        ),
-        (
-            "127.0.0.1:7101\nlocalhost\n",
-            &["--process", "0"],
-            65,
-            "hosts:2: `localhost`",
-        ),
-        ("a:1\na:1\n", &["--process", "0"], 65, "twice"),
-        ("# no address\n", &["--process", "0"], 65, "no process"),
+    let run = |flags: &str| line_in("unshared", &format!("run crash --world 2 {flags}"));
+
+    // `--hosts` and `--process` need each other, and the file must exist.
+    assert_eq!(exit(&run("--hosts hosts")), USAGE_ERROR);
+    assert_eq!(exit(&run("--process 0")), USAGE_ERROR);
+    assert_eq!(exit(&run("--hosts nowhere --process 0")), IO_ERROR);
+
+    // Each case is (content of the file, flags, exit code, part of the error message).
+    let one_host = "127.0.0.1:7101\n";
+    let no_port = "127.0.0.1:7101\nlocalhost\n";
+    for (hosts, flags, code, expected) in [
+        (one_host, "--process 1", USAGE_ERROR, "from 0 to 0"),
+        (one_host, "--process 0 --exact", USAGE_ERROR, "--exact"),
+        (no_port, "--process 0", INVALID_DATA, "hosts:2: `localhost`"),
+        ("a:1\na:1\n", "--process 0", INVALID_DATA, "twice"),
+        ("# no address\n", "--process 0", INVALID_DATA, "no process"),
     ] {
-        hosts(text);
-        let (code_seen, message) = refused(&[&["--hosts", "hosts"], flags].concat());
-        assert_eq!(code_seen, code, "{text:?} {flags:?}: {message}");
+        fs::write(scratch("unshared").join("hosts"), hosts).expect("a file");
+        let output = run(&format!("--hosts hosts {flags}"));
+        let message = stderr(&output);
+        assert_eq!(exit(&output), code, "{hosts:?} {flags}: {message}");
         assert!(message.contains(expected), "{expected}: {message}");
     }
 }
@@ -675,7 +584,7 @@ fn a_search_stopped_by_its_depth_is_incomplete() {
         "depth",
         &[&SMALL[..], &["--max-depth", "3", "-w", "json"]].concat(),
     );
-    let world = json(&output)["checks"][0].clone();
+    let world = first_world(&output);
     assert_eq!(
         (exit(&output), &world["limit"], &world["depth"]),
         (3, &"depth".into(), &3.into())
@@ -864,6 +773,8 @@ fn counterexamples_of_random_walks_can_be_replayed() {
 fn an_invalid_trace_is_rejected_with_a_line_number() {
     let dir = scratch("spoiled");
     let good = include_str!("../../../counterexamples/rules/persist-vote.trace").replace('\r', "");
+
+    // Each case damages a valid trace in one way: (name of the file, its text, part of the error message).
     let damaged = [
         (
             "cut",
@@ -927,21 +838,18 @@ fn an_invalid_trace_is_rejected_with_a_line_number() {
         fs::write(&file, text).expect("a scratch file");
         let output = check("spoiled", &["replay", &file.display().to_string()]);
         let message = stderr(&output);
-        assert_eq!(exit(&output), 65, "{name}: {message}");
+        assert_eq!(exit(&output), INVALID_DATA, "{name}: {message}");
         assert!(
             message.contains(expected) && message.contains("line "),
             "{name}: {message}"
         );
     }
+
+    // A file that is not text has no lines, but it is rejected in the same way.
     let binary = dir.join("binary.trace");
     fs::write(&binary, [0xff, 0xfe, 0x00]).expect("a scratch file");
-    assert_eq!(
-        exit(&check(
-            "spoiled",
-            &["replay", &binary.display().to_string()]
-        )),
-        65
-    );
+    let output = check("spoiled", &["replay", &binary.display().to_string()]);
+    assert_eq!(exit(&output), INVALID_DATA);
 }
 
 #[test]

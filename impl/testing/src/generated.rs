@@ -4,24 +4,28 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+use goldenfile::Mint;
+use goldenfile::differs::{Differ, text_diff};
 use ts_rs::{Config, TS, TypeVisitor};
 
-/// Asserts that a file has this text. With `UPDATE_GOLDENFILES=1`, writes it first.
+/// Asserts that a file has this text. With `UPDATE_GOLDENFILES=1`, writes it instead.
 ///
 /// # Panics
 ///
 /// If the file differs, or cannot be written.
 pub fn assert_saved(path: impl AsRef<Path>, text: &str) {
-    let path = path.as_ref();
-    let is_saved = fs::read_to_string(path).is_ok_and(|saved| saved.lines().eq(text.lines()));
-    if !is_saved {
-        assert!(
-            std::env::var_os("UPDATE_GOLDENFILES").is_some(),
-            "{} differs: UPDATE_GOLDENFILES=1 writes it again",
-            path.display()
-        );
-        fs::write(path, text).expect("the file can be written");
-    }
+    compare_with_file(path.as_ref(), text, Box::new(text_diff));
+}
+
+/// Lets `differ` compare the file at `path` with a temporary file that has this text. With `UPDATE_GOLDENFILES=1`,
+/// writes the file instead.
+pub(crate) fn compare_with_file(path: &Path, text: &str, differ: Differ) {
+    // The mint does its work when it is dropped.
+    let mut mint = Mint::new(path.with_file_name(""));
+    let name = path.file_name().expect("the path of a file");
+    let new = mint.new_goldenpath_with_differ(name, differ);
+    new.and_then(|new| fs::write(new, text))
+        .expect("a temporary file");
 }
 
 /// Returns the TypeScript declarations of `T` and of all types in it, without their comments.

@@ -8,6 +8,8 @@ use std::fmt::Display;
 use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 use std::{fs, io};
 
+use crate::generated::compare_with_file;
+
 thread_local! {
     /// Messages of the test in this thread so far, one per line.
     static MESSAGES: RefCell<String> = RefCell::default();
@@ -19,7 +21,6 @@ thread_local! {
 /// # Panics
 ///
 /// If the message differs from that line.
-#[track_caller]
 pub fn wording(message: impl Display) {
     let test = std::thread::current()
         .name()
@@ -30,28 +31,27 @@ pub fn wording(message: impl Display) {
 
     let message = portable(message.to_string());
     let words: Vec<_> = message.split_whitespace().map(masked).collect();
-    let message = words.join(" ");
+    let line = words.join(" ") + "\n";
 
-    // Add the message to those that this test has checked so far. Their number says which line to compare it with.
-    let messages = MESSAGES.with_borrow_mut(|messages| {
-        messages.extend([&message, "\n"]);
-        messages.clone()
+    // The file must begin with all messages that this test has checked so far.
+    MESSAGES.with_borrow_mut(|messages| {
+        messages.push_str(&line);
+        compare_with_file(&path, messages, Box::new(assert_starts_with));
     });
-    if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
-        fs::create_dir_all(path.with_file_name(""))
-            .and_then(|()| fs::write(&path, &messages))
-            .expect("a golden file");
-    }
+}
 
-    let saved = fs::read_to_string(&path).unwrap_or_default();
-    let expected = saved.lines().nth(messages.lines().count() - 1);
-    let with_slashes = |text: &str| text.replace(MAIN_SEPARATOR, "/");
-    assert_eq!(
-        Some(with_slashes(&message)),
-        expected.map(with_slashes),
-        "UPDATE_GOLDENFILES=1 writes {} again",
-        path.display()
-    );
+/// Asserts that the golden file begins with the lines of the `actual` file. The kind of slashes does not count.
+fn assert_starts_with(golden: &Path, actual: &Path) {
+    let read = |path| {
+        let text = fs::read_to_string(path).unwrap_or_default();
+        text.replace(MAIN_SEPARATOR, "/")
+    };
+    let golden = read(golden);
+
+    let mut expected = golden.lines();
+    for line in read(actual).lines() {
+        assert_eq!(Some(line), expected.next());
+    }
 }
 
 /// Returns the message as it would be on Linux, in directories without spaces.

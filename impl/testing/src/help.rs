@@ -30,25 +30,28 @@ pub fn assert_brief_help(program: &str, command: &[&str]) {
     let is_too_wide = |line: &str| line.chars().count() > COLUMNS;
     assert!(!brief.lines().any(is_too_wide), "too wide:\n{brief}");
 
-    // roff escapes hyphens, so undo that before searching for the names of options. In the long help, an option without
-    // a short form is indented by six spaces.
+    // roff escapes hyphens, so undo that before searching for the names of options.
     let manual = print(&[&["man"]]).replace("\\-", "-");
     let long = print(&[command, &["--help"]]);
-    let options = long
-        .lines()
-        .filter_map(|line| line.strip_prefix("      --"));
-    for option in options {
-        let name = option.split([' ', '[']).next().unwrap_or_default();
+    let options = long.lines().filter_map(long_option);
+    for option in options.filter(|option| !["help", "version"].contains(option)) {
+        let name = option.split([' ', '[', '.']).next().unwrap_or_default();
 
         // In roff, the line after an option's name is its text.
         let heading = format!("\\fB--{name}\\fR");
-        let mut entry = manual
-            .lines()
-            .skip_while(|line| !line.starts_with(&heading));
+        let is_heading = |line: &str| line.starts_with("\\fB-") && line.contains(&heading);
+        let mut entry = manual.lines().skip_while(|line| !is_heading(line));
         let text = entry.nth(1).unwrap_or_default();
         assert!(
             text.starts_with(char::is_alphabetic),
             "the manual does not explain --{name}"
         );
     }
+}
+
+/// Returns what follows the `--` if a line of the help introduces an option, such as `  -q, --quiet` or `      --seed <N>`.
+fn long_option(line: &str) -> Option<&str> {
+    let (short_form, rest) = line.split_at_checked("  -q, ".len())?;
+    let is_option = short_form.starts_with("  -") || short_form.trim().is_empty();
+    rest.strip_prefix("--").filter(|_| is_option)
 }

@@ -1,15 +1,22 @@
 //! A course of its own for each test, and a page in Chromium that shows it. The page is controlled through
-//! `chromedriver`, which speaks the W3C `WebDriver` protocol: JSON over HTTP.
+//! `chromedriver`, with the `WebDriver` client `fantoccini`.
 
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::TcpStream;
+use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use axum::http::Method;
+use fantoccini::actions::{InputSource, KeyAction, KeyActions};
+use fantoccini::error::CmdError;
+use fantoccini::wd::{Capabilities, WebDriverCompatibleCommand};
+use fantoccini::{Client, ClientBuilder, Locator};
+use hyper_util::client::legacy::connect::HttpConnector;
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use tokio::runtime::{Builder, Runtime};
+use url::Url;
 
 /// Keys, as the protocol encodes them.
 pub const END: &str = "\u{e010}";
@@ -186,9 +193,9 @@ fn lab() -> Command {
 
 /// A page in a browser of its own.
 pub struct Page {
-    /// Port of the driver, and the path of the session there.
-    port: u16,
-    session: String,
+    client: Client,
+    /// Runtime for the asynchronous `client`. The tests themselves are synchronous.
+    runtime: Runtime,
     window: Window,
     _driver: Process,
     _profile: TempDir,
@@ -198,47 +205,25 @@ impl Page {
     /// Opens the first page of the lab in a window of this size.
     pub fn open(lab: &Lab, window: Window) -> Page {
         let profile = TempDir::new().expect("a temporary directory");
-        let mut flags = FLAGS.map(String::from).to_vec();
-        flags.push(format!("--user-data-dir={}", profile.path().display()));
-        // Chromium has no sandbox for root.
-        if raftlab_common::os::is_root() {
-            flags.push("--no-sandbox".into());
-        }
-
-        let is_phone = window == PHONE;
-        let screen = json!({ "width": window.width, "height": window.height, "pixelRatio": 1, "touch": is_phone, "mobile": is_phone });
-        let capabilities = json!({
-            "goog:chromeOptions": {
-                "args": flags,
-                "mobileEmulation": { "deviceMetrics": screen },
-                "prefs": { "download.default_directory": lab.dir.path(), "profile.default_content_setting_values.automatic_downloads": 1 },
-            },
-            "goog:loggingPrefs": { "browser": "ALL" },
-        });
-
         let (driver, port) = Process::start(
             Command::new("chromedriver").arg("--port=0"),
             "started successfully on port ",
         );
-        let port = port.trim_end_matches('.').parse().expect("a port");
-        let mut page = Page {
-            port,
-            session: "/session".into(),
+        let address = format!("http://127.0.0.1:{}", port.trim_end_matches('.'));
+
+        let runtime = Builder::new_current_thread().enable_all().build();
+        let runtime = runtime.expect("a runtime");
+        let mut builder = ClientBuilder::new(HttpConnector::new());
+        builder.capabilities(capabilities(window, profile.path(), lab.dir.path()));
+        let client = runtime.block_on(builder.connect(&address));
+
+        let page = Page {
+            client: client.expect("Chromium starts"),
+            runtime,
             window,
             _driver: driver,
             _profile: profile,
         };
-
-        let started = page
-            .post(
-                "",
-                &json!({ "capabilities": { "alwaysMatch": capabilities } }),
-            )
-            .expect("Chromium starts");
-        page.session = format!(
-            "/session/{}",
-            started["sessionId"].as_str().expect("a session")
-        );
         page.visit(&lab.url);
         page.start_with_seed(SEED);
         page
@@ -254,13 +239,14 @@ impl Page {
 
     /// Goes to an address.
     pub fn visit(&self, url: &str) {
-        self.post("/url", &json!({ "url": url }))
-            .expect("the page opens");
+        let opened = self.runtime.block_on(self.client.goto(url));
+        opened.expect("the page opens");
     }
 
     /// Loads the page again, and waits for that.
     pub fn reload(&self) {
-        self.post("/refresh", &json!({})).expect("the page opens");
+        let opened = self.runtime.block_on(self.client.refresh());
+        opened.expect("the page opens");
     }
 
     /// Follows a link into the lab, with these parts after the `#`.
@@ -272,11 +258,13 @@ impl Page {
 
     /// Sends a command of Chromium's own protocol.
     pub fn devtools(&self, command: &str, parameters: &Value) -> Value {
-        self.post(
-            "/goog/cdp/execute",
-            &json!({ "cmd": command, "params": parameters }),
-        )
-        .expect(command)
+        let body = json!({ "cmd": command, "params": parameters });
+        self.chrome_command("goog/cdp/execute", body)
+    }
+
+    fn chrome_command(&self, path: &'static str, body: Value) -> Value {
+        let response = self.client.issue_cmd(ChromeCommand { path, body });
+        self.runtime.block_on(response).expect(path)
     }
 
     /// Waits until a JavaScript expression is true.
@@ -336,47 +324,6 @@ impl Page {
             );
             assert_eq!(flaws, json!([]), "{scheme}");
         }
-    }
-
-    /// Sends a command of the session to the driver, and returns its value or its error.
-    fn command(&self, method: &str, path: &str, body: &str) -> Result<Value, Value> {
-        // No panic here: `drop` sends a command, also after the driver has ended.
-        let driver = TcpStream::connect(("127.0.0.1", self.port))
-            .map_err(|error| json!(error.to_string()))?;
-        let mut driver = BufReader::new(driver);
-
-        let head = format!(
-            "{method} {}{path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {}",
-            self.session,
-            body.len()
-        );
-        driver
-            .get_mut()
-            .write_all(format!("{head}\r\n\r\n{body}").as_bytes())
-            .expect("a request");
-
-        let head: Vec<_> = driver
-            .by_ref()
-            .lines()
-            .map_while(Result::ok)
-            .take_while(|line| !line.is_empty())
-            .collect();
-
-        let length = |line: &String| {
-            let line = line.to_lowercase();
-            line.strip_prefix("content-length:")?.trim().parse().ok()
-        };
-        let body = driver.take(head.iter().find_map(length).expect("a length"));
-        let value = serde_json::from_reader::<_, Value>(body).expect("JSON")["value"].take();
-        if head[0].contains(" 200 ") {
-            Ok(value)
-        } else {
-            Err(value)
-        }
-    }
-
-    fn post(&self, path: &str, body: &Value) -> Result<Value, Value> {
-        self.command("POST", path, &body.to_string())
     }
 
     /// Waits until `get` returns something.
@@ -441,32 +388,30 @@ impl Page {
 
     /// Presses a key.
     pub fn press(&self, key: &str) {
-        let actions = ["keyDown", "keyUp"].map(|kind| json!({ "type": kind, "value": key }));
-        self.post(
-            "/actions",
-            &json!({ "actions": [{ "type": "key", "id": "keyboard", "actions": actions }] }),
-        )
-        .expect("the key is pressed");
+        let value = key.chars().next().expect("a key");
+        let actions = KeyActions::new("keyboard".into())
+            .then(KeyAction::Down { value })
+            .then(KeyAction::Up { value });
+        let pressed = self.runtime.block_on(self.client.perform_actions(actions));
+        pressed.expect("the key is pressed");
     }
 
     /// Clicks the first visible element that an `XPath` finds, and types keys into it. Repeats that until it succeeds.
     fn on(&self, path: &str, keys: Option<&str>) {
-        self.wait(path, || {
-            let found = self
-                .post("/elements", &json!({ "using": "xpath", "value": path }))
-                .ok()?;
-            let is_visible = |element: &String| {
-                self.command("GET", &format!("{element}/displayed"), "") == Ok(true.into())
-            };
-            let visible = found.as_array()?.iter().map(element).find(is_visible)?;
-
-            self.post(&format!("{visible}/click"), &json!({})).ok()?;
-            if let Some(keys) = keys {
-                self.post(&format!("{visible}/value"), &json!({ "text": keys }))
-                    .ok()?;
+        // An error usually means that the page has replaced or covered the element in the meantime.
+        let attempt = async || -> Result<Option<()>, CmdError> {
+            for element in self.client.find_all(Locator::XPath(path)).await? {
+                if element.is_displayed().await? {
+                    element.click().await?;
+                    if let Some(keys) = keys {
+                        element.send_keys(keys).await?;
+                    }
+                    return Ok(Some(()));
+                }
             }
-            Some(())
-        });
+            Ok(None)
+        };
+        self.wait(path, || self.runtime.block_on(attempt()).ok()?);
     }
 
     /// Returns the visible text of the page.
@@ -522,9 +467,11 @@ impl Page {
 
     /// Returns the value of a JavaScript expression.
     pub fn evaluate(&self, expression: &str) -> Value {
-        let script = json!({ "script": format!("return {expression}"), "args": [] });
-        self.post("/execute/sync", &script)
-            .expect("the expression has a value")
+        let script = format!("return {expression}");
+        let value = self
+            .runtime
+            .block_on(self.client.execute(&script, Vec::new()));
+        value.expect("the expression has a value")
     }
 
     /// Checks that the page is not wider than its window.
@@ -544,9 +491,7 @@ impl Page {
     /// Checks the page once more, and that the browser has logged no error.
     pub fn close(self) {
         self.check_width();
-        let log = self
-            .post("/se/log", &json!({ "type": "browser" }))
-            .expect("the browser's log");
+        let log = self.chrome_command("se/log", json!({ "type": "browser" }));
         let errors = log
             .as_array()
             .expect("a list")
@@ -562,16 +507,47 @@ impl Page {
 
 impl Drop for Page {
     fn drop(&mut self) {
-        let _ = self.command("DELETE", "", "");
+        let _ = self.runtime.block_on(self.client.clone().close());
     }
 }
 
-/// Returns the path of an element, given the driver's reference to it.
-fn element(reference: &Value) -> String {
-    format!(
-        "/element/{}",
-        reference["element-6066-11e4-a52e-4f735466cecf"]
-            .as_str()
-            .expect("an element")
-    )
+/// Returns the settings for a Chromium with this window, which keeps its data in `profile` and saves files in `downloads`.
+fn capabilities(window: Window, profile: &Path, downloads: &Path) -> Capabilities {
+    let mut flags = FLAGS.map(String::from).to_vec();
+    flags.push(format!("--user-data-dir={}", profile.display()));
+    // Chromium has no sandbox for root.
+    if raftlab_common::os::is_root() {
+        flags.push("--no-sandbox".into());
+    }
+
+    let is_phone = window == PHONE;
+    let screen = json!({ "width": window.width, "height": window.height, "pixelRatio": 1, "touch": is_phone, "mobile": is_phone });
+    let options = json!({
+        "args": flags,
+        "mobileEmulation": { "deviceMetrics": screen },
+        "prefs": { "download.default_directory": downloads, "profile.default_content_setting_values.automatic_downloads": 1 },
+    });
+    Capabilities::from_iter([
+        ("goog:chromeOptions".into(), options),
+        ("goog:loggingPrefs".into(), json!({ "browser": "ALL" })),
+    ])
+}
+
+/// A command that `chromedriver` has in addition to those of the standard.
+#[derive(Debug)]
+struct ChromeCommand {
+    /// Path below that of the session.
+    path: &'static str,
+    body: Value,
+}
+
+impl WebDriverCompatibleCommand for ChromeCommand {
+    fn endpoint(&self, driver: &Url, session: Option<&str>) -> Result<Url, url::ParseError> {
+        let session = session.expect("the session has begun");
+        driver.join(&format!("session/{session}/{}", self.path))
+    }
+
+    fn method_and_body(&self, _: &Url) -> (Method, Option<String>) {
+        (Method::POST, Some(self.body.to_string()))
+    }
 }

@@ -1,135 +1,27 @@
-//! The session table, compared with a simple model that remembers everything: expired sessions, executed commands, and
-//! responses.
+//! Examples of the session table. `check run one-server` compares it with a reference model on random logs.
 
-use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 
-use proptest::prelude::*;
-use raftlab_core::{Index, Opened, Request, Sequence, SessionId, SessionOutcome, Sessions};
-
-/// The next entry of the log.
-#[derive(Clone, Debug)]
-enum Op {
-    Open,
-    /// A command in a session that was opened at some time, or in an unknown one.
-    Apply {
-        session: prop::sample::Index,
-        sequence: u64,
-        unanswered: u64,
-    },
-}
-
-fn any_op() -> impl Strategy<Value = Op> {
-    let apply = (any::<prop::sample::Index>(), 1_u64..5, 1_u64..6);
-    prop_oneof![
-        1 => Just(Op::Open),
-        6 => apply.prop_map(|(session, sequence, unanswered)| Op::Apply { session, sequence, unanswered }),
-    ]
-}
-
-/// A simple model of the table that remembers everything, in log order.
-#[derive(Default)]
-struct Model {
-    /// Sessions that executed a command, least recently used first.
-    open: Vec<SessionId>,
-    /// Sessions that did not, oldest first.
-    unused: Vec<SessionId>,
-    acknowledged: BTreeMap<SessionId, Sequence>,
-    executed: BTreeMap<(SessionId, Sequence), u64>,
-}
-
-impl Model {
-    fn open(&mut self, at: Index, sessions_max: usize) -> Opened {
-        let is_full = self.open.len() + self.unused.len() == sessions_max;
-        let candidates = if 2 * self.unused.len() >= sessions_max {
-            &mut self.unused
-        } else {
-            &mut self.open
-        };
-        let expired = is_full.then(|| candidates.remove(0));
-        self.unused.push(SessionId(at));
-        Opened {
-            session: SessionId(at),
-            expired,
-        }
-    }
-
-    /// Returns the name of the outcome, and the response.
-    fn apply(&mut self, at: Index, request: Request) -> (&'static str, Option<u64>) {
-        let Request {
-            session,
-            sequence,
-            unanswered,
-        } = request;
-        let was_open = self.open.len() + self.unused.len();
-        self.open.retain(|open| *open != session);
-        self.unused.retain(|open| *open != session);
-        if self.open.len() + self.unused.len() == was_open {
-            return ("expired", None);
-        }
-        self.open.push(session);
-        let acknowledged = self.acknowledged.entry(session).or_default();
-        *acknowledged = unanswered.min(sequence).max(*acknowledged);
-        if sequence < *acknowledged {
-            return ("discarded", None);
-        }
-        let known = self.executed.get(&(session, sequence)).copied();
-        self.executed.entry((session, sequence)).or_insert(at.0);
-        known.map_or(("executed", Some(at.0)), |response| {
-            ("repeated", Some(response))
-        })
-    }
-}
-
-fn named(outcome: SessionOutcome<u64>) -> (&'static str, Option<u64>) {
-    match outcome {
-        SessionOutcome::Executed(response) => ("executed", Some(*response)),
-        SessionOutcome::Repeated(response) => ("repeated", Some(*response)),
-        SessionOutcome::Discarded => ("discarded", None),
-        SessionOutcome::Expired => ("expired", None),
-    }
-}
+use raftlab_core::{Index, Request, Sequence, SessionId, SessionOutcome, Sessions};
 
 fn table(sessions_max: usize) -> Sessions<u64> {
     Sessions::new(NonZeroUsize::new(sessions_max).expect("at least 1"))
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(2_000))]
+/// A faulty client may claim to have the response to the very command that it sends. That claim is ignored.
+#[test]
+fn a_command_cannot_acknowledge_itself() {
+    let mut sessions = table(1);
+    let request = Request {
+        session: sessions.open(Index(1)).session,
+        sequence: Sequence(1),
+        unanswered: Sequence(5),
+    };
 
-    #[test]
-    fn table_and_model_agree(
-        ops in prop::collection::vec(any_op(), 0..40),
-        sessions_max in 1_usize..4,
-    ) {
-        let mut sessions = table(sessions_max);
-        let mut model = Model::default();
-        let mut opened = vec![SessionId(Index(0))];
-
-        for (at, op) in (1..).map(Index).zip(ops) {
-            match op {
-                Op::Open => {
-                    prop_assert_eq!(sessions.open(at), model.open(at, sessions_max));
-                    opened.push(SessionId(at));
-                }
-                Op::Apply { session, sequence, unanswered } => {
-                    let session = *session.get(&opened);
-                    let request =
-                        Request { session, sequence: Sequence(sequence), unanswered: Sequence(unanswered) };
-                    let mut executions = 0;
-                    let outcome = named(sessions.apply(at, request, || {
-                        executions += 1;
-                        at.0
-                    }));
-                    prop_assert_eq!(outcome, model.apply(at, request), "{:?}", request);
-                    prop_assert_eq!(executions == 1, outcome.0 == "executed");
-                }
-            }
-
-            let open = (1..=at.0).filter(|at| sessions.is_open(SessionId(Index(*at)))).count();
-            prop_assert_eq!(open, model.open.len() + model.unused.len());
-        }
-    }
+    let first = sessions.apply(Index(2), request, || 7);
+    assert_eq!(first, SessionOutcome::Executed(&7));
+    let retry = sessions.apply(Index(3), request, || 8);
+    assert_eq!(retry, SessionOutcome::Repeated(&7));
 }
 
 /// A command of an expired session is refused, because it may have been executed before the session expired.

@@ -1,6 +1,5 @@
-//! The store, compared with a simple model, and damaged snapshots.
+//! The store and its snapshots. `raftlab random` compares it with a reference model on random logs.
 
-use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 
 use proptest::collection::vec;
@@ -79,6 +78,7 @@ fn values_are_put_swapped_and_deleted() {
         Applied::Opened(SessionId(Index(2)))
     );
 
+    // Each operation is the next entry of the log. `done` takes its index, and whether the key existed before.
     let mut sequence = 0;
     let mut run = |operation| {
         sequence += 1;
@@ -110,6 +110,8 @@ fn values_are_put_swapped_and_deleted() {
 fn a_retry_gets_the_first_response_unless_its_session_has_expired() {
     let mut store = store();
     apply(&mut store, &Command::Open);
+
+    // The swap succeeds only once, so a retry that was executed again would get another response.
     let command = Command::Execute {
         request: Some(request(1, 1)),
         operation: swap("k", None, Some("v")),
@@ -130,6 +132,7 @@ fn a_retry_gets_the_first_response_unless_its_session_has_expired() {
         }
     );
 
+    // The next command acknowledges that response, so a late retry gets none.
     let later = Request {
         unanswered: Sequence(2),
         ..request(1, 2)
@@ -143,7 +146,8 @@ fn a_retry_gets_the_first_response_unless_its_session_has_expired() {
     );
     assert_eq!(apply(&mut store, &command), Applied::Discarded);
 
-    // A second session in use fills the table, so the third expires the first.
+    // The table holds two sessions, so a third expires the least recently used one: the first. The second session must
+    // execute a command before that, because an unused session would expire instead.
     let Applied::Opened(second) = apply(&mut store, &Command::Open) else {
         panic!("no session was opened")
     };
@@ -165,6 +169,7 @@ fn a_retry_gets_the_first_response_unless_its_session_has_expired() {
     assert_eq!(store.get(b"k").unwrap().revision, Index(2), "executed once");
 }
 
+/// A failed swap responds with the present value. The session keeps that value for a retry only up to 128 bytes.
 #[test]
 fn a_session_keeps_only_short_values() {
     for (len, is_kept) in [(128, true), (129, false), (60_000, false)] {
@@ -179,6 +184,7 @@ fn a_session_keeps_only_short_values() {
             },
         );
 
+        // 64 swaps fail, because the key exists. Their kept responses must not contain 64 long values.
         let fails = |sequence| Command::Execute {
             request: Some(request(1, sequence)),
             operation: swap("k", None, None),
@@ -195,7 +201,7 @@ fn a_session_keeps_only_short_values() {
         }
         assert!(store.snapshot().len() < len + 64 * 150, "{len}");
 
-        // Executed again, the retry would succeed.
+        // Delete the key, so that a retry of the first swap would succeed if it were executed again.
         apply(
             &mut store,
             &Command::Execute {
@@ -203,6 +209,7 @@ fn a_session_keeps_only_short_values() {
                 operation: Operation::Delete { key: "k".into() },
             },
         );
+        // The kept response must also survive a restart from a snapshot.
         let mut store = restore(&store.snapshot()).unwrap();
         let response = if is_kept {
             whole
@@ -305,49 +312,20 @@ fn command() -> impl Strategy<Value = Command> {
     ]
 }
 
-/// Executes an operation on the simple model of the store.
-fn execute(model: &mut BTreeMap<Bytes, Bytes>, operation: &Operation) {
-    match operation {
-        Operation::Put { key, value } => _ = model.insert(key.clone(), value.clone()),
-        Operation::Delete { key } => _ = model.remove(key),
-        Operation::CompareAndSwap {
-            key,
-            expected,
-            value,
-        } if model.get(key) == expected.as_ref() => {
-            model.remove(key);
-            model.extend(value.clone().map(|value| (key.clone(), value)));
-        }
-        Operation::CompareAndSwap { .. } => {}
-    }
-}
-
 proptest! {
     #[test]
-    fn store_and_snapshot_match_a_simple_model(commands in vec(command(), 1..120), cut in 0usize..120) {
+    fn a_restored_store_behaves_like_the_original(before in vec(command(), 0..60), after in vec(command(), 0..60)) {
         let mut store = store();
-        let mut restored = None;
-        let mut model = BTreeMap::new();
-        for (at, command) in commands.iter().enumerate() {
-            if at == cut {
-                restored = Some(restore(&store.snapshot()).unwrap());
-            }
-            let outcome = apply(&mut store, command);
-            if let Some(restored) = &mut restored {
-                prop_assert_eq!(&apply(restored, command), &outcome);
-            }
-            if let (Command::Execute { operation, .. }, Applied::Done { is_repeated: false, .. }) = (command, &outcome) {
-                execute(&mut model, operation);
-            }
+        for command in &before {
+            apply(&mut store, command);
         }
-        prop_assert_eq!(store.clone().into_pieces().collect::<Vec<_>>().concat(), store.snapshot());
-        prop_assert_eq!(store.len(), model.len());
-        for (key, value) in &model {
-            prop_assert_eq!(&store.get(&key.0).unwrap().value, value);
+        let mut restored = restore(&store.snapshot()).unwrap();
+
+        for command in &after {
+            prop_assert_eq!(apply(&mut restored, command), apply(&mut store, command));
         }
-        if let Some(restored) = restored {
-            prop_assert_eq!(restored.snapshot(), store.snapshot());
-        }
+        prop_assert_eq!(restored.snapshot(), store.snapshot());
+        prop_assert_eq!(restored.into_pieces().collect::<Vec<_>>().concat(), store.snapshot());
     }
 
     #[test]
@@ -374,8 +352,8 @@ fn an_unknown_snapshot_format_is_reported() {
     wording(error);
 }
 
-/// A new leader may keep the first entry of a membership change, and replace the second. The client is told that its
-/// request had no effect.
+/// A membership change takes two entries: a `Prepare` command, and then the configuration. A new leader may keep the
+/// first entry and replace the second. The client is then told that its request had no effect, so that must be true.
 #[test]
 fn half_of_a_membership_change_leaves_no_trace() {
     let server = ServerId(4);
@@ -384,6 +362,7 @@ fn half_of_a_membership_change_leaves_no_trace() {
         http: None,
     };
 
+    // Returns the store after two entries, with a snapshot and a restart between them.
     let after = |first: Payload, second: Payload| {
         let mut store = store();
         store.apply(&entry(1, first));
@@ -394,6 +373,7 @@ fn half_of_a_membership_change_leaves_no_trace() {
     let prepare = |change| Payload::Command(Command::Prepare(change).encode());
     let configuration = || Payload::Membership(std::sync::Arc::default());
 
+    // A prepared change that no configuration follows has no effect.
     for change in [
         MemberChange::Add(server, address.clone()),
         MemberChange::Remove(server),
@@ -404,6 +384,7 @@ fn half_of_a_membership_change_leaves_no_trace() {
         );
     }
 
+    // If the configuration follows, the change takes effect.
     let added = after(
         prepare(MemberChange::Add(server, address.clone())),
         configuration(),

@@ -23,6 +23,12 @@ fn first_violation(guard: Rule) -> ServerResult {
 }
 
 #[test]
+fn the_session_table_matches_its_reference_model() {
+    let result = run(ServerCheck::Sessions, None);
+    assert_eq!(result.verdict(), Verdict::Verified);
+}
+
+#[test]
 #[ignore = "slow"]
 fn every_guard_that_an_obligation_names_is_missed() {
     for guard in OBLIGATIONS.iter().flat_map(|obligation| obligation.guards) {
@@ -38,7 +44,10 @@ fn a_server_that_campaigns_after_its_demotion_is_noticed() {
     assert!(matches!(violation.ending, Ending::Steps(_)));
 }
 
-/// The second cause of that bug: the server never stepped down, because only its snapshot had the configuration.
+/// A leader that is no voter must step down, even if only its snapshot has the configuration that says so.
+///
+/// To get such a leader, the test disables the rule that stops a server from campaigning if it is demoted during its
+/// pre-vote.
 #[test]
 fn a_leader_that_its_snapshot_demotes_steps_down() {
     let [n1, n2] = [1, 2].map(ServerId);
@@ -69,16 +78,18 @@ fn a_leader_that_its_snapshot_demotes_steps_down() {
         granted: true,
     };
 
-    step(
-        &mut raft,
-        from_n2(1, Body::InstallSnapshot(demotion.clone())),
-    );
+    // n1 receives a snapshot in which it is only a learner, but starts a pre-vote before its disk has stored it.
+    let snapshot = Body::InstallSnapshot(demotion.clone());
+    step(&mut raft, from_n2(1, snapshot));
     step(&mut raft, Input::Timeout(Timer::Election));
+
+    // The snapshot takes effect, and n1 still wins the election.
     step(&mut raft, demotion.completed([0].into()));
     step(&mut raft, from_n2(1, pre_vote));
     step(&mut raft, from_n2(2, Body::VoteReply { granted: true }));
     assert!(raft.is_leader(), "{raft}");
 
+    // n2, the only voter, acknowledges the new leader's no-op. That commits it, and n1 must now step down.
     let acknowledgement = Body::AppendReply {
         answer: AppendResult::Accepted { matched: Index(2) },
         round: Round(0),

@@ -5,7 +5,7 @@
 //! |---|---|
 //! | [`supervise`] | a run from its start to its report |
 //! | [`processes`] | the [`Backend`](raftlab_runner::backend::Backend) on processes, and each system |
-//! | [`control`] | the socket through which other commands reach a run |
+//! | [`control`] | the HTTP port through which other commands reach a run |
 //! | [`show`] | the live page, the story of the demo, and its screen in the terminal |
 //! | [`directory`] | the files of a run |
 //! | [`limits`] | the memory and the disk space that a run may take |

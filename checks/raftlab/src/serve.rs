@@ -144,7 +144,7 @@ pub(crate) fn course_at(fragment: &str, console: &Console) -> Result<u8, Failure
 }
 
 /// Maximum number of connections. At this limit, the one that has been idle longest is closed.
-const CONNECTIONS_MAX: usize = 256;
+pub(crate) const CONNECTIONS_MAX: usize = 256;
 
 pub(crate) fn listen(listener: TcpListener, router: axum::Router) -> std::io::Result<()> {
     listener.set_nonblocking(true)?;

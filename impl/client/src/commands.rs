@@ -87,6 +87,12 @@ pub fn execute(
         is_stdout_closed: false,
     };
 
+    // Ask for the default before the runtime starts, because `default_endpoints` may block.
+    let endpoint_list = cli.command.needs_servers().then(|| {
+        let list = context.flags.endpoints.clone().or_else(default_endpoints);
+        list.unwrap_or_else(|| DEFAULT_ENDPOINT.to_string())
+    });
+
     // One thread is enough for a program that mostly waits.
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -94,10 +100,8 @@ pub fn execute(
     let runtime =
         runtime.map_err(|error| Failure::io(format!("cannot start the runtime: {error}")))?;
     let result = runtime.block_on(async {
-        if cli.command.needs_servers() {
-            let list = context.flags.endpoints.clone().or_else(default_endpoints);
-            let endpoints = endpoints(list.as_deref().unwrap_or(DEFAULT_ENDPOINT))?;
-            context.connect(endpoints).await?;
+        if let Some(list) = endpoint_list {
+            context.connect(endpoints(&list)?).await?;
         }
         context.dispatch(cli.command).await
     });

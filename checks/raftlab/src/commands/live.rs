@@ -71,6 +71,7 @@ pub(super) struct UpArgs {
 
 /// `raftlab demo`: tells a story on real processes, until a person takes over.
 pub(super) fn demo(args: &DemoArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
+    // The parsed scenario gives the cluster's size and flags. The story is played from its text, with the captions.
     let (servers, flags) = library::find(DEMO)?.founding();
     let (_, story) = SCENARIOS
         .iter()
@@ -285,9 +286,9 @@ pub(super) fn execute(words: &[String], common: &Common, console: &Console) -> R
 
 /// Sends a request to the running cluster, and prints the replies.
 pub(super) fn send(line: &str, common: &Common, console: &Console) -> Result<u8, Failure> {
-    let mut connection = Connection::open(common.dir.as_deref())?;
-    let mut reply = connection.send(line)?;
+    let mut replies = Connection::open(common.dir.as_deref())?.send(line)?;
     loop {
+        let reply = replies.receive()?;
         let is_silent = common.quiet && matches!(reply, Reply::Done { .. });
         if common.write_out == WriteOut::Json {
             console.print(&format!("{}\n", serde_json::json!(reply)));
@@ -296,7 +297,7 @@ pub(super) fn send(line: &str, common: &Common, console: &Console) -> Result<u8,
         }
 
         match reply {
-            Reply::Second(_) => reply = connection.receive()?,
+            Reply::Second(_) => {}
             Reply::Refused { exit, message } => return Err(Failure { exit, message }),
             Reply::Ended(ended) => return Ok(ended.exit),
             Reply::Total(total) if total.done == 0 => {
@@ -389,8 +390,8 @@ fn status_text(status: &RunStatus) -> String {
 
 /// Returns the running cluster's addresses for clients, separated by commas.
 pub fn endpoints() -> Option<String> {
-    let mut connection = Connection::open(None).ok()?;
-    let Ok(Reply::Status(status)) = connection.send(STATUS) else {
+    let mut replies = Connection::open(None).ok()?.send(STATUS).ok()?;
+    let Ok(Reply::Status(status)) = replies.receive() else {
         return None;
     };
     let addresses: Vec<_> = status

@@ -3,16 +3,19 @@
 //! Its address and its secret are in a private file of the run's directory, which the run keeps locked. The live page never
 //! gets that secret.
 //!
-//! A client sends the secret in one line, and then one line of a [scenario](raftlab_scenario), or [`STATUS`]. It reads
-//! [`Reply`]s as lines of JSON. A load has a reply for each second; the last reply ends the conversation.
+//! The port speaks HTTP, and has one request: `POST /command`, with the secret as a bearer token. Its body is a JSON
+//! string: one line of a [scenario](raftlab_scenario), or [`STATUS`]. The response is a stream of server-sent events,
+//! each of which is a [`Reply`]. A load has a reply for each second, and any other command has only one.
 
 mod server;
 
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, ErrorKind, Write};
-use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::io::{self, BufReader, ErrorKind, Write};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
+use raftlab_client::client::{Events, HttpRequest, ServerHandle};
 use raftlab_common::{Failure, exit, os};
 use raftlab_core::ServerId;
 use raftlab_monitoring::Second;
@@ -20,6 +23,7 @@ use raftlab_replica::faults::chaos::FaultCount;
 use raftlab_terminal::rundir::follow_latest;
 use serde::{Deserialize, Serialize};
 use tokio::net::TcpListener;
+use tokio::runtime::{Builder, Runtime};
 
 pub use self::server::{ControlContext, serve};
 use crate::live::directory::{PAGE, entries};
@@ -32,6 +36,12 @@ pub const FILE: &str = "control.json";
 
 /// The request for the status: the only one that is not a line of a scenario.
 pub const STATUS: &str = "status";
+
+/// Path of the port's only request.
+const PATH: &str = "/command";
+
+/// Time within which a run must accept a command. Carrying it out may take longer.
+const ACCEPTS_WITHIN: Duration = Duration::from_secs(90);
 
 /// Contents of the [`FILE`].
 #[derive(Debug, Serialize, Deserialize)]
@@ -133,7 +143,7 @@ pub struct RunStatus {
     pub servers: Vec<ServerStatus>,
     /// Number of the clients' successful operations so far.
     pub done: u64,
-    /// Injected faults, and how often each took effect.
+    /// Faults that commands have injected, each with the number of times that it took effect.
     pub declared: Vec<FaultCount>,
 }
 
@@ -154,12 +164,19 @@ pub struct ServerStatus {
     pub faults: Vec<String>,
 }
 
-/// A connection to a running cluster, for one request.
+/// The way to a running cluster.
 #[derive(Debug)]
 pub struct Connection {
     /// Directory of the run.
     pub dir: PathBuf,
-    socket: BufReader<TcpStream>,
+    access: Access,
+}
+
+/// The replies to one command. If this value is dropped, a load that the command has started is stopped.
+#[derive(Debug)]
+pub struct Replies {
+    events: Events<Reply>,
+    runtime: Runtime,
 }
 
 impl Connection {
@@ -189,13 +206,9 @@ impl Connection {
             return Err(ErrorKind::ConnectionRefused.into());
         }
 
-        let Access { address, secret } = serde_json::from_reader(BufReader::new(file))?;
-        let mut socket = TcpStream::connect(address)?;
-        socket.set_nodelay(true)?;
-        writeln!(socket, "{secret}")?;
         Ok(Connection {
             dir: dir.into(),
-            socket: BufReader::new(socket),
+            access: serde_json::from_reader(BufReader::new(file))?,
         })
     }
 
@@ -215,32 +228,37 @@ impl Connection {
         ))
     }
 
-    /// Sends a request, and returns its first reply.
+    /// Sends a command, and returns as soon as the run has accepted it.
     ///
     /// # Errors
     ///
-    /// If the run has ended.
-    pub fn send(&mut self, line: &str) -> Result<Reply, Failure> {
-        // A write error can be ignored here: `receive` then fails too, and reports the problem.
-        let _ = writeln!(self.socket.get_mut(), "{}", line.replace('\n', " "));
-        self.receive()
-    }
+    /// If the run has ended, or does not respond.
+    pub fn send(&self, line: &str) -> Result<Replies, Failure> {
+        let Access { address, secret } = &self.access;
+        let request = HttpRequest::post(PATH, &line).with_token(secret);
+        let port = ServerHandle::new(*address, ACCEPTS_WITHIN);
 
-    /// Returns the next reply.
+        let runtime = Builder::new_current_thread().enable_all().build()?;
+        let events = runtime
+            .block_on(port.subscribe(&request))
+            .map_err(|reason| unreachable(format!("the run does not reply: {reason}")))?;
+        Ok(Replies { events, runtime })
+    }
+}
+
+impl Replies {
+    /// Waits for the next reply.
     ///
     /// # Errors
     ///
     /// If the run has ended.
     pub fn receive(&mut self) -> Result<Reply, Failure> {
-        let mut line = String::new();
-        if self.socket.read_line(&mut line).is_ok()
-            && let Ok(reply) = serde_json::from_str(&line)
-        {
-            return Ok(reply);
+        match self.runtime.block_on(self.events.next()) {
+            Ok(Some(reply)) => Ok(reply),
+            Ok(None) | Err(_) => Err(unreachable(
+                "the run ended before it replied: the command may have been carried out",
+            )),
         }
-        Err(unreachable(
-            "the run ended before it replied: the command may have been carried out",
-        ))
     }
 }
 

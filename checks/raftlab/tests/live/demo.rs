@@ -9,9 +9,9 @@ use raftlab_common::os::{self, Signal};
 use crate::EXIT_TIMEOUT;
 use crate::support::{Lab, is_running, wait_until};
 
-/// Sends a line to the server of the live page, with further headers. Returns the whole response.
+/// Sends a line to the server of the live page or to the control port, with further headers. Returns the whole response.
 fn ask(address: &str, request: &str, headers: &str, line: &str) -> String {
-    let mut server = TcpStream::connect(address).expect("the page's server");
+    let mut server = TcpStream::connect(address).expect("a server");
     let length = line.len();
     let head = format!("{request} HTTP/1.0\r\nHost: {address}\r\nContent-Length: {length}");
 
@@ -32,15 +32,11 @@ fn page_of(demo: &mut Lab) -> (String, String) {
     (address.into(), token.into())
 }
 
-/// Sends a line to the control port, after this secret. Returns the replies.
-fn control(lab: &Lab, secret: &str, line: &str) -> String {
+/// Returns the address of the control port.
+fn control_port(lab: &Lab) -> String {
     let file = std::fs::read(lab.dir.join("control.json")).expect("a running cluster");
     let access: serde_json::Value = serde_json::from_slice(&file).expect("JSON");
-    let mut port =
-        TcpStream::connect(access["address"].as_str().expect("an address")).expect("a port");
-    port.write_all(format!("{secret}\n{line}\n").as_bytes())
-        .expect("a request");
-    std::io::read_to_string(port).unwrap_or_default()
+    access["address"].as_str().expect("an address").into()
 }
 
 #[cfg(unix)]
@@ -118,6 +114,7 @@ fn only_the_page_with_the_token_can_take_over() {
     let mut demo = Lab::start("demo-token", &["demo"]);
     let (address, token) = &page_of(&mut demo);
 
+    // Requests without the token, with a wrong one, with a part of it, or from another site are refused.
     let own = format!("Authorization: Bearer {token}\r\n");
     for headers in [
         String::new(),
@@ -130,6 +127,8 @@ fn only_the_page_with_the_token_can_take_over() {
             assert!(response.contains(" 403 "), "{headers}: {response}");
         }
     }
+
+    // Even with the token, the page can only send what its buttons send.
     for line in [
         "move-log n1 other/new/..",
         "try move-log n1 other",
@@ -141,12 +140,25 @@ fn only_the_page_with_the_token_can_take_over() {
         let response = ask(address, "POST /api/live", &own, line);
         assert!(response.contains("no button"), "{line}: {response}");
     }
+
+    // Other users cannot read the files that contain a secret.
     for file in ["live.html", "control.json"] {
         assert!(os::is_private(&demo.dir.join(file)).expect(file), "{file}");
     }
-    assert_eq!(control(&demo, token, "kill n1"), "");
+
+    // The page's token does not open the control port, which would accept any line.
+    let as_json = format!("{own}Content-Type: application/json\r\n");
+    let response = ask(
+        &control_port(&demo),
+        "POST /command",
+        &as_json,
+        "\"kill n1\"",
+    );
+    assert!(response.contains(" 403 "), "{response}");
     assert_eq!(demo.pids().len(), 3);
 
+    // A button's line with the right token ends the demo's script, and gives the user control. The response is `null`,
+    // because the page learns the outcome of a put from a separate request.
     assert!(ask(address, "POST /api/live", &own, "put x 1").ends_with("null"));
     demo.read_until("The cluster is yours");
 }
@@ -207,20 +219,20 @@ fn without_a_terminal_the_story_is_told_in_a_few_plain_lines() {
 #[ignore = "slow"]
 fn connections_without_the_secret_are_limited() {
     let lab = Lab::up("strangers");
-    let file = std::fs::read(lab.dir.join("control.json")).expect("a running cluster");
-    let access: serde_json::Value = serde_json::from_slice(&file).expect("JSON");
-    let connect = |_| TcpStream::connect(access["address"].as_str().unwrap()).unwrap();
-    let strangers: Vec<_> = (0..100).map(connect).collect();
-    (&strangers[99]).write_all(&[b'x'; 1000]).unwrap();
+    let address = control_port(&lab);
+    let connect = |_| TcpStream::connect(&address).unwrap();
+    let strangers: Vec<_> = (0..300).map(connect).collect();
+    // The port may close the connection before it has read all of this.
+    let _ = (&strangers[299]).write_all(&vec![b'x'; 100_000]);
 
     // The oldest and the talkative one are closed long before they would time out.
-    for mut stranger in [&strangers[0], &strangers[99]] {
-        stranger
-            .set_read_timeout(Some(std::time::Duration::from_secs(5)))
-            .unwrap();
-        let end = stranger.read(&mut [0]).map_err(|error| error.kind());
+    for mut stranger in [&strangers[0], &strangers[299]] {
+        let timeout = Duration::from_secs(5);
+        stranger.set_read_timeout(Some(timeout)).unwrap();
+        let end = stranger.read_to_end(&mut Vec::new());
+        let end = end.map_err(|error| error.kind());
         assert!(
-            matches!(end, Ok(0) | Err(std::io::ErrorKind::ConnectionReset)),
+            matches!(end, Ok(_) | Err(std::io::ErrorKind::ConnectionReset)),
             "{end:?}"
         );
     }

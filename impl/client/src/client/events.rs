@@ -1,8 +1,9 @@
 //! Events of a server, received as server-sent events (HTML standard, section 9.2).
 
 use std::collections::VecDeque;
+use std::marker::PhantomData;
 
-use raftlab_replica::telemetry::event::Event;
+use serde::de::DeserializeOwned;
 
 use super::connection::Stream;
 use super::outcome::Reason;
@@ -10,19 +11,21 @@ use super::outcome::Reason;
 /// Maximum length of a line, in bytes. Longer lines are dropped.
 const LINE_BYTES_MAX: usize = 1 << 20;
 
-/// Stream of the events of one server.
+/// Stream of the events of one server. Each is a JSON document of the type `Event`.
 #[derive(Debug)]
-pub struct Events {
+pub struct Events<Event> {
     stream: Stream,
     /// Received bytes that have not been returned as a line yet.
     bytes: VecDeque<u8>,
+    event: PhantomData<Event>,
 }
 
-impl Events {
-    pub(super) fn new(stream: Stream) -> Events {
+impl<Event: DeserializeOwned> Events<Event> {
+    pub(super) fn new(stream: Stream) -> Events<Event> {
         Events {
             stream,
             bytes: VecDeque::new(),
+            event: PhantomData,
         }
     }
 

@@ -7,6 +7,7 @@ use raftlab_replica::api::{
     ChaosDocument, Code, Consistency, KvRequest, Members, StatusDocument, Value,
 };
 use raftlab_replica::faults::chaos::ChaosRequest;
+use raftlab_replica::telemetry::event::Event;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
@@ -153,12 +154,22 @@ impl ServerHandle {
     /// # Errors
     ///
     /// Returns an error if there is no response.
-    pub async fn events(self) -> Result<Events, Reason> {
+    pub async fn events(self) -> Result<Events<Event>, Reason> {
+        self.subscribe(&HttpRequest::get("/events")).await
+    }
+
+    /// Sends a request whose response is a stream of server-sent events. The timeout applies only to its beginning.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if there is no response, or its status is not 200.
+    pub async fn subscribe<T: DeserializeOwned>(
+        self,
+        request: &HttpRequest,
+    ) -> Result<Events<T>, Reason> {
         let deadline = Instant::now() + self.timeout;
-        self.connection
-            .stream(&HttpRequest::get("/events"), deadline)
-            .await
-            .map(Events::new)
+        let stream = self.connection.stream(request, deadline).await?;
+        Ok(Events::new(stream))
     }
 
     async fn read<T: DeserializeOwned>(&mut self, request: &HttpRequest) -> Result<T, Reason> {

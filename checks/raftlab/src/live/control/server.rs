@@ -1,38 +1,40 @@
-//! Server side of the control port: carries out lines of scenarios, with one task for each connection.
+//! Server side of the control port: carries out lines of scenarios, with one task for each command.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
+use axum::extract::{Json, State};
+use axum::response::IntoResponse;
+use axum::response::sse::{Event, KeepAlive, Sse};
+use axum::routing::post;
+use axum::{Router, middleware};
 use parking_lot::Mutex;
 use raftlab_common::{Failure, exit};
 use raftlab_core::ServerId;
 use raftlab_monitoring::Second;
+use raftlab_server::http::connections;
 use raftlab_workload::operation::Outcome;
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::net::TcpStream;
 use tokio::sync::{mpsc, watch};
-use tokio::task::JoinSet;
+use tokio_stream::StreamExt;
+use tokio_stream::wrappers::UnboundedReceiverStream;
 
-use super::{Ended, Port, Reply, RunStatus, STATUS, ServerStatus, unreachable};
+use super::{Ended, PATH, Port, Reply, RunStatus, STATUS, ServerStatus, unreachable};
 use crate::live::secret;
+use crate::serve::CONNECTIONS_MAX;
 use raftlab_runner::backend::Answer;
 use raftlab_runner::cluster::Cluster;
 use raftlab_runner::cluster::faults::{LEADS_WITHIN, resolve};
 use raftlab_runner::play::{act, expect};
-use raftlab_scenario::{Command, Fault, Load, Member, Target};
+use raftlab_scenario::{Command, Expect, Fault, Load, Member, Target};
 
 /// Maximum length of a request in bytes.
-const REQUEST_BYTES_MAX: u64 = 1 << 20;
+const REQUEST_BYTES_MAX: usize = 1 << 20;
 
-/// Maximum number of connections that have not yet shown the secret. Each further one closes the oldest.
-const STRANGERS_MAX: usize = 64;
+/// The channel to the client that has sent a command. It closes when that client hangs up.
+type ReplySender = mpsc::UnboundedSender<Reply>;
 
-/// Time after which a connection that has not sent its request is closed.
-const REQUESTS_WITHIN: Duration = Duration::from_secs(10);
-
-/// Everything that the tasks for the connections share.
+/// Everything that the tasks for the commands share.
 #[derive(Clone, Debug)]
 pub struct ControlContext {
     /// Directory of the run.
@@ -49,66 +51,64 @@ pub struct ControlContext {
     pub request_turns: Arc<Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<()>>>>>,
 }
 
-/// Answers requests until the run has ended and every request has a reply.
+/// Answers commands until the run has ended and every command has its replies.
 pub async fn serve(port: Port, context: ControlContext) {
-    let mut greetings = JoinSet::new();
-    let mut strangers = VecDeque::new();
-    let mut answers = JoinSet::new();
+    // Each unfinished response holds a receiver of this channel, so the channel is closed whenever there is none.
+    let responses = watch::Sender::new(());
     let mut ended = context.ended.clone();
-    loop {
-        tokio::select! {
-            accepted = port.listener.accept() => match accepted {
-                Ok((socket, _)) => {
-                    strangers.push_back(greetings.spawn(authenticate(socket, port.secret.clone())));
-                    strangers.retain(|stranger| !stranger.is_finished());
-                    if strangers.len() > STRANGERS_MAX && let Some(oldest) = strangers.pop_front() {
-                        oldest.abort();
-                    }
-                }
-                // A temporary problem, such as too many open files.
-                Err(_) => tokio::time::sleep(Duration::from_millis(50)).await,
-            },
-            Some(greeted) = greetings.join_next() => {
-                if let Ok(Some(socket)) = greeted {
-                    answers.spawn(answer(socket, context.clone()));
-                }
-            }
-            Some(_) = answers.join_next() => {}
-            // The value of `ended` changes only once, when the run ends.
-            _ = ended.changed() => break,
-        }
-    }
-    answers.join_all().await;
-}
+    let router = Router::new()
+        .route(PATH, post(respond))
+        .route_layer(middleware::from_fn_with_state(
+            port.secret,
+            secret::authorize,
+        ))
+        .with_state((context, responses.clone()));
 
-/// Returns the connection if its first line is the secret. Reads no more than the length of that line.
-async fn authenticate(mut socket: TcpStream, secret: String) -> Option<TcpStream> {
-    let mut line = vec![0; secret.len() + 1];
-    tokio::time::timeout(REQUESTS_WITHIN, socket.read_exact(&mut line))
-        .await
-        .ok()?
-        .ok()?;
-    secret::matches(line.trim_ascii_end(), &secret).then_some(socket)
-}
-
-async fn answer(mut socket: TcpStream, context: ControlContext) {
-    let mut lines = BufReader::new(&mut socket).take(REQUEST_BYTES_MAX).lines();
-    let Ok(Ok(Some(line))) = tokio::time::timeout(REQUESTS_WITHIN, lines.next_line()).await else {
-        return;
+    let until_done = async {
+        // The value of `ended` changes only once, when the run ends.
+        let _ = ended.changed().await;
+        responses.closed().await;
     };
-
-    let reply = match reply_to(line.trim(), context, &mut socket).await {
-        Ok(reply) => reply,
-        Err(Failure { exit, message }) => Reply::Refused { exit, message },
-    };
-    send(&mut socket, &reply).await;
+    connections::serve(
+        port.listener,
+        router,
+        CONNECTIONS_MAX,
+        REQUEST_BYTES_MAX,
+        until_done,
+    )
+    .await;
 }
 
-/// Carries out a request, and returns its last reply.
+/// Starts a command, and responds with the stream of its replies.
+async fn respond(
+    State((context, responses)): State<(ControlContext, watch::Sender<()>)>,
+    Json(line): Json<String>,
+) -> impl IntoResponse {
+    // The command gets a task of its own, so that it is not left half done if the client hangs up.
+    let (sender, replies) = mpsc::unbounded_channel();
+    tokio::spawn(async move {
+        let last = match reply_to(line.trim(), context, &sender).await {
+            Ok(reply) => reply,
+            Err(Failure { exit, message }) => Reply::Refused { exit, message },
+        };
+        let _ = sender.send(last);
+    });
+
+    let is_unfinished = responses.subscribe();
+    let events = UnboundedReceiverStream::new(replies).map(move |reply| {
+        // The stream holds the receiver until it is dropped.
+        let _held = &is_unfinished;
+        Event::default().json_data(reply)
+    });
+    // Without the keep-alive, the connection of a long command, such as `wait 5m`, would be closed as idle.
+    Sse::new(events).keep_alive(KeepAlive::default())
+}
+
+/// Carries out a request, and returns its last reply. Any earlier ones go to `client`.
 async fn reply_to(
     line: &str,
     context: ControlContext,
-    socket: &mut TcpStream,
+    client: &ReplySender,
 ) -> Result<Reply, Failure> {
     let cluster = &context.cluster;
     if line == STATUS {
@@ -123,12 +123,16 @@ async fn reply_to(
         command = Command::Fault(fault);
     }
 
-    // A person controls the cluster from now on, so a story that is being played must stop.
+    // A person controls the cluster from now on. The flag stops the script of `raftlab demo`, and `take_over` records
+    // the interruption if that script is playing.
     context.is_taken_over.send_replace(true);
     cluster.run.take_over();
+
+    // The reply says which server the word `leader` stood for, as in "killed n2 (the leader)".
     let leader = resolve_targets(cluster, &mut command).await?;
 
     // A scenario goes on without waiting for some commands, or after they fail. A person is always told the outcome.
+    // The run records each answer under the name of its request. `response` needs a key only to say that it is missing.
     match &command {
         Command::Operate(operate) => {
             let answer = request(&context, &command, &operate.name).await?;
@@ -142,7 +146,7 @@ async fn reply_to(
             return response(request(&context, &command, &name).await?, &name);
         }
         Command::Load(load) => {
-            let total = report_load(cluster, load, socket).await?;
+            let total = report_load(cluster, load, client).await?;
             // If the end of the run has cut the load short, the result of the run says why.
             if cluster.run.is_ending() {
                 return end_run(context).await;
@@ -150,30 +154,27 @@ async fn reply_to(
             return Ok(total);
         }
         Command::Down => return end_run(context).await,
-        Command::Expect(expected) => {
-            let outcome = expect::check(cluster, expected).await;
-            // `differs` is a reason why a failure would prove nothing, so the result is incomplete and not unexpected.
-            if let Some(message) = outcome.differs {
-                return Err(Failure {
-                    exit: exit::INCOMPLETE,
-                    message,
-                });
-            }
-            if !outcome.holds {
-                let message = format!(
-                    "not within {} ms\n{}",
-                    outcome.after_ms,
-                    outcome.details.join("\n")
-                );
-                return Err(Failure {
-                    exit: exit::UNEXPECTED,
-                    message,
-                });
-            }
-        }
+        Command::Expect(expected) => await_expected(cluster, expected).await?,
         command => act::carry_out(cluster, command).await?,
     }
     Ok(Reply::Done { command, leader })
+}
+
+/// Waits until an expectation holds, and fails if it does not within its time.
+async fn await_expected(cluster: &Arc<Cluster>, expected: &Expect) -> Result<(), Failure> {
+    let outcome = expect::check(cluster, expected).await;
+    // `differs` is a reason why a failure would prove nothing, so the result is incomplete and not unexpected.
+    if let Some(message) = outcome.differs {
+        let exit = exit::INCOMPLETE;
+        return Err(Failure { exit, message });
+    }
+    if !outcome.holds {
+        let exit = exit::UNEXPECTED;
+        let details = outcome.details.join("\n");
+        let message = format!("not within {} ms\n{details}", outcome.after_ms);
+        return Err(Failure { exit, message });
+    }
+    Ok(())
 }
 
 /// Carries out a command that sends a request under this name, and waits for the answer.
@@ -249,12 +250,12 @@ fn targets(command: &mut Command) -> Vec<&mut Target> {
     }
 }
 
-/// Starts the clients of a load, and sends their results to `socket` once a second. Returns the totals when the load
-/// has ended. If the other side closes the socket, the load is stopped early.
+/// Starts the clients of a load, and sends their results to `client` once a second. Returns the totals when the load
+/// has ended. If `client` hangs up, the load is stopped early.
 async fn report_load(
     cluster: &Arc<Cluster>,
     load: &Load,
-    socket: &mut TcpStream,
+    client: &ReplySender,
 ) -> Result<Reply, Failure> {
     let (listener, mut seconds) = mpsc::unbounded_channel::<Second>();
     act::start_load(
@@ -269,10 +270,9 @@ async fn report_load(
             second = seconds.recv() => {
                 let Some(second) = second else { break };
                 all.push(second.clone());
-                send(socket, &Reply::Second(second)).await;
+                let _ = client.send(Reply::Second(second));
             }
-            // The other side sends nothing after its request, so this read ends only when the connection closes.
-            _ = socket.read_u8() => {
+            () = client.closed() => {
                 cluster.backend.stop_load().await;
                 break;
             }
@@ -289,12 +289,15 @@ async fn status(cluster: &Cluster, dir: PathBuf) -> RunStatus {
 
     let mut servers = Vec::new();
     for name in run.servers() {
+        // Only a simulated server has no address.
         let Some(http) = addresses[&name] else {
             continue;
         };
 
-        // Reading the metrics updates the counts of fired faults, which are reported below.
+        // Each server counts how often its injected faults took effect. Reading its metrics copies these counts into
+        // `run.fault_counts()`.
         cluster.backend.read_metrics(name).await;
+
         let (role, commit) = match view.0.get(&name) {
             None => ("down".to_string(), None),
             Some(None) => ("does not answer".to_string(), None),
@@ -314,17 +317,11 @@ async fn status(cluster: &Cluster, dir: PathBuf) -> RunStatus {
         });
     }
 
-    let declared = run.fault_counts().declared();
+    let injected_faults = run.fault_counts().declared();
     RunStatus {
         dir,
         servers,
         done: run.done(),
-        declared,
+        declared: injected_faults,
     }
-}
-
-async fn send(socket: &mut TcpStream, reply: &Reply) {
-    let line = serde_json::to_string(reply).unwrap_or_default() + "\n";
-    // The client may have gone away.
-    let _ = socket.write_all(line.as_bytes()).await;
 }

@@ -17,10 +17,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
-use axum::extract::{Json, Path as Segment, Request, State};
-use axum::http::header::AUTHORIZATION;
-use axum::http::{StatusCode, Uri};
-use axum::middleware::{self, Next};
+use axum::extract::{Json, Path as Segment, State};
+use axum::http::Uri;
+use axum::middleware;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use raftlab_common::{Failure, Verdict, os};
@@ -97,7 +96,7 @@ pub fn start(show: &Arc<Show>) -> Result<String, Failure> {
         .route("/api/live", post(command).delete(stop_watching))
         .with_state(Arc::clone(show));
 
-    let authorization = middleware::from_fn_with_state(token, authorize);
+    let authorization = middleware::from_fn_with_state(token, secret::authorize);
     let authorized = serve::course().merge(live).route_layer(authorization);
     let router = serve::guarded(authorized, Access::default());
     std::thread::spawn(|| serve::listen(listener, router));
@@ -113,21 +112,6 @@ pub fn open(url: &str, dir: &Path) -> bool {
     let redirection = format!("<meta http-equiv=\"refresh\" content=\"0; url={url}\">\n");
     let written = file.and_then(|mut file| file.write_all(redirection.as_bytes()));
     written.is_ok() && open_for_person(path)
-}
-
-async fn authorize(State(token): State<String>, request: Request, next: Next) -> Response {
-    if request.uri().path() == "/" {
-        return next.run(request).await;
-    }
-
-    let expected = format!("Bearer {token}");
-    let header = request.headers().get(AUTHORIZATION);
-    let given = header.map_or(&[][..], |value| value.as_bytes());
-    if !secret::matches(given, &expected) {
-        let message = "Only the address that raftlab has printed may control this cluster.";
-        return (StatusCode::FORBIDDEN, message).into_response();
-    }
-    next.run(request).await
 }
 
 async fn news(State(show): State<Arc<Show>>, Segment(known): Segment<usize>, uri: Uri) -> Response {
@@ -178,15 +162,14 @@ fn last_value(cluster: &Cluster) -> u32 {
 async fn command(State(show): State<Arc<Show>>, line: String) -> Response {
     blocking(move || {
         let command = button_command(&line)?;
-        let line = command.to_string();
-        let mut connection = Connection::open(Some(&show.context.dir))?;
+        let connection = Connection::open(Some(&show.context.dir))?;
+        let mut replies = connection.send(&command.to_string())?;
 
         // The news bring the outcome of a client's request. To wait for it would use up the browser's few connections.
         if matches!(command, Command::Operate(_)) {
-            std::thread::spawn(move || connection.send(&line));
             return Ok(None);
         }
-        match connection.send(&line)? {
+        match replies.receive()? {
             Reply::Refused { message, .. } => {
                 Err(Refused::new(with_names(message, show.cluster())))
             }

@@ -13,22 +13,26 @@
 //! | `verdict.rs`, `checks.rs` | the verdict, and the checks behind it |
 //! | `by_hand.rs` | the checks and the closing summary of a run that a person has controlled or watched |
 //! | `expected_failures.rs` | failures of servers, and the injected faults that explain them |
-//! | `story.rs`, `text.rs` | the page, as a stream of events for the viewer; the same as text |
-//! | `live.rs` | that stream piece by piece, while real servers are running |
+//! | `events.rs` | the list of events: faults, requests, and the steps of the servers |
+//! | `page.rs`, `charts.rs` | the page, which shows that list |
+//! | `live.rs` | the same list piece by piece, while real servers are running |
+//! | `text.rs` | the report as text |
 
 pub mod analysis;
 mod by_hand;
+mod charts;
 mod checks;
 pub mod configurations;
+mod events;
 mod expected_failures;
 pub mod failovers;
 mod followed;
 pub mod live;
 mod observed;
 pub mod outages;
+mod page;
 pub mod phases;
 pub mod replay;
-mod story;
 pub mod text;
 mod verdict;
 

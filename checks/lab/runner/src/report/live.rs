@@ -1,14 +1,13 @@
 //! The story of a cluster of real servers, told piece by piece while it runs.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use raftlab_judge::journals::{Follower, Options, ReplayFinding};
-use raftlab_viewer::annotate::Annotator;
 use raftlab_viewer::stream::{self, Event, Fault, ServerState, Stream, Unit};
 
+use super::events::{self, Timeline};
 use super::replay::options_without_keys;
-use super::story::{self, Crashed};
 use crate::record::fault_windows::fault_windows;
 use crate::recording::{Invocation, Recording};
 
@@ -34,15 +33,9 @@ pub struct LiveStory {
     /// Events that are not told yet, because they are too new. Their times are on the clock of the run.
     untold: Vec<Event>,
 
-    events: VecDeque<Event>,
-    /// Number of events that were dropped before `events`.
+    timeline: Timeline,
+    /// Number of old events that the timeline has dropped.
     dropped: usize,
-    /// States of the servers before `events`.
-    initial: BTreeMap<String, ServerState>,
-    /// States of the servers after `events`.
-    states: BTreeMap<String, ServerState>,
-    annotator: Annotator,
-    crashed: Crashed,
     faults: Vec<Fault>,
 }
 
@@ -56,12 +49,8 @@ impl LiveStory {
             operations_read: 0,
             open_requests: BTreeMap::new(),
             untold: Vec::new(),
-            events: VecDeque::new(),
+            timeline: Timeline::default(),
             dropped: 0,
-            initial: BTreeMap::new(),
-            states: BTreeMap::new(),
-            annotator: Annotator::default(),
-            crashed: Crashed::default(),
             faults: Vec::new(),
         }
     }
@@ -92,15 +81,13 @@ impl LiveStory {
 
         let start_us = run.record().start_us;
         let due = self.untold.partition_point(|event| event.at <= until_us);
-        let mut events: Vec<_> = self.untold.drain(..due).collect();
-        if self.told() == 0 {
-            self.states
-                .extend(story::take_initial_states(&[], &mut events));
-            self.initial = self.states.clone();
-        }
-        for event in events {
+        for event in self.untold.drain(..due) {
             let at = event.at.saturating_sub(start_us);
-            self.tell(Event { at, ..event });
+            self.timeline.push(Event { at, ..event });
+            if self.timeline.events.len() > EVENTS_KEPT {
+                self.timeline.drop_oldest();
+                self.dropped += 1;
+            }
         }
         Ok(())
     }
@@ -111,7 +98,7 @@ impl LiveStory {
         let operations = run.record().history.len();
         for sent in run.invocations(self.invocations_read) {
             self.invocations_read += 1;
-            self.untold.push(story::request_start(&sent));
+            self.untold.push(events::request_start(&sent));
             self.open_requests.insert(sent.client, sent);
         }
 
@@ -120,7 +107,7 @@ impl LiveStory {
         let ended = record.history.get(self.operations_read..operations);
         for operation in ended.unwrap_or_default() {
             if let Some(sent) = self.open_requests.remove(&operation.client) {
-                self.untold.extend(story::request_end(&sent, operation));
+                self.untold.extend(events::request_end(&sent, operation));
             }
         }
         self.operations_read = operations;
@@ -128,62 +115,44 @@ impl LiveStory {
         // The journals have an event for each start already.
         let changes = record.changes.iter().skip(self.changes_read);
         let faults = changes.filter(|change| !change.is_start());
-        self.untold.extend(faults.map(story::change_event));
+        self.untold.extend(faults.map(events::change_event));
         self.changes_read = record.changes.len();
 
         let windows = fault_windows(&record).into_iter();
         self.faults = windows
-            .map(|window| story::fault(&record, &window))
+            .map(|window| events::fault(&record, &window))
             .collect();
-    }
-
-    fn tell(&mut self, mut event: Event) {
-        // An event that was reported late must not turn back the time.
-        if let Some(last) = self.events.back() {
-            event.at = event.at.max(last.at);
-        }
-        self.annotator
-            .annotate(self.events.make_contiguous(), &self.states, &mut event);
-        self.crashed.mark(&mut event, &mut self.states);
-        self.events.push_back(event);
-
-        if self.events.len() > EVENTS_KEPT
-            && let Some(oldest) = self.events.pop_front()
-        {
-            self.initial.extend(oldest.after);
-            self.dropped += 1;
-        }
     }
 
     /// Returns the number of all events so far, including those that are no longer kept.
     pub fn told(&self) -> usize {
-        self.dropped + self.events.len()
+        self.dropped + self.timeline.events.len()
     }
 
     /// Returns the present state of each server that has ever run.
     pub fn states(&self) -> &BTreeMap<String, ServerState> {
-        &self.states
+        &self.timeline.states
     }
 
     /// Returns the events after the first `known` ones, as far as they are kept.
     pub fn events_after(&self, known: usize) -> impl Iterator<Item = &Event> {
-        self.events.iter().skip(known.saturating_sub(self.dropped))
+        self.timeline
+            .events
+            .iter()
+            .skip(known.saturating_sub(self.dropped))
     }
 
     /// Returns a stream with the [events after](LiveStory::events_after) the first `known` ones. Its initial states are
     /// those before the oldest event that is kept.
     pub fn stream(&self, known: usize) -> Stream {
-        let mut servers: Vec<_> = self.states.keys().cloned().collect();
+        let mut servers: Vec<_> = self.timeline.states.keys().cloned().collect();
         servers.sort_by_key(|name| (name.len(), name.clone()));
 
-        // Servers that start later are down at first.
-        let mut initial = story::take_initial_states(&servers, &mut Vec::new());
-        initial.extend(self.initial.clone());
         Stream {
             schema: stream::SCHEMA.to_string(),
             unit: Unit::Us,
+            initial: self.timeline.initial_states(&servers),
             servers,
-            initial,
             events: self.events_after(known).cloned().collect(),
             faults: self.faults.clone(),
             ..Stream::default()

@@ -1,188 +1,117 @@
-//! The story of a run as a stream of events, for the viewer.
+//! The one list of events of a run. The page of a report, the live page and the demo's screen all show this list.
 //!
-//! The steps of the servers come from the replayed journals. This file adds the faults, the requests that a scenario
-//! names, the measurements, and the checks.
+//! The steps of the servers come from the replayed journals. This file adds the faults and the single requests of
+//! clients, and follows the states of the servers through all of them in a [`Timeline`].
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use raftlab_common::Verdict;
-use raftlab_common::format::float;
 use raftlab_judge::journals::Outages;
-use raftlab_monitoring::{Sample, Second};
 use raftlab_scenario::{Fault, Proposal, Target};
 use raftlab_traces::explain::Reason;
-use raftlab_viewer::stream::{
-    self, Badge, Curve, Detail, Event, Kind, Mark, Request, ServerState, Status, Stream, Unit,
-};
+use raftlab_viewer::annotate::Annotator;
+use raftlab_viewer::stream::{self, Event, Kind, Mark, Request, ServerState, Status};
 use raftlab_workload::operation::{Action, Operation, Outcome};
 
-use super::followed::{followed, results};
-use super::text::Section;
+use super::followed::followed;
 use super::{Replay, Report};
 use crate::record::fault_windows::{FaultKind, FaultWindow};
 use crate::record::{Change, Record};
 use crate::recording::Invocation;
 
-/// Maximum number of events. In a longer list, only elections, faults, truncations and requests stay.
-const EVENTS_MAX: usize = 2000;
+/// The events of a run in order, with the states of the servers before and after them.
+#[derive(Debug, Default)]
+pub struct Timeline {
+    /// States of the servers before `events`. A server that starts later has none.
+    initial: BTreeMap<String, ServerState>,
+    /// Events, with times since the start of the run.
+    pub events: VecDeque<Event>,
+    /// States of the servers after `events`.
+    pub states: BTreeMap<String, ServerState>,
+    /// Servers that have crashed, and have not restarted yet.
+    crashed: BTreeSet<String>,
+    annotator: Annotator,
+}
 
-/// Maximum number of points in a curve. In a longer curve, each point shows the highest of several values.
-const POINTS_MAX: usize = 400;
-
-/// Maximum number of lines of evidence in the page. `raftlab report` prints all of them.
-const LINES_MAX: usize = 1000;
-
-impl Report {
-    /// Returns the events of the run as the viewer shows them. The run need not be finished.
-    pub fn stream(&self) -> Stream {
-        let mut events = events(self);
-
-        // A server that was proposed, but never started, is not part of the story.
-        let mut servers = self.record.server_names();
-        servers.retain(|server| events.iter().any(|event| event.after.contains_key(server)));
-        let initial = take_initial_states(&servers, &mut events);
-
-        let heading = Heading::of(self);
-        let windows = self.analysis.fault_windows.iter();
-        let mut stream = Stream {
-            schema: stream::SCHEMA.to_string(),
-            title: heading.title,
-            verdict: Some(Badge {
-                name: self.verdict.verdict,
-                text: heading.badge,
-            }),
-            summary: heading.summary,
-            about: heading.about,
-            unit: Unit::Us,
-            focus: focus(self, &events),
-            initial,
-            servers,
-            in_flight: Vec::new(),
-            events,
-            faults: windows.map(|window| fault(&self.record, window)).collect(),
-            curves: curves(&self.record),
-            notes: notes(self),
-            details: details(self),
-            ending: None,
-            sequel: Vec::new(),
-        };
-
-        // Show each server as down from its crash until its restart.
-        let mut states = stream.initial.clone();
-        let mut crashed = Crashed::default();
-        for event in &mut stream.events {
-            crashed.mark(event, &mut states);
+impl Timeline {
+    /// Adds the next event, and annotates it with what follows from the earlier ones.
+    pub fn push(&mut self, mut event: Event) {
+        // An event that was reported late must not turn back the time.
+        if let Some(last) = self.events.back() {
+            event.at = event.at.max(last.at);
+        }
+        // Before its first state, a server was down.
+        for server in event.after.keys() {
+            self.states.entry(server.clone()).or_insert_with(down);
         }
 
-        let mut stream = stream.annotated();
+        self.mark_crashed(&mut event);
+        let earlier = self.events.make_contiguous();
+        self.annotator.annotate(earlier, &self.states, &mut event);
+        self.states.extend(event.after.clone());
 
-        // Keep the page small, unless the replay was asked for all events.
-        let wants_all = self
-            .replay
-            .as_ref()
-            .is_some_and(|replay| replay.events.all_from.is_some());
-        if stream.events.len() > EVENTS_MAX && !wants_all {
-            shorten(&mut stream.events);
-            let note = "Only elections, faults, the commits around them, deleted entries and single requests of \
-                        clients are shown.";
-            stream.notes.push(note.to_string());
+        // The story begins when the first servers are running, so their starts only set the initial states.
+        if self.events.is_empty() && event.kind == Kind::Restart {
+            self.initial.extend(event.after);
+        } else {
+            self.events.push_back(event);
         }
-        for curve in &mut stream.curves {
-            thin(curve);
-        }
-        stream
     }
-}
 
-/// The texts at the top of the page.
-struct Heading {
-    title: String,
-    /// Text beside the verdict.
-    badge: String,
-    /// The headline, and the results of the run.
-    summary: Vec<String>,
-    /// Description of the scenario, after its first paragraph.
-    about: String,
-}
+    /// Drops the oldest event. Its effect becomes part of the initial states.
+    pub fn drop_oldest(&mut self) {
+        if let Some(oldest) = self.events.pop_front() {
+            self.initial.extend(oldest.after);
+        }
+    }
 
-impl Heading {
-    fn of(report: &Report) -> Heading {
-        let Report {
-            record,
-            analysis,
-            replay,
-            verdict,
-            ..
-        } = report;
-        let (title, description) = match &record.setup.scenario {
-            Some(scenario) => (scenario.name.as_str(), scenario.about.as_str()),
-            None => ("a live cluster", ""),
-        };
-        let mut paragraphs = description
-            .split("\n\n")
-            .map(|paragraph| paragraph.replace('\n', " "));
+    /// Returns the state of each of these servers before the first event. A server that starts later is down then.
+    pub fn initial_states(&self, servers: &[String]) -> BTreeMap<String, ServerState> {
+        let mut states = self.initial.clone();
+        for server in servers {
+            states.entry(server.clone()).or_insert_with(down);
+        }
+        states
+    }
 
-        // The headline is the first paragraph of the scenario, or else the first violation, or else the title.
-        let mut headline = paragraphs.next().unwrap_or_default();
-        let mut badge = verdict.summary();
-        if headline.is_empty() && verdict.verdict == Verdict::Violated {
-            headline.clone_from(&verdict.headline);
-            badge = verdict.also_failed.join(", ");
-        } else if headline.is_empty() {
-            headline = title.to_string();
+    /// Shows each server as down from its crash until its restart.
+    fn mark_crashed(&mut self, event: &mut Event) {
+        let server = event.server.clone().unwrap_or_default();
+        if event.kind == Kind::Crash {
+            // The crash needs a state to mark, so it repeats the last one of its server.
+            if let Some(state) = self.states.get(&server) {
+                let after = event.after.entry(server.clone());
+                after.or_insert_with(|| state.clone());
+            }
+            self.crashed.insert(server);
+        } else if event.kind == Kind::Restart {
+            self.crashed.remove(&server);
         }
 
-        // Add the results only if the run is not verified, because the badge of a verified run names them already.
-        let mut summary = vec![headline];
-        summary.extend(report.closing_summary());
-        let results = results(record, analysis, replay.as_ref());
-        if verdict.verdict != Verdict::Verified {
-            summary.extend(results.into_iter().map(|result| result + "."));
-        } else if record.setup.scenario.is_some() && !results.is_empty() {
-            badge = format!("Every check passed. {badge}");
-        }
-
-        Heading {
-            title: title.to_string(),
-            badge,
-            summary,
-            about: paragraphs.collect::<Vec<_>>().join(" "),
+        // A server's last steps may be listed after its crash. They must not show it as running again.
+        for (name, state) in &mut event.after {
+            if self.crashed.contains(name) {
+                state.status = Status::Down;
+            }
         }
     }
 }
 
-/// Removes the starts at the beginning of `events`, and returns the states after them: the story begins when the first
-/// servers are running. All other servers are down then.
-pub(super) fn take_initial_states(
-    servers: &[String],
-    events: &mut Vec<Event>,
-) -> BTreeMap<String, ServerState> {
-    let mut states = BTreeMap::new();
-    for server in servers {
-        let down = ServerState {
-            status: Status::Down,
-            ..ServerState::default()
-        };
-        states.insert(server.clone(), down);
+fn down() -> ServerState {
+    ServerState {
+        status: Status::Down,
+        ..ServerState::default()
     }
-
-    let starts = events
-        .iter()
-        .take_while(|event| event.kind == Kind::Restart)
-        .count();
-    for start in events.drain(..starts) {
-        states.extend(start.after);
-    }
-    states
 }
 
 /// Returns faults, requests and the steps of the servers, in order, with times since the start of the run.
-fn events(report: &Report) -> Vec<Event> {
+pub fn events(report: &Report) -> Vec<Event> {
     let record = &report.record;
     let replayed = report.replay.as_ref().map(|replay| &replay.events);
 
-    // Faults come first in the list, so that at equal times they precede their effects. Starts have events already.
-    // Until the list is sorted and explained, each event is paired with the fault that it shows, if any.
+    // Faults come first in the list, so that at equal times they precede their effects. The starts of servers are
+    // skipped, because the replay has events for them. Each event is paired with the fault that it shows, if any, for
+    // `explain_forced_timeouts` and `find_dropped_messages`.
     let mut events = Vec::new();
     for (index, change) in record.changes.iter().enumerate() {
         if !change.is_start() {
@@ -233,108 +162,6 @@ fn events(report: &Report) -> Vec<Event> {
     events
 }
 
-/// Returns remarks on what the story leaves out, and on where it comes from.
-fn notes(report: &Report) -> Vec<String> {
-    let Report { record, replay, .. } = report;
-    let mut notes = Vec::new();
-    if replay.as_ref().is_some_and(|replay| replay.events.is_brief) {
-        notes.push("Heartbeats and most of the clients' writes are left out.".to_string());
-    }
-    if let Some(system) = &record.setup.system {
-        notes.push(format!(
-            "The servers are {system}. The entries come from their disks, and the times from their logs."
-        ));
-    }
-    if replay.as_ref().is_some_and(Replay::is_cut_short) {
-        notes.push(
-            "The journals could not be replayed to their end, so the story ends early.".to_string(),
-        );
-    }
-    notes
-}
-
-/// Keeps the most important events, and the last one. Each one also shows the changes of the events that were removed
-/// before it.
-fn shorten(events: &mut Vec<Event>) {
-    // Some events matter because of their position: the commits just before and after a fault, and the last event.
-    let is_commit = |event: &Event| event.mark == Some(Mark::Commit);
-    let mut kept_positions = BTreeSet::new();
-    for (position, event) in events.iter().enumerate() {
-        if event.mark == Some(Mark::Fault) {
-            let (before, after) = events.split_at(position);
-            kept_positions.extend(before.iter().rposition(is_commit));
-            if let Some(distance) = after.iter().position(is_commit) {
-                kept_positions.insert(position + distance);
-            }
-        }
-    }
-    kept_positions.extend(events.len().checked_sub(1));
-
-    let mut changed_states = BTreeMap::new();
-    let mut periods = Vec::new();
-    for (position, mut event) in std::mem::take(events).into_iter().enumerate() {
-        changed_states.append(&mut event.after);
-        periods.extend(event.periods.drain(..).map(|period| (event.at, period)));
-        if kept_positions.contains(&position) || is_important(&event) {
-            for (reported_at, mut period) in periods.drain(..) {
-                period.ago += event.at.saturating_sub(reported_at);
-                event.periods.push(period);
-            }
-            event.after = std::mem::take(&mut changed_states);
-            event.sent.clear();
-            events.push(event);
-        }
-    }
-}
-
-fn is_important(event: &Event) -> bool {
-    let by_mark = matches!(
-        event.mark,
-        Some(Mark::Election | Mark::Fault | Mark::Violation)
-    );
-    let by_kind = matches!(
-        event.kind,
-        Kind::Truncate | Kind::Role | Kind::Crash | Kind::Restart | Kind::Fault
-    );
-    by_mark || by_kind || event.request.is_some()
-}
-
-/// Reduces the number of points in a curve, by keeping the highest value of each group.
-fn thin(curve: &mut Curve) {
-    let size = curve.points.len().div_ceil(POINTS_MAX).max(1);
-    let highest = |points: &[(u64, Option<f64>)]| {
-        let values = points.iter().filter_map(|(_, value)| *value);
-        (points[0].0, values.reduce(f64::max))
-    };
-    curve.points = curve.points.chunks(size).map(highest).collect();
-}
-
-/// Returns the time that the viewer shows first: the first violation, the first truncation, the first election after a
-/// fault, the first fault, or the first confirmed write. If the run has measurements, its faults only prepare them.
-fn focus(report: &Report, events: &[Event]) -> Option<u64> {
-    let violation = events.iter().find(|event| event.violation.is_some());
-    let truncation = events.iter().find(|event| event.kind == Kind::Truncate);
-    if let Some(event) = violation.or(truncation) {
-        return Some(event.at);
-    }
-
-    let first_fault = events
-        .iter()
-        .position(|event| event.mark == Some(Mark::Fault));
-    if let Some(position) = first_fault
-        && report.record.measured.rows.is_empty()
-    {
-        let mut later = events[position..].iter();
-        let election = later.find(|event| event.mark == Some(Mark::Election));
-        return Some(election.unwrap_or(&events[position]).at);
-    }
-
-    let requests = report.analysis.requests.iter().map(|(_, request)| request);
-    let writes = requests.filter(|request| request.outcome == Outcome::Done);
-    let confirmed_us = writes.filter_map(|write| write.end_us).min()?;
-    Some(report.record.since_start(confirmed_us))
-}
-
 fn event(at: u64, kind: Kind, server: Option<String>, label: String) -> Event {
     Event {
         at,
@@ -345,7 +172,7 @@ fn event(at: u64, kind: Kind, server: Option<String>, label: String) -> Event {
     }
 }
 
-pub(super) fn change_event(change: &Change) -> Event {
+pub fn change_event(change: &Change) -> Event {
     let kind = if change.is_down() {
         Kind::Crash
     } else {
@@ -457,7 +284,7 @@ fn request_events(report: &Report, request: &Operation) -> Vec<Event> {
 }
 
 /// Returns the event in which a client sends a request.
-pub(super) fn request_start(sent: &Invocation) -> Event {
+pub fn request_start(sent: &Invocation) -> Event {
     let request = shown_request(sent);
     let label = format!("client: {}", request.text);
     Event {
@@ -493,7 +320,7 @@ fn shown_request(sent: &Invocation) -> Request {
 }
 
 /// Returns the event in which a request ends, if the client has got an answer or has given up.
-pub(super) fn request_end(sent: &Invocation, request: &Operation) -> Option<Event> {
+pub fn request_end(sent: &Invocation, request: &Operation) -> Option<Event> {
     let end_us = request.end_us.or(request.gave_up_us)?;
     let key = &request.key;
     let shown = shown_request(sent);
@@ -534,8 +361,8 @@ fn stale_read(report: &Report, read: &Operation) -> Option<stream::Violation> {
     let Outcome::Read(value) = &read.outcome else {
         return None;
     };
-    // The search below sees only the single requests, which are a part of the history. So report nothing if the check
-    // of the whole history has found no violation.
+    // The search below sees only requests that were sent one by one, and not those of a load. So report nothing if the
+    // check of the whole history has found no violation.
     let judged = report.history.as_ref();
     if judged.is_some_and(|judged| judged.verdict != Verdict::Violated) {
         return None;
@@ -597,7 +424,7 @@ fn writes_to<'a>(report: &'a Report, key: &str) -> Vec<(Option<&'a String>, &'a 
 }
 
 /// Returns a fault window as the viewer shows it.
-pub(super) fn fault(record: &Record, window: &FaultWindow) -> stream::Fault {
+pub fn fault(record: &Record, window: &FaultWindow) -> stream::Fault {
     let FaultWindow {
         kind, span, change, ..
     } = window;
@@ -643,35 +470,6 @@ fn tag(fault: &Fault) -> Option<String> {
         Fault::Link { fault, .. } => format!("delay {:.0}ms", fault.delay_ms + fault.jitter_ms),
         _ => return None,
     })
-}
-
-/// The servers that have crashed, and have not restarted yet.
-#[derive(Debug, Default)]
-pub(super) struct Crashed(BTreeSet<String>);
-
-impl Crashed {
-    /// Marks these servers as down in the next event, and updates `states` to those after it.
-    pub fn mark(&mut self, event: &mut Event, states: &mut BTreeMap<String, ServerState>) {
-        let server = event.server.clone().unwrap_or_default();
-        if event.kind == Kind::Crash {
-            // The crash needs a state to mark, so it repeats the last one of its server.
-            if let Some(state) = states.get(&server) {
-                let after = event.after.entry(server.clone());
-                after.or_insert_with(|| state.clone());
-            }
-            self.0.insert(server);
-        } else if event.kind == Kind::Restart {
-            self.0.remove(&server);
-        }
-
-        // A server's last steps may be listed after its crash. They must not show it as running again.
-        for (name, state) in &mut event.after {
-            if self.0.contains(name) {
-                state.status = Status::Down;
-            }
-        }
-        states.extend(event.after.clone());
-    }
 }
 
 /// Explains an election that follows the fault `timeout n1` by that fault, in place of its usual reason. Each event is
@@ -733,107 +531,4 @@ fn find_dropped_messages(events: &mut [(Option<&Fault>, Event)], outages: &Outag
             in_flight.push((event.at, message.clone()));
         }
     }
-}
-
-/// Returns the charts of a run. Only a run with a load has any.
-fn curves(record: &Record) -> Vec<Curve> {
-    if record.monitoring.load.iter().all(Second::is_empty) {
-        return Vec::new();
-    }
-    let mut curves = client_curves(record);
-    curves.extend(server_curves(record));
-    curves
-}
-
-fn client_curves(record: &Record) -> Vec<Curve> {
-    const RATE: &str = "Requests per second";
-    const LATENCY: &str = "Latency in each second";
-    let curve = |chart: &str, name: &str, unit: &str, read: fn(&Second) -> Option<f64>| {
-        let point = |second: &Second| (record.since_start(second.at_us), read(second));
-        Curve {
-            is_flag: false,
-            chart: chart.into(),
-            name: name.into(),
-            unit: unit.into(),
-            points: record.monitoring.load.iter().map(point).collect(),
-        }
-    };
-
-    vec![
-        curve(RATE, "done", "", |second| Some(float(second.done))),
-        curve(RATE, "failed", "", |second| Some(float(second.failed))),
-        curve(RATE, "unknown", "", |second| Some(float(second.unknown))),
-        curve(LATENCY, "median", "ms", |second| {
-            (second.done > 0).then(|| ms(second.p50_us))
-        }),
-        curve(LATENCY, "99th percentile", "ms", |second| {
-            (second.done > 0).then(|| ms(second.p99_us))
-        }),
-    ]
-}
-
-/// Returns a curve for each server in each chart, unless it never rises above 0.
-fn server_curves(record: &Record) -> Vec<Curve> {
-    let mut curves = Vec::new();
-    let mut add_chart = |chart: &str, unit: &str, read: fn(&Sample) -> Option<f64>| {
-        for server in record.server_names() {
-            let point = |sample: &Sample| (record.since_start(sample.at_us), read(sample));
-            let points: Vec<_> = record.samples_of(&server).map(point).collect();
-            if points.iter().any(|(_, value)| *value > Some(0.0)) {
-                curves.push(Curve {
-                    is_flag: false,
-                    chart: chart.into(),
-                    name: server,
-                    unit: unit.into(),
-                    points,
-                });
-            }
-        }
-    };
-
-    add_chart("Slowest fsync of the last second", "ms", |sample| {
-        sample.fsync_slowest_us.map(ms)
-    });
-    add_chart("Proposals that wait", "", |sample| {
-        sample.pending.map(float)
-    });
-    add_chart("Term", "", |sample| sample.term.map(float));
-    add_chart("Term of the leader", "", |sample| {
-        sample.term.filter(|_| sample.is_leader()).map(float)
-    });
-    curves
-}
-
-fn ms(micros: u64) -> f64 {
-    float(micros) / 1000.0
-}
-
-/// Returns the sections that the reader can unfold below the story.
-fn details(report: &Report) -> Vec<Detail> {
-    let mut evidence: Vec<_> = report.text().lines().map(String::from).collect();
-    if evidence.len() > LINES_MAX {
-        evidence.truncate(LINES_MAX);
-        evidence.push("… `raftlab report` prints the rest".into());
-    }
-    let replay = match &report.replay {
-        Some(replay) => replay.details.clone(),
-        None => Vec::new(),
-    };
-
-    // A run that has measurements or phases is about them.
-    let mut measurements = Detail::new("Measurements", report.section(Section::Measurements));
-    measurements.is_open = true;
-    let mut load = Detail::new("Results of the load", report.section(Section::Load));
-    load.is_open = !report.analysis.phases.is_empty();
-
-    let mut details = vec![
-        measurements,
-        load,
-        Detail::new("Checks of this run", report.section(Section::Checks)),
-        Detail::new("Replay of the servers' journals", replay),
-        Detail::new("Evidence", evidence),
-        Detail::new("Repeat it", vec![report.record.setup.rerun()]),
-    ];
-    details.retain(|detail| !detail.lines.is_empty());
-    details
 }

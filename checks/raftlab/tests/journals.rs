@@ -5,8 +5,8 @@
 mod helpers;
 /// Clusters that record journals.
 #[expect(dead_code, reason = "the tests of `raftlab-judge` use the rest")]
-#[path = "../../lab/judge/tests/journals/manual_cluster.rs"]
-mod manual_cluster;
+#[path = "../../lab/judge/tests/journals/recorded_cluster.rs"]
+mod recorded_cluster;
 
 use std::path::Path;
 use std::process::Output;
@@ -14,7 +14,7 @@ use std::process::Output;
 use raftlab_core::Rule;
 
 use helpers::{put, scratch};
-use manual_cluster::{ManualCluster, three_servers};
+use recorded_cluster::{recorded, three_servers};
 
 fn lab(dir: &Path, args: &[&str]) -> (i32, String) {
     let run = crate::lab().arg("report").arg(dir).args(args).output();
@@ -46,7 +46,7 @@ fn correct_journals_are_verified() {
 fn each_kind_of_error_has_its_exit_code() {
     let dir = scratch("command-wrong");
     assert_eq!(lab(&dir, &[]).0, 65);
-    let mut cluster = ManualCluster::new(&dir, 3, Some(Rule::MajorityCommits));
+    let mut cluster = recorded(&dir, 3, Some(Rule::MajorityCommits));
     cluster.election_timeout(1);
     cluster.deliver_all(1, 2);
     cluster.messages.clear();

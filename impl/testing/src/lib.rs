@@ -4,7 +4,10 @@
 //! - [`long_test!`] defines a test that usually runs only a [`Share`] of its cases.
 //! - [`assert_brief_help`] checks the help of a program.
 //! - [`fuzz`] is the harness of the fuzz tests.
+//! - `cluster`, with the feature of that name, is a cluster of replicas in which a test controls every event.
 
+#[cfg(feature = "cluster")]
+pub mod cluster;
 pub mod fuzz;
 mod generated;
 mod help;

@@ -1,5 +1,6 @@
 //! The integration tests of `raftlab-judge`. More are in `slow.rs`.
 
+mod forged;
 mod fuzz;
 mod linearizable;
 mod recorded_driver;

@@ -13,9 +13,9 @@ use raftlab_replica::storage::wal::Damage;
 use raftlab_replica::store::{Command, Operation};
 use raftlab_sim::{ClientRequest, ClientResponse, Flaw, HostBugs, NoBugs, Simulation, Spec};
 
-use crate::clients::{execute, request, run_for};
-use crate::faults::cut;
-use crate::support::{MS, SECOND, elect_leader, servers, spec, start_cluster};
+use crate::clients::{execute, put_once, request, run_for};
+use crate::faults::{cut, isolate};
+use crate::support::{Flawed, MS, SECOND, elect_leader, servers, spec, start_cluster};
 
 const N1: ServerId = ServerId(1);
 
@@ -41,11 +41,19 @@ fn read_after(
     request(&mut simulation, client, ClientRequest::Get("a".into()))
 }
 
+/// Cuts the power of n1, and starts it again.
 fn crash(simulation: &mut Simulation) {
     assert!(simulation.cut_power(N1));
     simulation.start(N1).unwrap();
 }
 
+/// Stops n1 in an orderly way, and starts it again.
+fn restart(simulation: &mut Simulation) {
+    assert!(simulation.stop(N1));
+    simulation.start(N1).unwrap();
+}
+
+/// Returns the response to a read that finds the value "1".
 fn written() -> ClientResponse {
     ClientResponse::Value(Some("1".into()))
 }
@@ -94,15 +102,9 @@ fn a_later_sync_makes_earlier_writes_durable() {
                 start_cluster(*seed, 1, spec(), Arc::new(SkipsFirstSync::default()));
             elect_leader(&mut simulation);
             let client = simulation.client(None);
-            let once = |key: &str| {
-                ClientRequest::ExecuteOnce(Operation::Put {
-                    key: key.into(),
-                    value: "1".into(),
-                })
-            };
-            execute(&mut simulation, client, once("a"));
+            execute(&mut simulation, client, put_once("a"));
             if is_followed {
-                execute(&mut simulation, client, once("b"));
+                execute(&mut simulation, client, put_once("b"));
             }
 
             crash(&mut simulation);
@@ -131,67 +133,43 @@ impl HostBugs for DropsEntries {
     }
 }
 
-#[test]
-fn dropped_writes_are_lost_even_after_an_orderly_stop() {
-    assert_eq!(
-        read_after(DropsEntries, 1, crash),
-        ClientResponse::Value(None)
-    );
-
-    let stop = |simulation: &mut Simulation| {
-        assert!(simulation.stop(N1));
-        simulation.start(N1).unwrap();
+/// Stops a single server in an orderly way while its disk writes "1". Returns what a client reads after the restart.
+fn read_after_stop_in_write(bugs: Arc<dyn HostBugs>) -> ClientResponse {
+    let mut simulation = start_cluster(1, 1, spec(), bugs);
+    elect_leader(&mut simulation);
+    let client = simulation.client(None);
+    simulation.request(client, put_once("a"));
+    let is_writing = |simulation: &Simulation| {
+        let replica = simulation.server(N1).and_then(|server| server.replica());
+        replica.is_some_and(|replica| replica.driver().writing().is_some())
     };
-    assert_eq!(
-        read_after(DropsEntries, 1, stop),
-        ClientResponse::Value(None)
-    );
-    assert_eq!(read_after(NoBugs, 1, stop), written());
+    while !is_writing(&simulation) {
+        run_for(&mut simulation, 10);
+    }
 
-    let stop_while_it_writes = |bugs: Arc<dyn HostBugs>| {
-        let mut simulation = start_cluster(1, 1, spec(), bugs);
-        elect_leader(&mut simulation);
-        let client = simulation.client(None);
-        simulation.request(
-            client,
-            ClientRequest::ExecuteOnce(Operation::Put {
-                key: "a".into(),
-                value: "1".into(),
-            }),
-        );
-        let writes = |simulation: &Simulation| {
-            let replica = simulation.server(N1).and_then(|server| server.replica());
-            replica.is_some_and(|replica| replica.driver().writing().is_some())
-        };
-        while !writes(&simulation) {
-            run_for(&mut simulation, 10);
-        }
-
-        assert!(simulation.stop(N1));
-        simulation.start(N1).unwrap();
-        elect_leader(&mut simulation);
-        request(&mut simulation, client, ClientRequest::Get("a".into()))
-    };
-
-    assert_eq!(
-        stop_while_it_writes(Arc::new(DropsEntries)),
-        ClientResponse::Value(None)
-    );
-    assert_eq!(stop_while_it_writes(Arc::new(NoBugs)), written());
+    restart(&mut simulation);
+    elect_leader(&mut simulation);
+    request(&mut simulation, client, ClientRequest::Get("a".into()))
 }
 
-#[derive(Clone, Debug)]
-struct IgnoresErrors;
+/// An orderly stop finishes the write in progress, so a correct host loses nothing. It must not save the entries that
+/// a host bug keeps from the disk.
+#[test]
+fn dropped_writes_are_lost_even_after_an_orderly_stop() {
+    let lost = ClientResponse::Value(None);
+    assert_eq!(read_after(DropsEntries, 1, crash), lost);
 
-impl HostBugs for IgnoresErrors {
-    fn has(&self, flaw: Flaw) -> bool {
-        flaw == Flaw::IgnoresWriteErrors
-    }
+    assert_eq!(read_after(DropsEntries, 1, restart), lost);
+    assert_eq!(read_after(NoBugs, 1, restart), written());
+
+    assert_eq!(read_after_stop_in_write(Arc::new(DropsEntries)), lost);
+    assert_eq!(read_after_stop_in_write(Arc::new(NoBugs)), written());
 }
 
 #[test]
 fn a_failed_write_ends_the_server_unless_it_is_ignored() {
-    let fail = |bugs: Arc<dyn HostBugs>, seed| {
+    // A single server writes "1", and then "2" on a disk that fails. Returns the second response.
+    let fail_second_write = |bugs: Arc<dyn HostBugs>, seed| {
         let mut simulation = start_cluster(seed, 1, spec(), bugs);
         elect_leader(&mut simulation);
         let client = simulation.client(None);
@@ -200,7 +178,8 @@ fn a_failed_write_ends_the_server_unless_it_is_ignored() {
         (request(&mut simulation, client, put("2")), simulation)
     };
 
-    let (response, simulation) = fail(Arc::new(NoBugs), 1);
+    // A correct host ends the process, so the client does not learn the outcome.
+    let (response, simulation) = fail_second_write(Arc::new(NoBugs), 1);
     let server = simulation.server(N1).unwrap();
     assert!(
         matches!(response, ClientResponse::Unknown(_)),
@@ -212,9 +191,11 @@ fn a_failed_write_ends_the_server_unless_it_is_ignored() {
         "the process must end"
     );
 
-    // A failed write is lost. If only its sync failed, it may be lost.
+    // A host that ignores the error acknowledges "2", but a read after a crash may still find "1". That is not certain:
+    // if only the sync has failed, the write may survive.
     let lost = (0..20).filter(|seed| {
-        let (response, mut simulation) = fail(Arc::new(IgnoresErrors), *seed);
+        let (response, mut simulation) =
+            fail_second_write(Arc::new(Flawed(Flaw::IgnoresWriteErrors)), *seed);
         assert!(matches!(response, ClientResponse::Done(_)), "{response:?}");
         assert_eq!(simulation.server(N1).unwrap().ends, 0);
         crash(&mut simulation);
@@ -498,68 +479,66 @@ fn a_host_can_change_everything_its_core_sends_and_receives() {
     );
 }
 
-#[derive(Clone, Debug)]
-struct ReplacesInTwoWrites;
+/// Lets a follower receive an entry twice, and kills it shortly after the second copy, at a moment that depends on
+/// `seed`. Returns whether it had the entry before the crash, but not after it.
+fn loses_entry_received_twice(bugs: Arc<dyn HostBugs>, seed: u64) -> bool {
+    let mut simulation = start_cluster(seed, 3, spec(), bugs);
+    let leader = elect_leader(&mut simulation);
+    let follower = servers(3).into_iter().find(|id| *id != leader).unwrap();
+    run_for(&mut simulation, 50 * MS);
 
-impl HostBugs for ReplacesInTwoWrites {
-    fn has(&self, flaw: Flaw) -> bool {
-        flaw == Flaw::ReplacesEntriesInTwoWrites
+    // Delay the messages to the follower, so that the test can choose the order in which they arrive.
+    let slow_link = LinkFault {
+        delay_ms: 500.0,
+        ..LinkFault::default()
+    };
+    simulation.set_link(leader, follower, slow_link);
+    let client = simulation.client(None);
+    execute(&mut simulation, client, put("1"));
+    let entry = simulation.status(leader).unwrap().last;
+
+    // Deliver only the newest message each time: `any` stops at the highest place that holds a message. That message
+    // overtakes the entry, so the leader sends the entry again.
+    while simulation.status(follower).unwrap().last < entry {
+        run_for(&mut simulation, 10 * MS);
+        let mut newest_first = (0..20).rev();
+        newest_first.any(|place| simulation.deliver_early(leader, follower, place));
+        run_for(&mut simulation, 10 * MS);
     }
+
+    // Deliver the older messages, among them the first copy of the entry.
+    while simulation.deliver_early(leader, follower, 0) {}
+    run_for(&mut simulation, 1 + seed * 10);
+
+    // A follower that is down or paused reports no status, so such a run shows nothing.
+    let Some(last_before_crash) = simulation.status(follower).map(|status| status.last) else {
+        return false;
+    };
+    simulation.kill(follower);
+    simulation.start(follower).unwrap();
+    let last_after_crash = simulation.status(follower).unwrap().last;
+    last_before_crash == entry && last_after_crash < entry
 }
 
-/// A follower receives an entry twice, and crashes while it rewrites it.
+/// With the bug, a follower that receives an entry twice deletes it, and then appends it again. A crash between these
+/// two writes loses the entry.
 #[test]
 fn replacing_entries_in_two_writes_may_lose_them() {
     let lost = |bugs: Arc<dyn HostBugs>| {
-        let mut lost = 0;
-        for seed in 0..40 {
-            let mut simulation = start_cluster(seed, 3, spec(), Arc::clone(&bugs));
-            let leader = elect_leader(&mut simulation);
-            let follower = servers(3).into_iter().find(|id| *id != leader).unwrap();
-            run_for(&mut simulation, 50 * MS);
-
-            // Each message stays on its way until the test delivers it.
-            simulation.set_link(
-                leader,
-                follower,
-                LinkFault {
-                    delay_ms: 500.0,
-                    ..LinkFault::default()
-                },
-            );
-            let client = simulation.client(None);
-            execute(&mut simulation, client, put("1"));
-            let written = simulation.status(leader).unwrap().last;
-
-            // Later messages overtake the entry, so the leader sends it again. Then the first copy arrives.
-            while simulation.status(follower).unwrap().last < written {
-                run_for(&mut simulation, 10 * MS);
-                let mut newest_first = (0..20).rev();
-                newest_first.any(|place| simulation.deliver_early(leader, follower, place));
-                run_for(&mut simulation, 10 * MS);
-            }
-            while simulation.deliver_early(leader, follower, 0) {}
-            run_for(&mut simulation, 1 + seed * 10);
-
-            let Some(held) = simulation.status(follower).map(|status| status.last) else {
-                continue;
-            };
-            simulation.kill(follower);
-            simulation.start(follower).unwrap();
-            let found = simulation.status(follower).unwrap().last;
-            lost += u64::from(held == written && found < written);
-        }
-        lost
+        (0..40)
+            .filter(|seed| loses_entry_received_twice(Arc::clone(&bugs), *seed))
+            .count()
     };
 
     assert_eq!(lost(Arc::new(NoBugs)), 0);
-    assert!(lost(Arc::new(ReplacesInTwoWrites)) > 0);
+    assert!(lost(Arc::new(Flawed(Flaw::ReplacesEntriesInTwoWrites))) > 0);
 }
 
 /// An old leader has an entry that no other server has. It crashes while the next leader's entries replace it.
 #[test]
 fn replacing_entries_in_two_writes_may_lose_old_and_new() {
-    let found = |bugs: Arc<dyn HostBugs>| {
+    // Returns the last index of the old leader's log before the replacement, and after the crash.
+    let last_indexes = |bugs: Arc<dyn HostBugs>| {
         let mut simulation = start_cluster(1, 3, spec(), bugs);
         let old = elect_leader(&mut simulation);
         let last = |simulation: &Simulation| {
@@ -569,10 +548,7 @@ fn replacing_entries_in_two_writes_may_lose_old_and_new() {
 
         // The old leader is cut off, and appends an entry.
         let client_of_old_leader = simulation.client(Some(old));
-        for other in servers(3).into_iter().filter(|other| *other != old) {
-            simulation.set_link(old, other, cut());
-            simulation.set_link(other, old, cut());
-        }
+        isolate(&mut simulation, old);
         simulation.request_with_timeout(
             client_of_old_leader,
             ClientRequest::ExecuteOnce(Operation::Delete { key: "b".into() }),
@@ -586,7 +562,8 @@ fn replacing_entries_in_two_writes_may_lose_old_and_new() {
         );
         let before = last(&simulation);
 
-        // The others elect a leader, whose entries then reach the old one.
+        // The others elect a leader. Kill the old one as soon as the new entries are in its log, while its disk is
+        // still writing them.
         run_for(&mut simulation, 5 * SECOND);
         let client = simulation.client(None);
         execute(&mut simulation, client, put("1"));
@@ -599,11 +576,11 @@ fn replacing_entries_in_two_writes_may_lose_old_and_new() {
         (before.index, last(&simulation).index)
     };
 
-    let (before, correct) = found(Arc::new(NoBugs));
+    let (before, correct) = last_indexes(Arc::new(NoBugs));
     assert!(
         correct >= before,
         "without the bug, the old or new entries remain: {correct} >= {before}"
     );
-    let (before, with_bug) = found(Arc::new(ReplacesInTwoWrites));
+    let (before, with_bug) = last_indexes(Arc::new(Flawed(Flaw::ReplacesEntriesInTwoWrites)));
     assert!(with_bug < before, "both are lost: {with_bug} < {before}");
 }

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use raftlab_core::Timing;
-use raftlab_core::{Features, Lease, ReadMode, ServerId, Span, Time};
-use raftlab_replica::faults::chaos::{DiskFault, Fault};
+use raftlab_core::{DiskIo, Features, Lease, ReadMode, ServerId, Span, Time};
+use raftlab_replica::faults::chaos::{DiskFault, Fault, LinkFault};
 use raftlab_replica::storage::wal::Damage;
 use raftlab_replica::store::{Bytes, Operation, Response};
 use raftlab_replica::telemetry::role::Role;
 use raftlab_sim::host::StartError;
 use raftlab_sim::{ClientRequest, ClientResponse, JoinMode, NoBugs, Simulation, Spec};
 
-use crate::clients::{execute, request, run_for};
-use crate::faults::cut;
+use crate::clients::{execute, put_once, request, run_for};
+use crate::faults::{cut, isolate};
 use crate::support::{MS, SECOND, elect_leader, leader, servers, spec, start_cluster};
 
 /// Returns a running cluster without host bugs.
@@ -89,18 +89,14 @@ fn entries_acknowledged_after_a_restart_survive_a_power_failure() {
         let client = simulation.client(Some(leader));
         let before = simulation.status(follower).unwrap().last;
 
-        // Without a session, no later write makes the lost one durable.
-        simulation.request(
-            client,
-            ClientRequest::ExecuteOnce(Operation::Put {
-                key: "a".into(),
-                value: "1".into(),
-            }),
-        );
+        // Use no session, so that the request is a single entry. The sync of a second entry would also make the first
+        // one durable, and so hide a missing sync.
+        simulation.request(client, put_once("a"));
         while simulation.status(follower).unwrap().last == before {
             run_for(&mut simulation, 10);
         }
 
+        // The seed varies the moment of the kill. Only runs in which the client's write succeeds prove anything.
         run_for(&mut simulation, seed * 5);
         simulation.kill(follower);
         simulation.start(follower).unwrap();
@@ -110,6 +106,7 @@ fn entries_acknowledged_after_a_restart_survive_a_power_failure() {
         }
         acknowledged += 1;
 
+        // `other` never had the entry, so the read finds the value only if the follower has kept it.
         simulation.kill(leader);
         simulation.cut_power(follower);
         simulation.start(follower).unwrap();
@@ -187,10 +184,7 @@ fn the_same_seed_gives_the_same_run() {
 fn a_partitioned_leader_is_replaced_and_steps_down() {
     let mut simulation = simulation(3, 3, spec());
     let first = elect_leader(&mut simulation);
-    for other in servers(3).into_iter().filter(|other| *other != first) {
-        simulation.set_link(first, other, cut());
-        simulation.set_link(other, first, cut());
-    }
+    isolate(&mut simulation, first);
 
     run_for(&mut simulation, 4 * SECOND);
     let second = leader(&simulation).unwrap();
@@ -253,11 +247,13 @@ fn a_paused_server_catches_up_afterwards() {
     assert_eq!(simulation.status(first).unwrap().role, Role::Follower);
 }
 
+/// A follower's clock runs 50 times too fast, so its election timer expires between two heartbeats. Each time, it asks
+/// for pre-votes.
 #[test]
 fn timers_fire_early_on_a_fast_clock() {
     let mut simulation = simulation(6, 3, spec());
-    let first = elect_leader(&mut simulation);
-    let other = servers(3).into_iter().find(|id| *id != first).unwrap();
+    let leader = elect_leader(&mut simulation);
+    let follower = servers(3).into_iter().find(|id| *id != leader).unwrap();
     let pre_votes = |simulation: &Simulation, of: ServerId| {
         let sent = simulation
             .server(of)
@@ -267,27 +263,20 @@ fn timers_fire_early_on_a_fast_clock() {
             .find(|(kind, _)| *kind == "pre_vote");
         sent.unwrap().1
     };
-    let other_before = pre_votes(&simulation, other);
-    let first_before = pre_votes(&simulation, first);
+    let follower_before = pre_votes(&simulation, follower);
+    let leader_before = pre_votes(&simulation, leader);
 
-    simulation.set_clock(other, 50_000_000);
+    let rate_ppm = 50_000_000;
+    simulation.set_clock(follower, rate_ppm);
     run_for(&mut simulation, SECOND);
-    assert!(
-        simulation
-            .server(other)
-            .unwrap()
-            .fired
-            .count(Fault::ClockRate)
-            > 0
-    );
-    assert!(
-        pre_votes(&simulation, other) > other_before + 10,
-        "{}",
-        pre_votes(&simulation, other)
-    );
+
+    let fired = &simulation.server(follower).unwrap().fired;
+    assert!(fired.count(Fault::ClockRate) > 0);
+    let follower_after = pre_votes(&simulation, follower);
+    assert!(follower_after > follower_before + 10, "{follower_after}");
     assert_eq!(
-        pre_votes(&simulation, first),
-        first_before,
+        pre_votes(&simulation, leader),
+        leader_before,
         "no other server starts a pre-vote"
     );
 }
@@ -385,6 +374,7 @@ fn settings(election: Span, has_lease: bool) -> Spec {
 /// the leader relies on more than they promise now.
 #[test]
 fn a_rolling_restart_with_new_settings_causes_no_stale_read() {
+    // Each case says whether the followers' new settings still use leases, and how much later the partition comes.
     let cases = [
         (true, 200 * MS),
         (true, 2 * SECOND),
@@ -409,10 +399,7 @@ fn a_rolling_restart_with_new_settings_causes_no_stale_read() {
         assert_eq!(leader(&simulation), Some(old), "seed {seed}");
 
         // Cut off the old leader, and let the others commit a new value.
-        for follower in &followers {
-            simulation.set_link(old, *follower, cut());
-            simulation.set_link(*follower, old, cut());
-        }
+        isolate(&mut simulation, old);
         simulation.request_with_timeout(writer, put("a", "2"), Span(8 * SECOND));
         let written = simulation
             .run(Time(simulation.now().0 + 10 * SECOND))
@@ -434,8 +421,8 @@ fn a_rolling_restart_with_new_settings_causes_no_stale_read() {
     }
 }
 
-/// A leader sends the next snapshot chunk when its retry timer fires. Once, every new command restarted that timer,
-/// so a follower received no snapshot as long as clients were active.
+/// A leader sends the next snapshot chunk when its retry timer fires. If every new command restarted that timer, a
+/// follower would receive no snapshot as long as clients are active.
 #[test]
 fn a_snapshot_is_sent_while_clients_are_active() {
     let mut simulation = simulation(
@@ -451,7 +438,8 @@ fn a_snapshot_is_sent_while_clients_are_active() {
     let next = others[0];
     let away = others[1];
 
-    // The next leader receives nothing from `away`, but `away` receives its messages.
+    // Make `next` the leader, and drop the replies of `away`. A new leader only probes a follower until it gets a
+    // reply, so `away` falls behind. The probes still keep `away` from starting an election.
     simulation.set_link(away, first, cut());
     simulation.set_link(away, next, cut());
     let client = simulation.client(None);
@@ -467,17 +455,87 @@ fn a_snapshot_is_sent_while_clients_are_active() {
             run_for(simulation, 20 * MS);
         }
     };
+
+    // Write so much that the leader compacts entries which `away` has not acknowledged.
     write(&mut simulation, 100);
 
-    let behind = |simulation: &Simulation| {
-        let commit = |id| simulation.status(id).unwrap().commit.0;
-        commit(next) - commit(away)
-    };
+    // Now `away` can catch up only by a snapshot, and must do so while the writes go on.
     simulation.heal();
     write(&mut simulation, 50);
-    assert!(
-        behind(&simulation) < 3,
-        "{} entries behind",
-        behind(&simulation)
-    );
+    let commit = |id| simulation.status(id).unwrap().commit.0;
+    let behind = commit(next) - commit(away);
+    assert!(behind < 3, "{behind} entries behind");
+}
+
+/// A client writes increasing numbers, and reads each one back, while servers lose power, the network loses,
+/// duplicates and reorders messages, and disks are slow.
+#[test]
+fn acknowledged_writes_survive_crashes_lost_messages_and_slow_disks() {
+    for (seed, disk_io) in
+        (0..5).flat_map(|seed| [(seed, DiskIo::Parallel), (seed, DiskIo::Inline)])
+    {
+        let spec = Spec {
+            disk_io,
+            compaction: Some(raftlab_core::Compaction::Entries(25)),
+            ..spec()
+        };
+        let mut simulation = simulation(seed, 3, spec);
+        make_unreliable(&mut simulation);
+
+        let client = simulation.client(None);
+        let respond = |simulation: &mut Simulation, request| {
+            simulation.request_with_timeout(client, request, Span(60 * SECOND));
+            simulation.run(Time(u64::MAX)).unwrap().response
+        };
+        for count in 1..=60_u64 {
+            if count.is_multiple_of(6) {
+                let victim = ServerId(1 + count / 6 % 3);
+                simulation.cut_power(victim);
+                run_for(&mut simulation, 300 * MS);
+                simulation.start(victim).unwrap();
+            }
+
+            // Only the first write may find no key. If it was executed twice, it would find its own.
+            let number = count.to_string();
+            let written = respond(&mut simulation, put("count", &number));
+            let ClientResponse::Done(Response::Done { existed, .. }) = written else {
+                panic!("seed {seed}: {written:?}");
+            };
+            assert_eq!(existed, count > 1, "seed {seed}");
+
+            let read = respond(&mut simulation, ClientRequest::Get("count".into()));
+            let expected = ClientResponse::Value(Some(number.as_str().into()));
+            assert_eq!(read, expected, "seed {seed}");
+        }
+
+        // Without faults, all servers reach the same store, and have compacted their logs on the way.
+        simulation.heal();
+        run_for(&mut simulation, 5 * SECOND);
+        let replica = |id| simulation.server(id).unwrap().replica().unwrap();
+        for id in servers(3) {
+            assert_eq!(replica(id).store(), replica(ServerId(1)).store());
+            assert!(replica(id).raft().log().base().index.0 > 0);
+        }
+        assert_eq!(simulation.take_violations(), []);
+    }
+}
+
+/// Gives each of three servers a slow disk, and links that lose, duplicate and reorder messages.
+fn make_unreliable(simulation: &mut Simulation) {
+    let link = LinkFault {
+        drop: 0.1,
+        duplicate: 0.1,
+        jitter_ms: 20.0,
+        ..LinkFault::default()
+    };
+    let disk = DiskFault {
+        sync_jitter_ms: 30.0,
+        ..DiskFault::default()
+    };
+    for from in servers(3) {
+        simulation.set_disk(from, disk);
+        for to in servers(3).into_iter().filter(|to| *to != from) {
+            simulation.set_link(from, to, link);
+        }
+    }
 }

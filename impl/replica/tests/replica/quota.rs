@@ -1,34 +1,25 @@
 //! The quota, against every kind of request that takes space.
 
-use raftlab_core::{DiskIo, Entry, Request, Sequence, ServerId, SessionId, Span};
+use raftlab_core::{Change, Entry, Request, Sequence, ServerId, SessionId, Span};
 use raftlab_replica::network::peers::Address;
 use raftlab_replica::replica::{self, Blockage, Reply};
 use raftlab_replica::store::quota::{Exceeded, Quota};
 use raftlab_replica::store::{Applied, Command, Operation, Store};
+use raftlab_testing::cluster::{MS, ManualCluster};
 
-use super::{Change, MS, Process, World};
+use super::start_cluster;
 
 const VALUE_BYTES: usize = 60_000;
 
 /// Returns a cluster in which the first leader has the smallest quota, and the others have this one.
-fn cluster(of_followers: Quota) -> (World, ServerId) {
-    let mut world = World::new(1, DiskIo::Parallel);
-    world.run(Span(1000 * MS));
-    let leader = world.leader().unwrap();
+fn with_quotas(of_followers: Quota) -> (ManualCluster, u64) {
+    let mut cluster = start_cluster();
+    cluster.run(Span(1000 * MS));
+    let leader = cluster.leader().unwrap();
 
-    for (id, server) in &mut world.servers {
-        let process = server.process.take().unwrap();
-        let quota = if *id == leader {
-            Quota::MIN
-        } else {
-            of_followers
-        };
-        server.process = Some(Process {
-            replica: process.replica.with_quota(quota),
-            ..process
-        });
-    }
-    (world, leader)
+    (1..=4).for_each(|id| cluster.set_quota(id, of_followers));
+    cluster.set_quota(leader, Quota::MIN);
+    (cluster, leader)
 }
 
 fn execute(request: Option<Request>, operation: Operation) -> replica::Request {
@@ -51,44 +42,30 @@ fn large_delete() -> replica::Request {
     execute(None, delete(&"k".repeat(VALUE_BYTES)))
 }
 
-fn open(world: &mut World) -> SessionId {
-    match world.retry(&replica::Request::Execute(Command::Open)) {
+fn open(cluster: &mut ManualCluster) -> SessionId {
+    match cluster.retry(&replica::Request::Execute(Command::Open)) {
         Reply::Done(_, Applied::Opened(session)) => session,
         other => panic!("{other:?}"),
     }
 }
 
 /// Writes large values under new keys until one is refused. Returns their number.
-fn fill(world: &mut World) -> usize {
+fn fill(cluster: &mut ManualCluster) -> usize {
     let is_refused = |key: &usize| {
-        world.request(execute(None, large_put(*key))) == Some(Reply::OverQuota(Exceeded::Store))
+        cluster.ask_leader(execute(None, large_put(*key)))
+            == Some(Reply::OverQuota(Exceeded::Store))
     };
     (0..100).find(is_refused).expect("the store is never full")
 }
 
-fn log_bytes(world: &mut World, server: ServerId) -> u64 {
-    world
-        .process(server)
-        .replica
-        .raft()
-        .log()
-        .entries()
-        .iter()
-        .map(Entry::size)
-        .sum()
+fn log_bytes(cluster: &ManualCluster, server: u64) -> u64 {
+    let log = cluster.replica(server).raft().log();
+    log.entries().iter().map(Entry::size).sum()
 }
 
-fn blockage(world: &mut World, server: ServerId) -> Option<Blockage> {
-    // A process wakes its replica after every input. This world does so only for timers.
-    let now = world.now;
-    world.process(server).replica.wake(now);
-    world.carry_out(server);
-    world.process(server).replica.blockage()
-}
-
-fn assert_stores_are_equal(world: &mut World) {
-    world.run(Span(3000 * MS));
-    let stores = [1, 2, 3].map(|id| world.process(ServerId(id)).replica.store().clone());
+fn assert_stores_are_equal(cluster: &mut ManualCluster) {
+    cluster.run(Span(3000 * MS));
+    let stores = [1, 2, 3].map(|id| cluster.replica(id).store().clone());
     assert!(
         stores.iter().all(|store| *store == stores[0]),
         "the stores differ"
@@ -97,18 +74,19 @@ fn assert_stores_are_equal(world: &mut World) {
 
 #[test]
 fn a_full_store_refuses_only_new_values_and_appends_nothing_for_them() {
-    let (mut world, leader) = cluster(Quota::MIN);
-    let session = open(&mut world);
+    let (mut cluster, leader) = with_quotas(Quota::MIN);
+    let session = open(&mut cluster);
     let first = Some(Request {
         session,
         sequence: Sequence(1),
         unanswered: Sequence(1),
     });
-    world.retry(&execute(first, large_put(0)));
-    let keys = fill(&mut world);
+    cluster.retry(&execute(first, large_put(0)));
+    let keys = fill(&mut cluster);
     assert_eq!(keys as u64, Quota::MIN.bytes() / VALUE_BYTES as u64);
 
-    let last = world.process(leader).replica.raft().log().last();
+    // A new value is refused before it reaches the log.
+    let last = cluster.replica(leader).raft().log().last();
     let value = Some(vec![b'v'; VALUE_BYTES][..].into());
     let swap = Operation::CompareAndSwap {
         key: "new".into(),
@@ -116,12 +94,13 @@ fn a_full_store_refuses_only_new_values_and_appends_nothing_for_them() {
         value: value.clone(),
     };
     assert_eq!(
-        world.request(execute(None, swap)),
+        cluster.ask_leader(execute(None, swap)),
         Some(Reply::OverQuota(Exceeded::Store))
     );
-    assert_eq!(world.process(leader).replica.raft().log().last(), last);
+    assert_eq!(cluster.replica(leader).raft().log().last(), last);
 
-    let retried = world.request(execute(first, large_put(0)));
+    // A retry of an earlier put, a read and a new session still succeed.
+    let retried = cluster.ask_leader(execute(first, large_put(0)));
     assert!(
         matches!(
             retried,
@@ -136,13 +115,14 @@ fn a_full_store_refuses_only_new_values_and_appends_nothing_for_them() {
         "{retried:?}"
     );
     assert!(matches!(
-        world.request(replica::Request::Get("0".into())),
+        cluster.ask_leader(replica::Request::Get("0".into())),
         Some(Reply::Value(Some(_)))
     ));
-    open(&mut world);
+    open(&mut cluster);
 
-    world.retry(&execute(None, delete("0")));
-    world.retry(&execute(
+    // Both ways to delete a key work, and make room for two new values.
+    cluster.retry(&execute(None, delete("0")));
+    cluster.retry(&execute(
         None,
         Operation::CompareAndSwap {
             key: "1".into(),
@@ -150,26 +130,26 @@ fn a_full_store_refuses_only_new_values_and_appends_nothing_for_them() {
             value: None,
         },
     ));
-    world.retry(&execute(None, large_put(keys)));
-    world.retry(&execute(None, large_put(keys + 1)));
+    cluster.retry(&execute(None, large_put(keys)));
+    cluster.retry(&execute(None, large_put(keys + 1)));
 
     // A server that starts from a snapshot counts the same size.
-    let store = world.process(leader).replica.store();
+    let store = cluster.replica(leader).store();
     let (restored, _) = Store::restore(&store.snapshot()[..], &Store::default()).unwrap();
     assert_eq!(restored.bytes(), store.bytes());
 }
 
 #[test]
 fn puts_that_arrive_together_cannot_exceed_the_quota() {
-    let (mut world, leader) = cluster(Quota::MIN);
+    let (mut cluster, leader) = with_quotas(Quota::MIN);
     for burst in 0..10 {
         for key in 0..7 {
-            world.begin(leader, execute(None, large_put(100 * burst + key)));
+            cluster.request(leader, execute(None, large_put(100 * burst + key)));
         }
-        world.run(Span(100 * MS));
+        cluster.run(Span(100 * MS));
     }
 
-    let bytes = world.process(leader).replica.store().bytes();
+    let bytes = cluster.replica(leader).store().bytes();
     assert!(
         bytes <= Quota::MIN.bytes() && bytes + VALUE_BYTES as u64 > Quota::MIN.bytes(),
         "{bytes}"
@@ -178,67 +158,72 @@ fn puts_that_arrive_together_cannot_exceed_the_quota() {
 
 #[test]
 fn servers_with_different_quotas_have_the_same_store() {
-    let (mut world, strict) = cluster(Quota::new(2 << 20).unwrap());
-    let few = fill(&mut world);
+    let (mut cluster, strict) = with_quotas(Quota::new(2 << 20).unwrap());
+    let few = fill(&mut cluster);
 
-    world.request(replica::Request::Transfer(ServerId(strict.0 % 3 + 1)));
-    world.run(Span(200 * MS));
-    (few..2 * few - 1).for_each(|key| _ = world.retry(&execute(None, large_put(key))));
-    assert_stores_are_equal(&mut world);
+    cluster.ask_leader(replica::Request::Transfer(ServerId(strict % 3 + 1)));
+    cluster.run(Span(200 * MS));
+    (few..2 * few - 1).for_each(|key| _ = cluster.retry(&execute(None, large_put(key))));
+    assert_stores_are_equal(&mut cluster);
 
-    world.request(replica::Request::Transfer(strict));
-    world.run(Span(200 * MS));
-    assert_eq!(fill(&mut world), 0);
-    world.retry(&execute(None, delete("0")));
-    assert_stores_are_equal(&mut world);
+    cluster.ask_leader(replica::Request::Transfer(ServerId(strict)));
+    cluster.run(Span(200 * MS));
+    assert_eq!(fill(&mut cluster), 0);
+    cluster.retry(&execute(None, delete("0")));
+    assert_stores_are_equal(&mut cluster);
 }
 
 #[test]
 fn a_leader_without_a_snapshot_stops_appending_and_goes_on_by_itself() {
-    let (mut world, leader) = cluster(Quota::MIN);
-    world.full = Some(leader);
-    let replies: Vec<_> = (0..40).map(|_| world.request(large_delete())).collect();
+    let (mut cluster, leader) = with_quotas(Quota::MIN);
+    cluster.full = Some(leader);
+    let replies: Vec<_> = (0..40)
+        .map(|_| cluster.ask_leader(large_delete()))
+        .collect();
     assert_eq!(replies.last(), Some(&Some(Reply::OverQuota(Exceeded::Log))));
-    assert!(log_bytes(&mut world, leader) <= Quota::MIN.bytes() + VALUE_BYTES as u64);
-    assert_eq!(blockage(&mut world, leader), Some(Blockage::DiskFull));
+    assert!(log_bytes(&cluster, leader) <= Quota::MIN.bytes() + VALUE_BYTES as u64);
+    assert_eq!(cluster.replica(leader).blockage(), Some(Blockage::DiskFull));
 
-    world.full = None;
-    world.retry(&large_delete());
-    assert_eq!(blockage(&mut world, leader), None);
+    cluster.full = None;
+    cluster.retry(&large_delete());
+    assert_eq!(cluster.replica(leader).blockage(), None);
 }
 
 #[test]
 fn a_follower_without_a_snapshot_stops_appending_and_catches_up_later() {
-    let (mut world, leader) = cluster(Quota::MIN);
-    let follower = ServerId(leader.0 % 3 + 1);
-    world.full = Some(follower);
-    (0..50).for_each(|_| _ = world.retry(&large_delete()));
-    assert!(log_bytes(&mut world, follower) <= Quota::MIN.bytes() * 3 / 2 + VALUE_BYTES as u64);
-    assert_eq!(blockage(&mut world, follower), Some(Blockage::DiskFull));
+    let (mut cluster, leader) = with_quotas(Quota::MIN);
+    let follower = leader % 3 + 1;
+    cluster.full = Some(follower);
+    (0..50).for_each(|_| _ = cluster.retry(&large_delete()));
+    assert!(log_bytes(&cluster, follower) <= Quota::MIN.bytes() * 3 / 2 + VALUE_BYTES as u64);
+    assert_eq!(
+        cluster.replica(follower).blockage(),
+        Some(Blockage::DiskFull)
+    );
 
-    world.full = None;
-    assert_stores_are_equal(&mut world);
-    assert_eq!(blockage(&mut world, follower), None);
+    cluster.full = None;
+    assert_stores_are_equal(&mut cluster);
+    assert_eq!(cluster.replica(follower).blockage(), None);
 }
 
 #[test]
 fn a_leader_puts_off_its_snapshot_for_a_follower_that_needs_the_last_one() {
-    let (mut world, leader) = cluster(Quota::MIN);
-    let follower = ServerId(leader.0 % 3 + 1);
-    let snapshots_for = |world: &mut World, deletes| {
-        let before = world.process(leader).replica.counters().snapshots_taken;
+    let (mut cluster, leader) = with_quotas(Quota::MIN);
+    let follower = leader % 3 + 1;
+    let snapshots_for = |cluster: &mut ManualCluster, deletes| {
+        let before = cluster.replica(leader).counters().snapshots_taken;
         for _ in 0..deletes {
-            world.retry(&large_delete());
-            world.run(Span(100 * MS));
+            cluster.retry(&large_delete());
+            cluster.run(Span(100 * MS));
         }
-        world.process(leader).replica.counters().snapshots_taken - before
+        cluster.replica(leader).counters().snapshots_taken - before
     };
 
-    world.disconnected = Some(follower);
-    let unhindered = snapshots_for(&mut world, 90);
-    world.disconnected = None;
-    world.full = Some(follower);
-    let waiting = snapshots_for(&mut world, 90);
+    cluster.disconnected = Some(follower);
+    let unhindered = snapshots_for(&mut cluster, 90);
+    cluster.disconnected = None;
+    cluster.full = Some(follower);
+    let waiting = snapshots_for(&mut cluster, 90);
     assert!(
         0 < waiting && waiting * 4 < unhindered * 3,
         "{waiting} and {unhindered}"
@@ -247,21 +232,21 @@ fn a_leader_puts_off_its_snapshot_for_a_follower_that_needs_the_last_one() {
 
 #[test]
 fn sessions_cannot_keep_responses_without_end() {
-    let (mut world, leader) = cluster(Quota::MIN);
+    let (mut cluster, leader) = with_quotas(Quota::MIN);
     let refused = (0..200).find_map(|_| {
-        let session = open(&mut world);
+        let session = open(&mut cluster);
         let numbered = |sequence| Request {
             session,
             sequence: Sequence(sequence),
             unanswered: Sequence(0),
         };
         let sent: Vec<_> = (0..64)
-            .map(|n| world.begin(leader, execute(Some(numbered(n)), delete("k"))))
+            .map(|n| cluster.request(leader, execute(Some(numbered(n)), delete("k"))))
             .collect();
-        world.run(Span(20 * MS));
+        cluster.run(Span(20 * MS));
 
         let is_refused =
-            world.replies.get(&sent[63]) == Some(&Reply::OverQuota(Exceeded::Responses));
+            cluster.replies.get(&sent[63]) == Some(&Reply::OverQuota(Exceeded::Responses));
         is_refused.then_some(session)
     });
 
@@ -271,18 +256,18 @@ fn sessions_cannot_keep_responses_without_end() {
         sequence: Sequence(64),
         unanswered: Sequence(64),
     });
-    world.retry(&execute(alone, large_put(0)));
+    cluster.retry(&execute(alone, large_put(0)));
 }
 
 #[test]
 fn servers_cannot_be_added_and_removed_without_end() {
-    let (mut world, leader) = cluster(Quota::MIN);
+    let (mut cluster, leader) = with_quotas(Quota::MIN);
     let address = Address {
         peer: "127.0.0.1:7001".parse().unwrap(),
         http: None,
     };
     for id in 10..1025 {
-        world.begin(
+        cluster.request(
             leader,
             replica::Request::Execute(Command::Note {
                 server: ServerId(id),
@@ -290,10 +275,10 @@ fn servers_cannot_be_added_and_removed_without_end() {
             }),
         );
     }
-    world.run(Span(500 * MS));
+    cluster.run(Span(500 * MS));
 
-    world.retry(&replica::Request::Add(ServerId(4), address.clone()));
-    world.retry(&replica::Request::Change(Change::Remove(ServerId(4))));
-    let added = world.request(replica::Request::Add(ServerId(5), address));
+    cluster.retry(&replica::Request::Add(ServerId(4), address.clone()));
+    cluster.retry(&replica::Request::Change(Change::Remove(ServerId(4))));
+    let added = cluster.ask_leader(replica::Request::Add(ServerId(5), address));
     assert_eq!(added, Some(Reply::OverQuota(Exceeded::Servers)));
 }

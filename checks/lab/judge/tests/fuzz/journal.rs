@@ -15,12 +15,10 @@ use raftlab_judge::journals::{Journals, Options, judge};
 use raftlab_replica::store::{Command, Operation};
 use raftlab_replica::telemetry::journal::Reader;
 
+use crate::forged::{CHECKED_FROM, Forged};
 use crate::recorded_driver::RecordedDriver;
 
 use raftlab_testing::fuzz::{Reached, Source};
-
-const HEAD_BYTES: usize = 72;
-const RECORD_HEAD_BYTES: usize = 12;
 
 /// Journals by file name.
 type Files = BTreeMap<String, Vec<u8>>;
@@ -73,14 +71,15 @@ fn read(path: &Path, reached: &mut Reached) {
     }
 }
 
-/// Changes the content of records and updates the checksums.
+/// Makes one random change to a journal: to a byte of its head, to the list of its records, or to the content of one
+/// record. The checksums are updated, so the change reaches the code behind them.
 fn forge(source: &mut Source, bytes: &mut Vec<u8>) {
-    let mut head = bytes[..HEAD_BYTES].to_vec();
-    let mut records = payloads(bytes);
+    let mut journal = Forged::parse(bytes);
+    let records = &mut journal.payloads;
     match source.byte() % 8 {
         0 => {
-            let at = 16 + source.below(HEAD_BYTES - 16);
-            head[at] = source.byte();
+            let at = CHECKED_FROM + source.below(journal.head.len() - CHECKED_FROM);
+            journal.head[at] = source.byte();
         }
         1 => records.truncate(source.below(records.len())),
         2 => {
@@ -89,45 +88,14 @@ fn forge(source: &mut Source, bytes: &mut Vec<u8>) {
             records.swap(first, second);
         }
         3 => _ = records.remove(source.below(records.len())),
-        kind => {
-            // The first record holds the state at startup. It is changed as often as all others together.
-            let at = if kind == 4 {
-                0
-            } else {
-                source.below(records.len())
-            };
+        // The first record holds the state at startup, so it has a case of its own.
+        4 => source.mutate(&mut records[0]),
+        _ => {
+            let at = source.below(records.len());
             source.mutate(&mut records[at]);
         }
     }
-
-    let check = crc32c::crc32c(&head[16..]);
-    head[12..16].copy_from_slice(&check.to_le_bytes());
-    let seed = crc32c::crc32c(&head);
-    *bytes = head;
-    for (number, payload) in (0_u64..).zip(records) {
-        let mut frame = u32::try_from(payload.len())
-            .unwrap_or(0)
-            .to_le_bytes()
-            .to_vec();
-        frame.extend(crc32c::crc32c(&payload).to_le_bytes());
-        let check =
-            crc32c::crc32c_append(crc32c::crc32c_append(seed, &number.to_le_bytes()), &frame);
-        frame.extend(check.to_le_bytes());
-        bytes.extend(frame);
-        bytes.extend(payload);
-    }
-}
-
-/// Returns the payloads of all records.
-fn payloads(journal: &[u8]) -> Vec<Vec<u8>> {
-    let mut rest = &journal[HEAD_BYTES..];
-    let mut payloads = Vec::new();
-    while let Some((head, after_head)) = rest.split_at_checked(RECORD_HEAD_BYTES) {
-        let len = u32::from_le_bytes(head[..4].try_into().unwrap_or_default()) as usize;
-        payloads.push(after_head[..len].to_vec());
-        rest = &after_head[len..];
-    }
-    payloads
+    *bytes = journal.to_bytes();
 }
 
 /// A temporary directory, which is deleted on drop.
@@ -194,7 +162,9 @@ struct Cluster {
     now: Time,
 }
 
+/// Records the journals of three servers in `directory`, with several kinds of input for the fuzzer to change.
 fn record(directory: &Path) {
+    // The servers share a clock that advances with each reading, so all records are ordered.
     let mut servers = Vec::new();
     let clock = std::sync::Arc::new(AtomicU64::new(1));
     for id in [1, 2, 3].map(ServerId) {
@@ -233,14 +203,18 @@ fn record(directory: &Path) {
             .encode(),
         )
     };
+
+    // n1 is elected, writes, reads and sends a heartbeat. Then the election timer of n2 fires, and n2 gets a write.
+    let n1 = 0;
+    let n2 = 1;
     let inputs = [
-        (0, Input::Timeout(Timer::Election)),
-        (0, put("a")),
-        (0, Input::Read(ReadId(1))),
-        (0, Input::Timeout(Timer::Heartbeat)),
-        (1, Input::Timeout(Timer::Election)),
-        (1, put("b")),
-        (1, Input::Timeout(Timer::Retry(ServerId(1)))),
+        (n1, Input::Timeout(Timer::Election)),
+        (n1, put("a")),
+        (n1, Input::Read(ReadId(1))),
+        (n1, Input::Timeout(Timer::Heartbeat)),
+        (n2, Input::Timeout(Timer::Election)),
+        (n2, put("b")),
+        (n2, Input::Timeout(Timer::Retry(ServerId(1)))),
     ];
 
     for (server, input) in inputs {

@@ -7,8 +7,6 @@ use raftlab_judge::journals::{FindingKind, Journals, Options, Report, judge};
 use raftlab_replica::replica::Request;
 use raftlab_replica::store::{Command, Operation};
 
-pub const MS: u64 = 1000;
-
 /// Creates an empty directory for a test.
 pub fn scratch(name: &str) -> PathBuf {
     let dir = PathBuf::from(env!("CARGO_TARGET_TMPDIR"))

@@ -7,12 +7,13 @@ use std::sync::Arc;
 use raftlab_core::{Config, Durable, Input, Rule, ServerId, Time, Timer, Voters};
 use raftlab_judge::journals::{self, Options, Recorder, Report, judge};
 use raftlab_replica::telemetry::journal::{Reader, Record, named};
+use raftlab_testing::cluster::ManualCluster;
 use raftlab_testing::wording;
 
 use super::helpers::{
     DIVERGED, REFUSED, VACUOUS, VERIFIED, VIOLATED, findings, grade, put, scratch, validate,
 };
-use super::manual_cluster::ManualCluster;
+use super::recorded_cluster::{Validate, recorded};
 
 type Journals = BTreeMap<ServerId, Vec<Vec<Record>>>;
 
@@ -56,7 +57,7 @@ fn comparable(report: &Report) -> String {
 
 /// Elects n1, commits an entry, restarts n1 and elects it again. n3 also votes for n2 if its rule is disabled.
 fn run(name: &str, without: Option<Rule>) -> ManualCluster {
-    let mut cluster = ManualCluster::new(&scratch(name), 3, without);
+    let mut cluster = recorded(&scratch(name), 3, without);
     cluster.election_timeout(1);
     cluster.deliver_all(1, 2);
     cluster.request(1, put("a", 1));
@@ -84,7 +85,7 @@ fn journals_in_memory_give_the_same_report_as_files() {
         let mut cluster = run(name, rule);
         cluster.stop();
         let files = cluster.validate(rule);
-        let journals = read(&cluster.dir);
+        let journals = read(cluster.dir());
         let options = Options {
             without: rule,
             ..Options::default()
@@ -117,7 +118,7 @@ fn saved_journals_have_the_outcomes_that_the_servers_recorded() {
     ] {
         let mut cluster = run(name, rule);
         cluster.stop();
-        let recorded = read(&cluster.dir);
+        let recorded = read(cluster.dir());
         let dir = scratch(&format!("{name}-again"));
         journals::Journals::Records(without_outcomes(recorded.clone()))
             .save(&dir, 7, rule)
@@ -150,7 +151,7 @@ fn saved_journals_have_the_outcomes_that_the_servers_recorded() {
 fn outcomes_reveal_a_different_core_one_step_earlier_than_its_disk() {
     let mut cluster = run("memory-other", Some(Rule::OneVotePerTerm));
     cluster.stop();
-    let journals = read(&cluster.dir);
+    let journals = read(cluster.dir());
     let report = replay(journals.clone(), &Options::default());
     assert_eq!(
         (
@@ -178,7 +179,7 @@ fn outcomes_reveal_a_different_core_one_step_earlier_than_its_disk() {
 fn an_incomplete_journal_in_memory_is_refused() {
     let mut cluster = run("memory-cut", None);
     cluster.stop();
-    let mut journals = read(&cluster.dir);
+    let mut journals = read(cluster.dir());
     journals.get_mut(&ServerId(1)).unwrap()[1].remove(0);
     let report = replay(journals.clone(), &Options::default());
     assert_eq!(grade(&report), REFUSED);

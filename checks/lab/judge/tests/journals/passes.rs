@@ -1,15 +1,16 @@
 //! Correct servers pass validation. Long runs with faults are in the tests of `raftlab-runner`.
 
 use raftlab_core::ServerId;
+use raftlab_testing::cluster::receive;
 
 use super::helpers::{VERIFIED, grade, put, scratch};
-use super::manual_cluster::{ManualCluster, receive};
+use super::recorded_cluster::{Validate, recorded};
 
 /// After a crash, a disk may contain a first part of an unconfirmed batch.
 #[test]
 fn a_disk_may_contain_an_unconfirmed_write() {
     let dir = scratch("unconfirmed-write");
-    let mut cluster = ManualCluster::new(&dir, 3, None);
+    let mut cluster = recorded(&dir, 3, None);
     cluster.election_timeout(2);
     let (_, _, message) = cluster.messages.remove(0);
     cluster.crash_in_write(1, receive(2, message));

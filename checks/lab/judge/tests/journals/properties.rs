@@ -38,37 +38,33 @@ fn single_server() -> ReplayedServer {
         .0
 }
 
-/// No rule makes a leader do this if it is disabled, so the test truncates the log itself.
+/// Disabling a rule never makes a leader truncate its log, so the test has to truncate the log itself.
 #[test]
 fn a_leader_that_truncates_its_log_is_found() {
+    // Elect the server, which counts its own vote once that is on disk. Its log then gets a no-op and a command.
     let mut server = single_server();
-    let mut token = None;
-    for input in [
-        Input::Timeout(Timer::Election),
-        Input::Propose(Command::new(b"a")),
-    ] {
-        let effects = server.driver.raft_mut().step(Time(0), input);
-        token = token.or(effects.persist(|_| Ok::<(), ()>(())).unwrap().persisted);
-        drop(
-            server
-                .driver
-                .raft_mut()
-                .step(Time(0), Input::Persisted(token.unwrap())),
-        );
-    }
+    let raft = server.driver.raft_mut();
+    let effects = raft.step(Time(0), Input::Timeout(Timer::Election));
+    let vote_on_disk = effects.persist(|_| Ok::<(), ()>(())).unwrap().persisted;
+    drop(raft.step(Time(0), Input::Persisted(vote_on_disk.unwrap())));
+    drop(raft.step(Time(0), Input::Propose(Command::new(b"a"))));
     assert_eq!(
         (server.raft().is_leader(), server.raft().log().last().index),
         (true, Index(2))
     );
     server.before = server.raft().clone();
 
+    // A step that changes nothing violates nothing.
     let mut checks = PropertyChecks::default();
     let applied_log = AppliedLog::default();
-    checks.check_step(&server, None, false, &applied_log);
+    let restarted = false;
+    checks.check_step(&server, None, restarted, &applied_log);
     assert_eq!(checks.new_violations(), []);
 
-    server.driver.raft_mut().forget_after(Index(1));
-    checks.check_step(&server, Some(Index(1)), false, &applied_log);
+    // A step that removes the command is a violation.
+    let last_kept = Index(1);
+    server.driver.raft_mut().forget_after(last_kept);
+    checks.check_step(&server, Some(last_kept), restarted, &applied_log);
     let violations = checks.new_violations();
     assert_eq!(
         violations

@@ -7,14 +7,15 @@ use raftlab_core::{Body, Durable, Input, Lease, Message, Part, ReadMode, ServerI
 use raftlab_judge::journals::{Options, Report};
 use raftlab_replica::replica::ReplicaInput;
 use raftlab_replica::storage::snapshots::SnapshotInput;
-use raftlab_replica::telemetry::journal::{CoreConfig, StepDigest};
+use raftlab_replica::telemetry::journal::{CoreConfig, Kind, StepDigest};
+use raftlab_testing::cluster::{ManualCluster, receive};
 
 use super::forge::Forged;
 use super::helpers::{
     DIVERGED, REFUSED, VACUOUS, VERIFIED, VIOLATED, assert_finding, findings, grade, put, scratch,
     validate,
 };
-use super::manual_cluster::{ManualCluster, receive, single_server, three_servers};
+use super::recorded_cluster::{Validate, recorded, single_server, three_servers};
 
 /// Records the journal of a single server. Returns it with its path and bytes.
 fn small(name: &str) -> (ManualCluster, PathBuf, Vec<u8>) {
@@ -68,7 +69,7 @@ fn the_journal_of_a_killed_process_may_be_truncated() {
     let mut last = 0;
     for len in 72..bytes.len() {
         fs::write(&path, &bytes[..len]).unwrap();
-        let report = killed(&cluster.dir);
+        let report = killed(cluster.dir());
         assert!(
             [VERIFIED, VACUOUS].contains(&grade(&report)),
             "cut to {len} bytes: {}",
@@ -80,7 +81,7 @@ fn the_journal_of_a_killed_process_may_be_truncated() {
     assert_eq!(last, original);
 
     fs::write(&path, b"").unwrap();
-    assert_finding(&killed(&cluster.dir), REFUSED, "is empty");
+    assert_finding(&killed(cluster.dir()), REFUSED, "is empty");
 }
 
 #[test]
@@ -90,7 +91,7 @@ fn every_flipped_bit_is_found() {
         let mut flipped = bytes.clone();
         flipped[bit / 8] ^= 1 << (bit % 8);
         fs::write(&path, &flipped).unwrap();
-        for report in [cluster.validate(None), killed(&cluster.dir)] {
+        for report in [cluster.validate(None), killed(cluster.dir())] {
             let is_named = ["damaged", "use the version that recorded it"]
                 .iter()
                 .any(|text| findings(&report).contains(text));
@@ -148,9 +149,9 @@ fn a_removed_step_is_found_despite_valid_checksums() {
     assert!(steps.len() >= 3, "{steps:?}");
 
     for (record, step) in steps {
+        // Remove the step, but leave the old number of steps in the end record.
         let mut forged = Forged::read(&path);
         forged.payloads.remove(*record);
-        let steps = forged.steps().len() as u64;
         forged.write(&path);
         assert!(
             [DIVERGED, REFUSED].contains(&grade(&cluster.validate(None))),
@@ -158,7 +159,10 @@ fn a_removed_step_is_found_despite_valid_checksums() {
             step.input
         );
 
-        *forged.payloads.last_mut().unwrap() = postcard::to_extend(&steps, vec![4]).unwrap();
+        // Correct the end record too, so that the number of steps no longer reveals the gap.
+        let step_count = forged.steps().len() as u64;
+        let end_record = postcard::to_extend(&step_count, vec![Kind::End as u8]).unwrap();
+        *forged.payloads.last_mut().unwrap() = end_record;
         forged.write(&path);
         let report = cluster.validate(None);
         assert!(
@@ -273,7 +277,7 @@ fn a_changed_message_was_never_sent() {
 #[test]
 fn a_forged_vote_is_found() {
     let dir = scratch("forged-vote");
-    let mut cluster = ManualCluster::new(&dir, 3, None);
+    let mut cluster = recorded(&dir, 3, None);
     cluster.election_timeout(1);
     let message = Message {
         term: Term(1),
@@ -537,7 +541,7 @@ fn the_error_names_what_is_missing() {
 #[test]
 fn every_initial_voter_needs_a_journal() {
     let dir = scratch("silent-voter");
-    let mut cluster = ManualCluster::new(&dir, 3, None);
+    let mut cluster = recorded(&dir, 3, None);
     cluster.election_timeout(1);
     cluster.deliver_all(1, 2);
     assert!(cluster.is_leader(1));
@@ -568,7 +572,7 @@ fn journals_of_different_clusters_are_refused() {
     original.write(&path);
 
     let other = scratch("other-voters");
-    let mut two = ManualCluster::new(&other, 2, None);
+    let mut two = recorded(&other, 2, None);
     two.stop();
     fs::copy(other.join("n2-1.journal"), &path).unwrap();
     assert_finding(
@@ -581,7 +585,7 @@ fn journals_of_different_clusters_are_refused() {
 #[test]
 fn a_run_without_a_leader_is_vacuous() {
     let dir = scratch("vacuous");
-    let mut cluster = ManualCluster::new(&dir, 3, None);
+    let mut cluster = recorded(&dir, 3, None);
     cluster.election_timeout(1);
     assert_eq!(grade(&cluster.end()), VACUOUS);
 }

@@ -51,7 +51,8 @@ impl RecordedReplay {
         self.running.insert(id, process);
     }
 
-    /// Makes an event of the model happen to the recorded server.
+    /// Makes an event of the model happen to the recorded server `id`. `before` and `after` are the model's states of
+    /// that server around the event. The recorded core must end up in the same state as the model's.
     fn replay_event(&mut self, id: ServerId, event: &Event, before: &Server, after: &Server) {
         self.clock.fetch_add(1, Ordering::Relaxed);
         if let Event::Fault(Fault::Crash { .. }) = event {
@@ -61,6 +62,7 @@ impl RecordedReplay {
             return self.start(id, after.disk.clone());
         }
 
+        // Translate the event into inputs of the core. In the model, one event fires the retry timers of all followers.
         let process = self.running.get_mut(&id).unwrap();
         let inputs = match event {
             Event::Tick(Tick::Sync) => Vec::from_iter(process.sync()),
@@ -79,6 +81,8 @@ impl RecordedReplay {
         for input in inputs {
             process.server.step(Time(0), input);
         }
+
+        // `Tick::Group` makes the model's host pass in two inputs before it takes an output. Wait for both here, too.
         if after.group == Group::None {
             process.carry_out(self.bounds.disk);
         }
@@ -183,10 +187,13 @@ fn record(name: &str, execution: &Execution, bounds: &Bounds, rule: Rule) -> (Pa
     (dir, options)
 }
 
+/// Each counterexample in the gallery disables one rule and violates one property. Its journals are validated twice.
+/// A replay without the rule must find the same violation. A replay with the rule must notice that the servers did not
+/// follow it.
 #[test]
 fn violations_found_by_the_checker_are_found_in_journals() {
-    let mut counts = BTreeMap::new();
-    let mut silent = Vec::new();
+    let mut traces_by_property = BTreeMap::new();
+    let mut unnoticed = Vec::new();
     for gallery::Counterexample { name, trace, .. } in gallery::all() {
         let trace = Trace::parse(trace).unwrap();
         let setup = trace.setup().unwrap();
@@ -194,22 +201,22 @@ fn violations_found_by_the_checker_are_found_in_journals() {
             continue;
         };
 
-        // Skip worlds with leases, which need the model's clocks, and properties that validation does not
-        // check.
+        // Skip worlds with leases, which need the model's clocks, and properties that validation never checks, or
+        // checks only while no rule is disabled (`CoreStep`).
         if matches!(when(property), When::Never(_) | When::CoreStep)
             || setup.bounds.lease().is_some()
         {
             continue;
         }
-        // The state machine of recorded servers is not durable by itself.
+        // This rule concerns only a state machine that is durable by itself, and recorded servers have none.
         if rule == Rule::AppliedEntriesSkipped {
             continue;
         }
 
         let execution = trace.replay().unwrap();
         let (dir, options) = record(name, &execution, &setup.bounds, rule);
-        let on = validate(&dir, &options);
-        let off = validate(
+        let with_rule = validate(&dir, &options);
+        let without_rule = validate(
             &dir,
             &Options {
                 without: Some(rule),
@@ -217,7 +224,7 @@ fn violations_found_by_the_checker_are_found_in_journals() {
             },
         );
 
-        let found: Vec<_> = off
+        let found: Vec<_> = without_rule
             .findings
             .iter()
             .filter_map(|finding| finding.property)
@@ -226,26 +233,28 @@ fn violations_found_by_the_checker_are_found_in_journals() {
             found.contains(&property.name),
             "{name}: {} is not among {}",
             property.name,
-            findings(&off)
+            findings(&without_rule)
         );
-        assert_eq!(grade(&off), VIOLATED, "{name}");
+        assert_eq!(grade(&without_rule), VIOLATED, "{name}");
 
-        match grade(&on) {
+        match grade(&with_rule) {
             DIVERGED => {}
             // The model's snapshots do not match the state machine of real processes.
             VIOLATED if setup.bounds.max_compactions > 0 => {}
-            VERIFIED | VACUOUS => silent.push(*name),
-            _ => panic!("{name}: {}", findings(&on)),
+            VERIFIED | VACUOUS => unnoticed.push(*name),
+            _ => panic!("{name}: {}", findings(&with_rule)),
         }
-        *counts.entry(property.name).or_insert(0) += 1;
+        *traces_by_property.entry(property.name).or_insert(0) += 1;
     }
 
     assert_eq!(
-        silent, [""; 0],
+        unnoticed, [""; 0],
         "a journal shows that the rule was disabled"
     );
-    let names: Vec<_> = counts.keys().copied().collect();
-    let count: u32 = counts.values().sum();
+
+    // The skipped counterexamples must leave enough for the test to mean something.
+    let names: Vec<_> = traces_by_property.keys().copied().collect();
+    let count: u32 = traces_by_property.values().sum();
     assert!(
         count >= 30 && names.len() >= 12,
         "{count} traces violate {names:?}"

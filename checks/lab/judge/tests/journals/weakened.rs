@@ -2,13 +2,14 @@
 //! rule disabled shows which property is violated.
 
 use raftlab_core::{Body, Message, Rule};
+use raftlab_testing::cluster::{ManualCluster, receive};
 
 use super::helpers::{DIVERGED, VIOLATED, assert_finding, grade, put, scratch};
-use super::manual_cluster::{ManualCluster, receive};
+use super::recorded_cluster::{Validate, recorded};
 
 /// n1 and n2 are candidates in term 1, and n3 has voted for n1. n2's vote request to n3 is still in flight.
 fn two_candidates(name: &str, without: Option<Rule>) -> ManualCluster {
-    let mut cluster = ManualCluster::new(&scratch(name), 3, without);
+    let mut cluster = recorded(&scratch(name), 3, without);
     cluster.election_timeout(1);
     cluster.election_timeout(2);
     cluster.deliver(1, 3);
@@ -72,13 +73,16 @@ fn a_second_vote_in_a_term_is_found() {
 #[test]
 fn committing_an_entry_from_an_earlier_term_is_found() {
     let rule = Rule::CommitOwnTerm;
-    let mut cluster = ManualCluster::new(&scratch("figure-8"), 3, Some(rule));
+    let mut cluster = recorded(&scratch("figure-8"), 3, Some(rule));
+
+    // n1 leads term 1, and appends a no-op that reaches no other server.
     cluster.election_timeout(1);
     cluster.deliver(1, 3);
     cluster.deliver(3, 1);
     assert!(cluster.is_leader(1));
-
     cluster.messages.clear();
+
+    // n1 restarts and leads term 2. A message holds only one entry, so n2 acknowledges the old no-op by itself.
     cluster.kill(1);
     cluster.start(1);
     cluster.election_timeout(1);
@@ -95,6 +99,7 @@ fn committing_an_entry_from_an_earlier_term_is_found() {
         "only the entry from term 1 is committed"
     );
 
+    // A replay with the rule commits nothing, and so differs from the journal. One without it finds the violation.
     let report = cluster.end();
     assert_finding(
         &report,
@@ -117,7 +122,7 @@ fn committing_an_entry_from_an_earlier_term_is_found() {
 #[test]
 fn committing_without_a_majority_is_found() {
     let rule = Rule::MajorityCommits;
-    let mut cluster = ManualCluster::new(&scratch("no-majority"), 3, Some(rule));
+    let mut cluster = recorded(&scratch("no-majority"), 3, Some(rule));
     cluster.election_timeout(1);
     cluster.deliver_all(1, 2);
     cluster.messages.clear();
@@ -130,24 +135,36 @@ fn committing_without_a_majority_is_found() {
     assert_finding(&report, VIOLATED, "VIOLATED current-term commit rule: n1");
 }
 
-/// n2 has an entry that the others have replaced. The new leader's heartbeat makes n2 commit it.
-#[test]
-fn applying_a_replaced_entry_is_found() {
-    let rule = Rule::CommitWithinMatch;
-    let mut cluster = ManualCluster::new(&scratch("leftover"), 5, Some(rule));
+/// Returns five servers, of which n1 and n2 have an entry of term 1 at index 2. The new leader n3 has committed another
+/// entry there, and n2 has not heard of that yet.
+fn replaced_entry(name: &str, without: Rule) -> ManualCluster {
+    let mut cluster = recorded(&scratch(name), 5, Some(without));
+
+    // n1 leads term 1. Its no-op reaches all servers, but its write reaches only n2.
     cluster.election_timeout(1);
-    (2..=5)
-        .chain([2])
-        .for_each(|other| cluster.deliver_all(1, other));
+    for other in [2, 3, 4, 5, 2] {
+        cluster.deliver_all(1, other);
+    }
     cluster.request(1, put("a", 1));
     cluster.deliver(1, 2);
     cluster.messages.clear();
 
+    // n4 and n5 elect n3, and store its no-op.
     cluster.election_timeout(3);
-    cluster.deliver_all(3, 4);
-    cluster.deliver_all(3, 5);
-    cluster.deliver_all(3, 4);
+    for other in [4, 5, 4] {
+        cluster.deliver_all(3, other);
+    }
+    cluster
+}
+
+/// n2 has an entry that the others have replaced. The new leader's heartbeat makes n2 commit it.
+#[test]
+fn applying_a_replaced_entry_is_found() {
+    let rule = Rule::CommitWithinMatch;
+    let mut cluster = replaced_entry("leftover", rule);
     assert_eq!((cluster.is_leader(3), cluster.commit(3)), (true, 2));
+
+    // Drop all messages until n3 sends n2 a heartbeat: it has the new commitIndex, but not the new entry.
     cluster.messages.clear();
     let is_heartbeat = |message: &Message| matches!(&message.body, Body::AppendEntries { entries, .. } if entries.is_empty());
     while cluster.messages.is_empty() {
@@ -157,6 +174,7 @@ fn applying_a_replaced_entry_is_found() {
             .retain(|(_, to, message)| *to == 2 && is_heartbeat(message));
     }
 
+    // Without the rule, n2 takes over that commitIndex, and applies its own entry at index 2.
     cluster.deliver(3, 2);
     assert_eq!(cluster.commit(2), 2);
     assert_eq!(grade(&cluster.end()), DIVERGED);
@@ -173,19 +191,7 @@ fn applying_a_replaced_entry_is_found() {
 #[test]
 fn a_wrong_acknowledgement_is_found() {
     let rule = Rule::PrevEntryMatches;
-    let mut cluster = ManualCluster::new(&scratch("prev"), 5, Some(rule));
-    cluster.election_timeout(1);
-    (2..=5)
-        .chain([2])
-        .for_each(|other| cluster.deliver_all(1, other));
-    cluster.request(1, put("a", 1));
-    cluster.deliver(1, 2);
-    cluster.messages.clear();
-
-    cluster.election_timeout(3);
-    cluster.deliver_all(3, 4);
-    cluster.deliver_all(3, 5);
-    cluster.deliver_all(3, 4);
+    let mut cluster = replaced_entry("prev", rule);
     cluster.messages.clear();
 
     cluster.election_timeout(4);
@@ -206,7 +212,7 @@ fn a_wrong_acknowledgement_is_found() {
 #[test]
 fn a_vote_for_an_outdated_log_loses_committed_entries() {
     let rule = Rule::UpToDateLog;
-    let mut cluster = ManualCluster::new(&scratch("lost-entries"), 3, Some(rule));
+    let mut cluster = recorded(&scratch("lost-entries"), 3, Some(rule));
     cluster.election_timeout(1);
     cluster.deliver_all(1, 2);
     assert_eq!(cluster.commit(1), 1);
@@ -231,7 +237,7 @@ fn a_vote_for_an_outdated_log_loses_committed_entries() {
 #[test]
 fn a_panic_is_a_violation_only_if_the_core_panics_too() {
     let rule = Rule::CommitNeverFalls;
-    let mut cluster = ManualCluster::new(&scratch("panic"), 3, Some(rule));
+    let mut cluster = recorded(&scratch("panic"), 3, Some(rule));
     cluster.election_timeout(1);
     cluster.deliver(1, 2);
     cluster.deliver(2, 1);

@@ -54,17 +54,18 @@ impl Run {
     /// Returns a history of this length. Each client has one operation at a time. Operations without a response take
     /// effect at any later time, or never.
     pub fn history(mut self, operations: usize) -> History {
-        // Sorted by the moment at which an operation takes effect, between its start and its end.
-        let mut moments: BTreeMap<(u64, u64), Operation> = BTreeMap::new();
-        let mut free: Vec<u64> = vec![0; usize::try_from(self.mix.clients).unwrap()];
-        let mut done = Vec::new();
+        // First draw the times and outcomes. An operation that takes effect waits in `by_moment`, sorted by the moment
+        // of its effect and its number. Its action is drawn later, when the value of its key at that moment is known.
+        let mut by_moment: BTreeMap<(u64, u64), Operation> = BTreeMap::new();
+        let mut client_free_at: Vec<u64> = vec![0; usize::try_from(self.mix.clients).unwrap()];
+        let mut finished = Vec::new();
         for number in 0..operations as u64 {
             let client = number % self.mix.clients;
             let place = usize::try_from(client).unwrap();
-            let start = free[place] + self.below(50);
+            let start = client_free_at[place] + self.below(50);
             let takes_effect = start + self.below(100);
             let end = takes_effect + self.below(100);
-            free[place] = end + 1;
+            client_free_at[place] = end + 1;
 
             let key = format!("k{}", self.below(self.mix.keys));
             let is_unknown = self.below(100) < self.mix.unknown_percent;
@@ -74,29 +75,34 @@ impl Run {
                 (_, true) => Outcome::Unknown,
                 _ => Outcome::Done,
             };
+            // The action is replaced later. So is `end_us`, by `None`, if the outcome is failed or unknown.
+            let placeholder = Action::Get;
             let operation = Operation {
                 end_us: Some(end),
-                ..Operation::new(client, key, Action::Get, (start, end), outcome)
+                ..Operation::new(client, key, placeholder, (start, end), outcome)
             };
 
+            // Half of the operations without a response never take effect. The others may do so long after their end.
             let late = if is_unknown { self.below(20_000) } else { 0 };
-            if is_unknown && self.below(2) == 0 || is_failed {
+            let is_lost = is_unknown && self.below(2) == 0;
+            if is_lost || is_failed {
                 let action = self.action(&operation.key);
-                done.push(Operation {
+                finished.push(Operation {
                     action,
                     end_us: None,
                     ..operation
                 });
             } else {
-                moments.insert((takes_effect + late, number), operation);
+                by_moment.insert((takes_effect + late, number), operation);
             }
         }
 
-        for (_, operation) in moments {
-            done.push(self.execute(operation));
+        // Then execute the operations in the order of their effects, which makes the history linearizable.
+        for (_, operation) in by_moment {
+            finished.push(self.execute(operation));
         }
-        done.sort_by_key(|operation| operation.start_us);
-        History::new(done).expect("it is a history")
+        finished.sort_by_key(|operation| operation.start_us);
+        History::new(finished).expect("it is a history")
     }
 
     fn below(&mut self, bound: u64) -> u64 {

@@ -1,9 +1,18 @@
 //! Clients for tests.
 
 use raftlab_core::Time;
+use raftlab_replica::store::Operation;
 use raftlab_sim::{ClientId, ClientRequest, ClientResponse, Simulation};
 
 use crate::support::SECOND;
+
+/// Returns a request to write "1" to `key` without a session, so that it takes a single log entry.
+pub fn put_once(key: &str) -> ClientRequest {
+    ClientRequest::ExecuteOnce(Operation::Put {
+        key: key.into(),
+        value: "1".into(),
+    })
+}
 
 /// Sends a request and returns its response.
 pub fn request(

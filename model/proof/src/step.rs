@@ -305,6 +305,7 @@ fn variables(raft: &Raft) -> Vec<(String, String)> {
             "the end of its snapshot",
             raft.log().base().index.to_string(),
         ),
+        // A configuration is printed as `{voters | learners}`.
         (
             "its configuration",
             raft.membership()

@@ -1,8 +1,8 @@
 //! The translator refuses mistakes, and names their line.
 
 use raftlab_proof::OBLIGATIONS;
-use raftlab_proof::language::{Expr, Keyword, Page, Specification, rust};
-use raftlab_proof::proof::Proof;
+use raftlab_prover::language::{Expr, Keyword, Page, Specification, rust};
+use raftlab_prover::proof::Proof;
 
 const DECLARATIONS: &str = "\
 A sentence. *(§1)*
@@ -29,6 +29,8 @@ fn parse(statements: &str) -> Result<Specification, String> {
 
 #[test]
 fn each_mistake_is_named_with_its_line() {
+    // Each case has faulty statements, and the expected error with its line number. `parse` puts the statements after
+    // the 11 lines of `DECLARATIONS`, so they start on line 12.
     let mistakes = [
         (
             "obligation x = term = me",
@@ -68,6 +70,7 @@ fn each_mistake_is_named_with_its_line() {
             "12: expected `)`, but the statement ends",
         ),
         (
+            // The language has no `+`, so the formula ends after `term`.
             "obligation x = term + 1 = 0",
             "12: expected a value of type Bool, but this has type Number",
         ),
@@ -105,6 +108,7 @@ fn each_mistake_is_named_with_its_line() {
             "12: a majority can only be demanded by an obligation: not negated, and in no condition",
         ),
         (
+            // A majority cannot use a variable that is bound outside of it.
             "obligation x = all a in votes: majority n of config as electors: n = a",
             "12: no quantifier or parameter binds `a` here",
         ),

@@ -10,10 +10,10 @@ use std::io::Write as _;
 use std::process::{Command, Stdio};
 
 use raftlab_proof::OBLIGATIONS;
-use raftlab_proof::language::smt::{Encoding, Query};
-use raftlab_proof::language::{Body, Specification, Statement, Type, rust};
 use raftlab_proof::obligation::{Kind, Role, Words, evaluate};
-use raftlab_proof::proof::OBLIGATIONS_PAGE;
+use raftlab_prover::language::smt::{Encoding, Query};
+use raftlab_prover::language::{Body, Specification, Statement, Type, rust};
+use raftlab_prover::proof::OBLIGATIONS_PAGE;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 
@@ -288,11 +288,13 @@ fn the_tables_keep_and_break_each_obligation() {
     }
 }
 
+/// The obligations are translated both into Rust and into SMT-LIB. For many random steps (tables of values), z3 must
+/// find the same obligations true and false as the Rust code does.
 #[test]
 #[ignore = "takes minutes, and needs z3"]
 fn the_solver_agrees_with_the_rust_code() {
     let specification = Specification::parse(&[OBLIGATIONS_PAGE]).unwrap();
-    let obligations = translated_obligations(&specification);
+    let definitions = translated_obligations(&specification);
     let tables = boundary_tables(&specification);
 
     let mut solver = Command::new("z3")
@@ -306,7 +308,7 @@ fn the_solver_agrees_with_the_rust_code() {
     // Write on another thread: the solver blocks if its answers are not read.
     let output = std::thread::scope(|scope| {
         scope.spawn(|| {
-            input.write_all(obligations.as_bytes()).unwrap();
+            input.write_all(definitions.as_bytes()).unwrap();
             for (table, results) in &tables {
                 let text = questions(&specification, table, results);
                 input.write_all(text.as_bytes()).unwrap();
@@ -316,13 +318,15 @@ fn the_solver_agrees_with_the_rust_code() {
         solver.wait_with_output().unwrap().stdout
     });
 
+    // Each table has two questions. Can all obligations that hold in Rust hold together? That must be satisfiable. Can
+    // any obligation that fails in Rust hold? That must be unsatisfiable.
     let output = String::from_utf8(output).unwrap();
     let answers: Vec<&str> = output.lines().collect();
     for (answers, (table, results)) in answers.chunks(2).zip(&tables) {
         assert_eq!(
             answers,
             ["sat", "unsat"],
-            "{obligations}{}",
+            "{definitions}{}",
             questions(&specification, table, results)
         );
     }

@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 use raftlab_common::{Failure, Verdict, suggest};
-use raftlab_proof::language::{self, Keyword, Statement};
-use raftlab_proof::proof::Proof;
 use raftlab_proof::{OBLIGATIONS, ProofObligation};
+use raftlab_prover::language::{self, Keyword, Statement};
+use raftlab_prover::proof::Proof;
 use raftlab_suites::search::INTERRUPTED;
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::fit;
@@ -35,7 +35,18 @@ but may not be reachable";
 
 const STOPPED_EARLY: &str = "interrupted before the end of the proof: run it again for a result";
 
-/// Proves the theorems. With `--without`, it leaves out one obligation, and shows where the proof then fails.
+/// The result of the attempt to prove the theorems.
+enum Attempt<'p> {
+    /// The solver has proved every query.
+    Proved,
+    /// A step breaks this theorem, or this part of the invariant.
+    Refuted(&'p Statement),
+    /// The solver has neither proved a query nor found a counterexample. The text describes that query.
+    Open(String),
+}
+
+/// Proves that a cluster is safe if each step of a server follows certain rules, the *obligations*. With `--without`,
+/// leaves out one obligation, and shows where the proof then fails.
 pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> {
     let without = args.without.as_deref().map(obligation_named).transpose()?;
     let solver = Solver::find(args.solver.as_deref(), context.seed)?;
@@ -45,45 +56,18 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
         Proof::new(without.map(|obligation| obligation.name)).map_err(|error| mistake(&error))?;
 
     let say = |text: String| context.print(WriteOut::Table, &fit(&(text + "\n")));
-    let obligations = proof.all(Keyword::Obligation).count();
-    let parts = proof.all(Keyword::Invariant).count();
-    say(format!(
-        "proof   {obligations} obligations in model/proof/OBLIGATIONS.md · an invariant of {parts} parts"
-    ));
-    if let Some(obligation) = without {
-        say(format!(
-            "without `{}`: {} ({})",
-            obligation.name, obligation.statement, obligation.section
-        ));
-    }
-    say(format!(
-        "solver  {} · seed {}",
-        solver.version, context.seed
-    ));
+    print_heading(&proof, without, &solver, context.seed, &say);
 
-    // If an obligation is left out, the proof is expected to fail. Then the search for a counterexample comes first,
-    // because it succeeds much sooner than the solver gives up on a proof. Otherwise the proof comes first, and a
-    // counterexample is sought only if some query remains open.
-    let mut broken = None;
-    let mut open = None;
-    if without.is_some() {
-        broken = counterexample(&proof, &solver, &say)?;
-    }
-    if broken.is_none() {
-        open = first_open(&proof, &solver, &dir, context)?;
-    }
-    if open.is_some() && without.is_none() {
-        broken = counterexample(&proof, &solver, &say)?;
-    }
-
-    // Even if all queries are proved, the assumptions could contradict each other. The examples rule that out.
-    let (verdict, mut why) = match (broken, open) {
-        (Some(_), _) => (Verdict::Violated, PROOF_FAILS.into()),
-        (None, Some(open)) => (
+    let is_expected_to_fail = without.is_some();
+    let attempt = prove_or_refute(&proof, is_expected_to_fail, &solver, &dir, context, &say)?;
+    let (verdict, mut why) = match &attempt {
+        Attempt::Refuted(_) => (Verdict::Violated, PROOF_FAILS.into()),
+        Attempt::Open(query) => (
             Verdict::Incomplete,
-            format!("neither proved nor refuted: {open}"),
+            format!("neither proved nor refuted: {query}"),
         ),
-        (None, None) => examples(&proof, &solver)?,
+        // Contradictory assumptions would prove anything, so they must also allow some example steps.
+        Attempt::Proved => check_examples(&proof, &solver)?,
     };
 
     // After an interrupt, all queries remain open. That says nothing about them.
@@ -95,7 +79,8 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
         list_theorems(&proof, &context.console.green("✔"), &say);
     }
 
-    // The gallery may have an execution of the real core that lacks a rule behind this obligation.
+    // The guards of an obligation are the rules of the core that uphold it. Point to the recorded counterexample of
+    // each such rule, which shows what the real core does without it.
     for guard in without.iter().flat_map(|obligation| obligation.guards) {
         if let Some(entry) = gallery::named(guard) {
             say(format!("trace   check replay {}", entry.name));
@@ -110,15 +95,63 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
         &format!("{verdict}\tprove\t{}\t{seconds:.1}\n", context.seed),
     );
 
+    let broken = match attempt {
+        Attempt::Refuted(statement) => Some(&statement.name),
+        Attempt::Proved | Attempt::Open(_) => None,
+    };
     let report = json!({
         "schema": "raftlab-prove/1",
         "solver": solver.version,
         "seed": context.seed,
         "seconds": seconds,
         "without": without.map(|obligation| obligation.name),
-        "broken": broken.map(|statement| &statement.name),
+        "broken": broken,
     });
     context.finish(&dir, report, verdict)
+}
+
+/// Prints the size of the proof, the obligation that is left out, and the solver.
+fn print_heading(
+    proof: &Proof,
+    without: Option<&ProofObligation>,
+    solver: &Solver,
+    seed: u64,
+    say: &dyn Fn(String),
+) {
+    let obligations = proof.all(Keyword::Obligation).count();
+    let parts = proof.all(Keyword::Invariant).count();
+    say(format!(
+        "proof   {obligations} obligations in model/proof/OBLIGATIONS.md · an invariant of {parts} parts"
+    ));
+    if let Some(obligation) = without {
+        say(format!(
+            "without `{}`: {} ({})",
+            obligation.name, obligation.statement, obligation.section
+        ));
+    }
+    say(format!("solver  {} · seed {seed}", solver.version));
+}
+
+/// Tries both the proof and the search for a counterexample, until one succeeds. The likelier one comes first, because
+/// the solver takes much longer to give up than to succeed.
+fn prove_or_refute<'p>(
+    proof: &'p Proof,
+    is_expected_to_fail: bool,
+    solver: &Solver,
+    dir: &RunDir,
+    context: &Context,
+    say: &dyn Fn(String),
+) -> Result<Attempt<'p>, Failure> {
+    if is_expected_to_fail && let Some(broken) = counterexample(proof, solver, say)? {
+        return Ok(Attempt::Refuted(broken));
+    }
+    let Some(query) = first_open(proof, solver, dir, context)? else {
+        return Ok(Attempt::Proved);
+    };
+    if !is_expected_to_fail && let Some(broken) = counterexample(proof, solver, say)? {
+        return Ok(Attempt::Refuted(broken));
+    }
+    Ok(Attempt::Open(query))
 }
 
 /// Prints what a successful proof has shown, with `mark` before each line.
@@ -208,43 +241,51 @@ fn first_open(
 }
 
 /// Looks for a step that breaks a theorem, or else any part of the invariant. Prints it, and returns what it breaks.
+///
+/// The search is limited to the [small instance](Proof::small), a cluster of three servers with short logs.
 fn counterexample<'p>(
     proof: &'p Proof,
     solver: &Solver,
     say: &dyn Fn(String),
 ) -> Result<Option<&'p Statement>, Failure> {
     // One step rarely breaks a theorem, and it would take long to rule that out. So theorems get one short attempt.
-    // On a slow machine, the hardest known counterexample took z3 4.8 between 17 and 46 seconds, depending on the seed.
+    // Invariants also get a long one, because z3 4.8 needs up to 46 seconds for the hardest known counterexample on a
+    // slow machine.
     let seconds_per_attempt = [(Keyword::Theorem, &[2][..]), (Keyword::Invariant, &[5, 60])];
     for (keyword, attempts) in seconds_per_attempt {
-        // Ask for a step after which some statement is false. A name with a prime is its value after the step.
-        let after: Vec<_> = proof
+        // Ask for a step after which some statement is false: `NAME'` is true if the statement `NAME` still holds. The
+        // sender of the received message `INPUT` must be a real server, not the placeholder `NOBODY`. This does not
+        // exclude a step without a message, such as a crash, whose `INPUT` is a dummy with an arbitrary sender.
+        let hold_after: Vec<_> = proof
             .all(keyword)
             .map(|statement| format!("{}'", statement.name))
             .collect();
-        let wanted = [after.clone(), example::wanted()].concat();
-        let step = format!("sender(INPUT) != NOBODY and not ({})", after.join(" and "));
+        let all_hold = hold_after.join(" and ");
+        let bad_step = format!("sender(INPUT) != NOBODY and not ({all_hold})");
+
+        // The solver must also report which statements hold, and everything that is needed to print the step.
+        let expressions = [hold_after, example::wanted()].concat();
         let query = proof
-            .small(&step, &wanted)
+            .small(&bad_step, &expressions)
             .map_err(|error| mistake(&error))?;
         let answer = solver.solve_within(attempts, &query.assertions, &query.commands)?;
         let Answer::Satisfiable(values) = answer else {
             continue;
         };
 
-        // The values are in the order of `wanted`, so those of the statements come first. 0 means false.
+        // The values are in the order of the expressions, so those of the statements come first. 0 means false.
         let broken = proof
             .all(keyword)
             .zip(&values)
             .find(|(_, holds)| **holds == 0)
             .map(|(statement, _)| statement);
-        let values = Values {
+        let step = Values {
             specification: proof.specification(),
             shows_reads: broken.is_some_and(|statement| proof.is_in_topic(statement, "reads")),
-            by_expression: wanted.into_iter().zip(values).collect(),
+            by_expression: expressions.into_iter().zip(values).collect(),
         };
 
-        for line in values.lines() {
+        for line in step.lines() {
             say(line);
         }
         if let Some(statement) = broken {
@@ -257,7 +298,7 @@ fn counterexample<'p>(
 
 /// Returns the verdict of a complete proof: it counts only if it has theorems and examples, and its assumptions allow each
 /// of the examples.
-fn examples(proof: &Proof, solver: &Solver) -> Result<(Verdict, String), Failure> {
+fn check_examples(proof: &Proof, solver: &Solver) -> Result<(Verdict, String), Failure> {
     let lacks = |keyword| proof.all(keyword).next().is_none();
     if lacks(Keyword::Theorem) || lacks(Keyword::Example) {
         return Ok((

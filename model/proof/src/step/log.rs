@@ -118,8 +118,10 @@ impl<'a> LogView<'a> {
         Slot::among(log.entries(), index)
     }
 
-    /// Returns the latest configuration after the snapshot and up to `index`, with the index of its entry. `scan`, if
-    /// given, caches the result, so that the next call need only search the newer entries.
+    /// Returns the latest configuration after the snapshot and up to `index`, with the index of its entry.
+    ///
+    /// `scan` is an optional cache that does not affect the result. It remembers a fact such as "the latest
+    /// configuration up to entry 900 is at index 17", so that the next call need only search the entries after 900.
     pub fn latest_config(
         self,
         index: u64,
@@ -127,15 +129,16 @@ impl<'a> LogView<'a> {
     ) -> Option<(u64, &'a Membership)> {
         let entries = self.log.entries();
         let entries = &entries[..entries.partition_point(|entry| entry.id.index.0 <= index)];
-        let earlier = scan.and_then(|scan| scan.0.get());
+        let cached = scan.and_then(|scan| scan.0.get());
 
-        // Search backwards, until a configuration or the place from which an earlier search started.
+        // Search backwards for a configuration. At the entry for which the cache has the answer, take that answer: an
+        // entry with the same index and term has the same entries before it (§5.3).
         let mut found = None;
         for entry in entries.iter().rev() {
-            if let Some(earlier) = earlier
-                && earlier.from == entry.id
+            if let Some(cached) = cached
+                && cached.from == entry.id
             {
-                found = earlier.found;
+                found = cached.found;
                 break;
             }
             if matches!(entry.payload, Payload::Membership(_)) {
@@ -144,8 +147,8 @@ impl<'a> LogView<'a> {
             }
         }
 
-        // Remember the result as that of a search from the entry before the last, because the next step may ask about
-        // a slightly lower index. That would be wrong if the last entry is itself the configuration.
+        // Cache the answer for the entry before the last, because the next call may ask about a slightly lower index.
+        // The answer holds for that entry too, unless the last entry is itself the configuration.
         if let (Some(scan), [.., before_last, last]) = (scan, entries)
             && found != Some(last.id.index.0)
         {

@@ -64,6 +64,9 @@ impl Default for Note<'_> {
 }
 
 impl<'a> Note<'a> {
+    /// Converts a message into the flat record that the proof obligations read. Fields that do not apply to its kind
+    /// keep their defaults. `end` is the last index that the message carries or acknowledges, `round` is its heartbeat
+    /// round, and `promise` is how long the sender promises not to vote, for the leader's lease.
     pub(super) fn of_message(from: ServerId, to: ServerId, message: &'a Message) -> Note<'a> {
         let note = Note {
             from: Some(from),

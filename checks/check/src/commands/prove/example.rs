@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_proof::language::Specification;
+use raftlab_prover::language::Specification;
 
 const SERVERS: [&str; 3] = ["n1", "n2", "n3"];
 const MESSAGES: [&str; 2] = ["INPUT", "OUTPUT"];
@@ -22,9 +22,11 @@ pub(super) struct Values<'a> {
     pub by_expression: BTreeMap<String, usize>,
 }
 
-/// Returns the expressions whose values describe a step.
+/// Returns the expressions whose values the solver must report, so that [`Values`] can describe a step. Their names are
+/// defined in `model/proof/OBLIGATIONS.md` and `model/proof/PROOF.md`.
 pub(super) fn wanted() -> Vec<String> {
-    // The events of the step. `me` is the server that takes the step, and `READ` is the one read that is described.
+    // The events of the step. `me` is the server that takes the step. Of the clients' read requests, only the one named
+    // `READ` is described.
     let of_step = [
         "me",
         "crashes",
@@ -61,7 +63,7 @@ pub(super) fn wanted() -> Vec<String> {
     }
     all.extend(server_fields("me", AFTER));
 
-    // The two messages of the small instance, and the snapshot chunk that the step may store.
+    // The received message, one sent message, and the snapshot chunk that the step may store.
     for message in MESSAGES.into_iter().chain(["storedChunk"]) {
         let fields = [
             "sent",
@@ -164,7 +166,10 @@ impl Values<'_> {
         lines
     }
 
-    /// Describes what the states before and after the step do not show.
+    /// Describes what the states before and after the step do not show, such as a crash or a stored chunk.
+    ///
+    /// The proof treats contents as opaque, so they are only numbered: `b1` names the bytes of a snapshot, and `x5` a
+    /// command.
     fn events(&self) -> Vec<String> {
         let mut events = Vec::new();
 
@@ -189,6 +194,7 @@ impl Values<'_> {
                 self.number("takenBytes")
             ));
         }
+        // The host appends each chunk to a file, and saves that file as a snapshot when the last chunk completes it.
         if self.holds("storesChunk") {
             let misfit = if self.holds("fits") {
                 ""
@@ -285,6 +291,9 @@ impl Values<'_> {
     }
 
     /// Describes the state of a server. `prime` is [`BEFORE`] or [`AFTER`].
+    ///
+    /// The variable `Bytes` is not a size: it identifies the content of the server's snapshot, which is printed as
+    /// `b1`.
     fn server(&self, server: &str, prime: &str) -> String {
         let value = |variable: &str| self.number(&format!("{variable}{prime}({server})"));
         let of_peers = |variable: &str| {
@@ -367,7 +376,8 @@ impl Values<'_> {
         )
     }
 
-    /// Describes a message, or returns `None` if it does not matter to the proof.
+    /// Describes the message `INPUT` or `OUTPUT` of the step, or returns `None` if its kind does not matter to the
+    /// proof.
     fn message(&self, message: &str) -> Option<String> {
         let field = |name: &str| self.number(&format!("{name}({message})"));
         let prev = format!("{}@{}", field("prevIndex"), field("prevTerm"));

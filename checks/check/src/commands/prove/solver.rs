@@ -73,17 +73,19 @@ impl Solver {
         self.solve_within(&ATTEMPTS, query, "")
     }
 
-    /// Decides a query like `solve`. `attempts` has the time limit of each attempt, in seconds. `values` has one
-    /// command per line, each of which prints a value of the model that the solver finds. It is empty unless the query
-    /// asks for a counterexample in the small instance.
+    /// Decides a query in several attempts. `attempts` has the time limit of each one, in seconds.
+    ///
+    /// `value_commands` has one `(get-value …)` per line, whose results a satisfiable answer carries. It is empty if
+    /// only the answer matters.
     pub(crate) fn solve_within(
         &self,
         attempts: &[u64],
         query: &str,
-        values: &str,
+        value_commands: &str,
     ) -> Result<Answer, Failure> {
-        let input = format!("(set-option :produce-models true)\n{query}(check-sat)\n{values}");
-        let wants_values = !values.is_empty();
+        let input =
+            format!("(set-option :produce-models true)\n{query}(check-sat)\n{value_commands}");
+        let wants_values = !value_commands.is_empty();
 
         // Each attempt has its own seed. There are fewer than 8 attempts, so runs with neighbouring seeds share none.
         for (seed, seconds) in (self.seed * 8..).zip(attempts) {
@@ -99,12 +101,12 @@ impl Solver {
             let Some((answer, model)) = output.split_once('\n') else {
                 continue;
             };
-            let model = read(model);
+            let values = parse_values(model);
             match answer.trim() {
                 "unsat" => return Ok(Answer::Unsatisfiable),
                 // A model counts only if it has every value that was asked for.
-                "sat" if model.len() == values.lines().count() => {
-                    return Ok(Answer::Satisfiable(model));
+                "sat" if values.len() == value_commands.lines().count() => {
+                    return Ok(Answer::Satisfiable(values));
                 }
                 "unknown" => {}
                 _ => {
@@ -164,7 +166,7 @@ impl Solver {
 }
 
 /// Returns the values in answers such as `((term #b01))`, each of which starts a line.
-fn read(model: &str) -> Vec<usize> {
+fn parse_values(model: &str) -> Vec<usize> {
     let value = |answer: &str| match answer.split_whitespace().last()?.trim_end_matches(')') {
         truth @ ("true" | "false") => Some(usize::from(truth == "true")),
         bits => usize::from_str_radix(bits.strip_prefix("#b")?, 2).ok(),

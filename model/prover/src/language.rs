@@ -1,7 +1,7 @@
 //! Translates the code blocks of `OBLIGATIONS.md` and `PROOF.md` into Rust and into SMT-LIB.
 //!
 //! The language is first-order logic with types and an order, and without arithmetic. This module is trusted: the solver
-//! proves one translation, and the core is checked against the other. `tests/translation.rs` compares the two.
+//! proves one translation, and the core is checked against the other. `model/proof/tests/translation.rs` compares the two.
 //!
 //! ```text
 //! page ─▶ tokens ─▶ statement heads ─▶ typed formulas ─▶ validation ─▶ Specification ─▶ Rust, SMT-LIB
@@ -26,7 +26,7 @@
 //! form a chain. Quantifiers and `if` reach as far as they can. A prime after the name of a state variable, or of a
 //! formula about the state, means its value after the step.
 //!
-//! The build script uses this module, too, so a mistake in `OBLIGATIONS.md` is a build error with its line.
+//! The build script of `raftlab-proof` uses this module, so a mistake in `OBLIGATIONS.md` is a build error with its line.
 
 mod formula;
 pub mod rust;

@@ -156,7 +156,7 @@ impl<'a> Translator<'a> {
 
             // The notes look like this: §5.2; upheld by `a`, `b`)*
             let section = notes.split([';', ')']).next().unwrap_or_default();
-            // After a split at the backquotes, every second piece is the name of a guard.
+            // After a split at the backquotes, every second piece names a rule that upholds the obligation (a guard).
             let guards: Vec<&str> = notes.split('`').skip(1).step_by(2).collect();
             let name = &obligation.name;
             let function = identifier(name);
@@ -217,8 +217,10 @@ impl<'a> Translator<'a> {
         }
     }
 
-    /// Translates an expression of the statement `within`. Each operator gets parentheses, so that Rust's precedence
-    /// does not matter.
+    /// Translates an expression into Rust. `within` is the statement that contains it, and gives errors their place.
+    ///
+    /// The generated code reads the step through its parameter `words`. For example, `all n in votes: n = me` becomes
+    /// a call of `words.votes().all(|n| …)`. Each operator gets parentheses, so that Rust's precedence does not matter.
     fn expression(&self, expr: &Expr, within: &Statement) -> Result<String, Error> {
         // Translate the operands first. They are in the order in which the page has them.
         let mut parts = Vec::new();
@@ -257,23 +259,23 @@ impl<'a> Translator<'a> {
                 range,
                 ..
             } => {
-                // A quantifier becomes a loop over its range. A whole type cannot be enumerated, so it is an error
-                // here.
+                // A quantifier becomes a loop over its range. Only a quantifier over a whole type can have several
+                // variables, and it is an error here, because a type cannot be enumerated.
+                let variable = &variables[0].name;
                 let values = match &**range {
                     Range::Between { .. } => format!("between({}, {})", parts[0], parts[1]),
                     Range::Set(set) => format!("words.{}()", identifier(set)),
                     Range::Any { .. } => {
-                        return Err(within.place.error(format!(
-                            "in an obligation, `{}` needs a range",
-                            variables[0].name
-                        )));
+                        return Err(within
+                            .place
+                            .error(format!("in an obligation, `{variable}` needs a range")));
                     }
                 };
                 let method = match quantifier {
                     Quantifier::All => "all",
                     Quantifier::Some => "any",
                 };
-                let variable = &variables[0].name;
+                // The body comes after the parts of the range.
                 let body = &parts[parts.len() - 1];
                 format!("{values}.{method}(|{variable}| {body})")
             }

@@ -97,7 +97,10 @@ impl Specification {
         }
     }
 
-    /// Adds the names that a statement declares. Returns its body, if it has one.
+    /// Adds the names that a statement declares. Returns its body unparsed, if it has one, because the body may use
+    /// names that are declared later.
+    ///
+    /// A *word* is a function whose value depends on the step, as in `word term: Number`.
     fn declare<'a>(&mut self, passage: Passage<'a>) -> Result<Option<Unparsed<'a>>, Error> {
         let Passage {
             mut tokens,
@@ -106,18 +109,18 @@ impl Specification {
         } = passage;
         let place = tokens.place();
 
-        // These three words add no statement: `type` and `variable` only declare names, and `define` gives a body to an
+        // These three forms add no statement: `type` and `variable` only declare names, and `define` gives a body to an
         // existing word.
-        let first_word = tokens.name()?;
-        if first_word == "type" {
+        let opener = tokens.name()?;
+        if opener == "type" {
             self.declare_types(&mut tokens)?;
             return Ok(None);
         }
-        if first_word == "variable" {
+        if opener == "variable" {
             self.declare_variables(&mut tokens)?;
             return Ok(None);
         }
-        if first_word == "define" {
+        if opener == "define" {
             let position = self.define_word(&mut tokens)?;
             return Ok(Some(Unparsed {
                 position,
@@ -125,8 +128,8 @@ impl Specification {
             }));
         }
 
-        let Some(keyword) = keyword_named(first_word) else {
-            return Err(place.error(format!("no statement starts with `{first_word}`")));
+        let Some(keyword) = keyword_named(opener) else {
+            return Err(place.error(format!("no statement starts with `{opener}`")));
         };
         // Constants, words and sets are declared without a body.
         if matches!(keyword, Keyword::Constant | Keyword::Word | Keyword::Set) {
@@ -139,7 +142,7 @@ impl Specification {
         let result = self.parse_result(&mut tokens)?;
         let is_claim = !matches!(keyword, Keyword::Let | Keyword::State);
         if is_claim && (!head.parameters.is_empty() || result != Type::Bool) {
-            let message = format!("a `{first_word}` has neither parameters nor a type");
+            let message = format!("a `{opener}` has neither parameters nor a type");
             return Err(place.error(message));
         }
 

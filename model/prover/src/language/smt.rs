@@ -68,7 +68,8 @@ impl<'a> Query<'a> {
         self.text
     }
 
-    /// Returns an expression as a term, in which state variables without a prime are read at `moment`.
+    /// Translates an expression into a term of SMT-LIB. A state variable with a prime, such as `Term'(n)`, stands for
+    /// its value after the step. One without a prime is read at `moment`, before or after the step.
     fn translate(&mut self, expr: &Expr, moment: Moment) -> String {
         match expr {
             Expr::Truth(truth) => truth.to_string(),
@@ -83,9 +84,11 @@ impl<'a> Query<'a> {
                 range,
                 body,
             } => {
+                // The range becomes a condition in the body. A quantifier with a range has only one variable.
                 let body = self.within_range(*quantifier, &variables[0], range, body, moment);
                 self.quantified(*quantifier, variables, body)
             }
+            // A majority occurs only in an obligation, which is never primed, so `moment` is not needed.
             Expr::Majority {
                 variable,
                 config,
@@ -95,7 +98,7 @@ impl<'a> Query<'a> {
             Expr::Call {
                 name, is_primed, ..
             } => {
-                // A prime applies only to the statement that is called. The arguments are still read at `moment`.
+                // In `Term'(n)`, only `Term` is read after the step. The arguments are still read at `moment`.
                 let read_at = if *is_primed {
                     Moment::AfterStep
                 } else {

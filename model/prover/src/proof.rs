@@ -15,11 +15,11 @@ use crate::language::{
 /// The page with the obligations.
 pub const OBLIGATIONS_PAGE: Page = Page {
     name: "model/proof/OBLIGATIONS.md",
-    text: include_str!("../OBLIGATIONS.md"),
+    text: include_str!("../../proof/OBLIGATIONS.md"),
 };
 const PROOF_PAGE: Page = Page {
     name: "model/proof/PROOF.md",
-    text: include_str!("../PROOF.md"),
+    text: include_str!("../../proof/PROOF.md"),
 };
 
 /// Names for the servers, the messages and a read of the small instance. `small.smt2` gives them their values.
@@ -94,7 +94,9 @@ impl Proof {
     ///
     /// Returns an error if a lemma uses something that is not proved before it.
     pub fn obligations(&self) -> Result<Vec<VerificationCondition<'_>>, Error> {
-        let step = self.facts(&[Keyword::Axiom, Keyword::Assume, Keyword::Obligation]);
+        // The proof is an induction over steps. `step_facts` may be assumed of every step. `known` starts as the
+        // invariant in the state before the step, and gains each lemma once that lemma has its own condition.
+        let step_facts = self.facts(&[Keyword::Axiom, Keyword::Assume, Keyword::Obligation]);
         let mut known = self.facts(&[Keyword::Invariant]);
         let mut conditions = Vec::new();
 
@@ -103,6 +105,7 @@ impl Proof {
         for lemma in self.all(Keyword::Lemma) {
             let using = match &lemma.body {
                 Body::Lemma { using, .. } => Some(using),
+                // A lemma without the clause has a `Body::Value`.
                 _ => None,
             };
             if using.is_some_and(|using| !self.is_known(using, &known)) {
@@ -117,12 +120,12 @@ impl Proof {
             }
 
             let used = using.map_or(known.as_slice(), std::slice::from_ref);
-            conditions.push(self.condition(lemma, "any step", &[&step, used], lemma.call()));
+            conditions.push(self.condition(lemma, "any step", &[&step_facts, used], lemma.call()));
             known.push(lemma.call());
         }
 
-        // Each step belongs to one of the cases. This condition has no statement of its own, so it is labelled with the
-        // name of the first case, followed by "or any other case".
+        // The invariant is proved for one kind of step (a case) at a time, so the cases must cover every step. This
+        // condition has no statement of its own, so it is labelled with the first case and "or any other case".
         let Some(first_case) = self.all(Keyword::Case).next() else {
             let place = Place {
                 page: PROOF_PAGE.name,
@@ -137,7 +140,7 @@ impl Proof {
         conditions.push(self.condition(
             first_case,
             "or any other case",
-            &[&step, &known],
+            &[&step_facts, &known],
             any_case,
         ));
 
@@ -151,15 +154,15 @@ impl Proof {
                 is_primed: true,
             };
             for case in self.all(Keyword::Case) {
-                let facts = [&step[..], &known, &[case.call()]];
+                let facts = [&step_facts[..], &known, &[case.call()]];
                 conditions.push(self.condition(part, &case.name, &facts, holds_after.clone()));
             }
         }
 
         // The invariant implies each theorem.
-        let state = self.facts(&[Keyword::Axiom, Keyword::Invariant]);
+        let state_facts = self.facts(&[Keyword::Axiom, Keyword::Invariant]);
         for theorem in self.all(Keyword::Theorem) {
-            conditions.push(self.condition(theorem, "any state", &[&state], theorem.call()));
+            conditions.push(self.condition(theorem, "any state", &[&state_facts], theorem.call()));
         }
         Ok(conditions)
     }

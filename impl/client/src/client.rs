@@ -245,14 +245,19 @@ impl Client {
         self.send(&request, self.deadline()).await
     }
 
-    /// Sends a command, in the session if the client uses one. `make` builds the request from its place in the session
-    /// and the timeout of one attempt in milliseconds.
+    /// Sends a write or another command, and parses its response. `make` builds the request from its session and
+    /// sequence number, if the client uses a session, and from the timeout of one attempt in milliseconds.
+    ///
+    /// Servers execute a command of a session only once, so `send` can retry it safely. The loop in this function is
+    /// for another case: it sends the command again in a new session if the old one has expired.
     async fn command<T: DeserializeOwned>(
         &mut self,
         make: impl Fn(Option<SessionRequest>, Option<u64>) -> KvRequest,
     ) -> Result<T, RequestError> {
         let deadline = self.deadline();
-        let mut is_session_new = self.session.is_none();
+
+        // Only a session from before this call is renewed, so the loop runs at most twice.
+        let mut can_renew_session = self.session.is_some();
         loop {
             let session = self
                 .next_in_session(deadline)
@@ -275,13 +280,14 @@ impl Client {
                 return Err(failure);
             }
 
-            // The session has expired. If the command certainly had no effect, send it again in a new session, but only
-            // once. After an unknown outcome, a new session could execute the command a second time.
+            // The session has expired. If an attempt may have taken effect, a new session could execute the command a
+            // second time, so the caller gets the error.
             self.session = None;
-            if is_session_new || matches!(failure, RequestError::Unknown(_)) {
+            let may_be_done = matches!(failure, RequestError::Unknown(_));
+            if may_be_done || !can_renew_session {
                 return Err(failure);
             }
-            is_session_new = true;
+            can_renew_session = false;
         }
     }
 

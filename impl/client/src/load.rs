@@ -150,6 +150,7 @@ impl<T: Target> Connected<T> {
             stop,
         } = self;
 
+        // Each call ends the operation that it begins, so neither `due_at_us` nor `end` returns `None` here.
         let due_at_us = worker.due_at_us()?;
         let wait_us = due_at_us.min(ends_at_us).saturating_sub(monotonic_micros());
         // A timer fires up to one tick late. That would lower high rates, so requests are sent a tick early.
@@ -177,6 +178,7 @@ impl<T: Target> Connected<T> {
             () = give_up => None,
         };
 
+        // The report counts errors by their short names, and the history gets the reason in words.
         let error = match &result {
             Some(Err(failure)) => Some(failure.reason().kind()),
             Some(Ok(_)) | None => None,

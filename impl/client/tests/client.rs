@@ -212,9 +212,10 @@ async fn after_a_timeout_the_client_tries_another_server() {
     assert_eq!(cluster.commands().last().unwrap().0, 1);
 }
 
+/// Without a session, servers cannot recognize a repeated write, so a retry could execute it twice.
 #[tokio::test]
 async fn without_a_session_an_unknown_outcome_is_not_retried() {
-    let unknown = [
+    let faults_with_unknown_outcome = [
         Fault::BreakDone,
         Fault::BreakUndone,
         Fault::HalfAnswer,
@@ -223,7 +224,7 @@ async fn without_a_session_an_unknown_outcome_is_not_retried() {
         Fault::NotJson(500),
     ];
 
-    for fault in unknown {
+    for fault in faults_with_unknown_outcome {
         let cluster = Cluster::start(1);
         let options = Options {
             in_session: false,
@@ -247,6 +248,7 @@ async fn without_a_session_an_unknown_outcome_is_not_retried() {
             "{message}"
         );
 
+        // The server has received each of the two writes once, and neither in a session.
         assert_eq!(cluster.commands().len(), 2, "{fault:?}");
         assert!(
             cluster
@@ -342,6 +344,8 @@ async fn after_the_deadline_the_most_useful_error_is_returned() {
         attempt_timeout: Duration::from_millis(20),
         ..options()
     };
+
+    // The only server is down, so there is no other error to return.
     let unused_address = unused_address();
     let mut client = Client::new(&[unused_address], short.clone()).unwrap();
     let failure = client.put("a", "1").await.unwrap_err();
@@ -350,6 +354,7 @@ async fn after_the_deadline_the_most_useful_error_is_returned() {
         "{failure}"
     );
 
+    // Two servers have no leader, and a third is down.
     let cluster = Cluster::start(2);
     cluster.state().leader = None;
     let known = [cluster.addresses(), vec![unused_address]].concat();
@@ -359,6 +364,7 @@ async fn after_the_deadline_the_most_useful_error_is_returned() {
     assert_eq!(failure.reason().code(), Some(Code::NotLeader), "{failure}");
     assert!(matches!(failure, RequestError::NotDone(_)), "{failure}");
 
+    // The first attempt of a write loses its connection, and all retries are answered with `Busy`.
     let cluster = Cluster::start(1);
     let mut client = Client::new(&cluster.addresses(), short).unwrap();
     client.put("a", "1").await.unwrap();

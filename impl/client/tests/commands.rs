@@ -1,10 +1,11 @@
 //! Tests of the commands of `raftlab client` against stubs.
 
 use std::net::TcpListener;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Parser;
 use raftlab_client::commands::{Cli, execute};
+use raftlab_common::exit;
 use raftlab_core::{Entry, Index, LogId, Payload, ServerId, Term, Write};
 use raftlab_replica::api::Code;
 use raftlab_replica::storage::disk::Directory;
@@ -128,11 +129,13 @@ fn an_unknown_outcome_is_reported_in_one_line() {
 #[test]
 fn each_error_has_its_exit_code() {
     let short = ["--timeout", "100ms"];
-    let check_exit = |endpoints: &str, arguments: &[&str], exit: i32, message: &str| {
+
+    // Checks that a command ends with this exit code, prints nothing to stdout, and has `message` in stderr.
+    let check_exit = |endpoints: &str, arguments: &[&str], expected: u8, message: &str| {
         let finished = run(endpoints, arguments);
         assert_eq!(
             (finished.exit, finished.stdout.as_str()),
-            (Some(exit), ""),
+            (Some(i32::from(expected)), ""),
             "{arguments:?}: {}",
             finished.stderr
         );
@@ -143,59 +146,73 @@ fn each_error_has_its_exit_code() {
         );
     };
 
+    // No server listens, or the command line is wrong.
     check_exit(
         &unused_address(),
         &[&["get", "a"], &short[..]].concat(),
-        69,
+        exit::UNREACHABLE,
         "cannot reach ",
     );
-    check_exit("nonsense", &["get", "a"], 2, "invalid endpoint `nonsense`");
+    check_exit(
+        "nonsense",
+        &["get", "a"],
+        exit::USAGE,
+        "invalid endpoint `nonsense`",
+    );
     check_exit(
         "127.0.0.1:1",
         &["gett", "a"],
-        2,
+        exit::USAGE,
         "a similar subcommand exists: 'get'",
     );
-    check_exit("127.0.0.1:1", &["cas", "a", "1"], 2, "--expected");
+    check_exit("127.0.0.1:1", &["cas", "a", "1"], exit::USAGE, "--expected");
     check_exit(
         "127.0.0.1:1",
         &["member", "add", "four", "--peer", "127.0.0.1:7004"],
-        2,
+        exit::USAGE,
         "not a server name",
     );
 
+    // The servers respond, but have no leader.
     let cluster = Cluster::start(2);
     cluster.state().leader = None;
     check_exit(
         &cluster.endpoints(),
         &[&["put", "a", "1"], &short[..]].concat(),
-        69,
+        exit::UNREACHABLE,
         "is not the leader",
     );
 
+    // The leader answers every attempt with a temporary error, until the client's timeout. The message is not checked,
+    // because that timeout may cut the last attempt short.
     cluster.state().leader = Some(0);
     let leader = cluster.addresses()[0].to_string();
     for code in [Code::Busy, Code::TimedOut] {
-        // The client tries again until its timeout, which may end the last attempt.
         cluster
             .state()
             .failures
             .extend(vec![Fault::Error(code); 1000]);
-        check_exit(&leader, &[&["put", "a", "1"], &short[..]].concat(), 75, "");
+        check_exit(
+            &leader,
+            &[&["put", "a", "1"], &short[..]].concat(),
+            exit::TRY_AGAIN,
+            "",
+        );
         cluster.state().failures.clear();
     }
 
-    for (code, exit) in [
-        (Code::Malformed, 65),
-        (Code::TooLarge, 65),
-        (Code::NoLease, 65),
-        (Code::Refused, 75),
+    // The client does not retry these errors, so one failure is enough.
+    for (code, expected) in [
+        (Code::Malformed, exit::DATA),
+        (Code::TooLarge, exit::DATA),
+        (Code::NoLease, exit::DATA),
+        (Code::Refused, exit::TRY_AGAIN),
     ] {
         cluster.state().failures.push_back(Fault::Error(code));
         check_exit(
             &cluster.endpoints(),
             &["put", "a", "1"],
-            exit,
+            expected,
             "responded: planned failure",
         );
     }
@@ -238,6 +255,7 @@ fn a_closed_stdout_is_not_an_error() {
 
 #[test]
 fn a_new_server_is_promoted_when_it_has_caught_up() {
+    // The leader refuses the first two promotions, because the learner is behind. `member add` still ends with a voter.
     let cluster = Cluster::start(3);
     cluster.state().behind = 2;
     let add = [
@@ -256,29 +274,17 @@ fn a_new_server_is_promoted_when_it_has_caught_up() {
             .any(|line| line.starts_with("n4\tvoter\t127.0.0.1:7004\t")),
         "{stdout}"
     );
-    let requests: Vec<_> = cluster
-        .state()
-        .received
-        .iter()
-        .map(|(_, body)| body.clone())
-        .collect();
-    assert_eq!(
-        requests
-            .iter()
-            .filter(|body| body.contains("add-learner"))
-            .count(),
-        1,
-        "{requests:?}"
-    );
-    assert_eq!(
-        requests
-            .iter()
-            .filter(|body| body.contains("promote"))
-            .count(),
-        3,
-        "{requests:?}"
-    );
 
+    // The command has added the learner once, and has asked three times for its promotion.
+    let requests = cluster.state().received.clone();
+    let count = |op: &str| {
+        let bodies = requests.iter().map(|(_, body)| body);
+        bodies.filter(|body| body.contains(op)).count()
+    };
+    assert_eq!(count("add-learner"), 1, "{requests:?}");
+    assert_eq!(count("promote"), 3, "{requests:?}");
+
+    // With `--learner`, the server stays a learner.
     let stdout = done(
         &cluster,
         &[
@@ -296,6 +302,8 @@ fn a_new_server_is_promoted_when_it_has_caught_up() {
         stdout.lines().any(|line| line.starts_with("n5\tlearner\t")),
         "{stdout}"
     );
+
+    // Promoting n5 makes five voters, whose quorum is 3. Removing it leaves four members.
     assert_eq!(
         document(&cluster, &["member", "promote", "n5"])["quorum"],
         3
@@ -384,7 +392,8 @@ fn endpoint_status_and_health_work() {
             .all(|line| line.contains("\thealthy\t"))
     );
 
-    // If the other servers do not know the client address of a member, it must be among the endpoints.
+    // If the list of members has no client addresses, only the members among the endpoints are asked: n2 and n3. The
+    // health of n1 is unknown, and exit code 3 says that the result is incomplete.
     cluster.state().are_addresses_unknown = true;
     let two = format!("{one},{}", cluster.addresses()[2]);
     let finished = run(&two, &["endpoint", "health", "--cluster", "-w", "simple"]);
@@ -398,6 +407,7 @@ fn endpoint_status_and_health_work() {
     );
     assert!(finished.stdout.starts_with("n1\tunknown\t"), "{finished:?}");
 
+    // A server without a leader is unhealthy. Exit code 69 means that the cluster is unavailable.
     cluster.state().leader = None;
     let finished = run(&one, &["endpoint", "health"]);
     assert_eq!(finished.exit, Some(69));
@@ -407,6 +417,7 @@ fn endpoint_status_and_health_work() {
         finished.stdout
     );
 
+    // If one endpoint is down, the command fails too, but still prints the status of the other.
     let finished = run(
         &format!("{one},{}", unused_address()),
         &["endpoint", "status"],
@@ -486,6 +497,83 @@ fn an_uncommitted_change_is_no_success() {
 fn wal_verify_and_dump_find_damage() {
     let dir = fresh_dir("wal");
     let log = dir.join("log");
+    let wal = write_three_records(&log);
+    let data_dir = dir.to_str().unwrap();
+
+    // A log that is still open is locked, and cannot be verified.
+    let in_use = run("", &["wal", "verify", data_dir]);
+    assert_eq!(in_use.exit, Some(i32::from(exit::TRY_AGAIN)), "{in_use:?}");
+    wording(&in_use.stderr);
+    drop(wal);
+
+    // Once it is closed, the log is reported as good.
+    let good = run("", &["wal", "verify", data_dir]);
+    assert_eq!(good.exit, Some(0), "{good:?}");
+    assert!(
+        good.stdout
+            .starts_with("good: n3 of cluster 000000000000000000000000000000c1; "),
+        "{good:?}"
+    );
+    assert!(
+        good.stdout.ends_with("; term 2, last entry 3@2\n"),
+        "{good:?}"
+    );
+
+    // `dump` prints a line for the initial checkpoint and for each of the three records, and shortens long values.
+    let dump = run("", &["wal", "dump", log.to_str().unwrap()]);
+    let lines: Vec<_> = dump.stdout.lines().collect();
+    assert_eq!(lines.len(), 4, "{dump:?}");
+    assert!(lines[1].ends_with("\t#2\tterm 2 vote n3"), "{}", lines[1]);
+    assert!(
+        lines[2].ends_with("\t#3\tafter 0: 1@2 no-op, 2@2 put \"a\" = \"b\""),
+        "{}",
+        lines[2]
+    );
+    assert!(lines[3].contains("longlong…\" (400 bytes)"), "{}", lines[3]);
+
+    // Flip one bit in record 3, after its header of 16 bytes. Its line in the dump begins with its file and its offset.
+    let [file, offset] = [0, 1].map(|column| lines[2].split('\t').nth(column).unwrap().to_string());
+    let path = log.join(&file);
+    let mut bytes = std::fs::read(&path).unwrap();
+    bytes[offset.parse::<usize>().unwrap() + 20] ^= 0x40;
+    std::fs::write(&path, bytes).unwrap();
+
+    // `verify` now fails and names that record, and `dump` stops there.
+    let bad = run("", &["wal", "verify", data_dir]);
+    assert_eq!(
+        (bad.exit, bad.stdout.as_str()),
+        (Some(i32::from(exit::DATA)), "")
+    );
+    wording(&bad.stderr);
+    let bad = run("", &["wal", "verify", data_dir, "-w", "json"]);
+    let document: Value = serde_json::from_str(&bad.stdout).unwrap();
+    assert_eq!(
+        (&document["good"], &document["record"]),
+        (&json!(false), &json!(3))
+    );
+    assert_eq!(document["offset"].to_string(), offset);
+    let dump = run("", &["wal", "dump", data_dir]);
+    assert_eq!(
+        (dump.exit, dump.stdout.lines().count()),
+        (Some(i32::from(exit::DATA)), 2),
+        "the records before the damage: {dump:?}"
+    );
+
+    // A missing directory and an empty one are errors, too. `verify` creates nothing in the empty one.
+    let none = run("", &["wal", "verify", "/nowhere/at/all"]);
+    assert_eq!(none.exit, Some(i32::from(exit::IO)), "{none:?}");
+    std::fs::remove_dir_all(&dir).unwrap();
+    std::fs::create_dir_all(&dir).unwrap();
+    let empty = run("", &["wal", "verify", data_dir]);
+    assert_eq!(empty.exit, Some(i32::from(exit::DATA)), "{empty:?}");
+    wording(&empty.stderr);
+    assert_eq!(std::fs::read_dir(&dir).unwrap().count(), 0);
+    std::fs::remove_dir_all(dir).unwrap();
+}
+
+/// Creates the log of n3, and returns it still open. Record 1 is the checkpoint with which every log begins. Records 2
+/// to 4 have a vote, two entries, and an entry with a long value.
+fn write_three_records(log: &Path) -> Wal<Directory> {
     let identity = Identity {
         cluster: 0xc1,
         server: ServerId(3),
@@ -507,7 +595,8 @@ fn wal_verify_and_dump_find_damage() {
         id: LogId::new(Term(2), Index(index)),
         payload,
     };
-    let mut wal = Wal::open(Directory::open(&log).unwrap(), identity, 1 << 16)
+
+    let mut wal = Wal::open(Directory::open(log).unwrap(), identity, 1 << 16)
         .unwrap()
         .wal;
     wal.write(&[Write::Vote {
@@ -525,62 +614,5 @@ fn wal_verify_and_dump_find_damage() {
         entries: vec![entry(3, put(&"long".repeat(100)))],
     }])
     .unwrap();
-    let data_dir = dir.to_str().unwrap();
-    let in_use = run("", &["wal", "verify", data_dir]);
-    assert_eq!(in_use.exit, Some(75), "{in_use:?}");
-    wording(&in_use.stderr);
-    drop(wal);
-
-    let good = run("", &["wal", "verify", data_dir]);
-    assert_eq!(good.exit, Some(0), "{good:?}");
-    assert!(
-        good.stdout
-            .starts_with("good: n3 of cluster 000000000000000000000000000000c1; "),
-        "{good:?}"
-    );
-    assert!(
-        good.stdout.ends_with("; term 2, last entry 3@2\n"),
-        "{good:?}"
-    );
-    let dump = run("", &["wal", "dump", log.to_str().unwrap()]);
-    let lines: Vec<_> = dump.stdout.lines().collect();
-    assert_eq!(lines.len(), 4, "{dump:?}");
-    assert!(lines[1].ends_with("\t#2\tterm 2 vote n3"), "{}", lines[1]);
-    assert!(
-        lines[2].ends_with("\t#3\tafter 0: 1@2 no-op, 2@2 put \"a\" = \"b\""),
-        "{}",
-        lines[2]
-    );
-    assert!(lines[3].contains("longlong…\" (400 bytes)"), "{}", lines[3]);
-
-    let [file, offset] = [0, 1].map(|column| lines[2].split('\t').nth(column).unwrap().to_string());
-    let path = log.join(&file);
-    let mut bytes = std::fs::read(&path).unwrap();
-    bytes[offset.parse::<usize>().unwrap() + 20] ^= 0x40;
-    std::fs::write(&path, bytes).unwrap();
-    let bad = run("", &["wal", "verify", data_dir]);
-    assert_eq!((bad.exit, bad.stdout.as_str()), (Some(65), ""));
-    wording(&bad.stderr);
-    let bad = run("", &["wal", "verify", data_dir, "-w", "json"]);
-    let document: Value = serde_json::from_str(&bad.stdout).unwrap();
-    assert_eq!(
-        (&document["good"], &document["record"]),
-        (&json!(false), &json!(3))
-    );
-    assert_eq!(document["offset"].to_string(), offset);
-    let dump = run("", &["wal", "dump", data_dir]);
-    assert_eq!(
-        (dump.exit, dump.stdout.lines().count()),
-        (Some(65), 2),
-        "the records before the damage: {dump:?}"
-    );
-    let none = run("", &["wal", "verify", "/nowhere/at/all"]);
-    assert_eq!(none.exit, Some(74), "{none:?}");
-    std::fs::remove_dir_all(&dir).unwrap();
-    std::fs::create_dir_all(&dir).unwrap();
-    let empty = run("", &["wal", "verify", data_dir]);
-    assert_eq!(empty.exit, Some(65), "{empty:?}");
-    wording(&empty.stderr);
-    assert_eq!(std::fs::read_dir(&dir).unwrap().count(), 0);
-    std::fs::remove_dir_all(dir).unwrap();
+    wal
 }

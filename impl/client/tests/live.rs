@@ -44,6 +44,7 @@ fn done(cluster: &Cluster, arguments: &[&str]) -> String {
 
 #[test]
 fn commands_work_with_host_names() {
+    // Three servers advertise `localhost:PORT` to clients, instead of an IP address.
     let mut cluster = Cluster::stopped("ctl-names", &[]);
     let named = |address: std::net::SocketAddr| format!("localhost:{}", address.port());
     for at in 0..3 {
@@ -54,10 +55,13 @@ fn commands_work_with_host_names() {
                 .args(["--advertise-http", &named(cluster.http[at])]),
         );
     }
+
+    // A write to a follower is redirected to the host name of the leader.
     let follower = named(cluster.http[(cluster.wait_for_leader() + 1) % 3]);
     let put = commands::run(&follower, &["put", "a", "1", "--timeout", "20s"]);
     assert_eq!(put.exit, Some(0), "{}", put.stderr);
 
+    // A fourth server has host names for both of its addresses. It is added, becomes leader, and serves a read.
     cluster.peers.push(free_udp());
     cluster.http.push(free_tcp());
     let peer = named(cluster.peers[3]);
@@ -122,6 +126,8 @@ fn a_learner_with_a_mistyped_address_can_be_removed_as_advised() {
 fn all_commands_work_while_a_leader_is_killed() {
     let mut cluster = Cluster::start("ctl-live", &["--snapshot-count", "50"]);
     assert_eq!(done(&cluster, &["put", "a", "1"]), "OK\n");
+
+    // With the leader killed, the client finds the new one by itself. The old one is healthy again after a restart.
     let leader = cluster.wait_for_leader();
     cluster.kill(leader);
     assert_eq!(done(&cluster, &["put", "a", "2"]), "OK\n");
@@ -131,14 +137,10 @@ fn all_commands_work_while_a_leader_is_killed() {
         (run(&cluster, &["endpoint", "health", "--cluster"]).exit == Some(0)).then_some(())
     });
 
-    let peer = free_udp();
-    let http = free_tcp();
-    cluster.peers.push(peer);
-    cluster.http.push(http);
-    let mut new_server = cluster.command(3);
-    new_server.args(["--initial-cluster-state", "existing"]);
-    cluster.start_with(3, &mut new_server);
-    let [peer, http] = [peer, http].map(|address| address.to_string());
+    // Add a fourth server, and make it the leader.
+    cluster.start_joining_n4();
+    let peer = cluster.peers[3].to_string();
+    let http = cluster.http[3].to_string();
     let members = done(
         &cluster,
         &[
@@ -153,6 +155,7 @@ fn all_commands_work_while_a_leader_is_killed() {
 
     assert_eq!(done(&cluster, &["get", "a"]), "2\n");
 
+    // After an orderly stop, the log of every server is intact.
     (0..4).for_each(|at| assert_eq!(cluster.terminate(at), Some(0)));
     for at in 0..4 {
         let verified = done(
@@ -198,6 +201,7 @@ fn no_write_is_lost_when_the_leader_is_killed_under_load() {
     let recorder = Arc::clone(&history);
     let record = move |operation: &Operation| recorder.lock().unwrap().push(operation.clone());
 
+    // Eight clients send 375 operations each, 3000 in all, to 100 keys.
     let plan = Plan {
         clients: 0..8,
         keys: 100,
@@ -227,6 +231,7 @@ fn no_write_is_lost_when_the_leader_is_killed_under_load() {
         runtime.block_on(async { start(&plan, limits, connect, record).unwrap().wait().await })
     });
 
+    // Kill the leader while the load runs. Thanks to retries, every operation still succeeds.
     wait_for("a third of the operations", || {
         (history.lock().unwrap().len() > 1000).then_some(())
     });
@@ -236,7 +241,8 @@ fn no_write_is_lost_when_the_leader_is_killed_under_load() {
     let history = history.lock().unwrap();
     assert!(history.iter().all(Operation::is_done));
 
-    // For each key whose last write does not overlap with another one, the store has the value of that write.
+    // The store must have the value of each key's last write. Skip a key whose last write overlaps with another one,
+    // because either may have won.
     let mut checked = 0;
     for key in 0..100 {
         let key = format!("k{key:08}");
@@ -263,9 +269,16 @@ fn no_write_is_lost_when_the_leader_is_killed_under_load() {
             checked += 1;
         }
     }
+
+    // The test proves little if most keys were skipped.
     assert!(checked > 30, "{checked}");
 }
 
+/// A failed compare-and-swap returns the current value. A session does not keep a long one, so the response to a retry
+/// has no value. The client must not conclude from this that the key is missing.
+///
+/// To cause retries, the test sends the client's next two commands itself, with the client's session and sequence
+/// numbers. The servers then take the client's own commands for repetitions.
 #[tokio::test]
 async fn a_retry_without_the_long_value_is_not_taken_for_a_missing_key() {
     let cluster = Cluster::start("long-value", &[]);
@@ -277,10 +290,13 @@ async fn a_retry_without_the_long_value_is_not_taken_for_a_missing_key() {
     let mut client = Client::new(&cluster.http, options).unwrap();
     client.put("k", &long).await.unwrap();
 
-    // The client's session was opened a few entries before this one. Send the client's next two commands ahead of it.
+    // The id of a session is the index of the entry that opened it, plus a constant of the cluster. So the id of a new
+    // session is a little above the client's.
     let later_session = cluster.request("/v1/kv", r#"{"op":"open"}"#)["session"]
         .as_u64()
         .unwrap();
+
+    // Sends a compare-and-swap that expects `k` to be missing. The status is 410 if there is no such session.
     let send_ahead = |id: u64, sequence: u64| {
         let session = serde_json::json!({"id": id, "sequence": sequence, "unanswered": 1});
         let cas = serde_json::json!({"op": "cas", "key": "k", "session": session}).to_string();
@@ -293,7 +309,8 @@ async fn a_retry_without_the_long_value_is_not_taken_for_a_missing_key() {
         .json()
     };
 
-    // Find the client's session: it is the one in which the command is executed.
+    // Find the client's session: the one in which the command is executed. The put had the sequence number 1, so this
+    // uses up 2 and 3. A first response has the whole value.
     let id = (1..later_session)
         .rev()
         .take(100)
@@ -301,6 +318,7 @@ async fn a_retry_without_the_long_value_is_not_taken_for_a_missing_key() {
         .unwrap();
     assert_eq!(send_ahead(id, 3)["value"], long);
 
+    // The client's command 2 is a retry, and the response says that the value is omitted.
     let retry = client.cas("k", None, None).await.unwrap();
     assert_eq!(
         (
@@ -312,6 +330,8 @@ async fn a_retry_without_the_long_value_is_not_taken_for_a_missing_key() {
         (false, None, true, true)
     );
 
+    // For the retry of command 3, the load generator records `Failed`, and not `Unequal(None)`, which would mean a
+    // missing key. Command 4 is new, and sees the value.
     let cas = Action::Cas {
         expected: None,
         value: None,

@@ -226,6 +226,8 @@ async fn the_same_seed_gives_the_same_operations() {
 
 #[tokio::test]
 async fn errors_are_counted_by_type() {
+    // Eight clients send 500 writes each. Every tenth write fails, 400 in all. In turn, the server is unreachable, so
+    // that the write has no effect, or silent, so that the outcome is unknown.
     let target = InMemory {
         fails_every: Some(10),
         ..InMemory::default()
@@ -236,7 +238,7 @@ async fn errors_are_counted_by_type() {
     };
     let (report, history) = recorded(&only_writes, LIMITS, &target).await;
 
-    let with = |outcome| {
+    let count = |outcome| {
         history
             .iter()
             .filter(|operation| operation.outcome == outcome)
@@ -244,9 +246,9 @@ async fn errors_are_counted_by_type() {
     };
     assert_eq!(
         (
-            with(Outcome::Done),
-            with(Outcome::Failed),
-            with(Outcome::Unknown)
+            count(Outcome::Done),
+            count(Outcome::Failed),
+            count(Outcome::Unknown)
         ),
         (3600, 200, 200)
     );

@@ -491,6 +491,7 @@ impl State {
         }
     }
 
+    /// Returns the status of a stub. Its indexes and latencies are made up. Only a leader lists its peers.
     fn status(&self, server_index: usize) -> StatusDocument {
         let leads = self.leader == Some(server_index);
         let peer = |(at, (server, _)): (usize, &(String, &str))| PeerStatus {

@@ -185,16 +185,23 @@ impl Host {
         Ok(())
     }
 
+    /// Carries out one task of the state machine.
     fn apply(&mut self, work: Apply) -> Result<()> {
-        let mut client = None;
         match work {
             Apply::Entry(entry) => {
                 if let Payload::Command(Command(bytes)) = entry.payload {
                     self.counter.value = self.counter.value.wrapping_add(number(&bytes)?);
                 }
                 self.counter.applied = entry.id.index;
-                client = self.clients.remove(&entry.id);
-                // Other entries have replaced those of earlier clients, or a snapshot covers them.
+
+                // The client hears of the new value only when that value is on disk.
+                self.save_counter()?;
+                if let Some(client) = self.clients.remove(&entry.id) {
+                    self.reply(client, &format!("{}\n", self.counter.value));
+                }
+
+                // Forget the clients of earlier entries. This server will never apply their entries: another leader has
+                // replaced them, or a snapshot covers them.
                 self.clients.retain(|waiting, _| *waiting > entry.id);
             }
             Apply::Restore(snapshot) => {
@@ -203,24 +210,25 @@ impl Host {
                     applied: snapshot.last.index,
                     value: number(&snapshot.reference)?,
                 };
+                self.save_counter()?;
             }
+            // The whole state is the 8 bytes of the value, so the log stores them in place of a reference to a file.
             Apply::TakeSnapshot(through) => {
                 self.step(Input::Compact {
                     through,
                     length: 8,
                     reference: self.counter.value.to_le_bytes().into(),
                 });
-                return Ok(());
             }
-            Apply::Read(_) => return Ok(()),
+            // This host never asks for a read.
+            Apply::Read(_) => {}
         }
+        Ok(())
+    }
 
-        // The client hears of the new value only when that is on disk.
+    fn save_counter(&self) -> Result<()> {
         save(&self.dir.join("counter"), &self.counter)?;
         println!("{:?}", self.counter);
-        if let Some(client) = client {
-            self.reply(client, &format!("{}\n", self.counter.value));
-        }
         Ok(())
     }
 

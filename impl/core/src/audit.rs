@@ -96,6 +96,9 @@ impl Driver {
 impl Raft {
     /// Tests each field of this server, in a time proportional to the length of its log.
     ///
+    /// A field is *stored* if it has a copy on the disk, *derived* if it follows from other fields, and otherwise
+    /// *volatile*. The result names the first stored field and the first derived field that are wrong.
+    ///
     /// `disk` is the content of the disk after all writes so far. With `None`, only the derived fields are tested.
     pub fn audit(&self, disk: Option<&Durable>) -> Audit {
         let Raft {
@@ -179,6 +182,8 @@ impl Raft {
         audit.derived(definition, self.is_removed() == is_removed);
     }
 
+    /// Tests the derived fields of a role, which only a leader has. A field that is neither on the disk nor derived
+    /// from other fields has nothing to be compared with, and goes to [`volatile`], which does nothing.
     fn audit_role(&self, role: &Role, audit: &mut Audit) {
         match role {
             Role::Follower { leader, in_contact } => volatile((leader, in_contact)),
@@ -206,7 +211,8 @@ impl Raft {
                     peers.keys().eq(&others),
                 );
 
-                // The entries that are kept behind the snapshot end where the log begins.
+                // After a compaction, the leader keeps the compacted entries that a lagging follower still needs. No
+                // gap may lie between them and the log.
                 if let Some(kept) = kept {
                     audit.derived("the compacted entries that it keeps for its followers should end where its log begins", kept.last() == self.log.base);
                     audit_log(kept, audit);

@@ -315,7 +315,8 @@ fn supersedes(later: &Message, earlier: &Message) -> bool {
                 ..
             },
         ) if answer == earlier_answer => earlier_round < round,
-        // An acknowledgement of more entries, in the same round of heartbeats or a later one.
+        // An acknowledgement of more entries, in the same round of heartbeats or a later one. It also supersedes a
+        // rejection whose hint would send the leader back to an entry before the acknowledged one.
         (
             Body::AppendReply {
                 answer: AppendResult::Accepted { matched },

@@ -108,7 +108,8 @@ impl Raft {
     /// Starts a server from the contents of its disk (§5.5, dissertation 3.8). A new server starts from an empty disk.
     /// If there is a snapshot, the state machine starts from it.
     ///
-    /// Promises from before the restart still bind the server, whatever its configuration is now.
+    /// With leases, a follower *promises* its leader not to vote for some time. Promises from before the restart still
+    /// bind the server, whatever its configuration is now.
     pub fn recover(config: impl Into<Arc<Config>>, durable: Durable) -> (Raft, Effects) {
         let Durable {
             term,
@@ -121,7 +122,8 @@ impl Raft {
         let restored = snapshot.clone();
 
         // The server may have promised not to vote just before it stopped, and cannot know how much of that time is
-        // left. So it starts as if it had just made the promise (`lease.rs`).
+        // left. So it starts as if it had just made the promise: `in_contact` with a leader (`lease.rs`).
+        // `rule!` yields its last argument, and names the rule so that the model checker can disable it (`rule.rs`).
         let promise = rule!(config, PromiseOutlivesSettings, old_promise);
         let in_contact = rule!(config, PromiseOutlivesRestart, promise > Span(0));
 
@@ -160,7 +162,8 @@ impl Raft {
         let mut effects = Effects::default();
         let term_before = self.term;
         let vote_before = self.voted_for;
-        let announces_commit = self.runs(Timer::Commit) && input != Input::Timeout(Timer::Commit);
+        let has_commit_deadline =
+            self.runs(Timer::Commit) && input != Input::Timeout(Timer::Commit);
 
         match input {
             Input::Receive { from, message } => self.receive(from, message, &mut effects),
@@ -189,8 +192,9 @@ impl Raft {
         // Many kinds of input can unblock a read, so reads are served here instead of in each handler.
         self.serve_reads(now, &mut effects);
 
-        // Start the commit timer if it is needed now, unless it is still running from before this step.
-        if !announces_commit && self.runs(Timer::Commit) {
+        // The commit timer runs while an idle follower has yet to be told of a commit. Start the timer, unless it still
+        // has a deadline from before this step. It has none if this input was its timeout.
+        if !has_commit_deadline && self.runs(Timer::Commit) {
             effects.restart.push(Timer::Commit);
         }
 
@@ -215,7 +219,9 @@ impl Raft {
         if from == self.id() {
             return;
         }
-        // A disregarded vote request must not raise the term, so this test comes before `observe_term`.
+        // A server that hears from a leader may disregard a vote request (dissertation 4.2.3). Such a request must not
+        // raise the term, so this test comes before `observe_term`. Whether disregarded or not, a candidate that was
+        // removed from the cluster is told so, because it would otherwise campaign forever.
         if self.disregards(&message) {
             return self.tell_if_removed(from, &message, effects);
         }

@@ -100,8 +100,8 @@ impl Raft {
 
         let mut entries = Vec::new();
         let prev = if self.is_compacted(next) {
-            // The term of the entry before nextIndex is unknown. So this heartbeat has prev 0@0, which every log
-            // matches, and commits nothing.
+            // The follower needs the snapshot, so only a heartbeat can be sent. The term of the entry before nextIndex
+            // is unknown, so the heartbeat has prev 0@0, which every log matches, and commits nothing.
             LogId::ZERO
         } else {
             let prev_term = self.log_with(next).term_at(next.prev())?;

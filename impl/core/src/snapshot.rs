@@ -197,6 +197,10 @@ impl Raft {
 
     /// Handles a follower's report of how many bytes it has. If it has refused the chunk at some offset, the leader goes
     /// back. Otherwise it sends further chunks, as far as the window allows.
+    ///
+    /// `last` identifies the snapshot. The other numbers are byte offsets in it: the follower now has `held` bytes, it
+    /// had reported `known` bytes before, and the leader has sent the bytes up to `sent`. The window limits the bytes
+    /// that are sent but not yet reported.
     pub(crate) fn handle_snapshot_reply(
         &mut self,
         from: ServerId,
@@ -212,7 +216,8 @@ impl Raft {
         };
         self.heard_from_follower(from);
 
-        // A reply about another snapshot gets the length 0, and so is ignored below.
+        // A reply with `held >= length` is ignored below, because a follower acknowledges a whole snapshot with
+        // `AppendReply` instead. The length 0 makes that test ignore a reply about another snapshot, too.
         let length = match self.snapshot() {
             Some(snapshot) if snapshot.last == last => snapshot.length,
             _ => 0,
@@ -221,8 +226,8 @@ impl Raft {
             return;
         };
 
-        // `known` is the number of bytes that the follower had reported before. A refusal is new only if its chunk lies
-        // between `known` and `sent`. During a probe, this ignores the refusals of chunks that were still on their way.
+        // Ignore late and duplicate replies. A refusal is new only if its chunk lies between `known` and `sent`. So
+        // once the leader has gone back, it ignores the refusals of the later chunks that were still on their way.
         let is_new = match refused {
             Some(offset) => held < offset && (known..=sent).contains(&offset),
             None => held > known,
@@ -234,7 +239,8 @@ impl Raft {
         let limits = *self.config.limits();
         let mut next = held;
         if refused.is_some() {
-            // A chunk was lost: probe from what the follower has.
+            // A chunk was lost: send only the chunk at `held` (`true` means with its data), and wait for the reply.
+            // `next` stays at `held`, because `sent == held` is how the flow records this wait.
             progress.window = progress.window.halved(sent - known, &limits);
             self.send_chunk(from, held, true, effects);
         } else {
@@ -308,6 +314,9 @@ impl Raft {
 
     /// Passes a chunk to the host if it is the next one (Figure 13, steps 2 and 3). Otherwise tells the leader how many
     /// bytes this server has.
+    ///
+    /// Bytes count as `received` once they are passed to the host, and as `stored` once the host has confirmed them. A
+    /// chunk that is passed on gets its reply only after that confirmation, in [`stored`](Raft::stored).
     fn add_chunk(&mut self, leader: ServerId, chunk: Chunk, effects: &mut Effects) {
         let Chunk { last, offset, .. } = chunk;
         // A chunk of the snapshot that is being received continues that transfer. Any other starts from byte 0.
@@ -331,6 +340,7 @@ impl Raft {
             return;
         }
 
+        // The chunk is not used. Record that for the host, unless the chunk only asked for the number of bytes.
         if is_news {
             effects.ignored = Some(Ignored::OutOfPlace {
                 offset,

@@ -295,6 +295,7 @@ fn a_matching_suffix_is_kept_and_a_conflicting_one_deleted() {
 fn only_committed_entries_above_the_last_snapshot_can_be_compacted() {
     let voters = Voters::new([ServerId(1)]);
     let (mut raft, _) = Raft::recover(Config::new(LEADER, voters).unwrap(), Durable::default());
+    // Returns the server's answer to an input, and the disk's confirmation if the step has written anything.
     let mut step = |input: Input| {
         let effects = raft.step(Time::default(), input);
         let answer = effects.answer;
@@ -303,9 +304,9 @@ fn only_committed_entries_above_the_last_snapshot_can_be_compacted() {
     };
 
     // A single server elects itself, and commits its no-op once that is on disk.
-    let mut next = step(Input::Timeout(raftlab_core::Timer::Election)).1;
-    while let Some(persisted) = next {
-        next = step(Input::Persisted(persisted)).1;
+    let (_, mut confirmation) = step(Input::Timeout(raftlab_core::Timer::Election));
+    while let Some(persisted) = confirmation {
+        (_, confirmation) = step(Input::Persisted(persisted));
     }
 
     let mut compact = |through| {
@@ -324,14 +325,14 @@ fn only_committed_entries_above_the_last_snapshot_can_be_compacted() {
             commit: Index(commit),
         })
     };
+
+    // Entry 0 is the start of the log, and entry 2 is not committed. Only entry 1 can be compacted, and only once.
     assert_eq!(compact(0), refused(0, 1));
     assert_eq!(compact(2), refused(0, 1));
     assert_eq!(compact(1), Some(Answer::Compacted(position(1, 1))));
     assert_eq!(compact(1), refused(1, 1));
 
     // The log continues after the snapshot.
-    assert_eq!(
-        step(Input::Propose(Command::new(b"a1"))).0,
-        Some(Answer::Proposed(position(1, 2)))
-    );
+    let (answer, _) = step(Input::Propose(Command::new(b"a1")));
+    assert_eq!(answer, Some(Answer::Proposed(position(1, 2))));
 }

@@ -81,8 +81,10 @@ fn a_timer_fires_once_and_only_in_its_role() {
     assert_eq!(fire(&mut leader).1, Timer::Election);
 }
 
+/// A server restarts with a promise on its disk not to vote for 5 s. `LeaderContact` ends that promise, so it must fire
+/// after 5 s, and not after the election timeout of 1 s.
 #[test]
-fn contact_lasts_as_long_as_the_promise_and_fires_before_a_later_election() {
+fn leader_contact_lasts_as_long_as_the_promise() {
     let promised = Durable {
         promise: Span(5000 * MS),
         ..Durable::default()
@@ -91,30 +93,29 @@ fn contact_lasts_as_long_as_the_promise_and_fires_before_a_later_election() {
     let ended =
         std::iter::repeat_with(|| fire(&mut driver)).find(|(_, timer)| *timer != Timer::Election);
     assert_eq!(ended, Some((Time(5000 * MS), Timer::LeaderContact)));
+}
 
-    let mut driver = start(
-        config(1).with(Features {
-            pre_vote: true,
-            ..Features::default()
-        }),
-        timed(),
-    );
+#[test]
+fn overdue_leader_contact_fires_before_a_later_election() {
+    // With pre-vote, a heartbeat starts both timers: `LeaderContact` for 1 s, and `Election` for 1 to 2 s.
+    let features = Features {
+        pre_vote: true,
+        ..Features::default()
+    };
+    let mut driver = start(config(1).with(features), timed());
     let body = Body::AppendEntries {
         prev: LogId::ZERO,
         entries: vec![],
         commit: Index(0),
         round: Round(0),
     };
-    driver.step(
-        Time(0),
-        Input::Receive {
-            from: N2,
-            message: Message {
-                term: Term(1),
-                body,
-            },
-        },
-    );
+    let message = Message {
+        term: Term(1),
+        body,
+    };
+    driver.step(Time(0), Input::Receive { from: N2, message });
+
+    // After 3 s both timers are overdue, and they fire in the order of their deadlines.
     let late = Time(3000 * MS);
     for timer in [Timer::LeaderContact, Timer::Election] {
         assert_eq!(driver.due(late), Some(timer));

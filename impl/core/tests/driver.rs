@@ -151,6 +151,7 @@ fn a_restart_recovers_everything_written() {
 fn reads_confirmed_by_a_smaller_majority_wait_for_the_disk() {
     let four = Config::new(N1, Voters::new([1, 2, 3, 4].map(ServerId))).unwrap();
     let mut cluster = Cluster::of(four, Options::default());
+    // Returns n2's reply to the read's round of heartbeats. n3 and n4 never reply.
     let accepted = |matched| {
         let answer = AppendResult::Accepted {
             matched: Index(matched),
@@ -169,6 +170,8 @@ fn reads_confirmed_by_a_smaller_majority_wait_for_the_disk() {
         }
     };
 
+    // `sent` writes entry 2 to the leader's disk and delivers no message, so the entry stays uncommitted. Then a read
+    // begins, and only n1 and n2 confirm it.
     cluster.propose(b"a");
     cluster.sent();
     cluster.step(Input::Read(ReadId(7)));
@@ -178,6 +181,7 @@ fn reads_confirmed_by_a_smaller_majority_wait_for_the_disk() {
         "two of four servers are not a majority"
     );
 
+    // Without n4, these two are a majority. The test holds back the write of the new configuration.
     let removal = step(
         &mut cluster.leader,
         Input::Reconfigure(Change::Remove(ServerId(4))),
@@ -187,11 +191,14 @@ fn reads_confirmed_by_a_smaller_majority_wait_for_the_disk() {
         [],
         "the reads wait for the write of the same step"
     );
+
+    // Entry 2 is committed during that write, and overtakes the read.
     assert_eq!(
         committed(&step(&mut cluster.leader, accepted(2)).apply),
         [at(2)]
     );
 
+    // The end of the write releases the read, although the write of a later command is still to come.
     cluster.propose(b"b");
     let work = step(
         &mut cluster.leader,
@@ -274,6 +281,8 @@ proptest! {
     }
 }
 
+/// A state machine that is itself on disk tells the driver at a restart how far it has got ([`Options::applied`]). It
+/// must get the snapshot only if it is behind that snapshot, and no entry twice.
 #[test]
 fn a_durable_state_machine_gets_only_what_it_has_not_applied() {
     let alone = || Config::new(N1, Voters::new([N1])).unwrap();
@@ -289,8 +298,9 @@ fn a_durable_state_machine_gets_only_what_it_has_not_applied() {
     });
     cluster.settle();
 
-    // The snapshot covers 2 entries, and the log has 4. The next leader adds a fifth.
-    for (applied, is_restored, first) in [
+    // The log ends at entry 4 (a no-op and three commands), and the snapshot covers entries 1 and 2. Restart from this
+    // disk with each possible value of `applied`. The server elects itself again, and adds its no-op as entry 5.
+    for (applied, is_restored, first_entry) in [
         (0, true, 3),
         (1, true, 3),
         (2, false, 3),
@@ -314,9 +324,13 @@ fn a_durable_state_machine_gets_only_what_it_has_not_applied() {
             "{applied}: {work:?}"
         );
         assert!(
-            committed(&work).iter().map(|id| id.index.0).eq(first..=5),
+            committed(&work)
+                .iter()
+                .map(|id| id.index.0)
+                .eq(first_entry..=5),
             "{applied}: {work:?}"
         );
+        // Compaction still works after such a start: the policy above asks for a snapshot after any new entry.
         assert_eq!(work.last(), Some(&Apply::TakeSnapshot(Index(5))));
     }
 }

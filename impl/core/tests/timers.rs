@@ -133,24 +133,27 @@ fn any_message_from_the_current_leader_restarts_the_election_timer() {
 
 #[test]
 fn a_leader_runs_the_heartbeat_and_retry_timers() {
+    // n1 gets the votes of n2 and n3 while its own vote is still being written.
     let (mut raft, candidacy) = candidate();
-    let others =
+    let restarted_by_votes =
         [2, 3].map(|voter| receive(&mut raft, voter, 1, Body::VoteReply { granted: true }));
     assert_eq!(
-        others,
+        restarted_by_votes,
         [NOTHING, NOTHING],
         "it cannot lead before its own vote is durable"
     );
     assert!(!raft.is_leader());
 
-    let elected = persist_vote(&mut raft, candidacy);
+    // Once elected, n1 runs exactly the heartbeat timer and a retry timer for each follower. `RETRY` is that of n2.
+    let started = persist_vote(&mut raft, candidacy);
     let timers = [Timer::Heartbeat, RETRY, Timer::Retry(ServerId(3))];
     assert!(
-        timers.iter().all(|timer| elected.contains(timer)),
-        "{elected:?}"
+        timers.iter().all(|timer| started.contains(timer)),
+        "{started:?}"
     );
     assert_eq!(raft.timers().collect::<Vec<_>>(), timers);
 
+    // Each of these timers restarts only itself when it fires. A leader ignores an election timeout.
     assert_eq!(
         restarted(&mut raft, Input::Timeout(Timer::Heartbeat)),
         [Timer::Heartbeat]
@@ -161,6 +164,7 @@ fn a_leader_runs_the_heartbeat_and_retry_timers() {
         NOTHING
     );
 
+    // A reply that acknowledges no entry must not postpone the retry.
     let answer = AppendResult::Accepted { matched: Index(0) };
     let reply = Body::AppendReply {
         answer,

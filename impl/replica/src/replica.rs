@@ -318,8 +318,8 @@ impl Replica {
             observer.before_recovery(&config, disk_io, &durable);
         }
 
-        // The quota must be able to ask for a snapshot even if compaction is off. For that the driver needs a
-        // compaction policy, so give it a policy that never fires by itself.
+        // Even if compaction is off, a log that nears the disk quota must be replaced by a snapshot. The driver takes
+        // snapshots only if it has a compaction policy, so give it a policy that never fires by itself.
         let compaction = compaction.or(Some(Compaction::Entries(u64::MAX)));
         let options = Options {
             timing: Some(timing),
@@ -604,6 +604,7 @@ impl Replica {
                 Apply::TakeSnapshot(_) => self.output.jobs.push(Job::Take(self.store.clone())),
             }
         }
+        // Note whether the store has caught up with a commitIndex that the leader has reported.
         self.lag.apply(self.store.applied().index);
 
         // The core refuses reads when it loses leadership. Redirect their clients to the new leader, if one is known.

@@ -224,15 +224,14 @@ impl Store {
 
     /// Executes the command of the entry at `index`. `encoded` is the same command, as the log stores it.
     fn execute(&mut self, index: Index, command: Command, encoded: &Arc<[u8]>) -> Applied {
-        // The id of a session is the index at which it was opened, plus an offset. The table of sessions compares ids
-        // with the times of their last use, so the current time must have the same offset.
-        let SessionId(session_time) = self.session_opened_at(index);
-
         match command {
             Command::Open => {
-                Applied::Opened(Arc::make_mut(&mut self.sessions).open(session_time).session)
+                let SessionId(id) = self.session_opened_at(index);
+                Applied::Opened(Arc::make_mut(&mut self.sessions).open(id).session)
             }
+            // The leader appends a probe only to see which servers store it in time.
             Command::Probe(_) => Applied::Nothing,
+            // The founding id identifies the cluster. Several leaders may propose one, and the first in the log counts.
             Command::Found(founding_id) => {
                 self.founding_id.get_or_insert(founding_id);
                 Applied::Nothing
@@ -241,42 +240,57 @@ impl Store {
                 self.peers.insert(server, address);
                 Applied::AddressSet
             }
-            // The change takes effect only with the configuration entry that follows.
+            // A membership change takes effect only with the configuration entry that follows.
             Command::Prepare(change) => {
                 self.prepared = Some(change);
                 Applied::Nothing
             }
             Command::Execute { request, operation } => {
-                let shard = Arc::make_mut(&mut self.shards[shard_of(&operation.key().0)]);
-
-                // Without a session, a retry cannot be recognized, so the operation is executed every time.
-                let Some(request) = request else {
-                    return Applied::Done {
-                        response: operation.execute(index, encoded, shard),
-                        is_repeated: false,
-                    };
-                };
-
-                // The session may keep only a shortened response, but the first attempt gets the whole one.
-                let mut whole_response = None;
-                let execute = || {
-                    let response = operation.execute(index, encoded, shard);
-                    let kept = response.to_kept();
-                    whole_response = Some(response);
-                    kept
-                };
-                let sessions = Arc::make_mut(&mut self.sessions);
-                let (kept, is_repeated) = match sessions.apply(session_time, request, execute) {
-                    SessionOutcome::Executed(response) => (response, false),
-                    SessionOutcome::Repeated(response) => (response, true),
-                    SessionOutcome::Discarded => return Applied::Discarded,
-                    SessionOutcome::Expired => return Applied::Expired,
-                };
-                Applied::Done {
-                    response: whole_response.unwrap_or_else(|| kept.clone()),
-                    is_repeated,
-                }
+                self.execute_operation(index, request, operation, encoded)
             }
+        }
+    }
+
+    /// Executes a client's operation, unless its session shows that `request` is a retry.
+    fn execute_operation(
+        &mut self,
+        index: Index,
+        request: Option<Request>,
+        operation: Operation,
+        encoded: &Arc<[u8]>,
+    ) -> Applied {
+        // The least recently used session expires first. Time is measured on the scale of session ids: the log index
+        // plus a constant of the cluster. This call only computes that number, and opens no session.
+        let SessionId(session_time) = self.session_opened_at(index);
+        let shard = Arc::make_mut(&mut self.shards[shard_of(&operation.key().0)]);
+
+        // Without a session, a retry cannot be recognized, so the operation is executed every time.
+        let Some(request) = request else {
+            return Applied::Done {
+                response: operation.execute(index, encoded, shard),
+                is_repeated: false,
+            };
+        };
+
+        // The session calls `execute` only for the first attempt, and keeps the result for retries. It keeps
+        // no long value, so the whole response for the first attempt is passed on separately.
+        let mut whole_response = None;
+        let execute = || {
+            let response = operation.execute(index, encoded, shard);
+            let kept = response.to_kept();
+            whole_response = Some(response);
+            kept
+        };
+        let sessions = Arc::make_mut(&mut self.sessions);
+        let (kept, is_repeated) = match sessions.apply(session_time, request, execute) {
+            SessionOutcome::Executed(response) => (response, false),
+            SessionOutcome::Repeated(response) => (response, true),
+            SessionOutcome::Discarded => return Applied::Discarded,
+            SessionOutcome::Expired => return Applied::Expired,
+        };
+        Applied::Done {
+            response: whole_response.unwrap_or_else(|| kept.clone()),
+            is_repeated,
         }
     }
 }

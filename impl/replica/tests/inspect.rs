@@ -67,32 +67,28 @@ fn every_record_is_shown_with_its_position_and_nothing_changes() {
     write(&dir);
     let before = content(&dir);
 
-    let mut shown: Vec<(String, u64, u64, Vec<Write>)> = Vec::new();
+    // Inspect the log, and collect the position and the writes of each record that is shown.
+    let mut positions = Vec::new();
+    let mut shown_writes = Vec::new();
     let disk = Directory::open_to_read(&dir).unwrap();
     let inspected = inspect(&disk, &mut |record| {
-        shown.push((
-            record.file.to_string(),
-            record.offset,
-            record.record,
-            record.writes.to_vec(),
-        ));
+        positions.push((record.file.to_string(), record.offset));
+        shown_writes.push(record.writes.to_vec());
     });
     let inspected = inspected.unwrap().unwrap();
 
+    // No file has changed, and the summary describes what `write` wrote: 12 entries, over several segments.
     assert_eq!(content(&dir), before);
     assert_eq!(inspected.identity, OURS);
     assert_eq!(inspected.durable.log.last(), LogId::new(Term(1), Index(12)));
     assert!(inspected.recovery.segments > 1);
-    assert_eq!(inspected.recovery.records, shown.len() as u64);
+    assert_eq!(inspected.recovery.records, positions.len() as u64);
 
-    // The first record is the checkpoint of a new log, which is empty.
-    let written: Vec<_> = shown[1..]
-        .iter()
-        .map(|(.., writes)| writes.clone())
-        .collect();
-    assert_eq!(written, batches());
+    // After the checkpoint with which every log begins, the records are the batches that were written.
+    assert_eq!(shown_writes[1..].to_vec(), batches());
 
-    for (file, offset, ..) in &shown {
+    // A record begins with four bytes for its length, which is never 0. The positions are strictly ascending.
+    for (file, offset) in &positions {
         let bytes = fs::read(dir.join(file)).unwrap();
         assert_ne!(
             bytes[usize::try_from(*offset).unwrap()..][..4],
@@ -100,11 +96,8 @@ fn every_record_is_shown_with_its_position_and_nothing_changes() {
             "{file} at {offset}"
         );
     }
-    assert!(
-        shown
-            .windows(2)
-            .all(|two| (&two[0].0, two[0].1) < (&two[1].0, two[1].1))
-    );
+    assert!(positions.is_sorted_by(|earlier, later| earlier < later));
+
     drop(disk);
     fs::remove_dir_all(dir).unwrap();
 }

@@ -23,6 +23,12 @@ const IDENTITY: Identity = Identity {
     server: N1,
 };
 
+/// Length of the header of a journal file.
+const HEADER_BYTES: usize = 72;
+
+/// Length of the last record of a short journal: 12 bytes of header, its kind, and the number of steps.
+const END_RECORD_BYTES: usize = 14;
+
 fn empty_dir(name: &str) -> PathBuf {
     let dir = PathBuf::from(env!("CARGO_TARGET_TMPDIR"))
         .join("journal")
@@ -63,7 +69,7 @@ fn records(path: &Path) -> Vec<Record> {
     std::iter::from_fn(|| reader.next_record().unwrap()).collect()
 }
 
-/// Returns one input of each kind. The first ones make n1 the leader.
+/// Returns inputs of many kinds. The first ones make n1 the leader.
 fn inputs() -> Vec<Input> {
     let message = |body| Input::Receive {
         from: ServerId(2),
@@ -139,6 +145,7 @@ fn drive(observer: Option<Box<dyn Observer>>) -> Vec<(Time, Input, StepDigest)> 
     steps
 }
 
+/// Records a run of a replica, and compares the journal with the steps that [`drive`] has computed independently.
 #[test]
 fn inputs_and_outcomes_are_read_back() {
     let dir = empty_dir("round-trip");
@@ -147,10 +154,12 @@ fn inputs_and_outcomes_are_read_back() {
     let steps = drive(Some(Box::new(recorder)));
     journal.close().unwrap();
 
+    // The first record has the configuration, the empty disk, and the first reading of the test's clock, which is 100.
     let records = records(&dir.join("n1-1.journal"));
     let Record::CoreStart(start) = &records[0] else {
         panic!("{:?}", records[0])
     };
+    // The recorder also uses `CoreConfig::of`, so spell out the voters to test them independently.
     let expected_config = CoreConfig {
         initial_voters: Voters::new([N1, ServerId(2)]),
         ..CoreConfig::of(&config(), DiskIo::Parallel)
@@ -161,6 +170,7 @@ fn inputs_and_outcomes_are_read_back() {
     );
     assert_eq!(start.config.config(N1).unwrap(), config());
 
+    // Every step is there with its time, its input and its outcome, and the last record counts the steps.
     assert_eq!(
         records.last(),
         Some(&Record::End {
@@ -173,6 +183,8 @@ fn inputs_and_outcomes_are_read_back() {
     });
     assert_eq!(read.collect::<Vec<_>>(), steps);
 
+    // The journal also notes when the host takes an output. Each write that the disk has confirmed came from an output,
+    // so there are at least as many outputs. The bound of 4 keeps this comparison from passing on a run without writes.
     let outputs = records
         .iter()
         .filter(|record| **record == Record::Output)
@@ -314,6 +326,8 @@ fn journals_share_one_monotonic_clock() {
     assert!(times[0] > 0 && times[0] <= times[1], "{times:?}");
 }
 
+/// Cuts a valid journal at every length, and changes each of its bytes. The reader may return only records from the
+/// beginning of the original, and must notice every changed byte.
 #[test]
 fn a_truncated_or_damaged_journal_is_read_up_to_that_point() {
     let dir = empty_dir("damage");
@@ -324,7 +338,9 @@ fn a_truncated_or_damaged_journal_is_read_up_to_that_point() {
     let all = records(&path);
     let bytes = fs::read(&path).unwrap();
 
-    let read = |bytes: &[u8]| {
+    // Reads these bytes as a journal. Returns `Err` if the header is rejected. Otherwise returns the records that could
+    // be read, and the error that ended the reading, if any.
+    let read_journal = |bytes: &[u8]| {
         fs::write(&path, bytes).unwrap();
         let mut reader = Reader::open(&path)?;
         let mut read = Vec::new();
@@ -337,10 +353,11 @@ fn a_truncated_or_damaged_journal_is_read_up_to_that_point() {
         }
     };
 
+    // A cut between two records is no error, because a killed process leaves such a journal.
     for len in 0..bytes.len() {
-        match read(&bytes[..len]) {
+        match read_journal(&bytes[..len]) {
             Err(ReadError::Empty(_)) => assert_eq!(len, 0),
-            Err(ReadError::Cut { .. }) => assert!(len < 72),
+            Err(ReadError::Cut { .. }) => assert!(len < HEADER_BYTES),
             Ok((read, None | Some(ReadError::Cut { .. }))) => {
                 assert!(
                     read.len() < all.len() && all.starts_with(&read),
@@ -351,24 +368,32 @@ fn a_truncated_or_damaged_journal_is_read_up_to_that_point() {
         }
     }
 
+    // A changed byte makes the header or its record invalid.
     for at in 0..bytes.len() {
         let mut changed = bytes.clone();
         changed[at] ^= 0x41;
-        match read(&changed) {
-            Err(ReadError::Damaged { .. } | ReadError::OtherFormat { .. }) => assert!(at < 72),
+        match read_journal(&changed) {
+            Err(ReadError::Damaged { .. } | ReadError::OtherFormat { .. }) => {
+                assert!(at < HEADER_BYTES);
+            }
             Ok((read, Some(ReadError::Damaged { .. }))) => {
-                assert!(at >= 72 && all.starts_with(&read));
+                assert!(at >= HEADER_BYTES && all.starts_with(&read));
             }
             other => panic!("byte {at}: {other:?}"),
         }
     }
 
-    let longer = [&bytes[..], &bytes[bytes.len() - 14..]].concat();
+    // A second copy of the last record is damage too.
+    let longer = [&bytes[..], &bytes[bytes.len() - END_RECORD_BYTES..]].concat();
     assert!(
-        matches!(read(&longer), Ok((_, Some(ReadError::Damaged { .. })))),
+        matches!(
+            read_journal(&longer),
+            Ok((_, Some(ReadError::Damaged { .. })))
+        ),
         "a record after the end"
     );
 
+    // In the intact journal, skipping records finds as many as reading them does.
     fs::write(&path, &bytes).unwrap();
     let mut reader = Reader::open(&path).unwrap();
     let kinds: Vec<Kind> = std::iter::from_fn(|| reader.skip_record().unwrap()).collect();

@@ -388,20 +388,27 @@ proptest! {
 
 /// A client chooses a value that consists of valid record headers, one for each position at which it may be stored.
 /// Then a crash tears the record.
+///
+/// Recovery refuses a log in which a valid header follows an incomplete record, because that record must have been
+/// synced. So if it took a part of the value for a header, a client could keep the server from restarting.
 #[test]
 fn a_value_that_imitates_record_headers_does_not_make_a_torn_write_look_like_damage() {
+    // Headers lie at multiples of 16 bytes. Shifting the value tries every alignment.
     for shift in 0..16 {
         let disk = MemoryDisk::default();
         let mut wal = open(&disk).unwrap().wal;
         wal.write(&[log(1, 0, &[0])]).unwrap();
 
-        // Build a value out of headers that would be valid at the offsets of the next record.
+        // The next record will start at the first free 16-byte block after the segment's header of 128 bytes.
         let name = disk.names().unwrap().remove(0);
         let segment = disk.read(&name, u64::MAX).unwrap();
         let start = (128..)
             .step_by(16)
             .find(|at| segment[*at..][..16] == [FREE; 16])
             .unwrap();
+
+        // Forge a header for each of the blocks after `start`, as `frame.rs` encodes it: a payload length of 1, and a
+        // checksum of the segment's header, the block's offset and the first two fields.
         let seed = crc32c::crc32c(&segment[16..128]);
         let mut value = vec![7; shift];
         for at in (start + 16..start + 1600).step_by(16) {
@@ -425,7 +432,8 @@ fn a_value_that_imitates_record_headers_does_not_make_a_torn_write_look_like_dam
         }])
         .unwrap();
 
-        // Tear that record, by leaving out its first or its second sector.
+        // Tear that record, by leaving out its first or its second sector of 512 bytes. The log must still open, and
+        // must drop only the torn entry 2.
         for missing in [start / 512, start / 512 + 1] {
             let from = start.max(missing * 512);
             let torn =

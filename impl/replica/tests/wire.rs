@@ -152,7 +152,7 @@ fn body() -> impl Strategy<Value = Body> {
             }
         }),
         index().prop_map(|at| Body::Removed {
-            at: raftlab_core::LogId::new(raftlab_core::Term(1), at)
+            at: LogId::new(Term(1), at)
         }),
         Just(Body::TimeoutNow),
         Just(Body::NewerTerm),
@@ -228,6 +228,7 @@ proptest! {
     }
 }
 
+/// Spoils a valid datagram from n1 to n2 in one way for each reason for which the decoder drops datagrams.
 #[test]
 fn every_reason_for_dropping_occurs() {
     let hello = Message {
@@ -240,9 +241,12 @@ fn every_reason_for_dropping_occurs() {
         bytes[at] ^= 1;
         bytes
     };
+    // This datagram has a surplus byte after its content, and a valid authentication tag in its last 16 bytes.
     let longer = sealed([&good[..good.len() - 16], &[0]].concat());
-    let own = encoded(&codec(N2, KEY), &hello);
+    let to_itself = encoded(&codec(N2, KEY), &hello);
 
+    // A datagram has its magic bytes at offset 0, the version at 4, the cluster at 8 and the receiver at 32. From 40
+    // on, only the tag protects it.
     let dropped = [
         (good[..39].to_vec(), Dropped::Short),
         (changed(0), Dropped::NotOurs),
@@ -250,15 +254,17 @@ fn every_reason_for_dropping_occurs() {
         (changed(32), Dropped::OtherReceiver),
         (changed(4), Dropped::OtherVersion),
         (changed(40), Dropped::WrongSeal),
-        (own, Dropped::OwnName),
+        (to_itself, Dropped::OwnName),
         (longer, Dropped::Malformed),
     ];
     for (bytes, reason) in &dropped {
         assert_eq!(decode(&codec(N2, KEY), bytes), Err(*reason));
     }
+    // The first 40 bytes are complete, but there is no room for a tag.
     assert_eq!(decode(&codec(N2, KEY), &good[..55]), Err(Dropped::Short));
 
-    // The remaining reasons depend on earlier datagrams.
+    // The remaining reasons depend on earlier datagrams, so the decoder cannot give them. Both lists together must have
+    // every reason, so that a new reason needs a case here. Each reason must also have a name of its own.
     let later = [
         Dropped::Replayed,
         Dropped::OtherIncarnation,

@@ -220,9 +220,11 @@ impl App {
         // Turn every reply that reports a failure into an error response. The last arm passes on all other replies.
         let (code, message) = match outcome {
             Ok(Reply::NotLeader(leader)) => return Err(self.not_leader(leader)),
-            // During a leadership transfer, redirect the client to the successor.
+            // During a leadership transfer, redirect the client to the successor. If the client has asked for a
+            // transfer itself, this reply is its result, and is passed on.
             Ok(Reply::Transferring(to)) if !is_transfer => return Err(self.not_leader(Some(to))),
-            // Clients retry a request that was answered with `Busy`.
+            // A new leader refuses membership changes until it has committed an entry of its term. That passes by
+            // itself, so answer with `Busy`, which clients retry.
             Ok(Reply::Refused(reason)) if self.ends_with_first_commit(reason) => {
                 (Code::Busy, reason.to_string())
             }

@@ -232,9 +232,12 @@ impl Process {
         let key = read_key(&options)?;
 
         // Recover the log, and check that the flags fit what earlier starts have left.
-        let fired = Arc::new(FaultCounters::default());
+        let fault_counters = Arc::new(FaultCounters::default());
         let is_stopping = Arc::new(AtomicBool::new(false));
-        let OpenedDisk { directory, profile } = open_disk(&options, &fired, &is_stopping)?;
+        let OpenedDisk {
+            directory,
+            profile: disk_fault,
+        } = open_disk(&options, &fault_counters, &is_stopping)?;
         let identity = Identity {
             cluster: cluster_id(&options.token),
             server,
@@ -245,6 +248,8 @@ impl Process {
             durable,
             recovery,
         } = Wal::open(directory, identity, segment_bytes)?;
+        // For a leader's lease, a server promises not to vote for some time. That promise survives a restart, so warn
+        // if it is longer than the current flags ask for.
         warn_of_promise(durable.promise, &options.config);
         initial_members::check(
             &options.data_dir,
@@ -252,20 +257,25 @@ impl Process {
             options.allow_other_members,
         )?;
 
-        // Begin a new incarnation. Its number must be on disk before the first datagram leaves.
+        // Each start of a server is a new incarnation, whose number must be on disk before the first datagram leaves.
+        // The amnesia guard detects if this server or a peer has lost writes that it had synced.
         let socket = open_socket(listen).map_err(cannot_listen)?;
         let incarnation = incarnation::next(&options.data_dir)?;
         let peers = options.peers.names().collect();
-        let amnesia = AmnesiaGuard::start(&mut wal, incarnation, peers, options.settings.timing)?
-            .with_initial_members(options.config.initial_membership());
+        let amnesia_guard =
+            AmnesiaGuard::start(&mut wal, incarnation, peers, options.settings.timing)?
+                .with_initial_members(options.config.initial_membership());
 
-        // Start the core, from the log and its snapshot.
+        // With `--record`, an observer writes all inputs of the core to a journal, from which they can be replayed.
         let (journal, observer) = match &options.record {
             Some(dir) => Some(open_journal(dir, identity)?),
             None => None,
         }
         .unzip();
-        let founding_id = amnesia.new_founding_id(RandomState::new().hash_one(incarnation));
+
+        // Start the core, from the log and its snapshot. If this server becomes the first leader, it proposes the
+        // random founding id, which tells this cluster from any other with the same flags.
+        let founding_id = amnesia_guard.new_founding_id(RandomState::new().hash_one(incarnation));
         let replica = recover_replica(&options, wal.disk(), durable, observer)?
             .with_founding_id(founding_id)
             .with_quota(options.quota);
@@ -273,10 +283,10 @@ impl Process {
         // Assemble the state that the threads share, and start the threads.
         let shared = Shared::new(
             Status::of(&replica),
-            Endpoint::new(&replica, amnesia, options.address.clone()),
+            Endpoint::new(&replica, amnesia_guard, options.address.clone()),
             options.settings.seed,
-            fired,
-            profile,
+            fault_counters,
+            disk_fault,
             is_stopping,
         );
         let codec = Codec::new(identity.cluster, server, incarnation, key.clone());
@@ -292,7 +302,8 @@ impl Process {
         Process::start_threads(options, parts).map_err(cannot_listen)
     }
 
-    /// Greets the listed servers, and starts the threads.
+    /// Announces this start to the peers, and starts the core thread and its helpers. The other threads send to the
+    /// core thread through clones of `inputs`, and the core thread receives from `inbox`.
     fn start_threads(options: Options, parts: Parts) -> io::Result<Process> {
         let Parts {
             replica,
@@ -317,11 +328,14 @@ impl Process {
         // Injected disk faults apply only to the log, so snapshots use the disk without them.
         let snapshot_disk = log.wal.disk().without_faults();
 
-        // If writes never wait for a disk, other threads would only cost time: a hand-over takes longer than a write.
-        // Fault injection needs the other threads, because it delays messages and disk writes.
-        let is_single_threaded = !options.chaos && !log.wal.disk().sync_takes_time();
-        let disk = if is_single_threaded || options.settings.disk_io == DiskIo::Inline {
-            Disk::OwnThread(Box::new(log))
+        // If writes never wait for a disk, the core thread writes and receives by itself, because waking up another
+        // thread would take longer than the work. Fault injection needs the I/O threads, because it delays messages and
+        // writes.
+        let skips_io_threads = !options.chaos && !log.wal.disk().sync_takes_time();
+
+        // Either the core thread writes the log itself, or a disk thread does.
+        let disk = if skips_io_threads || options.settings.disk_io == DiskIo::Inline {
+            Disk::Inline(Box::new(log))
         } else {
             let (sender, batches) = sync_channel(1);
             let core = inputs.clone();
@@ -334,7 +348,9 @@ impl Process {
 
         // Either the core thread polls the socket itself, or a separate thread passes it the messages.
         let mut listener = Listener::new(Arc::clone(&port));
-        if is_single_threaded {
+        if skips_io_threads {
+            // Only the returned `inputs` can wake up the core thread from its poll. Replacing the old one is safe: on
+            // this path, no thread has been started with a clone of it.
             (inputs, inbox) = inbox.listen(inputs, listener)?;
         } else {
             let core = inputs.clone();
@@ -641,8 +657,10 @@ impl Handle {
         self.apply_fault(request)
     }
 
-    /// Injects a fault. The caller must have checked that the request is authorized. Faults of the clock and the timers
-    /// go through the core thread.
+    /// Injects a fault. The caller must have checked that the request is authorized.
+    ///
+    /// Faults of the links and the disk are settings in the shared state: `links` and `profile`. Pauses, and faults of
+    /// the clock and the timers, are inputs for the core thread.
     fn apply_fault(&self, request: &ChaosRequest) -> Result<(), ChaosError> {
         match request {
             ChaosRequest::Link { link, .. } if !link.is_valid() => return Err(ChaosError::Link),
@@ -674,6 +692,7 @@ impl Handle {
                 return Err(ChaosError::NoTimer);
             }
             ChaosRequest::Timeout => self.send_input(Input::ElectionTimeout)?,
+            // Deliver or drop one of the messages to `peer` that a link fault holds back. `place` says which one.
             ChaosRequest::Message { peer, place, drop } => {
                 self.release_message(server_name(peer)?, *place, *drop)?;
             }

@@ -105,10 +105,14 @@ fn run(flags: &Flags) -> Result<(), Failure> {
     let mut options = flags.options()?;
     let cluster = cluster_id(&options.token);
     let server = options.config.id();
+
+    // Notes in the data directory remember where the peers were last seen, so that a restart finds those that have
+    // moved.
     let notes = Notes::new(&options);
     options.peers = notes.listed_at_latest_addresses();
 
-    // Install the signal handlers before starting the server, because the start may hang on a stalled disk.
+    // Install the signal handlers before starting the server, because the start may hang on a stalled disk. The
+    // handlers find the server in this cell once it runs.
     let server_cell = stop_when_asked(server, flags.until_stdin_closes)
         .map_err(io_failure("cannot handle signals"))?;
     let process = Process::start(options)?;

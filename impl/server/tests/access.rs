@@ -116,6 +116,7 @@ pub struct Network {
 }
 
 impl Network {
+    /// Starts a relay for each server: a thread with a socket that forwards datagrams to that server.
     pub fn new(servers: &[SocketAddr]) -> Network {
         let (last, is_stopping) = Default::default();
         let mut network = Network {
@@ -134,28 +135,7 @@ impl Network {
             let last = Arc::clone(&network.last);
             let is_stopping = Arc::clone(&network.is_stopping);
             network.threads.push(thread::spawn(move || {
-                let (mut bytes, mut held) = (vec![0; 65_536], None);
-                while !is_stopping.load(Ordering::Relaxed) {
-                    let arrived = socket
-                        .recv(&mut bytes)
-                        .ok()
-                        .filter(|len| *len <= PACKET_BYTES - PACKET_HEADER_BYTES)
-                        .map(|len| bytes[..len].to_vec());
-                    if let Some(datagram) = &arrived {
-                        let from = Codec::sender(datagram).unwrap();
-                        let mut last = last.lock().unwrap();
-                        let recorded = last.entry((from, at)).or_default();
-                        recorded.push_front(datagram.clone());
-                        recorded.truncate(RECORDED);
-                    }
-
-                    // Hold a datagram back until the next one has overtaken it, or the read times out.
-                    let is_first = held.is_none() && arrived.is_some();
-                    for datagram in arrived.iter().filter(|_| !is_first).chain(&held) {
-                        let _ = socket.send_to(datagram, server);
-                    }
-                    held = arrived.filter(|_| is_first);
-                }
+                relay(&socket, at, server, &last, &is_stopping);
             }));
         }
         network
@@ -186,6 +166,42 @@ impl Network {
     }
 }
 
+/// Forwards the datagrams that arrive at `socket` to the server with the index `at`, and records the latest in `last`.
+fn relay(
+    socket: &UdpSocket,
+    at: usize,
+    server: SocketAddr,
+    last: &Mutex<Datagrams>,
+    is_stopping: &AtomicBool,
+) {
+    let mut bytes = vec![0; 65_536];
+    let mut held: Option<Vec<u8>> = None;
+    while !is_stopping.load(Ordering::Relaxed) {
+        // Nothing arrives if the read times out, or the datagram does not fit into the smallest packet.
+        let arrived = socket
+            .recv(&mut bytes)
+            .ok()
+            .filter(|len| *len <= PACKET_BYTES - PACKET_HEADER_BYTES)
+            .map(|len| bytes[..len].to_vec());
+        if let Some(datagram) = &arrived {
+            let from = Codec::sender(datagram).unwrap();
+            let mut last = last.lock().unwrap();
+            let recorded = last.entry((from, at)).or_default();
+            recorded.push_front(datagram.clone());
+            recorded.truncate(RECORDED);
+        }
+
+        // Hold a datagram back until the next one has overtaken it, or nothing arrives.
+        if let Some(overtaken) = held.take() {
+            for datagram in arrived.iter().chain([&overtaken]) {
+                let _ = socket.send_to(datagram, server);
+            }
+        } else {
+            held = arrived;
+        }
+    }
+}
+
 impl Drop for Network {
     fn drop(&mut self) {
         self.is_stopping.store(true, Ordering::Relaxed);
@@ -195,8 +211,11 @@ impl Drop for Network {
     }
 }
 
+/// An attacker repeats the last datagrams of a dead leader. If the followers accepted them, their election timers would
+/// never fire.
 #[test]
 fn replayed_heartbeats_do_not_prevent_an_election() {
+    // The network records datagrams, and reorders them. Reordering alone must not count as a replay.
     let mut cluster = Cluster::stopped("replayed", &[]);
     let network = Network::new(&cluster.peers);
     (0..3).for_each(|at| network.start(&mut cluster, at));
@@ -208,26 +227,31 @@ fn replayed_heartbeats_do_not_prevent_an_election() {
             "datagrams out of order are accepted"
         );
     }
+
+    // Kill the leader, and take the last datagrams that it sent to each follower.
     let leader = cluster.wait_for_leader();
     let followers = [(leader + 1) % 3, (leader + 2) % 3];
     cluster.kill(leader);
     let heartbeats = followers.map(|follower| network.last(leader, follower));
     let attacker = UdpSocket::bind("127.0.0.1:0").unwrap();
-    let replay = |cluster: &Cluster, at: usize| {
-        for datagram in &heartbeats[at] {
+    let replay = |cluster: &Cluster, position: usize| {
+        for datagram in &heartbeats[position] {
             attacker
-                .send_to(datagram, cluster.peers[followers[at]])
+                .send_to(datagram, cluster.peers[followers[position]])
                 .unwrap();
         }
     };
+
+    // The followers drop the replayed datagrams, and elect one of themselves.
     let next = wait_for("an election", || {
-        (0..2).for_each(|at| replay(&cluster, at));
+        (0..2).for_each(|position| replay(&cluster, position));
         cluster.leader()
     });
     assert!(followers.contains(&next));
     wait_until_dropped(&cluster, followers[0], "replayed");
 
-    // A restarted server has forgotten which datagrams arrived before.
+    // A restarted server has forgotten which datagrams arrived before. It still refuses the replay, because the
+    // datagrams name its previous incarnation. So it learns of no leader.
     for follower in followers {
         cluster.kill(follower);
     }

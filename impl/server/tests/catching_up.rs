@@ -135,12 +135,15 @@ fn a_forced_removal_needs_the_token_for_faults() {
 
 #[test]
 fn servers_write_their_damaged_snapshots_again() {
+    // Two servers take a snapshot every ten entries, while the third has not started yet.
     let mut cluster = Cluster::stopped("rot", &["--snapshot-count", "10"]);
     (0..2).for_each(|at| cluster.start_one(at));
     for key in 0..45 {
         put(&cluster, key);
     }
 
+    // Overwrite three bytes in the final snapshot of each. The file is named after `base`, the last index that it
+    // covers. It is final when all keys are applied, and fewer than ten entries follow it.
     let mut damaged = Vec::new();
     for at in 0..2 {
         let snapshot = wait_for("the last snapshot", || {
@@ -160,6 +163,7 @@ fn servers_write_their_damaged_snapshots_again() {
         damaged.push(snapshot.path());
     }
 
+    // The third server needs a snapshot to catch up, and gets all keys despite the damage.
     cluster.start_one(2);
     let has_all_keys = |cluster: &Cluster, at| {
         wait_for("all keys", || {
@@ -168,7 +172,8 @@ fn servers_write_their_damaged_snapshots_again() {
     };
     has_all_keys(&cluster, 2);
 
-    // No server stops before both are repaired: an election appends an entry, which can make a new snapshot due anyway.
+    // Wait for both repairs before stopping a server. A stop can cause an election, whose entry can make a new snapshot
+    // due at the other server, which would then never notice the damage.
     for (at, path) in damaged.iter().enumerate() {
         cluster.wait_for_log(at, "found its snapshot damaged");
         wait_for("the repair", || {
@@ -177,6 +182,7 @@ fn servers_write_their_damaged_snapshots_again() {
         });
     }
 
+    // Both servers can restart from their repaired snapshots.
     for at in 0..2 {
         assert_eq!(cluster.terminate(at), Some(0));
         cluster.start_one(at);

@@ -27,8 +27,10 @@ async fn start(router: Router) -> (SocketAddr, oneshot::Sender<()>, JoinHandle<(
     (address, stop, serving)
 }
 
+/// When the server stops, it closes an idle connection at once, but finishes a request that it is handling.
 #[tokio::test]
 async fn idle_clients_are_closed_and_slow_responses_are_not() {
+    // The handler reports that it has started, and then waits until the test lets it resume.
     let started = Arc::new(Notify::new());
     let resume = Arc::new(Notify::new());
     let handler_started = Arc::clone(&started);
@@ -39,6 +41,8 @@ async fn idle_clients_are_closed_and_slow_responses_are_not() {
         "answer"
     };
     let (address, stop, serving) = start(Router::new().route("/", get(answer))).await;
+
+    // One client sends nothing. The other sends a request, which gets stuck in the handler.
     let mut idle = TcpStream::connect(address).await.unwrap();
     let mut active = TcpStream::connect(address).await.unwrap();
     active
@@ -47,13 +51,15 @@ async fn idle_clients_are_closed_and_slow_responses_are_not() {
         .unwrap();
     started.notified().await;
 
-    // The server looks for idle clients every second. This one has time until its timeout.
+    // The server looks for idle clients every second, but leaves this one open, because its timeout has not passed.
     let mut text = [0; 256];
     assert!(
         timeout(Duration::from_millis(1200), idle.read(&mut text))
             .await
             .is_err()
     );
+
+    // Stop the server. The idle client reads the end of its stream, and the other one still gets its response.
     drop(stop);
     assert_eq!(idle.read(&mut text).await.unwrap(), 0);
     resume.notify_one();

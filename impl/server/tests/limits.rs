@@ -24,6 +24,7 @@ struct LimitedServer {
 impl LimitedServer {
     /// Starts a server that has room for this number of connections.
     fn start(name: &str, connections: u32) -> LimitedServer {
+        // These tests run one at a time, because together they would open too many files.
         let turn = TURN.lock();
         let dir = fresh_dir(name);
         let peer = free_udp();

@@ -40,13 +40,18 @@ fn put(cluster: &Cluster, value: &str) {
     }
 }
 
+/// If n2 returned empty and voted for n3, which lacks an acknowledged write, that write would be lost.
 #[test]
 fn an_empty_server_elects_no_leader_and_is_replaced() {
     let mut cluster = Cluster::start("emptied", &[]);
     put(&cluster, "old");
-    // n3 has been the leader, or has exchanged only greetings with n2.
+
+    // Stop n3 (at position 2), so that only n1 and n2 get the second write. n3 knows that n2 has had a log, even if
+    // both were followers, because all servers tell each other of their synced writes.
     assert_eq!(cluster.terminate(2), Some(0));
     put(&cluster, "acknowledged");
+
+    // n1 goes down, and n2 returns with an empty directory. n3 proves to n2 that it has lost data, so n2 exits.
     cluster.kill(0);
     cluster.kill(1);
     fs::remove_dir_all(cluster.data_dir(1)).unwrap();
@@ -65,13 +70,15 @@ fn an_empty_server_elects_no_leader_and_is_replaced() {
         "its second start is no better"
     );
 
+    // When n1 is back, the cluster still has the write.
     cluster.start_one(0);
     assert_eq!(
         cluster.request("/v1/kv", r#"{"op":"get","key":"x"}"#)["value"],
         "acknowledged"
     );
+
+    // Replace n2 as the error advises: remove it, and add an empty server under a new name, at the same addresses.
     cluster.request("/v1/members", r#"{"op":"remove","server":"n2"}"#);
-    // The replacement runs on the same machine.
     let peer = cluster.peers[1];
     let http = cluster.http[1];
     cluster.peers.push(peer);
@@ -144,20 +151,24 @@ fn a_server_that_has_not_joined_may_start_anew() {
     cluster.request("/v1/members", r#"{"op":"promote","server":"n4"}"#);
 }
 
+/// The first leader of a cluster puts a random founding id into the log. Here n3 has a log from an earlier cluster,
+/// whose entry with that id it never applied. The indexes and terms match those of the new cluster, so Raft's
+/// consistency check cannot tell the logs apart. n3 must notice the other id, and exit.
 #[test]
 fn a_log_of_a_cluster_that_ended_during_its_founding_does_not_join_a_new_one() {
     let mut cluster = Cluster::stopped("leftover", &[]);
     cluster.start_one(0);
     cluster.start_one(1);
 
-    // Both servers must know their founding id when they restart. Otherwise n3 may apply its own first, and then the two
-    // sides only ignore each other. They learn the id with the first write, and save it with the second at the latest.
+    // n1 and n2 learn the founding id with the first write, and save it with the second at the latest. They must know
+    // it when they restart: otherwise n3 may apply its own id first, and would then ignore them instead of exiting.
     put(&cluster, "first");
     put(&cluster, "new");
     cluster.kill(0);
     cluster.kill(1);
 
-    // The entries of n3 have the same indexes and terms as those of n1, but another founding id.
+    // Forge the log of n3: read the entries of n1, replace the first command, which has the founding id, and write them
+    // to the directory of n3.
     let log_of_n1 = Directory::open(cluster.data_dir(0).join("log")).unwrap();
     let inspected = wal::inspect(&log_of_n1, &mut |_| {}).unwrap().unwrap();
     drop(log_of_n1);
@@ -192,6 +203,7 @@ fn a_log_of_a_cluster_that_ended_during_its_founding_does_not_join_a_new_one() {
     .unwrap();
     drop(wal);
 
+    // n3 exits, and the other two keep their data.
     for at in 0..3 {
         cluster.start_one(at);
     }

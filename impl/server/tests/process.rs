@@ -31,7 +31,8 @@ struct Cluster {
     snapshot_entries: u64,
 }
 
-fn options(id: u64, peers: &Peers, dir: &Path, disk_io: DiskIo, incarnation: u64) -> Options {
+/// Returns the options of the server `id`. Its election timeouts are drawn from `id` and `seed`.
+fn options(id: u64, peers: &Peers, dir: &Path, disk_io: DiskIo, seed: u64) -> Options {
     let features = Features {
         pre_vote: true,
         check_quorum: true,
@@ -53,7 +54,7 @@ fn options(id: u64, peers: &Peers, dir: &Path, disk_io: DiskIo, incarnation: u64
         key_file: dir.join("key"),
         settings: Settings {
             timing: Timing::new(Span(30_000), Span(300_000)).unwrap(),
-            seed: id * 1000 + incarnation,
+            seed: id * 1000 + seed,
             disk_io,
             compaction: None,
         },
@@ -65,22 +66,22 @@ fn options(id: u64, peers: &Peers, dir: &Path, disk_io: DiskIo, incarnation: u64
     }
 }
 
+/// Returns addresses for this number of servers, from n1 on.
+fn peers_on_free_ports(count: u64) -> Peers {
+    let mut peers = Peers::default();
+    for id in 1..=count {
+        let peer = crate::support::free_udp().into();
+        peers.insert(ServerId(id), Address { peer, http: None });
+    }
+    peers
+}
+
 impl Cluster {
     fn start(parent: &Path, name: &str, disk_io: DiskIo, snapshot_entries: u64) -> Cluster {
         let dir = parent.join(format!("raftlab-process-{name}-{}", std::process::id()));
-        let mut peers = Peers::default();
-        for id in 1..=3 {
-            peers.insert(
-                ServerId(id),
-                Address {
-                    peer: crate::support::free_udp().into(),
-                    http: None,
-                },
-            );
-        }
         let mut cluster = Cluster {
             dir,
-            peers,
+            peers: peers_on_free_ports(3),
             running: vec![None, None, None],
             disk_io,
             snapshot_entries,
@@ -89,8 +90,8 @@ impl Cluster {
         cluster
     }
 
-    fn start_one(&mut self, id: u64, incarnation: u64) {
-        let mut options = options(id, &self.peers, &self.dir, self.disk_io, incarnation);
+    fn start_one(&mut self, id: u64, seed: u64) {
+        let mut options = options(id, &self.peers, &self.dir, self.disk_io, seed);
         options.settings.compaction = Some(Compaction::Entries(self.snapshot_entries));
         self.running[usize::try_from(id).unwrap() - 1] = Some(Process::start(options).unwrap());
     }
@@ -184,6 +185,8 @@ fn put(session: SessionId, sequence: u64) -> replica::Request {
     })
 }
 
+/// Writes the numbers 1 to 200 to one key, and restarts the leader twice on the way. Checks that every write succeeds,
+/// that the last value stays, and that logs were compacted. The cluster has its directory in `parent`.
 fn count_through_restarts(parent: &Path, disk_io: DiskIo, name: &str) {
     let mut cluster = Cluster::start(parent, name, disk_io, 50);
     let Reply::Done(_, Applied::Opened(session)) =
@@ -198,6 +201,8 @@ fn count_through_restarts(parent: &Path, disk_io: DiskIo, name: &str) {
             matches!(done, Reply::Done(_, Applied::Done { .. })),
             "{done:?}"
         );
+
+        // The read succeeds only when the other two servers have elected a new leader. `count` serves as a new seed.
         if count % 70 == 0 {
             let leader = cluster.leader().unwrap_or(1);
             cluster.stop_one(leader);
@@ -242,35 +247,35 @@ fn a_counter_survives_restarts_with_a_log_in_memory() {
 #[test]
 fn a_failed_start_reports_the_reason() {
     let dir = std::env::temp_dir().join(format!("raftlab-process-bad-{}", std::process::id()));
-    let mut peers = Peers::default();
-    peers.insert(
-        ServerId(1),
-        Address {
-            peer: crate::support::free_udp().into(),
-            http: None,
-        },
-    );
-    let start = |options| Process::start(options).map(drop).unwrap_err();
+    let peers = peers_on_free_ports(1);
 
+    // Starts a server, which must fail, and returns the error.
+    let start_error = |options| Process::start(options).map(drop).unwrap_err();
+
+    // While n1 runs, a second n1 can use neither its directory nor its port.
     let process = Process::start(options(1, &peers, &dir, DiskIo::Parallel, 1)).unwrap();
-    let taken = start(options(1, &peers, &dir, DiskIo::Parallel, 2)).to_string();
-    wording(&taken);
-    let elsewhere = start(options(1, &peers, &dir.join("other"), DiskIo::Parallel, 2)).to_string();
-    wording(&elsewhere);
+    let directory_in_use = start_error(options(1, &peers, &dir, DiskIo::Parallel, 2)).to_string();
+    wording(&directory_in_use);
+    let port_in_use =
+        start_error(options(1, &peers, &dir.join("other"), DiskIo::Parallel, 2)).to_string();
+    wording(&port_in_use);
 
+    // A missing key is created only at the first start of a server that listens on loopback. This one listens on all
+    // interfaces.
     let everywhere = "0.0.0.0:7001".parse().unwrap();
-    let open = Options {
+    let exposed = Options {
         listen_peer: everywhere,
         ..options(1, &peers, &dir.join("new"), DiskIo::Parallel, 2)
     };
     assert!(
-        matches!(start(open), StartError::Key(KeyError::Missing(_))),
+        matches!(start_error(exposed), StartError::Key(KeyError::Missing(_))),
         "other servers would not get a new key"
     );
 
+    // This server has started before, and has lost its key since.
     process.stop().unwrap();
     std::fs::remove_file(dir.join("key")).unwrap();
-    let keyless = start(options(1, &peers, &dir, DiskIo::Parallel, 2));
+    let keyless = start_error(options(1, &peers, &dir, DiskIo::Parallel, 2));
     assert!(
         matches!(keyless, StartError::Key(KeyError::Missing(_))),
         "other servers use the old key: {keyless}"
@@ -278,23 +283,20 @@ fn a_failed_start_reports_the_reason() {
     std::fs::remove_dir_all(dir).unwrap();
 }
 
+/// Each start of a server gets a higher incarnation number. The number comes from the clock, unless the one that the
+/// last start has saved in a file is ahead of it.
 #[test]
 fn incarnations_grow_even_if_the_clock_goes_back() {
     let dir = std::env::temp_dir().join(format!(
         "raftlab-process-incarnation-{}",
         std::process::id()
     ));
-    let mut peers = Peers::default();
-    peers.insert(
-        ServerId(1),
-        Address {
-            peer: crate::support::free_udp().into(),
-            http: None,
-        },
-    );
+    let peers = peers_on_free_ports(1);
     let file = dir.join("1/incarnation");
     let start = || Process::start(options(1, &peers, &dir, DiskIo::Parallel, 1));
-    let next = || {
+
+    // Starts and stops the server, and returns the number that it has saved.
+    let next_incarnation = || {
         start().unwrap().stop().unwrap();
         std::fs::read_to_string(&file)
             .unwrap()
@@ -303,47 +305,41 @@ fn incarnations_grow_even_if_the_clock_goes_back() {
             .unwrap()
     };
 
-    let first = next();
-    assert!(next() > first);
+    let first = next_incarnation();
+    assert!(next_incarnation() > first);
 
     // The clock was ahead at the last start.
     std::fs::write(&file, format!("{}\n", u64::MAX / 2)).unwrap();
-    assert_eq!(next(), u64::MAX / 2 + 1);
-    assert_eq!(next(), u64::MAX / 2 + 2);
+    assert_eq!(next_incarnation(), u64::MAX / 2 + 1);
+    assert_eq!(next_incarnation(), u64::MAX / 2 + 2);
 
+    // A damaged file prevents the start, but a missing one does not.
     std::fs::write(&file, "x").unwrap();
     wording(start().map(drop).unwrap_err());
 
     std::fs::remove_file(&file).unwrap();
     assert!(
-        next() > first,
+        next_incarnation() > first,
         "without the file, the clock gives the number"
     );
     std::fs::remove_dir_all(dir).unwrap();
 }
 
-/// With a log in memory, the core thread sleeps on its socket, and each request must wake it up. Otherwise the reply
-/// takes as long as this thread sleeps: 50 ms.
+/// With a log in memory, the core thread sleeps on its socket for up to 50 ms, and each request must wake it up. So a
+/// reply that takes almost that long points to a lost wake-up.
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs a directory in memory")]
 fn no_wake_up_is_lost() {
     const REQUESTS: u32 = 10_000;
     let dir = Path::new("/dev/shm").join(format!("raftlab-process-wakes-{}", std::process::id()));
-    let address = crate::support::free_udp();
-    let mut peers = Peers::default();
-    peers.insert(
-        ServerId(1),
-        Address {
-            peer: address.into(),
-            http: None,
-        },
-    );
+    let peers = peers_on_free_ports(1);
     let mut options = options(1, &peers, &dir, DiskIo::Parallel, 1);
     // No timer wakes up the thread.
     options.settings.timing = Timing::new(Span(3_600_000_000), Span(36_000_000_000)).unwrap();
+    let address = options.listen_peer;
     let process = Process::start(options).unwrap();
 
-    let read = |handle: &Handle| {
+    let is_read_late = |handle: &Handle| {
         let (sender, receiver) = channel();
         let start = Instant::now();
         let request = replica::Request::GetStale("k".into());
@@ -357,12 +353,13 @@ fn no_wake_up_is_lost() {
         start.elapsed() > Duration::from_millis(40)
     };
 
+    // Two threads send reads, while a third sends datagrams.
     std::thread::scope(|scope| {
         for _ in 0..2 {
             scope.spawn(|| {
                 let mut late = 0;
                 for _ in 0..REQUESTS {
-                    late += u32::from(read(process.handle()));
+                    late += u32::from(is_read_late(process.handle()));
                     // On a busy machine, a few replies are late for other reasons.
                     assert!(late < REQUESTS / 100, "wake-ups are lost");
                 }
@@ -419,14 +416,7 @@ fn the_address_of_an_unknown_server_is_learned_from_its_datagrams() {
 #[test]
 fn waiting_clients_are_released_when_the_server_stops() {
     let dir = std::env::temp_dir().join(format!("raftlab-process-ends-{}", std::process::id()));
-    let mut peers = Peers::default();
-    peers.insert(
-        ServerId(1),
-        Address {
-            peer: crate::support::free_udp().into(),
-            http: None,
-        },
-    );
+    let peers = peers_on_free_ports(1);
     let options = Options {
         chaos: true,
         ..options(1, &peers, &dir, DiskIo::Parallel, 1)
@@ -443,6 +433,7 @@ fn waiting_clients_are_released_when_the_server_stops() {
     };
     wait_until(&|| handle.status().role == Role::Leader);
 
+    // Stall the disk, so that no command can be committed.
     let stall = DiskFault {
         stall: true,
         ..DiskFault::default()
@@ -452,6 +443,7 @@ fn waiting_clients_are_released_when_the_server_stops() {
         .inject_fault(&ChaosRequest::Disk { disk: stall }, Some(&token))
         .unwrap();
 
+    // Send a command, whose client then waits.
     let (sender, receiver) = channel();
     handle
         .ask(replica::Request::Execute(Command::Open), move |reply| {

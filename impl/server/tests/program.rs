@@ -1,5 +1,6 @@
 //! Tests of the program `raftlab-server`: invalid flags, the HTTP API, crashes, and faults.
 
+use std::ffi::OsStr;
 use std::process::Command;
 
 use raftlab_testing::wording;
@@ -8,6 +9,11 @@ use serde_json::{Value, json};
 use crate::support::{
     Cluster, free_tcp, free_udp, fresh_dir, program, run_to_end, wait_for, write_secret,
 };
+
+// The exit codes for wrong flags, for invalid contents of files, and for errors of files or sockets.
+const EXIT_USAGE: i32 = 2;
+const EXIT_DATA: i32 = 65;
+const EXIT_IO: i32 = 74;
 
 /// Returns a command with valid flags for a cluster of one server.
 fn single_server(dir: &std::path::Path) -> Command {
@@ -43,7 +49,7 @@ fn a_key_file_that_others_can_read_is_refused() {
     let dir = fresh_dir("public-key");
     let public = std::env::var("ComSpec").unwrap_or("/bin/sh".into());
     let (code, stderr) = run_to_end(single_server(&dir).args(["--cluster-key-file", &public]));
-    assert_eq!(code, Some(65), "{stderr}");
+    assert_eq!(code, Some(EXIT_DATA), "{stderr}");
     assert!(stderr.contains("other users can access"), "{stderr}");
     std::fs::remove_dir_all(dir).unwrap();
 }
@@ -51,23 +57,30 @@ fn a_key_file_that_others_can_read_is_refused() {
 #[test]
 fn invalid_flags_and_files_are_reported_with_an_exit_code() {
     let dir = fresh_dir("refused");
+
+    // Starts a server with valid flags and `more`. Checks its exit code, and compares its error with the recorded
+    // wording.
     let check_refused = |more: &[&str], exit: i32| {
         let (code, stderr) = run_to_end(single_server(&dir).args(more));
         assert_eq!(code, Some(exit), "{more:?}: {stderr}");
         wording(error(&stderr));
     };
-    check_refused(&["--election-timeout", "50ms"], 2);
-    check_refused(&["--max-clock-drift", "110%"], 2);
-    check_refused(&["--electoin-timeout", "1s"], 2);
+
+    // A timeout below the heartbeat interval, a value out of range, and a misspelled flag.
+    check_refused(&["--election-timeout", "50ms"], EXIT_USAGE);
+    check_refused(&["--max-clock-drift", "110%"], EXIT_USAGE);
+    check_refused(&["--electoin-timeout", "1s"], EXIT_USAGE);
+
+    // The key in the file is too short.
     let key = dir.join("key");
     let key_flag = ["--cluster-key-file", key.to_str().unwrap()];
     write_secret(&key, "short");
-    check_refused(&key_flag, 65);
+    check_refused(&key_flag, EXIT_DATA);
 
-    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let http = taken.local_addr().unwrap().to_string();
+    let http_listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let taken_http = http_listener.local_addr().unwrap().to_string();
     let peer = free_udp().to_string();
-    let command = |name: &str, peer: &str, http: &str, cluster: &str| {
+    let run_server = |name: &str, peer: &str, http: &str, cluster: &str| {
         let mut command = program();
         command
             .args([
@@ -84,28 +97,29 @@ fn invalid_flags_and_files_are_reported_with_an_exit_code() {
             .arg(dir.join("other"));
         run_to_end(&mut command)
     };
+
+    // The port for clients is taken.
     let cluster = format!("n1={peer}");
-    let (code, stderr) = command("n1", &peer, &http, &cluster);
-    assert_eq!(code, Some(74), "{stderr}");
+    let (code, stderr) = run_server("n1", &peer, &taken_http, &cluster);
+    assert_eq!(code, Some(EXIT_IO), "{stderr}");
     wording(error(&stderr));
-    let (code, stderr) = command("n2", &peer, &http, &cluster);
-    assert_eq!(code, Some(74), "the port is checked first: {stderr}");
-    let (code, stderr) = command("n2", &peer, &free_tcp().to_string(), &cluster);
-    assert_eq!(code, Some(2), "{stderr}");
+
+    // n2 is not in `--initial-cluster`. That is reported only if its port is free.
+    let (code, stderr) = run_server("n2", &peer, &taken_http, &cluster);
+    assert_eq!(code, Some(EXIT_IO), "the port is checked first: {stderr}");
+    let (code, stderr) = run_server("n2", &peer, &free_tcp().to_string(), &cluster);
+    assert_eq!(code, Some(EXIT_USAGE), "{stderr}");
     wording(error(&stderr));
-    let taken = std::net::UdpSocket::bind("127.0.0.1:0")
-        .unwrap()
-        .local_addr()
-        .unwrap();
-    let holder = std::net::UdpSocket::bind(taken).unwrap();
-    let (code, stderr) = command(
-        "n1",
-        &taken.to_string(),
-        &free_tcp().to_string(),
-        &format!("n1={}", holder.local_addr().unwrap()),
-    );
-    assert_eq!(code, Some(74), "{stderr}");
+
+    // The port for other servers is taken.
+    let peer_socket = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
+    let taken_peer = peer_socket.local_addr().unwrap().to_string();
+    let cluster = format!("n1={taken_peer}");
+    let (code, stderr) = run_server("n1", &taken_peer, &free_tcp().to_string(), &cluster);
+    assert_eq!(code, Some(EXIT_IO), "{stderr}");
     wording(error(&stderr));
+
+    // A server that other machines can reach does not create a missing key, and serves clients only with `--insecure`.
     let missing = dir.join("missing");
     let everywhere = [
         "--listen-peer",
@@ -118,8 +132,8 @@ fn invalid_flags_and_files_are_reported_with_an_exit_code() {
         &["--cluster-key-file", missing.to_str().unwrap()],
     ]
     .concat();
-    check_refused(&exposed, 74);
-    check_refused(&["--listen-http", "0.0.0.0:9001"], 2);
+    check_refused(&exposed, EXIT_IO);
+    check_refused(&["--listen-http", "0.0.0.0:9001"], EXIT_USAGE);
     std::fs::remove_dir_all(dir).unwrap();
 }
 
@@ -127,46 +141,37 @@ fn invalid_flags_and_files_are_reported_with_an_exit_code() {
 fn a_directory_of_another_server_is_refused() {
     let mut cluster = Cluster::start("foreign", &[]);
     cluster.request("/v1/kv", r#"{"op":"put","key":"k","value":"v"}"#);
+
+    // A second n1 cannot use the directory while the first one runs.
     cluster.wait_for_start(0);
     let (code, stderr) = run_to_end(
         cluster
             .command(0)
             .args(["--listen-http", &free_tcp().to_string()]),
     );
-    assert_eq!(code, Some(74), "{stderr}");
+    assert_eq!(code, Some(EXIT_IO), "{stderr}");
     wording(error(&stderr));
     assert_eq!(cluster.terminate(0), Some(0));
     assert_eq!(cluster.terminate(1), Some(0));
 
-    let start_with = |cluster: &Cluster, change: &dyn Fn(&mut Command)| {
-        let mut command = cluster.command(0);
-        change(&mut command);
-        run_to_end(&mut command)
+    // Starts the stopped n1 with one more flag, and checks that it refuses its data.
+    let check_refused = |flag: &str, value: &OsStr| {
+        let (code, stderr) = run_to_end(cluster.command(0).arg(flag).arg(value));
+        assert_eq!(code, Some(EXIT_DATA), "{stderr}");
+        wording(error(&stderr));
     };
-    let (code, stderr) = start_with(&cluster, &|command| {
-        _ = command.args(["--initial-cluster-token", "other"]);
-    });
-    assert_eq!(code, Some(65), "{stderr}");
-    wording(error(&stderr));
-    let (code, stderr) = start_with(&cluster, &|command| {
-        command
-            .arg("--wal-dir")
-            .arg(cluster.data_dir(1).join("log"));
-    });
-    assert_eq!(code, Some(65), "{stderr}");
-    wording(error(&stderr));
+
+    // The log belongs to another cluster, or to another server.
+    check_refused("--initial-cluster-token", OsStr::new("other"));
+    check_refused("--wal-dir", cluster.data_dir(1).join("log").as_os_str());
+
+    // The initial members differ from those of the first start.
     let edited = format!("n1={},n2={}", cluster.peers[0], cluster.peers[1]);
-    let (code, stderr) = start_with(&cluster, &|command| {
-        _ = command.args(["--initial-cluster", &edited]);
-    });
-    assert_eq!(code, Some(65), "{stderr}");
-    wording(error(&stderr));
+    check_refused("--initial-cluster", OsStr::new(&edited));
+
+    // The directory has other files, but no log.
     std::fs::write(cluster.dir.join("file"), "").unwrap();
-    let (code, stderr) = start_with(&cluster, &|command| {
-        _ = command.arg("--wal-dir").arg(&cluster.dir);
-    });
-    assert_eq!(code, Some(65), "{stderr}");
-    wording(error(&stderr));
+    check_refused("--wal-dir", cluster.dir.as_os_str());
 }
 
 #[test]
@@ -178,7 +183,7 @@ fn a_server_that_lost_its_log_does_not_start_with_a_new_one() {
     let log = cluster.data_dir(0).join("log");
     std::fs::rename(&log, cluster.dir.join("elsewhere")).unwrap();
     let (code, stderr) = run_to_end(&mut cluster.command(0));
-    assert_eq!(code, Some(65), "{stderr}");
+    assert_eq!(code, Some(EXIT_DATA), "{stderr}");
     wording(error(&stderr));
 
     std::fs::remove_dir_all(&log).unwrap();
@@ -187,7 +192,7 @@ fn a_server_that_lost_its_log_does_not_start_with_a_new_one() {
     // Nor does it overlook its log, if a flag names an empty directory.
     let empty = cluster.dir.join("empty");
     let (code, stderr) = run_to_end(cluster.command(0).arg("--wal-dir").arg(empty));
-    assert_eq!(code, Some(65), "{stderr}");
+    assert_eq!(code, Some(EXIT_DATA), "{stderr}");
     assert!(stderr.contains("Remove --wal-dir"), "{stderr}");
 
     cluster.start_one(0);
@@ -204,6 +209,8 @@ fn a_cluster_serves_clients_while_leaders_are_killed() {
     let session = cluster.request("/v1/kv", r#"{"op":"open"}"#)["session"]
         .as_u64()
         .unwrap();
+
+    // Write 120 values in one session, and kill the leader after every 30. The next leader must have the latest value.
     for count in 1..=120_u64 {
         let session = json!({"id": session, "sequence": count, "unanswered": count});
         let put =
@@ -217,7 +224,9 @@ fn a_cluster_serves_clients_while_leaders_are_killed() {
             cluster.start_one(leader);
         }
     }
-    // Every server must keep the responses that a session has not acknowledged, so their number is limited.
+
+    // A session may have 64 commands whose responses it has not acknowledged, because every server must keep those.
+    // From 121 to 185, there would be 65.
     let session = json!({"id": session, "sequence": 185, "unanswered": 121});
     let put = json!({"op": "put", "key": "count", "value": "185", "session": session}).to_string();
     let refused = cluster
@@ -225,6 +234,8 @@ fn a_cluster_serves_clients_while_leaders_are_killed() {
         .unwrap();
     assert_eq!(refused.status, 400, "{}", refused.body);
     wording(&refused.body);
+
+    // A compare-and-swap succeeds only with the current value, and a delete removes the key.
     let swap = |expected: &str, value: &str| {
         cluster.request(
             "/v1/kv",
@@ -242,9 +253,10 @@ fn a_cluster_serves_clients_while_leaders_are_killed() {
     );
     assert_eq!(value(&cluster, "count"), Value::Null);
 
+    // A follower redirects clients (307) once it knows the leader's address. Until then, it only refuses them (421).
     let leader = cluster.wait_for_leader();
     let follower = (leader + 1) % 3;
-    let refused = wait_for("a follower that knows its leader's port", || {
+    let redirected_to = wait_for("a follower that knows its leader's port", || {
         let answer = cluster.post(follower, "/v1/kv", r#"{"op":"get","key":"count"}"#)?;
         assert_eq!(
             answer.status,
@@ -256,11 +268,29 @@ fn a_cluster_serves_clients_while_leaders_are_killed() {
         );
         answer.json()["leader_http"].as_str().map(str::to_string)
     });
-    assert_eq!(refused, cluster.http[leader].to_string());
+    assert_eq!(redirected_to, cluster.http[leader].to_string());
     assert!(
         cluster.status(leader).unwrap()["base"].as_u64().unwrap() > 0,
         "logs were compacted"
     );
+
+    check_error_statuses(&cluster, leader);
+    crate::catching_up::wait_for_readyz(&cluster, leader, 200, "ok");
+    assert_eq!(cluster.get(leader, "/nothing").unwrap().status, 404);
+
+    // All servers stop in an orderly way.
+    for server in 0..3 {
+        assert_eq!(
+            cluster.terminate(server),
+            Some(0),
+            "{}",
+            cluster.log(server)
+        );
+    }
+}
+
+/// Checks the HTTP status with which the leader refuses each kind of invalid request.
+fn check_error_statuses(cluster: &Cluster, leader: usize) {
     for (body, status, code) in [
         (r#"{"op":"put"}"#, 400, "malformed"),
         (
@@ -281,8 +311,12 @@ fn a_cluster_serves_clients_while_leaders_are_killed() {
             "{body}"
         );
     }
+
+    // The value is too large.
     let long = json!({"op": "put", "key": "k", "value": "v".repeat(70_000)}).to_string();
     assert_eq!(cluster.post(leader, "/v1/kv", &long).unwrap().status, 413);
+
+    // Faults need `--chaos`.
     assert_eq!(
         cluster
             .post(leader, "/v1/chaos", r#"{"fault":"heal"}"#)
@@ -290,16 +324,6 @@ fn a_cluster_serves_clients_while_leaders_are_killed() {
             .status,
         403
     );
-    crate::catching_up::wait_for_readyz(&cluster, leader, 200, "ok");
-    assert_eq!(cluster.get(leader, "/nothing").unwrap().status, 404);
-    for server in 0..3 {
-        assert_eq!(
-            cluster.terminate(server),
-            Some(0),
-            "{}",
-            cluster.log(server)
-        );
-    }
 }
 
 #[test]
@@ -307,11 +331,8 @@ fn a_server_joins_becomes_leader_and_is_removed() {
     let mut cluster = Cluster::start("join", &[]);
     cluster.request("/v1/kv", r#"{"op":"put","key":"k","value":"v"}"#);
 
-    cluster.peers.push(free_udp());
-    cluster.http.push(free_tcp());
-    let mut new_server = cluster.command(3);
-    new_server.args(["--initial-cluster-state", "existing"]);
-    cluster.start_with(3, &mut new_server);
+    // n4 joins as a learner, which does not change the quorum.
+    cluster.start_joining_n4();
     let add = json!({"op": "add-learner", "server": "n4", "peer": cluster.peers[3], "http": cluster.http[3]});
     let members = cluster.request("/v1/members", &add.to_string());
     assert_eq!(
@@ -319,6 +340,7 @@ fn a_server_joins_becomes_leader_and_is_removed() {
         (&json!(2), &json!("learner"))
     );
 
+    // Adding n4 a second time is refused.
     let leader = cluster.wait_for_leader();
     let again = cluster
         .post(leader, "/v1/members", &add.to_string())
@@ -330,12 +352,14 @@ fn a_server_joins_becomes_leader_and_is_removed() {
         again.body
     );
 
+    // With four voters, the quorum is 3, so the cluster still tolerates only one failure.
     let members = cluster.request("/v1/members", r#"{"op":"promote","server":"n4"}"#);
     assert_eq!(
         (&members["quorum"], &members["tolerates"]),
         (&json!(3), &json!(1))
     );
 
+    // Leadership cannot move to an unknown server, but it can to n4, which has the earlier write.
     assert_eq!(
         cluster
             .post(leader, "/v1/members", r#"{"op":"move-leader","to":"n9"}"#)
@@ -349,6 +373,7 @@ fn a_server_joins_becomes_leader_and_is_removed() {
     });
     assert_eq!(value(&cluster, "k"), "v");
 
+    // n4 removes itself, and one of the other three takes over.
     cluster.request("/v1/members", r#"{"op":"remove","server":"n4"}"#);
     wait_for("another leader", || {
         cluster.leader().filter(|leader| *leader != 3)
@@ -431,26 +456,25 @@ fn copy_log(from: &std::path::Path, to: &std::path::Path) {
     }
 }
 
+/// Returns how often a kind of fault has had an effect on a server.
+fn fired(cluster: &Cluster, server: usize, fault: &str) -> u64 {
+    let chaos = cluster.get(server, "/v1/chaos").unwrap().json();
+    let mut counters = chaos["fired"].as_array().unwrap().iter();
+    let counter = counters.find(|counter| counter["fault"] == fault).unwrap();
+    counter["fired"].as_u64().unwrap()
+}
+
+fn inject(cluster: &Cluster, server: usize, fault: &str) {
+    let answer = cluster.post(server, "/v1/chaos", fault).unwrap();
+    assert_eq!(answer.status, 200, "{}", answer.body);
+}
+
 #[test]
 fn faults_are_injected_counted_and_healed() {
     let mut cluster = Cluster::start("faults", &["--chaos"]);
     let leader = cluster.wait_for_leader();
     cluster.request("/v1/kv", r#"{"op":"put","key":"k","value":"v"}"#);
-    let fired = |cluster: &Cluster, server: usize, fault: &str| {
-        let fired = cluster.get(server, "/v1/chaos").unwrap().json()["fired"].clone();
-        let count = fired
-            .as_array()
-            .unwrap()
-            .iter()
-            .find(|count| count["fault"] == fault)
-            .unwrap()
-            .clone();
-        count["fired"].as_u64().unwrap()
-    };
-    let inject = |cluster: &Cluster, server: usize, fault: &str| {
-        let answer = cluster.post(server, "/v1/chaos", fault).unwrap();
-        assert_eq!(answer.status, 200, "{}", answer.body);
-    };
+
     // The leader is cut off, so it steps down, and a client does not get a false success.
     inject(&cluster, leader, r#"{"fault":"link","cut":true}"#);
     let cut_off = cluster
@@ -466,56 +490,69 @@ fn faults_are_injected_counted_and_healed() {
         "{}",
         cut_off.body
     );
-    let next = wait_for("another leader", || {
-        cluster.leader().filter(|next| *next != leader)
+    let second_leader = wait_for("another leader", || {
+        cluster.leader().filter(|other| *other != leader)
     });
     assert!(fired(&cluster, leader, "link_cut") > 0);
     inject(&cluster, leader, r#"{"fault":"heal"}"#);
-    // The old leader receives datagrams again, and has dropped its uncommitted entries.
+    // The old leader is reachable again, but its uncommitted write has not taken effect.
     assert_eq!(value(&cluster, "k"), "v");
 
-    // A stalled disk: check-quorum counts the leader's own disk, too.
-    inject(&cluster, next, r#"{"fault":"disk","stall":true}"#);
+    // The disk of the second leader stalls. That leader is replaced, because check-quorum also requires the leader's
+    // own disk to work.
+    inject(&cluster, second_leader, r#"{"fault":"disk","stall":true}"#);
     let _ = cluster.post(
-        next,
+        second_leader,
         "/v1/kv",
         r#"{"op":"put","key":"k","value":"stalled","timeout_ms":50}"#,
     );
     wait_for("a leader with a working disk", || {
-        cluster.leader().filter(|other| *other != next)
+        cluster.leader().filter(|other| *other != second_leader)
     });
-    assert!(fired(&cluster, next, "disk_stall") > 0);
-    // The fault belongs to the directory. It survives a restart of the process, and does not move with the log.
-    inject(&cluster, next, r#"{"fault":"disk","sync_delay_ms":5}"#);
-    cluster.kill(next);
-    cluster.start_one(next);
+    assert!(fired(&cluster, second_leader, "disk_stall") > 0);
+
+    // Replace the stall with a delay. A disk fault is stored in the log's directory, so it survives a restart.
+    inject(
+        &cluster,
+        second_leader,
+        r#"{"fault":"disk","sync_delay_ms":5}"#,
+    );
+    cluster.kill(second_leader);
+    cluster.start_one(second_leader);
     let faults = wait_for("its faults", || {
-        cluster.get(next, "/v1/chaos").map(|answer| answer.json())
+        cluster
+            .get(second_leader, "/v1/chaos")
+            .map(|answer| answer.json())
     });
     assert_eq!(
         faults["active"],
         json!(["disk: each sync is delayed by 5 ms + 0 ms"])
     );
-    assert!(fired(&cluster, next, "disk_slow") > 0);
-    cluster.kill(next);
+    assert!(fired(&cluster, second_leader, "disk_slow") > 0);
+
+    // A copy of the log in another directory is free of the fault.
+    cluster.kill(second_leader);
     let moved = cluster.dir.join("moved");
-    copy_log(&cluster.data_dir(next).join("log"), &moved);
-    let mut command = cluster.command(next);
-    cluster.start_with(next, command.arg("--wal-dir").arg(&moved));
+    copy_log(&cluster.data_dir(second_leader).join("log"), &moved);
+    let mut command = cluster.command(second_leader);
+    cluster.start_with(second_leader, command.arg("--wal-dir").arg(&moved));
     let faults = wait_for("its faults", || {
-        cluster.get(next, "/v1/chaos").map(|answer| answer.json())
+        cluster
+            .get(second_leader, "/v1/chaos")
+            .map(|answer| answer.json())
     });
     assert_eq!(faults["active"], json!([]));
 
+    // Faults of the clock, the process and the links each have a counter.
     inject(
         &cluster,
-        next,
+        second_leader,
         r#"{"fault":"clock","rate_percent":50,"jump_ms":20}"#,
     );
-    inject(&cluster, next, r#"{"fault":"pause","ms":30}"#);
+    inject(&cluster, second_leader, r#"{"fault":"pause","ms":30}"#);
     inject(
         &cluster,
-        next,
+        second_leader,
         r#"{"fault":"link","drop":0.5,"duplicate":0.5,"delay_ms":1,"jitter_ms":2}"#,
     );
     for fault in [
@@ -526,18 +563,24 @@ fn faults_are_injected_counted_and_healed() {
         "link_duplicate",
         "link_delay",
     ] {
-        wait_for(fault, || (fired(&cluster, next, fault) > 0).then_some(()));
+        wait_for(fault, || {
+            (fired(&cluster, second_leader, fault) > 0).then_some(())
+        });
     }
+
+    // A fault with an invalid server name is refused.
     let refused = cluster
         .post(
-            next,
+            second_leader,
             "/v1/chaos",
             r#"{"fault":"link","peer":"nine","cut":true}"#,
         )
         .unwrap();
     assert_eq!(refused.status, 400, "{}", refused.body);
     wording(&refused.body);
-    inject(&cluster, next, r#"{"fault":"heal"}"#);
+
+    // After healing, the cluster accepts writes.
+    inject(&cluster, second_leader, r#"{"fault":"heal"}"#);
     cluster.request("/v1/kv", r#"{"op":"put","key":"k","value":"well"}"#);
 }
 
@@ -546,6 +589,8 @@ fn faults_are_injected_counted_and_healed() {
 fn sigterm_stops_a_server_that_is_paused_or_has_a_stalled_disk() {
     let mut cluster = Cluster::start("sigterm", &["--chaos", "--disk-io", "inline"]);
     let leader = cluster.wait_for_leader();
+
+    // A fault may last 24 hours at most, and a request may wait 60 seconds. Longer durations are refused.
     let day = 24 * 3600 * 1000_u64;
     for fault in [
         json!({"fault": "pause", "ms": u64::MAX}),
@@ -569,13 +614,15 @@ fn sigterm_stops_a_server_that_is_paused_or_has_a_stalled_disk() {
     assert_eq!(answer.status, 400, "{}", answer.body);
     wording(&answer.body);
 
+    // A follower that is paused for a day cannot stop in an orderly way. After a timeout, its process exits with an
+    // error.
     let follower = (leader + 1) % 3;
     let pause = json!({"fault": "pause", "ms": day}).to_string();
     assert_eq!(
         cluster.post(follower, "/v1/chaos", &pause).unwrap().status,
         200
     );
-    assert_eq!(cluster.terminate(follower), Some(74));
+    assert_eq!(cluster.terminate(follower), Some(EXIT_IO));
     wording(error(&cluster.log(follower)));
 
     // With inline disk I/O, the core thread hangs in the write, and cannot handle the request to stop.
@@ -591,11 +638,13 @@ fn sigterm_stops_a_server_that_is_paused_or_has_a_stalled_disk() {
         "/v1/kv",
         r#"{"op":"put","key":"k","value":"v","timeout_ms":50}"#,
     );
-    assert_eq!(cluster.terminate(leader), Some(74));
-    // The same happens while the server starts.
+    assert_eq!(cluster.terminate(leader), Some(EXIT_IO));
+
+    // The disk is still stalled at the next start. The server then hangs while it starts, and exits in the same way.
     cluster.start_one(leader);
     cluster.wait_for_log(leader, "the disk is stalled");
-    assert_eq!(cluster.terminate_at_once(leader), Some(74));
+    // `terminate` would first wait for the start to finish.
+    assert_eq!(cluster.terminate_at_once(leader), Some(EXIT_IO));
 }
 
 /// Metrics that etcd has, too, must have the same names.
@@ -687,7 +736,7 @@ fn a_server_stops_on_a_full_disk_and_restarts_when_there_is_space() {
     }
     let exit = cluster.wait_for_end(follower);
     let log = cluster.log(follower);
-    assert_eq!(exit, Some(74), "{log}");
+    assert_eq!(exit, Some(EXIT_IO), "{log}");
     // Which write finds the disk full depends on timing.
     wording(error(&log).split(':').next().unwrap());
     disk.grow();

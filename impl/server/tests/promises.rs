@@ -61,17 +61,22 @@ fn wait_for_status(cluster: &Cluster, at: usize, holds: impl Fn(&Value) -> bool)
     wait_for("a status", || cluster.status(at).filter(&holds));
 }
 
-/// Writes values that contain `v0.`, `v1.` and so on, and returns the system calls of all servers in the order of their ends.
+/// Runs three servers under strace, and writes `count` values, which contain `v0.`, `v1.` and so on. Returns the system
+/// calls of all servers in the order in which they ended, one on each line.
 fn trace_writes(count: usize, flags: &[&str]) -> String {
     let mut cluster = Cluster::stopped("syncs", flags);
     let file = cluster.dir.join("calls");
 
-    // Syncs are delayed, so that an answer which does not wait for them overtakes them.
+    // Trace the successful calls (`-z`) that write, send, sync or create a name, with the path of each file descriptor
+    // (`-y`). All servers append to one file (`-A`). Syncs are delayed, so that a response which does not wait for them
+    // overtakes them.
     let strace = format!(
         "strace -D -f -y -z -s 500 -A -o {} --seccomp-bpf --inject=fdatasync:delay_enter=10ms \
     --trace=/^(p?write|send|f.*sync|rename|link|mkdir)",
         file.display()
     );
+
+    // The data and the key are in directories that do not exist yet, so that their creation is traced too.
     for at in 0..3 {
         let mut server = cluster.command(at);
         server
@@ -86,10 +91,11 @@ fn trace_writes(count: usize, flags: &[&str]) -> String {
         );
     }
 
+    // Each value has its text twice, because the log inserts a marker into every 16 bytes, which can split one copy.
     for number in 0..count {
-        // The log inserts a marker into every 16 bytes, which can split one of the two copies.
         let value = format!("v{number}.").repeat(2);
         wait_for("a write", || {
+            // `post` and `request` would look for the key in the cluster's usual file, which these servers do not use.
             let answer =
                 cluster.post_with(cluster.leader()?, "/v1/kv", "Host: localhost", &put(&value))?;
             (answer.status == 200).then_some(())
@@ -101,6 +107,9 @@ fn trace_writes(count: usize, flags: &[&str]) -> String {
     fs::read_to_string(file).unwrap()
 }
 
+/// Reads the system calls of three servers, and checks that a write is synced on two of them before the client gets its
+/// response. Also checks that a file is synced before it is renamed, and that each new name is made durable by a sync
+/// of its directory.
 #[test]
 #[ignore = "needs strace"]
 fn writes_are_synced_before_they_are_acknowledged_and_so_are_names() {
@@ -109,11 +118,14 @@ fn writes_are_synced_before_they_are_acknowledged_and_so_are_names() {
         let mut acknowledged = 0;
         let mut unsynced_files = BTreeSet::new();
         let mut unsynced_names = BTreeSet::new();
-        // The files that contain the current value, and the directories of those that have been synced since.
-        let mut copies = BTreeSet::new();
-        let mut durable = BTreeSet::new();
+        // The files that contain the value of the current write, and the directories of those that have been synced
+        // since. Each such directory stands for the log of one server.
+        let mut files_with_value = BTreeSet::new();
+        let mut synced_logs = BTreeSet::new();
 
         for line in calls.lines() {
+            // A line has a call such as `fdatasync(7</dir/file>)` or `rename("/dir/old", "/dir/new")`. `file` is the
+            // path in angle brackets, and `paths` are the quoted arguments.
             let Some((call, arguments)) = line.split_once('(') else {
                 continue;
             };
@@ -126,29 +138,34 @@ fn writes_are_synced_before_they_are_acknowledged_and_so_are_names() {
                 .collect();
 
             if call.ends_with("sync") {
+                // A sync makes the contents of a file durable, or the names in a directory.
                 unsynced_files.remove(file);
                 unsynced_names.retain(|name: &&Path| name.parent() != Some(file));
-                durable.extend(file.parent().filter(|_| copies.contains(file)));
+                synced_logs.extend(file.parent().filter(|_| files_with_value.contains(file)));
             } else if ["rename", "link", "mkdir"]
                 .iter()
                 .any(|name| call.contains(name))
             {
+                // The call creates a name, which is its last path.
                 assert!(
                     !unsynced_files.contains(paths[0]),
                     "renamed before a sync: {line}"
                 );
                 unsynced_names.extend(paths.last());
             } else if line.contains("200 OK") && line.contains("revision") {
+                // The leader sends the response to the current write.
                 assert!(
-                    durable.len() >= 2,
-                    "write {acknowledged} is durable only in {durable:?}"
+                    synced_logs.len() >= 2,
+                    "write {acknowledged} is durable only in {synced_logs:?}"
                 );
                 acknowledged += 1;
-                copies.clear();
-                durable.clear();
+                files_with_value.clear();
+                synced_logs.clear();
             } else {
+                // Any other call writes data.
                 unsynced_files.insert(file);
-                copies.extend(line.contains(&format!("v{acknowledged}.")).then_some(file));
+                files_with_value
+                    .extend(line.contains(&format!("v{acknowledged}.")).then_some(file));
             }
         }
         assert_eq!(acknowledged, 20);

@@ -114,14 +114,17 @@ fn wait_for_readiness(cluster: &Cluster, server: usize, phrase: &str) {
     });
 }
 
+/// The error for a full store names two remedies: delete keys, or restart the servers with the flag that it prints.
 #[test]
 fn both_remedies_for_a_full_store_work_as_printed() {
+    // Fill the store with values of 60,000 bytes, under the keys 0 to `keys - 1`. A full server warns, but stays alive.
     let mut cluster = Cluster::start("quota", &["--quota-backend-bytes", "1MiB"]);
     let (keys, error) = fill(&cluster, 0);
     wording(&error);
     cluster.wait_for_log(0, "the store is full");
     assert_eq!(cluster.get(0, "/livez").unwrap().status, 200);
 
+    // The metrics show the quota, the size of the store, and the refusal.
     let leader = cluster.wait_for_leader();
     assert_eq!(
         metric(&cluster, leader, "raftlab_quota_backend_bytes"),
@@ -136,12 +139,14 @@ fn both_remedies_for_a_full_store_work_as_printed() {
         (0..3).any(|server| refusals(server) > 0).then_some(())
     });
 
+    // First remedy: deleting one key makes room for exactly one more.
     assert_eq!(
         send(&cluster, &json!({"op": "delete", "key": "0"})).status,
         200
     );
     assert_eq!(fill(&cluster, keys).0, keys + 1);
 
+    // Second remedy: restart the servers one by one with the printed flag, which doubles the quota.
     cluster.flags.extend(printed_flags(&error));
     for server in 0..3 {
         assert_eq!(cluster.terminate(server), Some(0));
@@ -149,9 +154,10 @@ fn both_remedies_for_a_full_store_work_as_printed() {
     }
     wait_for_quota(&cluster, 2);
 
-    let (more, _) = fill(&cluster, keys + 1);
-    assert_eq!(more - 1, 2 * keys);
-    assert_all_have(&cluster, 1..more);
+    // Twice as many keys fit now. They begin at 1, because key 0 was deleted.
+    let (refused_key, _) = fill(&cluster, keys + 1);
+    assert_eq!(refused_key - 1, 2 * keys);
+    assert_all_have(&cluster, 1..refused_key);
 }
 
 #[test]

@@ -45,7 +45,9 @@ fn no_refusal_changes_the_replicated_state() {
 
     let leader = cluster.wait_for_leader();
     let follower = (leader + 1) % 3;
-    let own = format!("n{}", leader + 1);
+    let leader_name = format!("n{}", leader + 1);
+
+    // Returns a valid put in which the fields of `more` are added or replaced.
     let put = |more: Value| {
         let mut put = json!({"op": "put", "key": "k", "value": "v"});
         put.as_object_mut()
@@ -53,12 +55,16 @@ fn no_refusal_changes_the_replicated_state() {
             .extend(more.as_object().unwrap().clone());
         put
     };
+
+    // Each row has the server that is asked, the path, and a request that must be refused.
     let refusals = [
+        // The name is in use, or was.
         (leader, MEMBERS, add("n1", free_udp())),
         (leader, MEMBERS, add("n2", free_udp())),
         (leader, MEMBERS, add("n3", free_udp())),
         (leader, MEMBERS, add("n4", free_udp())),
         (leader, MEMBERS, add("n5", free_udp())),
+        // An address is in use, or cannot be reached.
         (leader, MEMBERS, add("n6", cluster.peers[follower])),
         (leader, MEMBERS, add("n6", learner)),
         (leader, MEMBERS, add("n6", "0.0.0.0:0".parse().unwrap())),
@@ -67,8 +73,10 @@ fn no_refusal_changes_the_replicated_state() {
             MEMBERS,
             json!({"op": "add-learner", "server": "n6", "peer": free_udp(), "http": cluster.http[leader]}),
         ),
+        // The name is invalid, or the server that is asked does not lead.
         (leader, MEMBERS, add("six", free_udp())),
         (follower, MEMBERS, add("n6", free_udp())),
+        // The change does not fit the server's state or membership, or a follower is asked.
         (leader, MEMBERS, change("promote", "n1")),
         (leader, MEMBERS, change("promote", "n4")),
         (leader, MEMBERS, change("promote", "n5")),
@@ -77,6 +85,7 @@ fn no_refusal_changes_the_replicated_state() {
         (leader, MEMBERS, change("remove", "n6")),
         (follower, MEMBERS, change("remove", "n4")),
         (leader, MEMBERS, json!({"op": "move-leader", "to": "n4"})),
+        // The request exceeds a limit, has an unknown field, or needs a lease.
         (leader, KV, put(json!({"value": "v".repeat(70_000)}))),
         (leader, KV, put(json!({"timeout_ms": 60_001}))),
         (
@@ -90,10 +99,12 @@ fn no_refusal_changes_the_replicated_state() {
             KV,
             json!({"op": "get", "key": "k", "consistency": "lease"}),
         ),
+        // Fault injection is off, and the last path does not exist.
         (leader, "/v1/chaos", json!({"fault": "heal"})),
         (leader, "/v1/nothing", put(json!({}))),
     ];
 
+    // Each error must say that the request had no effect, and that must be true.
     let before = state(&cluster, leader);
     let mut statuses = BTreeSet::new();
     for (at, path, body) in refusals {
@@ -105,6 +116,7 @@ fn no_refusal_changes_the_replicated_state() {
         statuses.insert(error.code.status());
     }
 
+    // Together, the requests have caused all of these kinds of refusal.
     let expected = [
         Code::Malformed,
         Code::NoChaos,
@@ -118,7 +130,7 @@ fn no_refusal_changes_the_replicated_state() {
     // A transfer to the leader itself succeeds, and changes nothing either.
     cluster.request(
         MEMBERS,
-        &json!({"op": "move-leader", "to": own}).to_string(),
+        &json!({"op": "move-leader", "to": leader_name}).to_string(),
     );
     assert_eq!(state(&cluster, leader), before);
 

@@ -173,6 +173,14 @@ impl Cluster {
         self.start_with(at, &mut command);
     }
 
+    /// Starts n4 on new ports, as a server that waits to be added to the existing cluster.
+    pub fn start_joining_n4(&mut self) {
+        self.peers.push(free_udp());
+        self.http.push(free_tcp());
+        let mut command = self.command(3);
+        self.start_with(3, command.args(["--initial-cluster-state", "existing"]));
+    }
+
     pub fn start_with(&mut self, at: usize, command: &mut Command) {
         let path = self.dir.join(format!("n{}.log", at + 1));
         let log = std::fs::OpenOptions::new()

@@ -32,6 +32,9 @@ pub struct Request {
 impl Client {
     /// Sends a request, and retries it until a response settles it or the deadline passes.
     ///
+    /// This function does the I/O. The policy is in `self.retry`, which chooses the server and the backoff, and
+    /// remembers whether any attempt may have taken effect.
+    ///
     /// # Errors
     ///
     /// Returns an error if the request had no effect, or the outcome is unknown.
@@ -40,26 +43,28 @@ impl Client {
         request: &Request,
         deadline: Instant,
     ) -> Result<Bytes, RequestError> {
-        // `Retry` has no clock, so it gets times since the start of this request.
+        // `self.retry` has no clock, so it gets times since the start of this request.
         let began = Instant::now();
         let elapsed_at = |instant: Instant| Time(micros(instant.saturating_duration_since(began)));
         self.retry.begin(elapsed_at(deadline));
 
         let mut most_relevant = None::<Reason>;
         loop {
+            // Make one attempt.
             let timeout = request
                 .attempt_timeout
                 .unwrap_or(self.options.attempt_timeout);
-            let until = deadline.min(Instant::now() + timeout + GRACE);
+            let attempt_deadline = deadline.min(Instant::now() + timeout + GRACE);
             let server = &mut self.servers[self.retry.server()];
-            let reason = match server.send_ok(&request.http, until).await {
+            let reason = match server.send_ok(&request.http, attempt_deadline).await {
                 Ok(answer) => return Ok(answer),
                 Err(reason) => reason,
             };
             self.observe(&reason);
 
-            // An attempt whose session had expired had no effect itself. `Retry` remembers whether an earlier attempt
-            // may have had an effect.
+            // Classify this attempt. `reason.may_be_done()` is true for `Expired` only because an earlier attempt may
+            // have taken effect, and `self.retry` already tracks those attempts. A failure is final if a retry would
+            // not help, or would not be safe.
             let may_be_done =
                 request.is_change && reason.may_be_done() && reason.code() != Some(Code::Expired);
             let is_final = reason.is_final() || (may_be_done && !request.can_retry);
@@ -70,18 +75,18 @@ impl Client {
                 next,
             };
 
-            // `Retry` decides whether to try again. The deadline may pass during a backoff, so ask again after the
-            // sleep.
+            // Ask whether to try again. The deadline may pass during a backoff, so ask once more after the sleep.
             let now = elapsed_at(Instant::now());
             let mut decision = self
                 .retry
                 .fail(failed, self.servers.len(), now, &mut self.rng);
-            if let RetryDecision::Backoff(until) = decision {
-                sleep_until(began + Duration::from_micros(until.0)).await;
+            if let RetryDecision::Backoff(backoff_end) = decision {
+                sleep_until(began + Duration::from_micros(backoff_end.0)).await;
                 decision = self.retry.resume(elapsed_at(Instant::now()));
             }
 
-            // The caller hears of the most relevant failure, which is not always the last one.
+            // Keep the failure that tells the caller most. For example, a lost connection, after which the request may
+            // have taken effect, outranks a later `Busy`. A final failure is always reported.
             let reason = match most_relevant.take() {
                 Some(earlier) if !is_final && earlier.rank() > reason.rank() => earlier,
                 _ => reason,

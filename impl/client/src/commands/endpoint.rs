@@ -74,11 +74,15 @@ impl Context<'_> {
     }
 
     /// Sends a request to all selected servers at once, and returns the responses in the order of the servers.
+    ///
+    /// The outer error of `request` means that the request has failed. The inner one is a problem that the server
+    /// reports, such as a full store. Neither ends the command: both become the error in that server's response.
     async fn query_all<T>(
         &self,
         request: impl AsyncFn(ServerHandle) -> Result<Result<T, String>, Reason>,
     ) -> Result<Vec<Response<T>>, Failure> {
-        // A failure of one server does not end the command: the failure becomes the result in that server's response.
+        // A `ServerAddress` is `Err(name)` for a member whose address is unknown. Such a member is listed, but not
+        // asked.
         let query = async |server: ServerAddress| {
             let began = Instant::now();
             let was_asked = server.is_ok();
@@ -104,8 +108,8 @@ impl Context<'_> {
             join(queries, self.check_one_cluster(self.flags.timeout)).await;
         one_cluster?;
 
-        // An endpoint whose host name does not resolve is listed as failed. With `--cluster`, the servers come from the
-        // list of members instead of the endpoints.
+        // An endpoint whose host name does not resolve counts as asked and failed, like one that is down. With
+        // `--cluster` it is left out, because the servers then come from the list of members.
         if !self.flags.cluster {
             responses.extend(self.unresolved.iter().map(|endpoint| Response {
                 endpoint: endpoint.to_string(),

@@ -119,13 +119,15 @@ impl Context<'_> {
         };
         let deadline = Instant::now() + args.wait;
 
+        // Retry until the server is a voter, or give up with a description of the problem.
         let problem = loop {
             let reason = match client.change(&request).await {
                 Ok(members) => return Ok(members),
                 Err(failure) => failure.into_reason(),
             };
 
-            // The promotion may have taken effect despite the error, so look at the list of members.
+            // The promotion may have taken effect despite the error, so look up whether the server is a learner or a
+            // voter. The list also shows a change that is not committed yet, and then says `is_pending`.
             let members = self.server(client.server()).members().await.ok();
             let standing = members
                 .as_ref()
@@ -152,7 +154,8 @@ impl Context<'_> {
             }
         };
 
-        // Another promotion cannot help while the leader's messages do not reach the learner.
+        // Tell the user what to do next. Another promotion cannot help while the leader's messages do not reach the
+        // learner.
         let promote = self.member_command("promote", server);
         if self.has_acknowledged_nothing(client, server).await {
             let peer = &args.peer;

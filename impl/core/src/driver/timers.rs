@@ -212,6 +212,10 @@ impl Timers {
     }
 
     /// Measures round trips, drops the timers that no longer run, and starts those that the step asks for.
+    ///
+    /// A leader has a [`Link`] for each follower, which it updates by comparing the follower's progress with that after
+    /// the previous step. The round trip determines the retry timeout. The times at which the follower was last `heard`
+    /// and last `advanced` determine whether it [is stalled](Timers::is_stalled).
     pub(super) fn after_step(&mut self, now: Time, raft: &Raft, effects: &Effects) {
         self.now = now;
         self.links.retain(|peer, _| raft.progress(*peer).is_some());

@@ -244,6 +244,9 @@ impl Endpoint {
     /// Updates the leader, the founding id and the addresses after a turn of the replica, and sends the greetings that
     /// are due.
     ///
+    /// In a *turn*, the replica handles its inputs and the host sends the resulting messages. A *greeting* is a
+    /// datagram without a Raft message, in which a server announces its address and its last synced write.
+    ///
     /// # Errors
     ///
     /// If the store belongs to another cluster. The process must then end.
@@ -257,8 +260,8 @@ impl Endpoint {
         let store = replica.store();
         self.leader = raft.leader();
 
-        // The guard keeps the first founding id that it learns. If the store has a different id, the store belongs to
-        // another cluster.
+        // The founding id is a random number that identifies the cluster. The amnesia guard keeps the first id that it
+        // learns, from a peer or from the store. If the store has a different id, the store belongs to another cluster.
         if let Some(stored) = store.founding_id() {
             self.guard.set_founding_id(stored);
             if self.guard.founding_id() != Some(stored) {
@@ -284,7 +287,8 @@ impl Endpoint {
             }
         }
 
-        // Messages usually take the place of greetings. But only a greeting has the address, which a member may lack.
+        // Greet all members once per election timeout, even those that get Raft messages. Only a greeting carries this
+        // server's address, and says whether this server is a leader that cannot commit.
         if self.announces_at <= now {
             self.announces_at = now.after(self.election);
             self.is_blocked_leader = replica.is_blocked_leader();
@@ -293,7 +297,8 @@ impl Endpoint {
             }
         }
 
-        // Also send the greetings that the guard needs, which tell peers about this server's synced writes.
+        // In between, greet the peers that no recent datagram has told of this server's last synced write. If this
+        // server loses its data, only a peer that knows of the write can prove the loss.
         for peer in self.guard.greetings(raft.peers(), now) {
             self.greet(peer, now, effects);
         }
@@ -380,8 +385,13 @@ impl Endpoint {
         }
     }
 
-    /// Returns whether the content of a datagram may be used. That is not so if it is a replay, is meant for another
-    /// incarnation, or comes from a stranger or from a server that may have lost data.
+    /// Returns whether the content of a datagram may be used. The checks drop a datagram, in this order, if:
+    ///
+    /// 1. it comes from a stranger, that is, from a server of another cluster;
+    /// 2. its sender does not show a synced write that this server remembers of it, and so may have lost data;
+    /// 3. it is a replay;
+    /// 4. it is meant for another incarnation (another start) of this server;
+    /// 5. its sender remembers a synced write that this server lacks, so this server may have lost data.
     fn admit(
         &mut self,
         received: &Received,
@@ -391,7 +401,8 @@ impl Endpoint {
         effects: &mut Effects,
     ) -> bool {
         let from = received.from;
-        // The guard looks for signs of a running cluster even in datagrams that the checks below drop.
+        // A server that has lost its data must not found a new cluster while its old one runs. The checks below would
+        // drop that cluster's datagrams, so the amnesia guard sees every datagram first.
         self.guard.note_sender(received, now);
         if self.guard.is_from_stranger(received) {
             self.traffic.dropped(Dropped::OtherCluster);
@@ -405,20 +416,23 @@ impl Endpoint {
         }
 
         self.routes.learn_source(from, source);
-        // The sender may have lost data. Test this before the datagram is recorded, so that a server that runs from an
-        // old copy cannot replace the incarnation of the real server.
+        // Ask a sender that may have lost data to show the missing write. Do so before the replay check records the
+        // sender's incarnation, so that a server that runs from an old copy cannot displace the real server.
         if !self.guard.is_from_intact_log(received) {
             self.challenge(received, now, effects);
             return false;
         }
-        if !self.traffic.received(received, bytes, now.0) {
+        let is_first_arrival = self.traffic.received(received, bytes, now.0);
+        if !is_first_arrival {
             self.traffic.dropped(Dropped::Replayed);
             return false;
         }
-        self.note_sender(received, source, now, effects);
+        self.update_contact(received, source, now, effects);
 
         // Drop a datagram for another incarnation of this server, and tell the sender the current one with a greeting.
         if received.header.receiver_incarnation != self.incarnation {
+            // A later incarnation needs a warning: either two servers run under this name, or this server has lost its
+            // data and has taken its incarnation number from a clock that was set back.
             if received.header.receiver_incarnation > self.incarnation {
                 self.notify(from, Notice::LaterStart(from), now, effects);
             }
@@ -430,10 +444,11 @@ impl Endpoint {
             return false;
         }
 
-        // The guard can stop this server, so it gets the datagram only now that it is known to be fresh. Otherwise a
-        // replay from an earlier cluster could stop the server.
+        // If the guard finds proof that this server has lost data, the server must exit. So this check comes last, when
+        // the datagram is known to be fresh. Otherwise a replay from an earlier cluster could stop the server.
         match self.guard.receive(received, now) {
             Ok(true) => return true,
+            // The sender claims a loss, but the guard does not trust this sender enough to stop the server.
             Ok(false) => self.traffic.dropped(Dropped::LostData),
             Err(proof) => effects.refusal = Some(proof),
         }
@@ -475,7 +490,7 @@ impl Endpoint {
     }
 
     /// Notes the incarnation and the address of the sender of a new datagram.
-    fn note_sender(
+    fn update_contact(
         &mut self,
         received: &Received,
         source: SocketAddr,

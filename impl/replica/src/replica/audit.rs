@@ -26,7 +26,7 @@ impl Replica {
             founded_in,
             output,
             unapplied: _,
-            // These follow from the past, so the simulator compares their effects with its own record.
+            // These cannot be recomputed from other fields. The simulator checks their effects instead.
             rounds: _,
             hand_over: _,
             upkeep: _,
@@ -45,28 +45,35 @@ impl Replica {
         let raft = driver.raft();
         let applied = store.applied();
 
+        // `equal` and `within` take the name of a value, what is expected of it, and the value itself.
         space.audit(raft.log(), applied.index)?;
         self.audit_unapplied()?;
+        // `founded_in` is the last term in which this server, as leader, has proposed an id for its cluster.
         within("the term of the founding id", ..=raft.term(), *founded_in)?;
+        // The host has just taken the output, so nothing may be left in it.
         let held_back = output.replies.len() + output.jobs.len();
         equal("replies and jobs that are held back", 0, held_back)?;
 
-        // A received store is kept only from its installation in the core until it replaces the present one.
-        for store in received {
+        // `received` has the stores from the leader's snapshots that wait to replace the present store. Each must be
+        // ahead of the present store, and the core must already have installed its snapshot.
+        for waiting in received {
             let installed = applied.index.next()..=raft.log().base().index;
             within(
                 "the index of a received store",
                 installed,
-                store.applied().index,
+                waiting.applied().index,
             )?;
         }
 
-        // A client waits only for something that can still happen.
+        // A client waits only for something that can still happen. Entries are ordered by term first, so an entry up to
+        // `applied` is decided: it was applied, or it can never be committed.
         let decided = proposals.keys().find(|entry| **entry <= applied);
         equal("a decided entry whose client still waits", None, decided)?;
         let in_progress = self.reads_in_progress();
         let forgotten = reads.keys().find(|read| !in_progress.contains(read));
         equal("a read that waits, but is not in progress", None, forgotten)?;
+
+        // The next read gets the id after `last_read`, which must not be in use.
         let highest_read = in_progress.last().map_or(0, |read| read.0);
         within("the id of the latest read", highest_read.., *last_read)
     }

@@ -50,7 +50,8 @@ impl Replica {
         })
     }
 
-    /// Takes the next step of a hand-over. Returns `None` when it has ended, with or without a new leader.
+    /// Takes the next step of a hand-over, in which a leader transfers leadership before it stops or loses its vote.
+    /// Returns `None` when the hand-over has ended, with or without a new leader.
     pub(super) fn continue_hand_over(
         &mut self,
         now: Time,

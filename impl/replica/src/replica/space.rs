@@ -96,11 +96,15 @@ impl Replica {
     }
 
     /// Returns the reply that refuses a request for lack of space, or `None` if the request may go on.
+    ///
+    /// The quota limits four things: the size of the store (`refuse_operation`), the responses that sessions keep for
+    /// retries (`refuse_response`), the size of the log (`refuse_entry`), and the number of servers.
     pub(super) fn refuse_for_space(&mut self, request: &Request) -> Option<Reply> {
         // Only the leader enforces the quota, before it appends an entry.
         if !self.raft().is_leader() {
             return None;
         }
+        // The checks below use running totals of the log's size, which are updated only on demand.
         self.space.log.update(self.driver.raft().log());
 
         let refusal = match request {
@@ -113,12 +117,14 @@ impl Replica {
                 self.refuse_entry()
             }
             Request::Execute(Command::Execute { request, operation }) => {
-                // While earlier commands are unanswered, the session must keep their responses as well as this one.
+                // `unanswered` is the client's first command without a response. If that is an earlier command, the
+                // session must keep the earlier responses as well as this one.
                 let is_pipelined = request.is_some_and(|sent| sent.unanswered < sent.sequence);
                 self.refuse_operation(operation)
                     .or_else(|| self.refuse_response(is_pipelined))
                     .or_else(|| self.refuse_entry())
             }
+            // Opening a session and promoting a learner append entries, but add no keys or values.
             Request::Execute(Command::Open) | Request::Change(Change::Promote(_)) => {
                 self.refuse_entry()
             }
@@ -132,9 +138,11 @@ impl Replica {
                     self.store.peers().names().count() as u64 >= self.quota().servers_max();
                 is_full.then_some(Reply::OverQuota(Exceeded::Servers))
             }
+            // Other reads and transfers take no space, and a server can be removed or demoted even if the log is full.
             _ => None,
         };
 
+        // A refusal can also be `Busy`, which does not count: the request may still fit once all entries are applied.
         if matches!(refusal, Some(Reply::OverQuota(_))) {
             self.counters.over_quota += 1;
         }

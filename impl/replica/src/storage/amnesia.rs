@@ -246,8 +246,12 @@ impl KnownWrites {
 impl AmnesiaGuard {
     /// Creates the guard of a server that has just opened its log. Makes the first write if the log is new.
     ///
-    /// `incarnation` must be higher than that of every earlier start, also of those whose directory was lost. `listed`
-    /// are the servers that `--initial-cluster` names.
+    /// The guard detects that a server has lost synced writes: each write gets an id, and peers remember the last id
+    /// that they have heard. A peer that knows an id which the log lacks has proof of the loss.
+    ///
+    /// `incarnation` numbers this start. It must be higher than that of every earlier start, also of those whose
+    /// directory was lost. `listed` are the servers that `--initial-cluster` names. The guard trusts them until it
+    /// knows the founding id, which tells this cluster from others.
     ///
     /// # Errors
     ///
@@ -263,7 +267,8 @@ impl AmnesiaGuard {
             return Err(GuardError::Refused(proof));
         }
 
-        // The first write identifies a new log, so it must be on disk before any datagram is sent.
+        // A log without any write id of its own is new. Peers recognize it by the id of its first write, so write a
+        // record with only that id before any datagram is sent.
         if wal.known_writes().own.is_empty() {
             let first = WriteId {
                 incarnation,

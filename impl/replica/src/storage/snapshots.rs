@@ -141,6 +141,8 @@ impl<D: Disk> Snapshots<D> {
     ///
     /// Returns an error if the process must end.
     pub fn step(&mut self, job: Job) -> Result<ControlFlow<Done, Job>, JobError> {
+        // The result if the disk is too full for this server's own snapshot (so there is no received chunk to name).
+        // In that case, `unless_full` removes the temporary file `TAKING`, and returns `None`.
         const FULL: Done = Done::Input(SnapshotInput::DiskFull(None));
 
         let done = match job {
@@ -164,6 +166,7 @@ impl<D: Disk> Snapshots<D> {
                     None => FULL,
                 }
             }
+            // If the file is damaged ("rotten"), the replica writes a new snapshot from its store.
             Job::Send(chunk) => match self.read_chunk(&chunk) {
                 Some(data) => Done::Message(chunk.to, chunk.message(data.into())),
                 None => Done::Input(SnapshotInput::Rotten(chunk.snapshot.last)),
@@ -177,6 +180,7 @@ impl<D: Disk> Snapshots<D> {
                 Ok(()) => Done::Nothing,
                 Err(_) => Done::Input(SnapshotInput::Rotten(snapshot.last)),
             },
+            // An idle server gives up an unfinished transfer, and frees the old log segments that it kept for reuse.
             Job::Tidy => {
                 self.receiving = None;
                 self.remove(|name| name == RECEIVING || is_reusable(name))?;

@@ -124,9 +124,10 @@ pub struct Wal<D: Disk> {
     segment_bytes: u64,
     /// State that the files contain. The next checkpoint is created from it.
     durable: Durable,
-    /// Ids of writes that the files contain. They go into the next checkpoint, too.
-    known: KnownWrites,
-    starts: Starts,
+    /// Ids of writes that the files contain, for the amnesia guard. They go into the next checkpoint, too.
+    write_ids: KnownWrites,
+    /// Segments in which the entries were written, so that a checkpoint knows which earlier segments it needs.
+    entry_segments: Starts,
     /// Header of the segment that is being written.
     header: Header,
     file: D::File,
@@ -170,36 +171,41 @@ pub struct Opened<D: Disk> {
 impl<D: Disk> Wal<D> {
     /// Opens the log of a server, or creates one. Everything that it returns survives a power failure.
     ///
+    /// The log is a series of files, its *segments*. If only the process was killed, the last segment may have records
+    /// that can be read from the page cache but are not on disk. So this writes that segment again, and syncs it.
+    ///
     /// # Errors
     ///
     /// Returns an error in the cases that the table in [`wal`](crate::storage::wal) lists.
     pub fn open(disk: D, identity: Identity, segment_bytes: u64) -> Result<Opened<D>, OpenError> {
         let Recovered {
             durable,
-            known,
-            starts,
+            known: write_ids,
+            starts: entry_segments,
             last,
             leftovers,
             report: recovery,
             ..
         } = recover::recover(&disk, identity, &mut |_| {})?;
 
-        // Recovery never reads unfinished files, so they can be removed at once. The other obsolete files are removed
-        // below.
-        let (unfinished, covered): (Vec<_>, Vec<_>) = leftovers
+        // Two kinds of files are left over. Recovery never reads unfinished files, so they can be removed at once. Old
+        // segments and snapshots, which the last checkpoint has superseded, are removed below.
+        let (unfinished, superseded): (Vec<_>, Vec<_>) = leftovers
             .into_iter()
             .partition(|name| name.ends_with(UNFINISHED));
         remove(&disk, &unfinished)?;
 
-        // The records of the last segment may be only in the page cache, so write that segment again. A new log begins
-        // with an empty checkpoint instead.
+        // Write the last segment again, with room for further records. A new log has no segment yet, and begins with a
+        // checkpoint (a segment that starts with the whole state) of the empty state.
         let Last { header, payloads } = last.unwrap_or_else(|| {
+            // A checkpoint either contains the log's entries, or names the earlier segment in which they begin. There
+            // is no earlier segment, so this checkpoint contains the (empty) log, and names itself.
             let has_entries = true;
             let writes = recover::checkpoint(&durable, has_entries);
             let number = 1;
             Last {
                 header: checkpoint_header(identity, number, LogId::ZERO, number),
-                payloads: vec![encode(Vec::new(), &writes, &known)],
+                payloads: vec![encode(Vec::new(), &writes, &write_ids)],
             }
         });
         let room = ROOM_BYTES.min(segment_bytes);
@@ -208,8 +214,8 @@ impl<D: Disk> Wal<D> {
         write_file(&disk, &name, &bytes, header.len)?;
         mark_newest(&disk, header.number)?;
 
-        // Remove the obsolete files only now: recovery needed them until the new segment's name was durable.
-        remove(&disk, &covered)?;
+        // Remove the superseded files only now: recovery needed them until the new segment's name was durable.
+        remove(&disk, &superseded)?;
         let file = disk
             .open(&name)
             .map_err(OpenError::io(format!("opening {name} for writing")))?;
@@ -219,8 +225,8 @@ impl<D: Disk> Wal<D> {
             identity,
             segment_bytes,
             durable: durable.clone(),
-            known,
-            starts,
+            write_ids,
+            entry_segments,
             offset: header.initial_end,
             header,
             file,
@@ -398,7 +404,7 @@ impl<D: Disk> Wal<D> {
 
     /// Returns the ids of writes that the log contains.
     pub(crate) fn known_writes(&self) -> &KnownWrites {
-        &self.known
+        &self.write_ids
     }
 
     /// Returns the cluster and the server that the log belongs to.
@@ -416,7 +422,7 @@ impl<D: Disk> Wal<D> {
 
             // The ids become durable with the last write, even if that is a snapshot.
             if writes.is_empty() {
-                self.known.extend(known);
+                self.write_ids.extend(known);
                 return self.checkpoint();
             }
             self.checkpoint()?;
@@ -424,9 +430,10 @@ impl<D: Disk> Wal<D> {
         self.append(writes, known)
     }
 
-    /// Appends one record, unless it would be empty.
-    fn append(&mut self, writes: &[Write], known: &KnownWrites) -> Result<(), WriteError> {
-        if writes.is_empty() && known.is_empty() {
+    /// Appends one record and syncs it, unless it would be empty. The record has the core's `writes`, and the `new_ids`
+    /// by which the [amnesia guard](crate::storage::amnesia) detects lost writes.
+    fn append(&mut self, writes: &[Write], new_ids: &KnownWrites) -> Result<(), WriteError> {
+        if writes.is_empty() && new_ids.is_empty() {
             return Ok(());
         }
 
@@ -435,20 +442,22 @@ impl<D: Disk> Wal<D> {
         for write in writes {
             self.durable.apply(write);
         }
-        self.known.extend(known);
+        self.write_ids.extend(new_ids);
 
         // Encode the record into the reused buffer. A record never spans segments, so begin a new segment if the record
         // does not fit.
         self.payload.clear();
-        self.payload = encode(std::mem::take(&mut self.payload), writes, known);
+        self.payload = encode(std::mem::take(&mut self.payload), writes, new_ids);
         let record_len = frame::framed_len(self.payload.len()) as u64;
         let segment_end = self.header.len;
         if self.offset + record_len > segment_end {
             self.next_segment(record_len)?;
         }
-        self.starts.note(self.header.number, writes);
+        // Remember the segment of these entries, so that a later checkpoint does not remove it while they are needed.
+        self.entry_segments.note(self.header.number, writes);
 
-        // A framed record is valid only in one segment and at one offset, so it cannot be framed before both are known.
+        // Frame the payload: add a header whose checksum covers the segment (by its seed) and the offset. That is
+        // possible only now that both are known.
         self.frame.clear();
         frame::append(
             &mut self.frame,
@@ -459,9 +468,7 @@ impl<D: Disk> Wal<D> {
 
         let failed = |error| {
             let name = segment_name(self.header.number);
-            let with_operation =
-                WriteError::of(format!("writing to {name} at byte {}", self.offset));
-            with_operation(error)
+            WriteError::of(format!("writing to {name} at byte {}", self.offset))(error)
         };
         self.file
             .write_at(self.offset, &self.frame)
@@ -494,7 +501,7 @@ impl<D: Disk> Wal<D> {
         let entries_from = if entry_bytes <= self.segment_bytes / COPIED_SHARE {
             number
         } else {
-            self.starts
+            self.entry_segments
                 .segment_after(log.base().index)
                 .unwrap_or(number)
         };
@@ -502,12 +509,12 @@ impl<D: Disk> Wal<D> {
         let has_entries = entries_from == number;
         let writes = recover::checkpoint(&self.durable, has_entries);
         let header = checkpoint_header(self.identity, number, log.base(), entries_from);
-        let payload = encode(Vec::new(), &writes, &self.known);
+        let payload = encode(Vec::new(), &writes, &self.write_ids);
         let (header, bytes) = new_segment(&header, &[payload], |used| self.segment_len(used));
         self.continue_in(header, &bytes)?;
 
-        self.starts.forget_before(entries_from);
-        self.starts.note(number, &writes);
+        self.entry_segments.forget_before(entries_from);
+        self.entry_segments.note(number, &writes);
         self.is_disk_full = false;
         self.retire_before(entries_from)
             .map_err(WriteError::of("removing old segments"))

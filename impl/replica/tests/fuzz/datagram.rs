@@ -23,6 +23,9 @@ const CLUSTER: u128 = 0xfeed;
 const SECRET: [u8; 32] = [7; 32];
 const OWN: ServerId = ServerId(1);
 
+/// Length of the authentication tag at the end of a datagram.
+const TAG_BYTES: usize = 16;
+
 /// Maximum number of datagrams in one case.
 const DATAGRAMS_MAX: usize = 4;
 
@@ -39,7 +42,10 @@ const TIMERS: [Timer; 7] = {
     ]
 };
 
-/// Sends a few datagrams to servers in several roles.
+/// Sends a few datagrams to servers in several roles. Each datagram passes the decoder, the replay filter and the
+/// estimator of round trips before its message reaches the servers.
+///
+/// The fuzzer's `input` is the source of all random choices. `reached` counts the cases that occur.
 ///
 /// # Panics
 ///
@@ -61,18 +67,18 @@ pub fn run(input: &[u8], reached: &mut Reached) {
         match codec.decode(&bytes) {
             Ok(received) => {
                 reached.note("accepted datagrams");
+
+                // Whatever the replay filter says of the first arrival, it must reject the second.
                 let header = received.header;
                 let _ = arrivals.note(received.incarnation, header.sequence);
-                assert!(
-                    !arrivals
-                        .note(received.incarnation, header.sequence)
-                        .is_first(),
-                    "a duplicate datagram was accepted"
-                );
+                let duplicate = arrivals.note(received.incarnation, header.sequence);
+                assert!(!duplicate.is_first(), "a duplicate datagram was accepted");
 
+                // The estimator may compute anything from random timestamps, but it must not panic.
                 let now = source.number();
                 let _ = round_trip.receive(now, header.stamps);
                 let _ = round_trip.stamps(now);
+
                 if let Content::Message(message) = &received.content {
                     for server in &mut servers {
                         server.receive(received.from, message, &mut source, reached);
@@ -91,12 +97,14 @@ fn codec(own: ServerId, incarnation: u64) -> Codec {
 
 /// Returns a datagram for the server [`OWN`]: valid, damaged, with invalid content, or noise.
 fn datagram(source: &mut Source) -> Vec<u8> {
+    // Of 16 datagrams, 1 is noise, 8 are valid, 2 are damaged, and 5 have invalid content under a valid tag.
     let kind = source.byte() % 16;
     if kind == 0 {
         let count = source.below(200);
         return source.bytes(count).to_vec();
     }
 
+    // All but noise begin as a valid datagram from one of n2 to n5, with a random header and a random message.
     let from = ServerId(2 + u64::from(source.byte() % 4));
     let incarnation = source.number();
     let receiver_incarnation = source.number();
@@ -133,9 +141,10 @@ fn datagram(source: &mut Source) -> Vec<u8> {
         1..=8 => {}
         // Damaged on the way.
         9 | 10 => source.mutate(&mut bytes),
-        // Valid authentication tag, but changed content or random bytes.
+        // Cut off the message and the tag, and append a changed message or random bytes. A new, valid tag lets them
+        // get past the authentication.
         _ => {
-            bytes.truncate(bytes.len() - content.len() - 16);
+            bytes.truncate(bytes.len() - content.len() - TAG_BYTES);
             if kind == 15 {
                 let count = source.below(100);
                 content = source.bytes(count).to_vec();
@@ -144,7 +153,7 @@ fn datagram(source: &mut Source) -> Vec<u8> {
             }
             bytes.extend(content);
             let tag = blake3::keyed_hash(&SECRET, &bytes);
-            bytes.extend(&tag.as_bytes()[..16]);
+            bytes.extend(&tag.as_bytes()[..TAG_BYTES]);
         }
     }
     bytes.truncate(DATAGRAM_BYTES_MAX);
@@ -201,7 +210,7 @@ fn message(source: &mut Source) -> Message {
         },
         _ => {
             let removed = Body::Removed {
-                at: raftlab_core::LogId::new(raftlab_core::Term(1), Index(source.number())),
+                at: LogId::new(Term(1), Index(source.number())),
             };
             source
                 .one_of(&[Body::TimeoutNow, Body::NewerTerm, removed])
@@ -323,14 +332,17 @@ impl Server {
         }
     }
 
-    /// Processes one input and writes to disk at once.
+    /// Processes one input as a host with an instant disk would, and asserts what must hold after any input, even a
+    /// forged one.
     fn step(&mut self, input: Input, reached: &mut Reached) {
         self.now = self.now.after(Span(1000));
-        let term = self.raft.term();
-        let commit = self.raft.commit();
-        let vote = self.raft.voted_for();
+        let old_term = self.raft.term();
+        let old_commit = self.raft.commit();
+        let old_vote = self.raft.voted_for();
         let mut effects = self.raft.step(self.now, input);
-        let chunks = std::mem::take(&mut effects.chunks_to_store);
+        let chunks_to_store = std::mem::take(&mut effects.chunks_to_store);
+
+        // The host reads the data of outgoing snapshot chunks from a file. Here any bytes will do.
         let data = |length| vec![7; usize::try_from(length).expect("a chunk is short")].into();
         let chunk_messages = effects
             .chunks_to_send
@@ -347,23 +359,21 @@ impl Server {
         });
         let outbox = outbox.expect("this disk does not fail");
 
+        // The term and commitIndex never decrease, and a vote stands until the term ends.
+        let raft = &self.raft;
         assert!(
-            self.raft.term() >= term,
-            "{:?}: the term decreased from {term}",
-            self.raft
+            raft.term() >= old_term,
+            "{raft:?}: the term decreased from {old_term}"
         );
         assert!(
-            self.raft.commit() >= commit,
-            "{:?}: commitIndex decreased from {commit}",
-            self.raft
+            raft.commit() >= old_commit,
+            "{raft:?}: commitIndex decreased from {old_commit}"
         );
-
-        let votes = (vote, self.raft.voted_for());
-        let is_kept = votes.0.is_none() || votes.0 == votes.1;
+        let vote = raft.voted_for();
+        let is_vote_kept = old_vote.is_none() || old_vote == vote;
         assert!(
-            self.raft.term() > term || is_kept,
-            "{:?}: vote changed in a term: {votes:?}",
-            self.raft
+            raft.term() > old_term || is_vote_kept,
+            "{raft:?}: vote changed in a term: ({old_vote:?}, {vote:?})"
         );
         self.assert_durable();
         self.assert_decodable(outbox.messages);
@@ -374,14 +384,16 @@ impl Server {
         for entry in outbox.committed {
             reached.note("committed entries");
             if let Payload::Command(command) = entry.payload {
+                // The command may be invalid, but decoding it must not panic.
                 let _ = store::Command::decode(&command);
             }
         }
 
+        // Confirm the writes and the received chunks to the core. Each confirmation is a step with the same checks.
         if let Some(persisted) = outbox.persisted {
             self.step(Input::Persisted(persisted), reached);
         }
-        for chunk in chunks {
+        for chunk in chunks_to_store {
             let stored = if chunk.is_last() {
                 chunk.completed([].into())
             } else {

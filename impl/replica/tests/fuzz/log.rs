@@ -34,6 +34,9 @@ type Files = BTreeMap<String, Vec<u8>>;
 
 /// Recovers the log from a randomly damaged directory, as a server does when it starts.
 ///
+/// Recovery may accept or reject the directory. An accepted log must stay usable, and a rejected one must stay
+/// untouched. The fuzzer's `input` is the source of all random choices, and `reached` counts the cases that occur.
+///
 /// # Panics
 ///
 /// Panics if recovery panics, or if it accepts an invalid log.
@@ -49,6 +52,7 @@ pub fn run(input: &[u8], reached: &mut Reached) {
             } else {
                 "opened"
             });
+            // Recovery has dropped a record that a crash could have left incomplete.
             if opened.recovery.torn.is_some() {
                 reached.note("opened, without a torn record");
             }
@@ -59,11 +63,12 @@ pub fn run(input: &[u8], reached: &mut Reached) {
                 "the second start must recover the same state"
             );
 
+            // The recovered log must accept a write, for which any vote will do.
             let vote = Write::Vote {
                 term: Term(99),
                 voted_for: None,
             };
-            // Each start creates a new segment, so only the latest log may be written to.
+            // Each start replaces the file of the last segment, so `opened.wal` is stale after the second start.
             let mut latest = Wal::open(disk.clone(), OURS, SEGMENT_BYTES)
                 .expect("the log was opened before")
                 .wal;

@@ -86,7 +86,9 @@ fn request(sequence: u64) -> Request {
     }
 }
 
-fn all() -> Vec<Command> {
+/// Returns valid commands whose encodings the fuzzer mutates. Applied in this order, they also yield the valid
+/// snapshots: the first command opens the session that [`request`] refers to.
+fn valid_commands() -> Vec<Command> {
     let [peer, http] =
         ["127.0.0.1:7004", "raft-4:9004"].map(|text| text.parse().expect("it is an address"));
     let address = raftlab_replica::network::peers::Address {
@@ -126,7 +128,7 @@ fn all() -> Vec<Command> {
 fn commands() -> &'static [Vec<u8>] {
     static COMMANDS: OnceLock<Vec<Vec<u8>>> = OnceLock::new();
     COMMANDS.get_or_init(|| {
-        all()
+        valid_commands()
             .iter()
             .map(|command| command.encode().0.to_vec())
             .collect()
@@ -138,7 +140,7 @@ fn snapshots() -> &'static [Vec<u8>] {
     SNAPSHOTS.get_or_init(|| {
         let mut store = Store::default();
         let mut snapshots = vec![store.snapshot()];
-        for (index, command) in (1..).zip(all()) {
+        for (index, command) in (1..).zip(valid_commands()) {
             let id = LogId::new(Term(1), Index(index));
             let _ = store.apply(&Entry {
                 id,

@@ -42,8 +42,8 @@ pub async fn change(
 /// Carries out a request. Returns the index of its log entry, or 0 if it has none. A forced removal is a fault, and needs
 /// the `token` for fault injection.
 ///
-/// While leadership is being transferred, membership changes are refused. Another transfer is accepted: it replaces the
-/// transfer in progress, or just cancels it if the target is the leader itself.
+/// While leadership is being transferred, `App::ask` redirects membership changes to the successor. Another transfer is
+/// accepted: it replaces the transfer in progress, or just cancels it if the target is the leader itself.
 async fn apply(
     app: &App,
     request: MemberRequest,
@@ -74,12 +74,6 @@ async fn apply(
         Reply::Done(id, _) => Ok(id.index),
         // The requested transfer has begun. A transfer has no log entry, so there is no index to return.
         Reply::Transferring(to) if successor == Some(to) => Ok(Index(0)),
-        Reply::Transferring(to) => Err(error_response(
-            Code::Refused,
-            format!(
-                "leadership is moving to {to}: try again afterwards, or cancel that with a transfer to the leader itself"
-            ),
-        )),
         other => Err(error_response(
             Code::Unknown,
             format!("unexpected reply to a change: {other:?}"),

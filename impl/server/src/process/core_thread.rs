@@ -47,7 +47,7 @@ const HAND_OVER_MAX: Span = Span(2_000_000);
 #[derive(Debug)]
 pub enum Disk {
     /// The core thread, which waits for each write.
-    OwnThread(Box<Log>),
+    Inline(Box<Log>),
     /// The disk thread.
     Thread(SyncSender<Batch>),
 }
@@ -101,7 +101,7 @@ impl Core {
         // Requests that still wait may take effect or not, so their clients get no reply.
         self.clients.clear();
         self.shared.stop_all();
-        if let Disk::OwnThread(log) = &mut self.disk {
+        if let Disk::Inline(log) = &mut self.disk {
             disk_thread::save_before_exit(log, &self.shared);
         }
 
@@ -152,8 +152,11 @@ impl Core {
         }
     }
 
-    /// Carries out the replica's output. The journal is written first: nothing may leave the server before the inputs that
-    /// caused it are recorded.
+    /// Carries out the replica's output: replies to clients, messages to peers, a batch of writes to the log, and jobs
+    /// for the snapshot threads.
+    ///
+    /// The journal, if inputs are recorded, is flushed first: nothing may leave the server before the inputs that
+    /// caused it are in the journal.
     fn carry_out(&mut self) -> Result<(), EndError> {
         let mut has_written = false;
         loop {
@@ -190,7 +193,7 @@ impl Core {
 
             // Without a disk thread, this thread writes the batch itself. The finished write can release more messages,
             // replies and writes, so the loop then runs again.
-            let (Disk::OwnThread(log), Some(batch)) = (&mut self.disk, batch) else {
+            let (Disk::Inline(log), Some(batch)) = (&mut self.disk, batch) else {
                 break;
             };
             let confirmation = disk_thread::write(log, batch, &self.shared)?;
@@ -198,8 +201,10 @@ impl Core {
             has_written = true;
         }
 
-        // Preparing the next segment also syncs the disk. It comes last, so that no reply has to wait for it.
-        if let Disk::OwnThread(log) = &mut self.disk {
+        // Without a disk thread, this thread must also check that the files still exist, save what peers have announced
+        // about their own logs, and prepare the next log segment. That can sync the disk, so it comes last, and no
+        // reply has to wait for it.
+        if let Disk::Inline(log) = &mut self.disk {
             log.check_files()?;
             disk_thread::save_if_due(log, &self.shared)?;
             if has_written {
@@ -233,6 +238,8 @@ impl Core {
         waits.fold(WAIT_MAX, Duration::min)
     }
 
+    /// Passes an input from another thread on to the replica, or carries it out if it is an injected fault or a request
+    /// to stop. An error ends the server.
     fn handle(&mut self, input: Input) -> Result<(), EndError> {
         let raft = self.replica.raft();
         let span = trace_span!(
@@ -255,6 +262,7 @@ impl Core {
                 self.clients.insert(id, respond);
                 self.step(ReplicaInput::Request(id, request));
             }
+            // A peer has proved that this server has lost writes which it had synced, so running on would be unsafe.
             Input::Amnesia(proof) => return Err(EndError::Amnesia(proof)),
             Input::Snapshot(done) => self.step(ReplicaInput::Snapshot(done?)),
             Input::Pause(span) => {
@@ -265,8 +273,8 @@ impl Core {
                 self.step(ReplicaInput::Core(CoreInput::Timeout(Timer::Election)));
             }
             Input::Clock { rate_ppm, jump_us } => self.adjust_clock(rate_ppm, jump_us),
-            // `run_loop` stops when the hand-over has ended, or at this deadline. A repeated request does not extend
-            // the deadline.
+            // Before an orderly stop, a leader hands its leadership over to another voter. `run_loop` stops when that
+            // has ended, or at this deadline. A repeated request does not extend the deadline.
             Input::HandOverAndStop => {
                 let patience = self.replica.timing().election().min(HAND_OVER_MAX);
                 self.stops_at

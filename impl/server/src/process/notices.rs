@@ -5,9 +5,11 @@ use raftlab_replica::network::endpoint::Notice;
 use raftlab_replica::network::wire::{Dropped, VERSION};
 use tracing::{info, warn};
 
-/// Logs a notice of the server `own`.
+/// Logs a notice of the server `own`: something about a peer that the operator should know, with advice on what to do.
 pub fn log(own: ServerId, notice: &Notice) {
     match notice {
+        // A stranger is a server of another cluster. `is_founded` says that this server knows the founding id of its
+        // own cluster: the random number that tells clusters apart.
         Notice::Stranger {
             server,
             source,
@@ -18,6 +20,7 @@ pub fn log(own: ServerId, notice: &Notice) {
              empty cluster, which may be this one. Compare `founding_id` and `keys` in /status of all servers, and \
              stop those that lack your data. Delete no directory"
         ),
+        // This server is new, and does not know its founding id yet.
         Notice::Stranger { server, source, .. } => warn!(
             "ignoring {server} at {source}: it belongs to a cluster that has run before, and --initial-cluster does \
              not list it. If this server has lost its directory, follow the steps in the log of {server}. If {server} is \
@@ -33,6 +36,8 @@ pub fn log(own: ServerId, notice: &Notice) {
              refuse to vote for that long. Give all servers the same --election-timeout",
             timeout.0 / 1000
         ),
+        // A peer announces another address than the flags have. If it seems to send through a relay, the address from
+        // the flags stays in use.
         Notice::Moved {
             server,
             announced,

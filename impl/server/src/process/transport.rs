@@ -108,7 +108,7 @@ impl Port {
         is_dropped || self.socket.send_to(&bytes, destination).is_ok()
     }
 
-    /// Sends a datagram, subject to the faults of the link.
+    /// Sends a datagram, unless an injected fault of the link to its receiver loses, delays or duplicates it.
     fn send_through_link(&self, datagram: &Datagram) {
         let Datagram {
             to,
@@ -134,9 +134,13 @@ impl Port {
             // An injected fault imitates the network, so a lost or delayed datagram counts as sent.
             Delivery::Lost => traffic.sent(kind, bytes.len()),
             Delivery::Delayed(delays) => {
+                // There is one delay for each copy of the datagram.
                 for _ in &delays {
                     traffic.sent(kind, bytes.len());
                 }
+
+                // A user can deliver or drop a held message, which `release` finds by its `receiver`. To count each
+                // message once, only its first datagram (the one with a `kind`) gets a `receiver`.
                 let held = Delayed::Outgoing {
                     receiver: kind.is_some().then_some(to),
                     destination,

@@ -70,7 +70,7 @@ impl Arrivals {
             return Arrival::Outdated;
         }
 
-        // A new incarnation numbers its datagrams anew.
+        // A new incarnation numbers its datagrams anew. `self.incarnation` is 0 until the peer's first datagram.
         if incarnation > self.incarnation {
             let is_known = self.incarnation > 0;
             *self = Arrivals {
@@ -86,7 +86,7 @@ impl Arrivals {
             };
         }
 
-        // A new highest number slides the window forward.
+        // A new highest number slides the window forward. `seen` is a ring, so clear the words that are reused.
         if sequence > self.highest {
             let skipped = sequence - self.highest - 1;
             self.clear(self.highest / WORD_BITS, sequence / WORD_BITS);

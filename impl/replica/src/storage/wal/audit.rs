@@ -18,8 +18,8 @@ impl<D: Disk> Wal<D> {
             disk,
             identity,
             durable,
-            known,
-            starts,
+            write_ids,
+            entry_segments,
             header,
             offset,
             finished,
@@ -35,8 +35,8 @@ impl<D: Disk> Wal<D> {
             failed: _,
         } = self;
 
-        // A recovery from the files must yield the state in memory. On the way, note the segment and the index of each
-        // write of entries, for the test of `starts` below.
+        // A recovery from the files must yield the state in memory. Each write of entries replaces the log after some
+        // index. On the way, note the segment and that index of each such write, to test `entry_segments` below.
         let mut replacements = Vec::new();
         let mut note = |record: &Record<'_>| {
             for write in record.writes {
@@ -48,7 +48,7 @@ impl<D: Disk> Wal<D> {
         let found = recover::recover(disk, *identity, &mut note)
             .map_err(|error| Mismatch::new("the files", &"a valid log", &error.to_string()))?;
         equal_durable(durable, &found.durable)?;
-        equal("the stored ids of writes", known, &found.known)?;
+        equal("the stored ids of writes", write_ids, &found.known)?;
         equal("a torn record", None, found.report.torn)?;
 
         // The next record must go right after the last record of the last segment.
@@ -68,18 +68,21 @@ impl<D: Disk> Wal<D> {
             *offset,
         )?;
 
-        // All entries after an index were written by the latest write that replaced the log from that index or an
-        // earlier one, or by later writes. So `starts` must name the segment of that write.
+        // A checkpoint needs the entries after its snapshot's index. The oldest write that still has any of them is the
+        // latest one that replaced the log after that index or an earlier one, so `entry_segments` must name its
+        // segment. For example, if segment 1 has entries 1 to 5 and segment 2 replaces those after 3, then the entries
+        // after 2 begin in segment 1, and those after 3 in segment 2.
         for (_, index) in &replacements {
             let latest = replacements.iter().rfind(|(_, after)| after <= index);
             let expected = latest.and_then(|(segment, _)| *segment);
             equal(
                 "the first segment that a checkpoint needs",
                 expected,
-                starts.segment_after(*index),
+                entry_segments.segment_after(*index),
             )?;
         }
 
+        // `finished` may list only segments that the log still needs, and not the one that is being written.
         for number in finished.keys() {
             within(
                 "a finished segment",

@@ -46,7 +46,8 @@ pub struct Recovered {
     pub report: Recovery,
 }
 
-/// For each segment, the lowest index after which a write in it has replaced entries.
+/// For each segment, the lowest index after which a write in it has replaced entries. A checkpoint looks up here in
+/// which segment the entries after its snapshot start.
 #[derive(Debug, Default)]
 pub struct Starts(BTreeMap<u64, Index>);
 
@@ -69,6 +70,10 @@ struct Placement {
 
 /// Reads a log without changing it, and calls `show` for each valid record.
 ///
+/// The log consists of numbered files, its *segments*. Each snapshot begins a *checkpoint*: a segment that starts with
+/// the term, the vote and a reference to the snapshot. If the entries after the snapshot take little space, the
+/// checkpoint has a copy of them. Otherwise it names the earlier segment in which they begin (`entries_from`).
+///
 /// # Errors
 ///
 /// Returns an error if the log is damaged or belongs to another server.
@@ -77,6 +82,7 @@ pub fn recover<D: Disk>(
     identity: Identity,
     show: &mut dyn FnMut(&Record<'_>),
 ) -> Result<Recovered, OpenError> {
+    // The disk lists the names in order, so `numbers` is ascending.
     let names = disk
         .names()
         .map_err(OpenError::io("listing the directory"))?;
@@ -121,6 +127,7 @@ pub fn recover<D: Disk>(
         recovered.replay_segment(disk, identity, placement, show)?;
     }
 
+    // The snapshot is a file of its own, which must match the length and the checksum in the log.
     if let Some(snapshot) = &recovered.durable.snapshot {
         verify(disk, snapshot)?;
     }
@@ -296,6 +303,10 @@ impl Recovered {
     }
 
     /// Reads a segment, and applies its records.
+    ///
+    /// A record is *torn* if a crash has interrupted its write. Only the last record of the last segment can be torn,
+    /// and not if it lies before `initial_end`: a new segment is written up to there under a temporary name, and is
+    /// renamed only after a sync.
     fn replay_segment<D: Disk>(
         &mut self,
         disk: &D,
@@ -341,9 +352,11 @@ impl Recovered {
                 }
             };
 
+            // From a segment before the checkpoint, only the entries after the snapshot are applied.
             let Some(writes) = self.apply(&payload, placement.only_entries_after) else {
                 return Err(OpenError::Contradictory { file, record });
             };
+            // Remember which segment has these entries, so that the next checkpoint can refer to it.
             self.starts.note(placement.number, &writes);
             show(&Record {
                 file: &file,

@@ -84,12 +84,12 @@ impl Collector for Metrics {
     }
 }
 
+/// Encodes the server's role and term, and what it knows of the leader.
 fn leadership(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
     let status = &metrics.status;
-    let is_leader = status.role == Role::Leader;
 
-    // These two gauges need recent evidence that the leader works. So the gauge `is_leader` can be 0 while the server's
-    // role is still that of a leader.
+    // `metrics.leader()` names a leader only if there is recent evidence that it works. So a leader that is cut off
+    // from its majority reports 0 for these two gauges, while the gauge `role` below still says that it leads.
     page.add(
         "has_leader",
         "1 if this server knows the leader, else 0",
@@ -117,7 +117,7 @@ fn leadership(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
         roles,
     )?;
 
-    let age_us = if is_leader {
+    let age_us = if status.role == Role::Leader {
         quorum_age_us(metrics)
     } else {
         None

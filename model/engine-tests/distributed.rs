@@ -121,6 +121,8 @@ impl Job {
         }
     }
 
+    /// Explores `model` with the job's options, and returns the results as text, so that those of different processes
+    /// can be compared. A job without hosts runs alone, and gives the reference for the distributed runs.
     fn explore<S: System>(&self, model: &S) -> Result<String, Error> {
         let abort_at = self.abort_at;
         let mut exploration = explore(model)
@@ -129,6 +131,7 @@ impl Job {
             .symmetry(self.model != "raft")
             .mode(Mode::Fingerprints { seed: 7 })
             .on_progress(move |progress| {
+                // Simulate a crash of this process in the middle of the search.
                 if abort_at.is_some_and(|depth| progress.depth >= depth) {
                     std::process::abort();
                 }
@@ -146,6 +149,7 @@ impl Job {
             return exploration.run().map(|report| outcome(&report));
         }
 
+        // The rest is for one process of a cluster. With an interval of zero, each round ends in a checkpoint.
         if let Some(directory) = &self.checkpoints {
             exploration = exploration.checkpoint(directory, Duration::ZERO);
             if self.resume {
@@ -157,6 +161,7 @@ impl Job {
             .distributed(cluster.connect_timeout(Duration::from_secs(10)))
             .run()?;
 
+        // The statistics depend on the cluster, so they are checked here instead of being compared.
         let distribution = report
             .distribution
             .as_ref()

@@ -17,7 +17,7 @@ use proptest::{prop_assert, prop_assert_eq};
 use raftlab_engine::{Exploration, Limit, Mode, Report, Spill, explore};
 
 /// One in this many systems is also explored in parts, with checkpoints.
-const IN_PARTS: u32 = 4;
+const IN_PARTS_PERIOD: u32 = 4;
 
 fn fingerprints(seed: u64) -> Mode {
     Mode::Fingerprints { seed }
@@ -55,6 +55,7 @@ fn check(report: &Report<TableModel>, expected: &Survey, name: &str) -> Result<(
     Ok(())
 }
 
+/// Returns the numbers of distinct states and of generated states, over all levels.
 fn sums(survey: &Survey) -> (u64, u64) {
     survey
         .levels
@@ -73,7 +74,7 @@ fn random_systems_match_a_naive_search_in_all_cases() {
     compare_random_systems(1_000);
 }
 
-/// Explores this many random systems in every configuration.
+/// Explores this many random systems in every configuration. Each report must equal the result of a naive search.
 fn compare_random_systems(systems: u32) {
     let directory =
         std::env::temp_dir().join(format!("raftlab-engine-{}-{systems}", std::process::id()));
@@ -83,10 +84,12 @@ fn compare_random_systems(systems: u32) {
     for_each_system(systems, |system| {
         let model = system.model();
         let expected = survey(&model, None);
-        // The two naive searches were written independently.
+        let (states, generated) = sums(&expected);
+
+        // Test the reference itself first, against a second naive search that was written independently.
         let counts = system.counts(STATES_MAX).expect("the systems are small");
         prop_assert_eq!(
-            sums(&expected),
+            (states, generated),
             (counts.unique as u64, counts.generated as u64)
         );
 
@@ -102,16 +105,19 @@ fn compare_random_systems(systems: u32) {
         compare(&model, &expected, "fingerprints again", |exploration| {
             exploration.threads(2).mode(fingerprints(2))
         })?;
+        // The smallest table in memory makes the search move states to disk as early as possible.
         let spill = Spill::new(&directory).slots_max(0);
         compare(&model, &expected, "spilling", |exploration| {
             exploration.threads(2).spill(spill.clone())
         })?;
 
+        // Some systems are also explored in about four parts, each of which resumes the checkpoint of the one before.
         explored.set(explored.get() + 1);
-        if explored.get().is_multiple_of(IN_PARTS) {
+        if explored.get().is_multiple_of(IN_PARTS_PERIOD) {
             for mode in [Mode::Exact, fingerprints(5)] {
-                let part = (sums(&expected).0 / 4).max(10);
-                let report = in_parts(&model, mode, part, &directory)?;
+                let states_per_part = (states / 4).max(10);
+                let report = in_parts(&model, mode, states_per_part, &directory)?;
+                // Part 0 leaves a checkpoint if the system is too large to be finished in that part.
                 let has_checkpoint = directory.join("0").join("checkpoint").exists();
                 resumed.set(resumed.get() + usize::from(has_checkpoint));
                 let _ = std::fs::remove_dir_all(&directory);
@@ -121,6 +127,7 @@ fn compare_random_systems(systems: u32) {
         Ok(())
     });
 
+    // Enough systems must have needed a second part, or resuming was hardly tested.
     assert!(
         resumed.get() > systems as usize / 5,
         "only {} explorations were resumed",

@@ -152,13 +152,15 @@ fn max_memory() {
     }
 }
 
+/// A search that has expanded every state is complete, even if it reaches a limit at the same moment. For each kind of
+/// limit, this test puts the limit right at the end of a small state space.
 #[test]
 fn limit_reached_after_the_last_state_is_not_reported() {
     // A single server with its own message and two timers has a finite state space.
     let single_server = raft(1, Network::new_unordered_nonduplicating([])).max_crashes(0);
     let all = run(&explore(&single_server));
     assert!(all.is_complete());
-    let exactly = |exploration: Exploration<Raft>| {
+    let assert_complete = |exploration: Exploration<Raft>| {
         let report = run(&exploration);
         assert_eq!(
             (report.limit, report.progress.states),
@@ -166,39 +168,47 @@ fn limit_reached_after_the_last_state_is_not_reported() {
         );
     };
 
-    exactly(explore(&single_server).max_depth(all.depth + 1));
+    // The limit on the depth.
+    assert_complete(explore(&single_server).max_depth(all.depth + 1));
     // Whether the last level has successors is only known after expanding it.
     assert_eq!(
         run(&explore(&single_server).max_depth(all.depth)).limit,
         Some(Limit::Depth)
     );
 
-    exactly(explore(&single_server).max_states(all.progress.states + 1));
-    // The same is true for the last state.
+    // The limit on the number of states.
+    assert_complete(explore(&single_server).max_states(all.progress.states + 1));
+    // Likewise, a search that stops at the last state has not expanded that state.
     assert_eq!(
         run(&explore(&single_server).max_states(all.progress.states)).limit,
         Some(Limit::States)
     );
 
-    // A model without actors has one state. It was expanded, so nothing is left.
+    // An interrupt and a timeout, both due from the start. A model without actors has only one state, so nothing is
+    // left when the search notices them.
     let empty = raft(0, Network::new_unordered_nonduplicating([]));
-    let flag = AtomicBool::new(true);
+    let interrupted = AtomicBool::new(true);
     assert_eq!(
-        run(&explore(&empty).interrupt(&flag).timeout(Duration::ZERO)).limit,
+        run(&explore(&empty)
+            .interrupt(&interrupted)
+            .timeout(Duration::ZERO))
+        .limit,
         None
     );
 
-    // Here the last state is a violation, which ends the search unless `keep_going` is set.
-    let finite = raft(1, Network::new_unordered_nonduplicating([])).max_crashes(0);
-    let finite = finite.property(Expectation::Always, "has successors", |_, state| {
-        state.network.len() > 0 || state.timers_set[0].iter().next().is_some()
-    });
-    let violated = run(&explore(&finite));
+    // A violation in the last state, which has neither a message nor a timer. A violation counts as a limit unless
+    // `keep_going` is set.
+    let fails_at_end = raft(1, Network::new_unordered_nonduplicating([]))
+        .max_crashes(0)
+        .property(Expectation::Always, "has successors", |_, state| {
+            state.network.len() > 0 || state.timers_set[0].iter().next().is_some()
+        });
+    let violated = run(&explore(&fails_at_end));
     assert_eq!(
         (violated.limit, violated.violations().count()),
         (Some(Limit::Violation), 1)
     );
-    let report = run(&explore(&finite).keep_going());
+    let report = run(&explore(&fails_at_end).keep_going());
     assert_eq!((report.limit, report.violations().count()), (None, 1));
 }
 

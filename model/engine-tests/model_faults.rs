@@ -429,6 +429,7 @@ fn resumed<'a, S: System>(system: &'a S, mode: Mode, scratch: &Scratch) -> Explo
     explore(system).threads(1).mode(mode).resume(&scratch.0)
 }
 
+/// Returns why a checkpoint was rejected. Panics if it was accepted.
 fn reason(result: Result<Report<impl System>, Error>) -> String {
     match result {
         Err(Error::Checkpoint(_, reason)) => reason,
@@ -441,6 +442,7 @@ fn reason(result: Result<Report<impl System>, Error>) -> String {
 fn damaged_checkpoints_are_rejected() {
     let model = bounded(Bug::None, 2);
     for mode in [Mode::Exact, Mode::Fingerprints { seed: 1 }] {
+        // Write a checkpoint when the search stops after five states, and no periodic ones (`NEVER`).
         let scratch = Scratch::new();
         let exploration = explore(&model)
             .threads(1)
@@ -453,7 +455,7 @@ fn damaged_checkpoints_are_rejected() {
         );
         let original = fs::read(scratch.file()).expect("a checkpoint");
 
-        // Changed, missing and additional bytes are all noticed.
+        // Changed, missing and additional bytes are all noticed. At most 4,000 evenly spaced offsets are tried.
         let refused = |bytes: &[u8]| {
             fs::write(scratch.file(), bytes).expect("a file");
             reason(run(&resumed(&model, mode, &scratch)))
@@ -486,6 +488,8 @@ fn damaged_checkpoints_are_rejected() {
 
 #[test]
 fn checkpoints_of_another_model_are_rejected() {
+    // Write a checkpoint when the search stops after five states, and no periodic ones (`NEVER`). Each case below tries
+    // to resume the checkpoint with something changed.
     let scratch = Scratch::new();
     let fingerprints = Mode::Fingerprints { seed: 1 };
     let original = model(Bug::None);
@@ -495,6 +499,7 @@ fn checkpoints_of_another_model_are_rejected() {
         .checkpoint(&scratch.0, NEVER);
     run(&exploration).expect("a part");
 
+    // These models have the same actors, but differ in their crashes, their network or their properties.
     let others = [
         model(Bug::None).max_crashes(1),
         model(Bug::None).lossy_network(stateright::actor::LossyNetwork::Yes),
@@ -511,15 +516,16 @@ fn checkpoints_of_another_model_are_rejected() {
     assert!(reason(run(&resumed(&original, seed, &scratch))).contains("another"));
     assert!(reason(run(&resumed(&original, Mode::Exact, &scratch))).contains("another"));
 
-    // A model with different behaviour is detected when its actors are run again.
-    let other = bounded(Bug::None, 1);
+    // A model that differs only in its actors' behaviour is detected when the actors are run again. For that, the
+    // checkpoint must contain a step in which the two differ, so a new one is written much later in the search.
+    let stops_earlier = bounded(Bug::None, 1);
     let states = run(&explore(&original)).expect("all").progress.states;
     let deep = explore(&original)
         .mode(fingerprints)
         .max_states(states * 2 / 3)
         .checkpoint(&scratch.0, NEVER);
     assert_eq!(run(&deep).expect("a part").limit, Some(Limit::States));
-    assert!(reason(run(&resumed(&other, fingerprints, &scratch))).contains("has changed"));
+    assert!(reason(run(&resumed(&stops_earlier, fingerprints, &scratch))).contains("has changed"));
     assert!(run(&resumed(&original, fingerprints, &scratch)).is_ok());
 }
 

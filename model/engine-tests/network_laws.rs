@@ -111,8 +111,9 @@ fn has_rare_values(model: &Protocol, state: &State) -> bool {
     values != [0, 0] && draw((model.cfg, values), 4) == 0
 }
 
-/// Asserts the law for a pair of networks, given for each protocol whether the property is violated on each of them.
-fn assert_law(name: &str, stricter: &[bool], looser: &[bool]) {
+/// Asserts that each protocol with a violation on the `stricter` network also has one on the `looser` network. Both
+/// lists say for each protocol whether it violates the property.
+fn assert_implies(name: &str, stricter: &[bool], looser: &[bool]) {
     let exceptions: Vec<_> = (0..stricter.len())
         .filter(|&seed| stricter[seed] && !looser[seed])
         .collect();
@@ -131,6 +132,8 @@ fn assert_law(name: &str, stricter: &[bool], looser: &[bool]) {
 
 #[test]
 fn an_always_property_that_fails_on_a_stricter_network_fails_on_a_looser_one() {
+    // Returns for each random protocol whether it violates the property on this network. The property is arbitrary: it
+    // forbids about a quarter of the actors' values, so that some protocols violate it and others do not.
     let violations = |network: Network<u8>, lossy| -> Vec<bool> {
         let is_violated = |seed| {
             let model = protocol(seed, network.clone())
@@ -150,19 +153,20 @@ fn an_always_property_that_fails_on_a_stricter_network_fails_on_a_looser_one() {
     let unordered_lossy = violations(bag(), LossyNetwork::Yes);
     let duplicating = violations(set(), LossyNetwork::No);
 
-    assert_law("ordered and unordered", &ordered, &unordered);
-    assert_law("ordered, without and with losses", &ordered, &ordered_lossy);
-    assert_law(
+    // In each pair, the second network allows every execution of the first, so it must show the same violations.
+    assert_implies("ordered and unordered", &ordered, &unordered);
+    assert_implies("ordered, without and with losses", &ordered, &ordered_lossy);
+    assert_implies(
         "unordered, without and with losses",
         &unordered,
         &unordered_lossy,
     );
-    assert_law(
+    assert_implies(
         "ordered and unordered, with losses",
         &ordered_lossy,
         &unordered_lossy,
     );
-    assert_law(
+    assert_implies(
         "unordered with losses, and duplicating",
         &unordered_lossy,
         &duplicating,

@@ -77,45 +77,47 @@ fn verdicts(model: &TableModel) -> (Vec<&'static str>, Vec<&'static str>) {
     )
 }
 
+/// A property tests an engine only if it has a discovery (a counterexample or an example) in some systems, and none in
+/// others. Otherwise an engine that always gives the same verdict would pass.
 #[test]
 #[ignore = "tests the generator, with a thousand systems"]
 fn properties_have_both_results_across_systems_in_all_cases() {
-    let tallies = RefCell::new((Tally::new(), Tally::new(), 0_usize));
+    // For each system, list the names of its properties with a discovery, and of those without one.
+    let results = RefCell::new(Vec::new());
     for_each_system(SYSTEMS, |system| {
-        let (reported, silent) = verdicts(&system.model());
-        let (reported_in, silent_in, failing) = &mut *tallies.borrow_mut();
-        let fails = |name| {
-            PROPERTIES
-                .iter()
-                .any(|property| property.1 == name && property.0 == Expectation::Always)
-        };
-        *failing += usize::from(reported.iter().copied().any(fails));
-        for (names, tally) in [(reported, reported_in), (silent, silent_in)] {
-            for name in names {
-                *tally.entry(name).or_default() += 1;
-            }
-        }
+        results.borrow_mut().push(verdicts(&system.model()));
         Ok(())
     });
+    let (discovered, undiscovered): (Vec<_>, Vec<_>) = results.into_inner().into_iter().unzip();
 
-    let (reported_in, silent_in, failing) = tallies.into_inner();
-    println!("{failing:5} systems violate an always property");
+    let has_violation = |names: &[&'static str]| {
+        PROPERTIES.iter().any(|(expectation, name, _)| {
+            *expectation == Expectation::Always && names.contains(name)
+        })
+    };
+    let violating = discovered
+        .iter()
+        .filter(|names| has_violation(names))
+        .count();
+    println!("{violating:5} systems violate an always property");
+
     for (_, name, _) in PROPERTIES {
-        let [reported, silent] =
-            [&reported_in, &silent_in].map(|tally| tally.get(name).copied().unwrap_or(0));
-        println!("{reported:5} systems with a discovery, {silent:5} without: {name}");
-        assert!(silent >= SYSTEMS_MIN, "{name}");
-        let constant = ["always true", "always false"].contains(&name);
-        assert!(
-            if constant {
-                reported == 0
-            } else {
-                reported >= SYSTEMS_MIN
-            },
-            "{name}"
-        );
+        let count = |lists: &[Vec<&'static str>]| {
+            lists.iter().filter(|names| names.contains(&name)).count()
+        };
+        let with = count(&discovered);
+        let without = count(&undiscovered);
+        println!("{with:5} systems with a discovery, {without:5} without: {name}");
+
+        assert!(without >= SYSTEMS_MIN, "{name}");
+        // These two can have no discovery: the first is never violated, and the second is never reached.
+        if ["always true", "always false"].contains(&name) {
+            assert_eq!(with, 0, "{name}");
+        } else {
+            assert!(with >= SYSTEMS_MIN, "{name}");
+        }
     }
-    assert!(failing >= SYSTEMS as usize / 4);
+    assert!(violating >= SYSTEMS as usize / 4);
 }
 
 #[test]
@@ -130,7 +132,8 @@ fn state_spaces_are_neither_trivial_nor_large_in_all_cases() {
     });
     let sizes = sizes.into_inner();
 
-    let percentiles = |name: &str, of: fn(&Counts) -> usize| {
+    // The distribution of the sizes is only printed, for those who tune the generator.
+    let print_percentiles = |name: &str, of: fn(&Counts) -> usize| {
         let mut numbers: Vec<_> = sizes.iter().map(of).collect();
         numbers.sort_unstable();
         let percentile = |percent: usize| numbers[percent * (numbers.len() - 1) / 100];
@@ -140,10 +143,12 @@ fn state_spaces_are_neither_trivial_nor_large_in_all_cases() {
             "{name}: min {p0}, 5 % {p5}, 25 % {p25}, median {p50}, 75 % {p75}, 95 % {p95}, max {p100}, all {total}"
         );
     };
-    percentiles("unique", |counts| counts.unique);
-    percentiles("generated", |counts| counts.generated);
-    percentiles("depth", |counts| counts.depth);
+    print_percentiles("unique", |counts| counts.unique);
+    print_percentiles("generated", |counts| counts.generated);
+    print_percentiles("depth", |counts| counts.depth);
 
+    // At least nine of ten systems must be large enough to be interesting. The extremes must occur too: a tiny system,
+    // one near the maximum size, and one without any state.
     let not_trivial = sizes
         .iter()
         .filter(|counts| counts.unique > STATES_MIN)

@@ -49,17 +49,18 @@ fn results<S: System>(report: &Report<S>) -> impl PartialEq + std::fmt::Debug {
     )
 }
 
-/// Explores in memory and with spilling, with one thread and with three.
+/// Asserts that an exploration has the same results in memory as with spilling to disk, with one thread and with three.
+/// `table_sizes` are the limits to try for the table in memory, in slots. Returns the statistics of the last spill.
 fn compare<'a, S: System + 'a>(
     name: &str,
-    slots: [usize; 2],
-    configure: impl Fn() -> Exploration<'a, S>,
+    table_sizes: [usize; 2],
+    new_exploration: impl Fn() -> Exploration<'a, S>,
 ) -> Spilled {
     let directory = directory(name);
     let mut spilled = Spilled::default();
     for threads in [1, 3] {
         let configure = || {
-            configure()
+            new_exploration()
                 .keep_going()
                 .threads(threads)
                 .mode(Mode::Fingerprints { seed: 3 })
@@ -67,13 +68,15 @@ fn compare<'a, S: System + 'a>(
         let expected = run(&configure());
         assert_eq!(expected.spilled, None);
 
-        for slots in slots {
+        for slots in table_sizes {
             let report = run(&configure().spill(Spill::new(&directory).slots_max(slots)));
             assert_eq!(
                 results(&report),
                 results(&expected),
                 "{name}, {threads} threads, {slots} slots"
             );
+
+            // The comparison means something only if the search has written sorted files (runs), and read them back.
             spilled = report.spilled.expect("spill statistics");
             assert!(
                 spilled.runs > 0 && spilled.read > 0,

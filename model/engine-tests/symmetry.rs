@@ -23,8 +23,13 @@ use stateright::actor::{
 };
 use stateright::{Expectation, Model, Rewrite, RewritePlan};
 
-/// Number of orbits and number of states, for each level.
-type Orbits = Vec<(u64, u64)>;
+/// Size of a state space. An *orbit* is a set of states that differ only in the names of the actors.
+struct Orbits {
+    /// Number of new orbits in each level.
+    by_level: Vec<u64>,
+    /// Number of states in all orbits together.
+    states: u64,
+}
 
 /// Moves each item to its new index, and applies `change`.
 fn moved<T>(items: &[T], by: &Permutation, change: impl Fn(&T) -> T) -> Vec<T> {
@@ -70,7 +75,8 @@ where
     }
 }
 
-/// Counts orbits naively: stores every renaming of every state.
+/// Counts the orbits within this many `steps`, naively: expands the first state that it finds of each orbit, and marks
+/// every renaming of that state as seen.
 fn orbits<A, C, H>(model: &ActorModel<A, C, H>, steps: usize) -> Orbits
 where
     A: Actor<Msg: Ord, Timer: Ord, State: Eq, Random: Eq, Storage: Eq>,
@@ -82,32 +88,27 @@ where
     H: Clone + Debug + Hash + Eq + Rewrite<Id>,
 {
     let group = Permutation::all_of(0..model.actors.len(), model.actors.len());
-    let mut seen = HashSet::new();
+    let mut seen: HashSet<ActorModelState<A, H>> = HashSet::new();
     let mut next = model.init_states();
-    let mut levels = Vec::new();
+    let mut by_level = Vec::new();
 
     for _ in 0..=steps {
-        let mut level = Vec::new();
-        let mut all = 0;
+        let mut representatives = Vec::new();
         for state in std::mem::take(&mut next) {
-            if seen.contains(&state) {
-                continue;
+            if !seen.contains(&state) {
+                seen.extend(group.iter().map(|by| permuted(&state, by)));
+                representatives.push(state);
             }
-            for by in &group {
-                if seen.insert(permuted(&state, by)) {
-                    all += 1;
-                }
-            }
-            level.push(state);
         }
 
-        levels.push((level.len() as u64, all));
-        next = level
+        by_level.push(representatives.len() as u64);
+        next = representatives
             .iter()
             .flat_map(|state| model.next_states(state))
             .collect();
     }
-    levels
+    let states = seen.len() as u64;
+    Orbits { by_level, states }
 }
 
 /// Explores in every configuration, and compares with the naive search and with an exploration without symmetry.
@@ -126,14 +127,17 @@ where
 {
     let system = Symmetric(model, 0..model.actors.len());
     let symmetric = || explore(&system);
+
+    // The model is only a useful test if it has some size, and symmetry saves more than a third of its states.
     let naive = orbits(model, steps as usize);
-    let states: u64 = naive.iter().map(|level| level.0).sum();
-    let full: u64 = naive.iter().map(|level| level.1).sum();
+    let reduced: u64 = naive.by_level.iter().sum();
+    let full = naive.states;
     assert!(
-        states > 100 && 2 * full > 3 * states,
-        "{states} orbits of {full} states are too few"
+        reduced > 100 && 2 * full > 3 * reduced,
+        "{reduced} orbits of {full} states are too few"
     );
 
+    // Without symmetry, the engine stores every state.
     let unreduced = symmetric()
         .symmetry(false)
         .keep_going()
@@ -142,14 +146,12 @@ where
         .expect("all");
     assert_eq!(unreduced.progress.states, full);
 
+    // With symmetry, it stores one state of each orbit, but must still count all states, and find paths as short.
     let check = |report: &Report<_>, setting: &str| {
         assert_eq!(report.full_states, full, "{setting}");
-        assert_eq!(report.progress.states, states, "{setting}");
+        assert_eq!(report.progress.states, reduced, "{setting}");
         let levels: Vec<_> = report.levels.iter().map(|level| level.states).collect();
-        assert!(
-            levels.iter().eq(naive.iter().map(|level| &level.0)),
-            "{setting}: {levels:?}"
-        );
+        assert_eq!(levels, naive.by_level, "{setting}");
         let path_lengths = |report: &Report<_>| -> Vec<_> {
             let mut found: Vec<_> = report
                 .discoveries
@@ -172,10 +174,11 @@ where
             );
         }
 
+        // Stop halfway, and resume from the checkpoint.
         let name = format!("raftlab-engine-symmetry-{}-{full}", std::process::id());
         let directory = std::env::temp_dir().join(name);
         let first = configure()
-            .max_states(states / 2)
+            .max_states(reduced / 2)
             .checkpoint(&directory, Duration::from_secs(60))
             .threads(2);
         assert_eq!(first.run().expect("a part").limit, Some(Limit::States));

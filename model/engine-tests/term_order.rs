@@ -67,6 +67,8 @@ impl Actor for Voter {
         }
     }
 
+    /// Handles a request for a vote, or a vote. A correct voter adopts a higher ballot, votes once in each ballot, and
+    /// counts only the votes of its current ballot. Each `has(flaw)` adds one deliberate deviation from that.
     fn on_msg(
         &self,
         id: Id,
@@ -77,6 +79,7 @@ impl Actor for Voter {
     ) {
         let has = |flaw| self.0 == Some(flaw);
         match message {
+            // With this flaw, a winner answers a later ballot without adopting it.
             Message::Ask(ballot)
                 if ballot > state.ballot && state.has_won && has(Flaw::RefusesWithoutEntering) =>
             {
@@ -91,19 +94,22 @@ impl Actor for Voter {
                         has_won: false,
                     };
                 }
-                if state
-                    .vote
-                    .is_none_or(|vote| vote == from || vote != id && has(Flaw::VotesTwice))
-                {
+
+                // Even a voter that votes twice does not abandon its own candidacy.
+                let may_vote = match state.vote {
+                    None => true,
+                    Some(vote) => vote == from || (vote != id && has(Flaw::VotesTwice)),
+                };
+                if may_vote {
                     state.to_mut().vote = Some(from);
-                    out.send(
-                        from,
-                        Message::Vote(ballot - u64::from(has(Flaw::AnswersInOldBallot))),
-                    );
+                    let lag = u64::from(has(Flaw::AnswersInOldBallot));
+                    out.send(from, Message::Vote(ballot - lag));
                 }
             }
+            // One vote is enough to win, for an actor that is a candidate in its current ballot.
             Message::Vote(ballot)
-                if ballot == state.ballot || ballot < state.ballot && has(Flaw::CountsOldVotes) =>
+                if ballot == state.ballot
+                    || (ballot < state.ballot && has(Flaw::CountsOldVotes)) =>
             {
                 state.to_mut().has_won = state.vote == Some(id);
             }

@@ -157,12 +157,15 @@ impl ServerActor {
     /// Handles one event. Returns the server afterwards, and its output.
     ///
     /// A panic of the core is reported as a violated property. A server that has violated a property ignores all
-    /// further events: otherwise its next event would clear the verdict.
+    /// further events: otherwise its next event would clear the verdict. An event that has to wait for the disk has no
+    /// effect either.
     pub fn react(&self, before: &Server, event: &Event) -> (Server, StepOutput) {
         if before.violation.is_some() || !self.is_ready(before, event) {
             return (before.clone(), StepOutput::default());
         }
 
+        // While it handles the event, the reaction checks each step of the core against the contract with its host.
+        // A breach of that contract is an interface violation.
         let mut reaction = Reaction::new(self, before.clone());
         let outcome = catch_panic(|| reaction.handle(event));
         let Reaction {
@@ -172,7 +175,8 @@ impl ServerActor {
             ..
         } = reaction;
 
-        // Update the ghost variables.
+        // Update the ghost variables, the history that only properties read: the term in which the server learned of
+        // each commit, and the configuration whose majority a leader counted for it.
         server.note_committed();
         if self.bounds.max_config_changes > 0 {
             server.ghosts.note_commit(
@@ -199,16 +203,10 @@ impl ServerActor {
         // Check the step properties. A restart may lose unsynced writes, so the restarted server is compared with what
         // its disk had before, and not with what it had in memory.
         let restarted = matches!(event, Event::Fault(fault) if fault.is_restart());
-        let step_violation = if restarted && !before.is_synced() {
-            property::broken_step(
-                &self.step_properties,
-                &self.synced(before),
-                &server,
-                restarted,
-            )
-        } else {
-            property::broken_step(&self.step_properties, before, &server, restarted)
-        };
+        let on_disk = (restarted && !before.is_synced()).then(|| self.recovered_from_disk(before));
+        let baseline = on_disk.as_ref().unwrap_or(before);
+        let step_violation =
+            property::broken_step(&self.step_properties, baseline, &server, restarted);
         server.violation = step_violation.or(interface_violation);
         (server, output)
     }
@@ -241,7 +239,7 @@ impl ServerActor {
 
     /// Returns `server` as it would be if its core were recovered from disk now, and so lost its unsynced writes. A
     /// restart must preserve at least this state.
-    fn synced(&self, server: &Server) -> Server {
+    fn recovered_from_disk(&self, server: &Server) -> Server {
         let options = self.bounds.options(Index(0));
         let driver = Driver::start(
             Arc::clone(&self.restart_config),

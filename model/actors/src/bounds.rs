@@ -338,8 +338,9 @@ impl Bounds {
         Index(self.max_term.saturating_add(client_requests.iter().sum()))
     }
 
-    /// Returns the bounds that differ from these in one respect: a limit is lower, or a feature is off. Of each limit,
-    /// the lowest value comes first. Some of them may be [trivial](Bounds::trivial).
+    /// Returns the bounds that differ from these in one respect: a limit is lower, or a feature is off. They are the
+    /// candidates for a smaller world that still shows a violation. Of each limit, the lowest value comes first. Some
+    /// of the candidates may be [trivial](Bounds::trivial).
     pub fn lowered(&self) -> Vec<Bounds> {
         let mut all = Vec::new();
         let mut add = |change: &dyn Fn(&mut Bounds)| {
@@ -360,6 +361,7 @@ impl Bounds {
         add(&|bounds| bounds.initial_voters = None);
         add(&|bounds| bounds.disk = Disk::Atomic);
         add(&|bounds| bounds.network = NetworkKind::Set);
+        // "Additions only" makes a world smaller, so drop it only if there are no changes for it to restrict.
         add(&|bounds| bounds.only_adds &= bounds.max_config_changes > 0);
         for (_, feature) in FEATURES {
             add(&|bounds| *feature(&mut bounds.features) = false);

@@ -92,7 +92,7 @@ pub fn is_dead(server: &Server, from: ServerId, message: &Message) -> bool {
     let any_reply_counts = receiver.is_leader() && receiver.config().features().check_quorum;
     // Replies to a leader are dead if they are from an earlier term, or say nothing new about the follower. `is_known`
     // returns whether the leader's progress for that follower already covers what the reply says.
-    let is_outdated = |is_known: &dyn Fn(Progress) -> bool| {
+    let is_useless_to_leader = |is_known: &dyn Fn(Progress) -> bool| {
         is_earlier_term
             || (is_current_term
                 && !any_reply_counts
@@ -107,6 +107,7 @@ pub fn is_dead(server: &Server, from: ServerId, message: &Message) -> bool {
         | Body::InstallSnapshot(_)
         | Body::Removed { .. }
         | Body::TimeoutNow => false,
+        // This reply carries nothing but its term.
         Body::NewerTerm => message.term <= term,
         Body::VoteReply { granted } => {
             let lacks_vote =
@@ -114,15 +115,17 @@ pub fn is_dead(server: &Server, from: ServerId, message: &Message) -> bool {
             let would_count = *granted && lacks_vote;
             is_earlier_term || (is_current_term && !would_count)
         }
-        // A granted pre-vote stays useful for the whole term: the server may start another pre-vote in it.
+        // A granted pre-vote stays useful for the whole term in which the server `asked` for it: the server may start
+        // another pre-vote in that term. A crash can take the server back to the term on its disk.
         Body::PreVoteReply { asked, granted } => !granted || *asked < term.min(server.disk.term),
-        // The follower's progress in receiving a snapshot may go back. The reply is dead once the follower has the
-        // whole snapshot, or the leader has a newer one. A report of no bytes is never news.
+        // The number of bytes that the follower holds can fall as well as rise, so even a low `held` may become news.
+        // The reply is dead only if it reports nothing, if the leader has a newer snapshot, or if the follower has the
+        // whole snapshot.
         Body::SnapshotReply {
             last,
             held,
             refused,
-        } => is_outdated(&|progress| {
+        } => is_useless_to_leader(&|progress| {
             let is_empty = *held == 0 && refused.is_none();
             is_empty
                 || last.index < receiver.log().base().index
@@ -133,12 +136,13 @@ pub fn is_dead(server: &Server, from: ServerId, message: &Message) -> bool {
         Body::AppendReply { round, .. } if is_current_term && awaits(receiver, from, *round) => {
             false
         }
-        Body::AppendReply { answer, .. } => is_outdated(&|progress| match *answer {
+        Body::AppendReply { answer, .. } => is_useless_to_leader(&|progress| match *answer {
             AppendResult::Accepted { matched } => matched <= progress.match_index,
             AppendResult::Rejected { prev, .. } => {
-                let first_known = receiver.kept().unwrap_or(receiver.log()).base().index;
+                // A leader may keep some entries behind its snapshot for lagging followers. It can still send those.
+                let last_dropped = receiver.kept().unwrap_or(receiver.log()).base().index;
                 let sends_snapshot = matches!(progress.flow, Flow::Snapshot { .. });
-                prev <= progress.match_index || (sends_snapshot && prev <= first_known)
+                prev <= progress.match_index || (sends_snapshot && prev <= last_dropped)
             }
         }),
     }

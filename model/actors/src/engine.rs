@@ -39,13 +39,13 @@ impl System for RaftModel {
                 let mut merged = judged.clone();
                 merged.retain(|property| Scope::of(property, servers) == scope);
                 if !merged.is_empty() {
-                    properties.push(explored(name, scope, merged));
+                    properties.push(engine_property(name, scope, merged));
                 }
             }
         } else {
             for property in judged {
                 let scope = Scope::of(property, servers);
-                properties.push(explored(property.name, scope, vec![property]));
+                properties.push(engine_property(property.name, scope, vec![property]));
             }
         }
 
@@ -197,8 +197,11 @@ impl Scope {
     }
 }
 
-/// Returns `properties`, which all have this `scope`, as one property of the engine.
-fn explored(
+/// Combines `properties` into one property of the engine, which holds if all of them hold.
+///
+/// All of them must have this `scope`, which says what they read: one server, a pair, all servers, or all servers and
+/// the last step. The engine evaluates a property only once for each combination of the states that it reads.
+fn engine_property(
     name: &'static str,
     scope: Scope,
     properties: Vec<&'static Property>,
@@ -212,7 +215,7 @@ fn explored(
         Scope::One => Reads::One(Box::new(move |_, server: &Server| {
             all_hold(&properties, &[server])
         })),
-        // The engine asks for both orders of a pair.
+        // The engine asks for both orders of a pair, so checking one order here is enough.
         Scope::Pair => Reads::Pair(Box::new(
             move |(_, first): (Id, &Server), (_, second): (Id, &Server)| {
                 let mut checks = properties.iter().map(|property| property.check);
@@ -222,12 +225,14 @@ fn explored(
         Scope::All => Reads::All(Box::new(move |servers: &[&Server]| {
             all_hold(&properties, servers)
         })),
-        // Only `Check::Never` properties have this scope. They are violated when their condition is met.
+        // Only `Check::Never` properties have this scope. Each names a condition that must never be met.
         Scope::Transition => Reads::Transition(Box::new(
             move |servers: &[&Server], moved: Option<Moved<RaftModel>>| {
                 let step = moved.map(|(_, before, action)| LastStep::at(before, action));
-                let is_met = |property: &&Property| matches!(property.check, Check::Never(condition) if condition.is_met(servers, step));
-                !properties.iter().any(is_met)
+                properties.iter().all(|property| match property.check {
+                    Check::Never(forbidden) => !forbidden.is_met(servers, step),
+                    _ => true,
+                })
             },
         )),
     };

@@ -121,9 +121,9 @@ impl HostBug {
         }
     }
 
-    /// Changes an outgoing message into what the faulty host sends.
+    /// Changes an outgoing message into what the faulty host sends. `raft` is the sender's core.
     pub fn forge_message(self, raft: &Raft, message: &mut Message) {
-        let end = raft.log().last();
+        let last_entry = raft.log().last();
 
         match (self, &mut message.body) {
             (
@@ -133,19 +133,21 @@ impl HostBug {
                     ..
                 },
             ) => {
-                *matched = end.index;
+                *matched = last_entry.index;
             }
+            // The follower's half of this bug. In `injected_reply`, the leader takes the hint for an acknowledgement.
             (
                 HostBug::RejectionTakenForMatch,
                 Body::AppendReply {
                     answer: AppendResult::Rejected { hint, .. },
                     ..
                 },
-            ) => *hint = end,
+            ) => *hint = last_entry,
+            // The leader's half of `ProbeAdvancesMatch`: an empty request names the end of the leader's log.
             (HostBug::ProbeAdvancesMatch, Body::AppendEntries { prev, entries, .. })
                 if entries.is_empty() =>
             {
-                *prev = end;
+                *prev = last_entry;
             }
             (HostBug::PrevZeroAlwaysAccepted, Body::InstallSnapshot(_)) => {
                 // The leader sends the entries after its snapshot, as if its log started with them.

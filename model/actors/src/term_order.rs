@@ -51,11 +51,17 @@ const NOBODY: ServerId = ServerId(0);
 
 impl Setup {
     /// Returns why this world cannot be searched in term order, or `None` if it can.
+    ///
+    /// Term order is a reduction: the search takes all steps of one term, then moves all servers into the next term
+    /// together, and drops the older messages. That is sound only if any execution can be sorted by term without
+    /// changing what a server does. Most reasons below name a feature through which one term can affect an earlier one,
+    /// or through which the real order of steps matters.
     pub fn why_not_in_term_order(&self) -> Option<&'static str> {
         let bounds = &self.bounds;
         let features = bounds.features;
 
-        // Term order forgets the leaders of earlier terms, so the search could not reach a witness about them.
+        // Term order forgets the leaders of earlier terms, so the search could not reach a witness about them. A
+        // witness is a situation that the search must reach.
         let about_earlier_leaders = [TWO_LEADERS_AT_ONCE.name, LEADER_REELECTED.name];
         let needs_past = self.witnesses.iter().any(|witness| {
             about_earlier_leaders.contains(&witness.name)

@@ -17,85 +17,58 @@ fn any_reads() -> impl Strategy<Value = ReadMode> {
     ]
 }
 
+/// Returns a strategy for bounds with random values, whether or not a search could use them.
 fn any_bounds() -> impl Strategy<Value = Bounds> {
-    // A strategy takes at most twelve values, so the fields are drawn in groups.
+    // A tuple of strategies has at most twelve parts, so the fields are drawn in groups, and unpacked below.
+    let servers = (1_usize..=9, prop::option::of(1_usize..=9));
+    let message_sizes = (1_usize..=u32::MAX as usize, 1_usize..=99);
+    let max_timeouts = prop::option::of(any::<u32>());
+    let size = (servers, any::<u64>(), max_timeouts, message_sizes);
+    let limits = prop::array::uniform12(any::<u32>());
     let disk = prop_oneof![Just(Disk::Atomic), Just(Disk::Buffered)];
     let network = prop::sample::select(NetworkKind::ALL.to_vec());
-    let causes = prop::array::uniform12(any::<u32>());
+    let restart_reads = prop::option::of(any_reads());
+    let features = any::<[bool; 3]>();
+    let protocol = (features, any_reads(), restart_reads, any::<bool>());
+    // The first window must not exceed the maximum.
     let window = (1_usize..=16).prop_flat_map(|max| (Just(max), prop::option::of(1..=max)));
     let driver = (any::<[u32; 4]>(), any::<[bool; 3]>(), window);
-    let servers = (1_usize..=9, prop::option::of(1_usize..=9));
-    let size = (
-        servers,
-        any::<u64>(),
-        prop::option::of(any::<u32>()),
-        (1_usize..=u32::MAX as usize, 1_usize..=99),
-    );
-    let features = any::<[bool; 3]>();
-    let restart_reads = prop::option::of(any_reads());
-    let features = (features, any_reads(), restart_reads, any::<bool>());
 
-    (size, causes, disk, network, features, driver).prop_map(
-        |(size, causes, disk, network, features, driver)| {
-            let (
-                [
-                    max_announcements,
-                    max_groups,
-                    max_failed_snapshots,
-                    max_kept,
-                ],
-                switches,
-                (max_window, min_window),
-            ) = driver;
-            let [automatic_compaction, is_inline, durable_state_machine] = switches;
-            let (features, reads, restart_reads, returning_servers) = features;
+    (size, limits, disk, network, protocol, driver).prop_map(
+        |(size, limits, disk, network, protocol, driver)| {
+            let ((servers, initial_voters), max_term, max_timeouts, message_sizes) = size;
+            let (max_entries, max_chunk) = message_sizes;
+            let (features, reads, restart_reads, returning_servers) = protocol;
             let [pre_vote, check_quorum, disregard_votes] = features;
-            let ((servers, initial_voters), max_term, max_timeouts, (max_entries, max_chunk)) =
-                size;
-            let [
-                max_proposals,
-                max_heartbeats,
-                max_retries,
-                max_crashes,
-                max_faults,
-                ..,
-            ] = causes;
-            let [
-                ..,
-                max_compactions,
-                max_resends,
-                max_transfers,
-                max_changes,
-                max_reads,
-                max_ticks,
-                max_skew,
-            ] = causes;
+            let (driver_limits, switches, (max_window, min_window)) = driver;
+            let [automatic_compaction, is_inline, durable_state_machine] = switches;
 
             Bounds {
+                // These two switches are always on, so the text form always has to name them.
                 has_stable_leader: true,
                 only_adds: true,
                 servers,
                 initial_voters,
                 max_term,
                 max_timeouts,
-                max_proposals,
-                max_resends,
-                max_heartbeats,
-                max_retries,
-                max_crashes,
-                max_faults,
-                max_transfers,
-                max_config_changes: max_changes,
-                max_compactions,
-                max_reads,
-                max_ticks,
-                max_skew,
+                max_proposals: limits[0],
+                max_resends: limits[6],
+                max_heartbeats: limits[1],
+                max_retries: limits[2],
+                max_crashes: limits[3],
+                max_faults: limits[4],
+                max_transfers: limits[7],
+                max_config_changes: limits[8],
+                max_compactions: limits[5],
+                max_reads: limits[9],
+                max_ticks: limits[10],
+                max_skew: limits[11],
                 max_entries,
                 max_chunk,
-                max_announcements,
-                max_groups,
-                max_failed_snapshots,
-                max_kept,
+                max_announcements: driver_limits[0],
+                max_groups: driver_limits[1],
+                max_failed_snapshots: driver_limits[2],
+                max_kept: driver_limits[3],
                 max_window,
                 min_window,
                 automatic_compaction,
@@ -107,6 +80,7 @@ fn any_bounds() -> impl Strategy<Value = Bounds> {
                 },
                 disk,
                 returning_servers,
+                // This only reuses a random value. The two settings are unrelated.
                 single_retries: !returning_servers,
                 network,
                 features: Features {

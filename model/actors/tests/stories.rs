@@ -262,7 +262,9 @@ impl Command {
 
 /// Commands.
 impl Cluster {
+    /// Executes one command of a script, and appends what happens to the output.
     fn execute(&mut self, command: &Command) -> Result<(), Box<dyn Error>> {
+        // Many commands, such as a timeout or a proposal, are a single event at one server.
         if let Some((id, tick)) = command.tick() {
             return self.event(id, &Event::Tick(tick), true);
         }
@@ -276,16 +278,14 @@ impl Cluster {
                 kept,
                 features,
             } => {
-                let max_entries = entries.unwrap_or(16);
-                // Allow configuration changes. The story decides how many there are.
-                let max_changes = 1;
                 let bounds = Bounds {
                     servers: *servers,
                     initial_voters: *voters,
-                    max_entries,
+                    max_entries: entries.unwrap_or(16),
                     max_window: window.unwrap_or(16),
                     max_kept: kept.unwrap_or(0),
-                    max_config_changes: max_changes,
+                    // Any number above 0 allows configuration changes. The story decides how many there are.
+                    max_config_changes: 1,
                     ..Bounds::default()
                 };
                 self.start(bounds, features)?;
@@ -300,6 +300,7 @@ impl Cluster {
             Command::Promote { at, id } => self.change(*at, Reconfiguration::Promote(id.0))?,
             Command::Demote { at, id } => self.change(*at, Reconfiguration::Demote(id.0))?,
             Command::Remove { at, id } => self.change(*at, Reconfiguration::Remove(id.0))?,
+            // A story sets the voters directly only to show that the core refuses such a change.
             Command::Change {
                 at: Name(at),
                 voters,
@@ -309,6 +310,7 @@ impl Cluster {
             }
             Command::Crash(id) => self.crash(*id)?,
             Command::Restart(id) => self.restart(*id)?,
+            // The actor holds the settings of a server, so a new actor gives this one server a buffered disk.
             Command::Slow(Name(id)) => {
                 let bounds = Bounds {
                     disk: Disk::Buffered,
@@ -395,14 +397,13 @@ impl Cluster {
                 "log-reads" => bounds.features.reads = ReadMode::Log,
                 "lease" => bounds.features.reads = ReadMode::Lease(LEASE),
                 "sessions" => bounds.max_resends = 1,
-                _ => {}
+                _ => {
+                    let known = FEATURES.iter().find(|(known, _)| known == name);
+                    let (_, flag) =
+                        known.ok_or_else(|| format!("`{name}` is not a known feature"))?;
+                    *flag(&mut bounds.features) = true;
+                }
             }
-            if bounds.features.reads != ReadMode::Index || bounds.max_resends > 0 {
-                continue;
-            }
-            let feature = FEATURES.iter().find(|(known, _)| known == name);
-            let (_, feature) = feature.ok_or_else(|| format!("`{name}` is not a known feature"))?;
-            *feature(&mut bounds.features) = true;
         }
 
         let mut machines = BTreeMap::new();
@@ -551,7 +552,10 @@ impl Cluster {
         Ok(())
     }
 
-    /// Processes one event and prints its effects. Sent messages are omitted if their delivery will be printed.
+    /// Lets a server handle one event, puts its messages into the network, and prints the event with its effects.
+    ///
+    /// `show_sent` is false while all messages are being delivered. Each message then appears as an event of its own,
+    /// so it is not listed as sent too, and an event without effect gets no remark.
     fn event(
         &mut self,
         Name(id): Name,
@@ -566,13 +570,16 @@ impl Cluster {
         let (after, output) = machine.actor.react(&before, event);
         machine.server = after.clone();
 
-        let has_pending_writes = !before.is_synced() || !after.is_synced();
+        // List the writes only of a slow disk. Any other disk has each change at once.
         let mut lines = changes(&before, &after);
+        let has_pending_writes = !before.is_synced() || !after.is_synced();
         if has_pending_writes {
             for write in &output.written {
                 lines.push(format!("{id} disk: {write}"));
             }
         }
+
+        // A message across a partition, or to a server that is down, is lost at once.
         for (to, message) in output.sent {
             let sent = InFlight {
                 from: id,

@@ -121,7 +121,8 @@ impl Audit {
         events
     }
 
-    /// Checks that the renamed server does whatever `server` does, with all names replaced.
+    /// Checks that the renamed server does whatever `server` does, with all names replaced. `steps` has events, each
+    /// with the state and the output to which it leads at `server`.
     fn check_steps(
         &self,
         renaming: &Renaming,
@@ -324,7 +325,8 @@ impl Random {
     }
 }
 
-/// Returns the effects of `n1` as a follower of `n2`, then as a candidate, then as leader, all with new names.
+/// Takes `n1` through all roles, and returns the effects of each step. Every server name in the inputs is first
+/// replaced according to `names`, so `config` must be that of the renamed `n1`.
 fn effects_in_all_roles(names: &Renaming, config: Config) -> Vec<Effects> {
     let command = || Input::Propose(names.command(&Command::new(b"x=1")));
     let receive = |from, term, body| Input::Receive {
@@ -341,13 +343,16 @@ fn effects_in_all_roles(names: &Renaming, config: Config) -> Vec<Effects> {
         round: Round::default(),
     };
     let inputs = [
+        // n1 follows n2 in term 1, and so refuses a command.
         receive(2, 1, heartbeat),
         command(),
+        // n1 wins term 2 with the vote of n3, and accepts a command.
         Input::Timeout(Timer::Election),
         receive(3, 2, Body::VoteReply { granted: true }),
         command(),
     ];
 
+    // The disk confirms the writes of each step at once. That confirmation is a step with effects of its own.
     let (mut raft, start) = Raft::recover(config, Durable::default());
     let mut all = vec![start];
     for input in inputs {
@@ -595,10 +600,11 @@ const ORBITS: &[(&str, usize, usize)] = &[
     ("4 servers · terms <= 1", 1_004, 66),
 ];
 
-/// Searches the world of `setup`, or its first `limit` states, and finds the orbits by trying every renaming.
+/// Searches the world of `setup`, or its first `limit` states, and finds the orbits by trying every renaming. An
+/// orbit is a set of states that differ only in the names of the servers.
 ///
 /// Returns the numbers of states and orbits. Fails if a state of an orbit was not reached, or if the states of one
-/// orbit differ in their verdicts or successors.
+/// orbit differ in their verdicts or successors. `limit` exists only to test that an incomplete search fails.
 fn orbits(setup: Setup, limit: usize) -> Result<(usize, usize), String> {
     let renamings = all_renamings(&actors(&setup));
     let weakening = setup.weakening;
@@ -606,8 +612,10 @@ fn orbits(setup: Setup, limit: usize) -> Result<(usize, usize), String> {
 
     let mut seen = HashSet::from([digest(&model.initial())]);
     let mut queue = VecDeque::from([model.initial()]);
-    let mut all = Vec::new();
-    while all.len() < limit
+    // For each visited state, the hashes of all its renamings. The first renaming changes nothing, so the first hash is
+    // that of the state itself.
+    let mut orbit_of_each_state = Vec::new();
+    while orbit_of_each_state.len() < limit
         && let Some(state) = queue.pop_front()
     {
         let successors: Vec<_> = model
@@ -639,7 +647,7 @@ fn orbits(setup: Setup, limit: usize) -> Result<(usize, usize), String> {
             format!("the renaming that changes nothing changed {state:?}")
         })?;
 
-        all.push(orbit);
+        orbit_of_each_state.push(orbit);
         queue.extend(
             successors
                 .into_iter()
@@ -648,8 +656,8 @@ fn orbits(setup: Setup, limit: usize) -> Result<(usize, usize), String> {
     }
 
     // The search must have reached each renamed copy by itself.
-    let states: HashSet<_> = all.iter().map(|orbit| orbit[0]).collect();
-    let missing = all
+    let states: HashSet<_> = orbit_of_each_state.iter().map(|orbit| orbit[0]).collect();
+    let missing = orbit_of_each_state
         .iter()
         .flatten()
         .filter(|state| !states.contains(state))
@@ -658,9 +666,9 @@ fn orbits(setup: Setup, limit: usize) -> Result<(usize, usize), String> {
         format!("{missing} renamed states were not reached")
     })?;
 
-    // The state with the smallest hash represents its orbit.
+    // Each orbit is listed once for each of its states. Count it only at the state with the smallest hash.
     let is_representative = |orbit: &&Vec<u64>| orbit.iter().min() == orbit.first();
-    let sizes: Vec<_> = all
+    let sizes: Vec<_> = orbit_of_each_state
         .iter()
         .filter(is_representative)
         .map(|orbit| orbit.iter().collect::<HashSet<_>>().len())

@@ -124,7 +124,9 @@ impl Question {
             },
         };
 
-        // The search looks for violations, so the question becomes the property that its answer never occurs.
+        // A search can only look for violations. So the question becomes the property "the wanted state never occurs",
+        // whose counterexample is the answer. The model needs `'static` properties, so this one and its expression
+        // leak.
         let (name, condition): (&str, &dyn Condition) = match subject {
             Subject::Expression(expression) => (&expression.text, expression),
             Subject::Situation(witness) => (witness.name, witness),
@@ -186,7 +188,8 @@ impl Question {
         stages
     }
 
-    /// Searches the worlds of the `stages` for an answer. `watch` receives the bounds of the current world, and the progress.
+    /// Searches the worlds of the `stages` one after another for an example, and simplifies the first one that it
+    /// finds. `watch` receives the bounds of the current world, and the progress.
     ///
     /// # Errors
     ///
@@ -206,7 +209,8 @@ impl Question {
             self.search(setup, plan, &|progress| watch(&bounds, plan, progress))
         };
 
-        // In each world, check only the question. Watch for panics too, because they may hide an example.
+        // In each world, check only the question, and require no witnesses. `situations` makes the search note whether
+        // a server panics, because that server then takes no further step, which may hide an example.
         let mut stages = stages.to_vec();
         for Stage { setup, .. } in &mut stages {
             setup.focus = vec![self.property];
@@ -218,7 +222,8 @@ impl Question {
         let series_end = start + limits.time.mul_f64(0.95);
         let mut results = search_series(&stages, &limits.plan, series_end, &search_world)?;
 
-        // The series stops at the first violation, so only its last result can have one.
+        // An example is a violation of the question's property. The series stops there, so only its last result can
+        // have one.
         let found = results
             .last_mut()
             .and_then(|last| Some((last.violation.take()?, last.setup.clone())));
@@ -226,31 +231,46 @@ impl Question {
             return Ok(Answer::NotFound(self.not_found(results)));
         };
 
-        // A simpler execution must not turn an error into an answer, or an answer into an error.
-        let unexplained = || Failure::internal("the example does not answer the question");
+        let first = Simplified { setup, violation };
+        let example = self.simplest_example(first, limits, end, &search_world)?;
+        Ok(Answer::Found(Box::new(example)))
+    }
+
+    /// Lowers the bounds of the `first` example and shortens it, until the time `end` at the latest.
+    fn simplest_example(
+        &self,
+        first: Simplified,
+        limits: &Limits,
+        end: Instant,
+        search_world: series::SearchWorld,
+    ) -> Result<Example, Failure> {
+        // The time limit of the last search still applies to evaluations of the expression, so replace it.
         self.limit(&limits.plan, end.saturating_duration_since(Instant::now()));
+
+        // An execution also counts as found if the evaluation of the expression fails in it. A simpler execution must
+        // not turn such an error into an answer, or an answer into an error.
+        let unexplained = || Failure::internal("the example does not answer the question");
         let is_error =
             |execution: &Execution| self.explain(execution).map(|reason| reason.error.is_some());
-        let was_error = is_error(&violation.execution).ok_or_else(unexplained)?;
+        let was_error = is_error(&first.violation.execution).ok_or_else(unexplained)?;
         let is_acceptable =
             |other: &Simplified| is_error(&other.violation.execution) == Some(was_error);
 
-        let first = Simplified { setup, violation };
         let deadline = end.min(Instant::now() + SIMPLIFY_FOR);
         let Simplified { setup, violation } = simplify(
             first,
             &limits.plan,
             deadline,
-            &search_world,
+            search_world,
             limits.allows,
             &is_acceptable,
         )?;
-        Ok(Answer::Found(Box::new(Example {
+        Ok(Example {
             bounds: setup.bounds,
             explanation: self.explain(&violation.execution).ok_or_else(unexplained)?,
             is_shortest: violation.shortest,
             execution: violation.execution,
-        })))
+        })
     }
 
     /// Searches one world.

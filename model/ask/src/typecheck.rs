@@ -167,12 +167,15 @@ impl Checker<'_> {
         NAMES.into_iter().find(|known| *known == name && !is_hidden)
     }
 
+    /// Returns the type of a field access such as `a.term` or `e.index`. Only servers and entries have fields. `whole`
+    /// is the expression at which a mistake points.
     fn type_of_field(
         &mut self,
         select: &mut SelectExpr,
         whole: &IdedExpr,
     ) -> Result<Type, Mistake> {
-        // `before` and `disk` have no value of their own, so they become part of the field's name.
+        // `a.before.disk.term` is the term on a's disk before the last step. `before` and `disk` have no value of their
+        // own, so rewrite the tree to a single field `before.disk.term` of `a`.
         while let Expr::Select(inner) = &mut select.operand.expr
             && ["before", "disk"].contains(&inner.field.as_str())
         {
@@ -183,7 +186,8 @@ impl Checker<'_> {
         let field = select.field.as_str();
         let found = match self.type_of(&mut select.operand)? {
             Type::One(Item::Server) => {
-                // The owner is known only for `a`, `b` and `c`. Any other operand can be any server.
+                // `read` records whose field is needed. That is known only for the server names `a`, `b` and `c`. Any
+                // other operand, such as the `s` in `servers.all(s, …)`, can be any server.
                 let owner = match &select.operand.expr {
                     Expr::Ident(name) => self.server_named(name),
                     _ => None,
@@ -237,6 +241,8 @@ impl Checker<'_> {
         Ok(of_type)
     }
 
+    /// Returns the type of a call, after checking its operands. CEL parses operators such as `&&` and `[]` as calls,
+    /// too. `whole` is the expression at which a mistake points.
     fn type_of_call(&mut self, call: &mut CallExpr, whole: &IdedExpr) -> Result<Type, Mistake> {
         // The target of a method counts as its first operand, so `list.size()` and `size(list)` are checked alike.
         let mut operands: Vec<_> = call
@@ -262,8 +268,9 @@ impl Checker<'_> {
                 self.compare(types, whole)
             }
             (op::IN, [item, list]) => {
-                let types = [self.type_of(item)?, Type::One(self.items_of(list)?.0)];
-                self.compare(types, whole)
+                let item_type = self.type_of(item)?;
+                let (listed, _) = self.items_of(list)?;
+                self.compare([item_type, Type::One(listed)], whole)
             }
             (op::INDEX, [list, index]) => self.type_of_lookup(list, index),
             (op::CONDITIONAL, [condition, then, otherwise]) => {

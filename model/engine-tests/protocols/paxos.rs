@@ -159,6 +159,8 @@ impl Actor for PaxosActor {
 }
 
 impl PaxosActor {
+    /// Handles a message from another server. `is_majority` holds only at exactly the size of a majority, so the
+    /// promises of further servers do not make the leader propose again.
     fn on_peer_message(
         &self,
         id: Id,

@@ -162,7 +162,8 @@ where
         .collect()
 }
 
-/// Explores in up to four parts, each resumed from a checkpoint with another number of threads.
+/// Explores in up to four parts, and returns the report of the last one. Each part stops after a third of the states
+/// and writes a checkpoint, which the next part resumes with another number of threads.
 fn in_parts<S: System>(system: &S, case: Case, mode: Mode) -> Report<S> {
     static NEXT: AtomicUsize = AtomicUsize::new(0);
     let name = format!(
@@ -171,22 +172,23 @@ fn in_parts<S: System>(system: &S, case: Case, mode: Mode) -> Report<S> {
         NEXT.fetch_add(1, Ordering::Relaxed)
     );
     let directory: PathBuf = std::env::temp_dir().join(name);
-    let part = (case.count.0 as u64 / 3).max(2);
+    let (states, ..) = case.count;
+    let states_per_part = (states as u64 / 3).max(2);
 
     let mut report = None;
-    for parts in 0..4 {
+    for part in 0..4 {
         let setting = Setting {
             mode,
-            threads: 1 + parts % 3,
+            threads: 1 + part % 3,
         };
         let mut exploration =
             configure(system, case, setting).checkpoint(&directory, Duration::from_secs(60));
-        if parts > 0 {
+        if part > 0 {
             exploration = exploration.resume(&directory);
         }
-        // The last part has no limit.
-        if parts < 3 {
-            exploration = exploration.max_states(part * (parts as u64 + 1));
+        // The limit includes the states of the earlier parts. The last part has no limit.
+        if part < 3 {
+            exploration = exploration.max_states(states_per_part * (part as u64 + 1));
         }
 
         let run = exploration.run().expect("a part");
@@ -201,7 +203,8 @@ fn in_parts<S: System>(system: &S, case: Case, mode: Mode) -> Report<S> {
     report.expect("a part")
 }
 
-/// Explores a model in all configurations.
+/// Explores a model in all configurations. Each must find the counts of `case`, and all must agree on levels, coverage
+/// and discoveries. A small model is also compared with a naive search, and with stateright.
 pub fn compare_in_all_settings<A, C, H>(case: Case, model: ActorModel<A, C, H>)
 where
     ActorModel<A, C, H>: System<History = H> + Send + 'static,
@@ -209,34 +212,34 @@ where
     A: Actor<Storage: Send + Sync, Random: Send + Sync>,
     H: Clone + Debug + Hash + PartialEq + Send + Sync,
 {
-    let naive = (case.count.0 <= NAIVE_MAX).then(|| survey(&model, steps(case)));
-    let mut first: Option<Survey> = naive.clone();
+    // The reference is the naive search. If the model is too large for that, the first report becomes the reference.
+    let (states, ..) = case.count;
+    let naive = (states <= NAIVE_MAX).then(|| survey(&model, steps(case)));
+    let mut reference: Option<Survey> = naive.clone();
     let mut compare = |report: &Report<_>, setting: Setting| {
         assert_counts(report, case, setting);
         let survey = reported(report);
         assert_eq!(
-            first.get_or_insert_with(|| survey.clone()),
+            reference.get_or_insert_with(|| survey.clone()),
             &survey,
             "{case:?}: {setting:?}"
         );
     };
 
-    for setting in settings(case.count.0) {
-        compare(
-            &configure(&model, case, setting)
-                .run()
-                .expect("an exploration"),
-            setting,
-        );
+    for setting in settings(states) {
+        let report = configure(&model, case, setting).run();
+        compare(&report.expect("an exploration"), setting);
     }
-    if case.count.0 <= EVERY_MAX {
+    if states <= EVERY_MAX {
         for mode in [Mode::Exact, fingerprints(3)] {
+            // Also stop and resume the search. `in_parts` chooses the threads, so the 0 only appears in a failure.
             compare(&in_parts(&model, case, mode), Setting { mode, threads: 0 });
         }
     }
 
     if let Some(mut naive) = naive {
-        // stateright does not check the states at the limit.
+        // stateright must discover the same properties. It does not check the states at the depth limit, `steps(case)`,
+        // so the discoveries at that depth are left out. `Complete` replaces its hash, which merges different states.
         naive
             .found
             .retain(|_, &mut length| steps(case).is_none_or(|bound| length < bound as usize));
@@ -244,11 +247,11 @@ where
         assert!(found.keys().eq(naive.found.keys()), "{case:?}: {found:?}");
 
         // stateright reports the last path that it finds, which may be longer.
-        let longer = found
+        let is_never_shorter = found
             .values()
             .zip(naive.found.values())
             .all(|(last, shortest)| last >= shortest);
-        assert!(longer, "{case:?}: {found:?}");
+        assert!(is_never_shorter, "{case:?}: {found:?}");
     }
 }
 

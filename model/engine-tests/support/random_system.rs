@@ -130,7 +130,7 @@ pub struct Boundary {
 }
 
 impl System {
-    /// Builds the model.
+    /// Builds the stateright model that this system describes.
     pub fn model(&self) -> TableModel {
         let actors = self.tables.len();
         let has_boundary = self.cfg.boundary.is_some();
@@ -150,6 +150,9 @@ impl System {
         if has_boundary {
             model = model.within_boundary(properties::within_boundary);
         }
+
+        // The history stores a code for each message. The last argument of `record` is added to that code, so that
+        // delivered messages (0) differ from sent ones (100).
         if self.cfg.record_in.is_some() {
             model = model.record_msg_in(|cfg, history, envelope| {
                 cfg.record_in
@@ -165,9 +168,11 @@ impl System {
             });
         }
 
-        let chosen = |name| name == PROPERTIES[0].1 || self.properties.contains(&name);
+        // Every model gets the first property, which always holds. Without it, stateright would stop as soon as it has
+        // a discovery for every property.
+        let (_, always_true, _) = PROPERTIES[0];
         for (expectation, name, condition) in PROPERTIES {
-            if chosen(name) {
+            if name == always_true || self.properties.contains(&name) {
                 model = model.property(expectation, name, condition);
             }
         }

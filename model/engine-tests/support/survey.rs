@@ -38,7 +38,8 @@ impl<A: Actor, H: Hash> Hash for Whole<A, H> {
     }
 }
 
-/// Searches the states within `depth_max` steps.
+/// Searches the states within `depth_max` steps level by level, and returns what an engine must report about them.
+/// States outside the model's boundary, and the steps to them, count nowhere.
 pub fn survey<S: System<History: PartialEq>>(system: &S, depth_max: Option<u32>) -> Survey {
     let model = system.model();
     let mut survey = Survey {
@@ -47,15 +48,17 @@ pub fn survey<S: System<History: PartialEq>>(system: &S, depth_max: Option<u32>)
     };
 
     let mut seen = HashSet::new();
-    let first = model
+    let initial = model
         .init_states()
         .into_iter()
         .filter(|state| Model::within_boundary(model, state));
-    let mut level: Vec<_> = first.map(Rc::new).collect();
+    let mut level: Vec<_> = initial.map(Rc::new).collect();
     seen.extend(level.iter().cloned().map(Whole));
+    // Number of steps into `level`, including those to known states. An initial state counts as one step.
     let mut generated = level.len() as u64;
 
     for depth in 0.. {
+        // A level without new states is still listed if steps have led into it.
         if generated > 0 {
             survey.levels.push((level.len() as u64, generated));
         }
@@ -74,13 +77,12 @@ pub fn survey<S: System<History: PartialEq>>(system: &S, depth_max: Option<u32>)
             for action in actions {
                 let (enabled, taken, first_depth) = &mut survey.coverage[system.kind(&action)];
                 let next = model.next_state(&state, action);
-                if next
-                    .as_ref()
-                    .is_some_and(|next| !Model::within_boundary(model, next))
-                {
+                let is_outside = |next: &_| !Model::within_boundary(model, next);
+                if next.as_ref().is_some_and(is_outside) {
                     continue;
                 }
 
+                // An action that the actor ignores has no next state. It counts as enabled, but not as taken.
                 *enabled += 1;
                 let Some(next) = next.map(Rc::new) else {
                     continue;

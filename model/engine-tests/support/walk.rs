@@ -75,6 +75,7 @@ where
         }
     };
 
+    // As in stateright, the depth counts the states on a path, not its steps, so it starts at 1.
     for state in model.init_states() {
         reach(state, 1, &mut pending)?;
     }

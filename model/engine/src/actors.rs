@@ -104,33 +104,40 @@ impl<S: System> Exploration<'_, S> {
         ))
     }
 
-    /// Searches the model, and confirms each discovery with stateright's own model.
+    /// Searches the model, tests what the search has assumed, and returns the report. Each discovery (a path that
+    /// violates or reaches a property) is confirmed with stateright's own model, except that a reduced search confirms
+    /// only its violations.
     fn exhaust(&self, model: &TypedModel<Erased<S>>) -> Result<Report<S>, Error> {
         let machine = model.machine();
         let reductions = model.tables.reductions;
         let threads = self.settings.threads;
-        let mut numbered = search(&self.settings, machine)?;
+        let mut result = search(&self.settings, machine)?;
 
-        // Test what the reductions have assumed. The processes of a distributed search have told each other their
-        // actors' steps by now, so all of them make the same tests, with the same result.
+        // The search has left out steps on two assumptions, which are tested now:
+        // - A message that was dropped from an inbox, as dead or outdated, would never have changed its receiver.
+        // - The premises of term order hold. They are tested only after a complete search.
+        // After a timeout, an interrupt or a lack of memory (`must_end`), neither assumption is tested.
+        //
+        // The processes of a distributed search have told each other their actors' steps by now, so all of them make
+        // the same tests, with the same result.
         let tests_began = Instant::now();
-        let dropped = if numbered.must_end() {
+        let dropped_test = if result.must_end() {
             DroppedTest::new()
         } else {
             model.test_dropped(threads)
         };
-        let premise_pairs = match numbered.limit {
-            None => model.audit_other_terms(numbered.progress.states, threads, dropped.replies),
+        let premise_pairs = match result.limit {
+            None => model.audit_other_terms(result.progress.states, threads, dropped_test.replies),
             Some(_) => (0, 0),
         };
-        numbered.progress.elapsed += tests_began.elapsed();
+        result.progress.elapsed += tests_began.elapsed();
 
         // A wrong reduction is an error, unless the search has found a violation. That violation is still real, but
         // there may be a shorter path to it.
-        let wrong_reduction = model.tables.error().or(dropped.error);
-        let is_exhaustive = wrong_reduction.is_none();
+        let wrong_reduction = model.tables.error().or(dropped_test.error);
+        let assumptions_hold = wrong_reduction.is_none();
         if let Some(error) = wrong_reduction
-            && numbered.limit != Some(Limit::Violation)
+            && result.limit != Some(Limit::Violation)
         {
             return Err(error);
         }
@@ -138,10 +145,10 @@ impl<S: System> Exploration<'_, S> {
         // A path of a reduced search lacks steps, so stateright cannot replay it. A violation on such a path is
         // confirmed by finding it again without the reductions.
         let mut discoveries = Vec::new();
-        for found in &numbered.discoveries {
+        for found in &result.discoveries {
             let path = machine.follow(&found.hops)?;
             let mut discovery = found.with_path::<S>(&machine.properties, model.actions(&path));
-            discovery.is_shortest &= !reductions.any() && is_exhaustive;
+            discovery.is_shortest &= !reductions.any() && assumptions_hold;
             if !reductions.any() {
                 model.confirm(found, &discovery.path)?;
             } else if discovery.is_violation {
@@ -152,7 +159,7 @@ impl<S: System> Exploration<'_, S> {
 
         // Look for fields that keep growing on the paths to the deepest states. Such fields can explain why a search
         // does not end.
-        numbered.growing = growth::find(&numbered.deepest, |hops, visit| {
+        result.growing = growth::find(&result.deepest, |hops, visit| {
             for (position, state) in machine.follow(hops)?.states.iter().enumerate() {
                 model.visit_parts(state, &mut |name, part| visit(position, name, part));
             }
@@ -162,8 +169,8 @@ impl<S: System> Exploration<'_, S> {
         Ok(Report {
             reductions,
             premise_pairs,
-            dropped_pairs: dropped.pairs,
-            ..numbered.report(discoveries)
+            dropped_pairs: dropped_test.pairs,
+            ..result.report(discoveries)
         })
     }
 
@@ -196,8 +203,8 @@ impl<S: System> Exploration<'_, S> {
         );
         model.guide = Some(guide);
 
-        // The wanted discovery always has the index 0. The list of properties starts with the violated one. When we
-        // look for a panic, the list is empty, and a panic has the index after the last property.
+        // The wanted discovery always has the index 0. The new model has only the violated property. When we look for a
+        // panic, the model has no property, and a panic has the index after the last property.
         let discoveries = search(&settings, model.machine())?.discoveries;
         let Some(found) = discoveries.into_iter().find(|found| found.property == 0) else {
             return Err(Error::Unconfirmed(format!(

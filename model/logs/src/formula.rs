@@ -175,12 +175,14 @@ impl<'a> Formula<'a> {
 
 /// The clauses.
 impl Formula<'_> {
-    /// Adds the variables and the clauses of the next term.
+    /// Adds the SAT variables (a [`Layer`]) and the clauses of the next term. A log is a list of variables, one for
+    /// each of `self.entries`, which says whether the log has that entry.
     fn add_layer(&mut self) {
         let term = self.layers.len() as u64 + 1;
         let old_count = self.entries.len();
 
-        // The term adds its entries from the picture, followed by its one hidden entry.
+        // The term adds its entries from the given logs (the picture), followed by one hidden entry. The hidden entry
+        // stands for all entries that the term's leader has appended, but that are in none of the given logs.
         let prefixes = self.picture.prefixes();
         self.entries
             .extend(prefixes.keys().filter(|entry| entry.term == term));
@@ -201,25 +203,16 @@ impl Formula<'_> {
             roles: (0..self.picture.logs.len()).map(|_| self.role()).collect(),
         };
 
-        // If a no-op is required, a leader appends at least one entry. Without a leader, the hidden entry is not
-        // appended.
+        // `implies(a, b)` means: if all of `a` are true, so is at least one of `b`. So if a no-op is required, a leader
+        // appends at least one entry. Only a leader can append the hidden entry.
         self.implies(
             &[layer.needs_no_op, layer.has_leader],
             &leader_log[old_count..],
         );
         self.implies(&[layer.appends_hidden], &[layer.has_leader]);
 
-        // If the picture has entries of this term, the last of them determines the leader's log, except for the hidden
-        // entry.
-        if let Some((_, log)) = prefixes.iter().rfind(|(entry, _)| entry.term == term) {
-            for (position, &has) in leader_log[..count - 1].iter().enumerate() {
-                let is_in_log = self.entries[position].is_in(log);
-                self.implies(&[], &[if is_in_log { has } else { !has }]);
-            }
-        }
-        if let Some((leader, _)) = self.picture.leader.filter(|(_, own)| *own == term) {
-            self.implies(&[], &[layer.roles[leader].leads]);
-        }
+        // The picture does not show whether the leader has appended the hidden entry, so leave out that last variable.
+        self.match_leader_to_picture(term, &layer, &leader_log[..count - 1]);
 
         // The rules of Raft connect the logs at the end of this term with the logs of the term before.
         self.elect(&layer, &leader_log[..old_count]);
@@ -227,10 +220,31 @@ impl Formula<'_> {
             self.implies(&[role.receives], &[layer.has_leader]);
             self.replicate(server, role, &leader_log);
         }
+
+        // Up to the highest term in the picture, each of its entries stays in some log once it is created. Later terms
+        // may lose these entries.
         if term <= self.picture.last_term() {
             self.preserve_picture(&layer);
         }
         self.layers.push(layer);
+    }
+
+    /// Requires what the picture shows of the leader of `term`. `leader_log` is without the hidden entry of that term.
+    fn match_leader_to_picture(&mut self, term: u64, layer: &Layer, leader_log: &[Lit]) {
+        // If a given log has entries of this term, the leader had exactly that log up to the last such entry.
+        let prefixes = self.picture.prefixes();
+        if let Some((_, log)) = prefixes.iter().rfind(|(entry, _)| entry.term == term) {
+            for (position, &has) in leader_log.iter().enumerate() {
+                let is_in_log = self.entries[position].is_in(log);
+                self.implies(&[], &[if is_in_log { has } else { !has }]);
+            }
+        }
+
+        if let Some((leader, named_term)) = self.picture.leader
+            && named_term == term
+        {
+            self.implies(&[], &[layer.roles[leader].leads]);
+        }
     }
 
     /// At most one server leads. It has the votes of a majority whose logs are not more up-to-date (§5.4.1).

@@ -116,9 +116,12 @@ impl<'a> Inquiry<'a> {
 
     /// Decides which entries can be lost. Returns `None` unless [`occurrence`](Self::occurrence) has found a history.
     pub fn outlook(&mut self) -> Option<Outlook> {
-        let (now, past) = self.past.clone()?;
+        // The history that leads to the given logs ends in the term `now`. `past_assumptions` are the SAT literals that
+        // make the solver start with such a history.
+        let (now, past_assumptions) = self.past.clone()?;
 
-        // Some entries are provably safe without a search. Only the others remain open for the solver.
+        // Some entries are safe without a search: every majority includes one of the `guards`, which are servers that
+        // have these entries. Only the other entries remain open for the solver.
         let (safe, guards) = self.picture.safe_log();
         let mut open: Vec<_> = self
             .picture
@@ -134,15 +137,21 @@ impl<'a> Inquiry<'a> {
 
         // If an entry is lost, so are all entries that follow it in a log. So start with the earliest entry.
         while let Some(&entry) = open.first() {
+            // Any call of the solver may set this flag. Only the calls for this entry count.
             self.is_out_of_time = false;
-            let found = self.loss(entry, now, &past);
+
+            // First try to continue the history that ends in `now`. A log that the user has left unknown may have
+            // entries of later terms, so the past may also end later, in the term `past_end`.
+            let found = self.loss(entry, now, &past_assumptions);
             match found.or_else(|| self.loss_after_newer_log(entry, now)) {
-                Some((now, history)) => {
-                    // This history settles every open entry that is missing from all its final logs.
+                Some((past_end, history)) => {
+                    // This history settles `entry`, and every other open entry that is missing from all its final logs.
                     let logs = &history.last()?.logs;
                     let is_lost = |entry: &mut Entry| !logs.iter().any(|log| entry.is_in(log));
                     let entries = open.extract_if(.., is_lost).collect();
-                    let (past, future) = history.into_iter().partition(|round| round.term <= now);
+                    let (past, future) = history
+                        .into_iter()
+                        .partition(|round| round.term <= past_end);
                     outlook.losses.push(Loss {
                         entries,
                         past,
@@ -150,6 +159,7 @@ impl<'a> Inquiry<'a> {
                     });
                 }
                 None if self.is_out_of_time => outlook.undecided.push(open.remove(0)),
+                // The next few elections cannot lose the entry, but that does not prove that it is safe.
                 None => outlook.not_lost.push(open.remove(0)),
             }
         }

@@ -187,30 +187,38 @@ impl Picture {
         self.last_term().max(1) + later_terms
     }
 
-    /// Returns an obstacle that shows in one or two logs. Without one, term and index identify an entry and all before it.
+    /// Returns a reason why the logs cannot occur, if one shows without a search. If there is none, term and index
+    /// identify an entry and all before it.
     pub(crate) fn visible_obstacle(&self) -> Option<Obstacle> {
-        // Each log by itself must have no holes, and its terms must never decrease.
+        self.obstacle_in_one_log()
+            .or_else(|| self.obstacle_in_two_logs())
+            .or_else(|| self.obstacle_in_leader())
+    }
+
+    /// Returns a hole in a log, or an entry whose term is lower than that of the entry before it.
+    fn obstacle_in_one_log(&self) -> Option<Obstacle> {
         for (server, log) in self.known() {
             if let Some(hole) = entries(log).find(|entry| entry.term == HOLE) {
                 return Some(Obstacle::Hole(server, hole.index));
             }
-            if let Some(entry) = entries(log)
-                .skip(1)
-                .find(|entry| entry.term < log[entry.index - 2])
-            {
+            let mut neighbours = entries(log).zip(entries(log).skip(1));
+            if let Some((_, entry)) = neighbours.find(|(before, entry)| entry.term < before.term) {
                 return Some(Obstacle::FallingTerm(server, entry));
             }
         }
+        None
+    }
 
-        // Two logs that share an entry must agree on all entries before it (Log Matching).
+    /// Returns a contradiction between two logs.
+    fn obstacle_in_two_logs(&self) -> Option<Obstacle> {
         for (first, log) in self.known() {
             for (second, other) in self.known() {
                 let pair = [first, second];
+
+                // Two logs that share an entry must agree on all entries before it (Log Matching).
                 let differs = |entry: &Entry| log[..entry.index] != other[..entry.index];
-                if let Some(entry) = entries(log)
-                    .filter(|entry| entry.is_in(other))
-                    .find(differs)
-                {
+                let mut shared_entries = entries(log).filter(|entry| entry.is_in(other));
+                if let Some(entry) = shared_entries.find(differs) {
                     return Some(Obstacle::LogMatching(pair, entry));
                 }
 
@@ -224,9 +232,12 @@ impl Picture {
                 }
             }
         }
+        None
+    }
 
-        // If a leader is named and its log is known, that log must have no entry of a later term, and every entry of
-        // the leader's own term.
+    /// Returns a flaw in the log of the named leader, if that log is known. It must have no entry of a later term, and
+    /// every entry of the leader's own term.
+    fn obstacle_in_leader(&self) -> Option<Obstacle> {
         let (leader, term) = self.leader?;
         let log = self.logs[leader].as_ref()?;
         if let Some(entry) = entries(log).find(|entry| entry.term > term) {
@@ -300,7 +311,8 @@ fn parse_term(text: &str) -> Option<u64> {
         .filter(|term| (1..=TERM_MAX).contains(term))
 }
 
-/// Parses the log of the server with this `number`, from 1.
+/// Parses the log of the server with this `number`, from 1. The text lists the term of each entry, as in `1,1,2`, with
+/// `_` for an index without an entry. `-` is an empty log. `?` is an unknown log, for which this returns `None`.
 fn parse_log(number: usize, text: &str) -> Result<Option<Log>, Failure> {
     match text {
         "?" => return Ok(None),

@@ -145,6 +145,7 @@ fn premises(picture: &Picture, obstacle: &Obstacle) -> Vec<String> {
     premises
 }
 
+/// Explains why the given logs cannot occur, with the section of the Raft paper that rules them out.
 fn reason(picture: &Picture, obstacle: &Obstacle) -> String {
     match *obstacle {
         Obstacle::Hole(server, index) => format!(
@@ -215,6 +216,7 @@ fn lost_election(picture: &Picture, term: u64, refusals: &Refusals) -> String {
     format!("{candidate} It needed the votes of {needed} of the {servers} servers, but {refusal}")
 }
 
+/// Answers which servers can win the next election. The answer can be uncertain if the user has left a log unknown.
 fn election(picture: &Picture) -> Claim {
     let needed = picture.majority();
     let mut winners = Vec::new();
@@ -258,6 +260,8 @@ fn election(picture: &Picture) -> Claim {
     Claim::new(text, lines)
 }
 
+/// Answers which entries can still be lost, with a claim for the safe entries, one for each way to lose entries, and
+/// claims for the entries that remain undecided.
 fn future(picture: &Picture, outlook: &Outlook) -> Vec<Claim> {
     let mut claims = Vec::new();
     if !outlook.safe.is_empty() {
@@ -296,20 +300,21 @@ fn future(picture: &Picture, outlook: &Outlook) -> Vec<Claim> {
     claims
 }
 
-fn loss(
-    picture: &Picture,
-    Loss {
+/// Describes how some entries can be lost: what must be supposed, and then the terms that lose them. The `past` of the
+/// loss leads to the given logs, and its `future` goes on from there.
+fn loss(picture: &Picture, found: &Loss) -> Claim {
+    let Loss {
         entries,
         past,
         future,
-    }: &Loss,
-) -> Claim {
-    // The history has chosen contents for the unknown logs. State these as suppositions.
-    let logs = past
+    } = found;
+
+    // The solver has chosen contents for the logs that the user has left unknown. State these as suppositions.
+    let present_logs = past
         .last()
         .into_iter()
         .flat_map(|round| round.logs.iter().enumerate());
-    let suppositions = logs
+    let suppositions = present_logs
         .filter(|(server, _)| picture.logs[*server].is_none())
         .map(|(server, log)| {
             format!(

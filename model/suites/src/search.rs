@@ -228,9 +228,13 @@ pub fn search(
     plan: &Plan,
     watch: Watch,
 ) -> Result<SearchResult, Failure> {
-    // A search can use only the reductions that all its properties tolerate. Safety properties that do not tolerate
-    // every reduction therefore get a separate search.
-    let (tolerant, others): (Vec<_>, Vec<_>) = setup
+    // A reduction makes a search smaller, but hides some things from the properties. A property tolerates a reduction
+    // that cannot hide its violation, and a search uses only those that all its properties tolerate. Safety properties
+    // that do not tolerate every reduction get a separate search, so that they cannot slow down the others.
+    //
+    // Liveness properties do not tolerate every reduction either. They stay in the main search all the same, where
+    // `separate_states_max` cannot cut them short.
+    let (main_properties, separate_properties): (Vec<_>, Vec<_>) = setup
         .judged()
         .partition(|property| property.tolerates == Tolerates::ALL || property.is_liveness());
 
@@ -238,36 +242,41 @@ pub fn search(
     // processes.
     let is_reduced = plan.engine == Engine::Raftlab && plan.walks.is_none() && !setup.unreduced;
     let is_saved = plan.checkpoint.is_some() || plan.resume.is_some() || plan.cluster.is_some();
-    if tolerant.is_empty() || others.is_empty() || !is_reduced || is_saved {
+    let has_both_kinds = !main_properties.is_empty() && !separate_properties.is_empty();
+    let should_split = has_both_kinds && is_reduced && !is_saved;
+    if !should_split {
         return search_once(name, setup, plan, watch);
     }
 
-    // The less tolerant properties come first, because they are usually new, and so more likely to fail.
+    // The separate search comes first. A newly written property starts out tolerating no reduction, so it ends up in
+    // that search, and it is the most likely to fail. The search stops at the lower of the two limits on states.
     let focused = |focus| Setup {
         focus,
         ..setup.clone()
     };
     let limits = [plan.max_states, plan.separate_states_max];
-    let limited = Plan {
+    let separate_plan = Plan {
         max_states: limits.into_iter().flatten().min(),
         ..plan.clone()
     };
-    let separate = search_once(name, focused(others.clone()), &limited, watch)?;
+    let separate_setup = focused(separate_properties.clone());
+    let separate = search_once(name, separate_setup, &separate_plan, watch)?;
     if separate.violation.is_some() {
         return Ok(separate);
     }
 
     // Search for the remaining properties, and report both searches as one result with the original focus.
-    let mut result = search_once(name, focused(tolerant), plan, watch)?;
+    let mut result = search_once(name, focused(main_properties), plan, watch)?;
     result.setup.focus = setup.focus;
     result.separate = Some(Separate {
-        properties: others,
+        properties: separate_properties,
         states: separate.report.progress.states,
         is_complete: separate.is_complete(),
     });
 
-    // An unfinished separate search makes the whole result incomplete, unless `separate_states_max` lets it give up.
-    let has_given_up = limited.max_states == plan.separate_states_max
+    // An unfinished separate search makes the whole result incomplete, unless the limit that stopped it was
+    // `separate_states_max`.
+    let has_given_up = separate_plan.max_states == plan.separate_states_max
         && separate.report.limit == Some(Limit::States);
     if result.is_complete() && !separate.is_complete() && !has_given_up {
         result.report.limit = separate.report.limit;
@@ -312,7 +321,8 @@ fn search_once(
         result.report.limit = Some(Limit::Time);
     }
 
-    // Terms have no budget that the model counts, so a witness tells whether the highest term was reached.
+    // The result lists the bounds that no execution has reached. The model counts events such as crashes for that, but
+    // not terms. For those, the search watches for a witness: a state in which a server is in the highest term.
     for witness in result.setup.watched() {
         if let Seen::Term(limit) = witness.seen
             && !result.has_reached(witness)

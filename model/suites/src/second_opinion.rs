@@ -108,47 +108,45 @@ impl SecondOpinion {
 }
 
 impl Answers {
+    /// Searches the world of `setup` four times: once with stateright, and three times with our engine.
     fn of(setup: &Setup, plan: &Plan) -> Result<Answers, Failure> {
         let answer = |setup: &Setup, plan: &Plan| {
             search("second opinion", setup.clone(), plan, &|_| ()).map(|result| Answer::of(&result))
         };
-        let without_reductions = Plan {
+
+        // The plan chooses the reductions of the engine. Without them, our engine visits the same states as stateright.
+        let plain_plan = Plan {
             without_symmetry: true,
             reductions: Reductions::NONE,
             ..plan.clone()
         };
+        let stateright_plan = Plan {
+            engine: Engine::StaterightBfs,
+            ..plain_plan.clone()
+        };
+        let reducing_plan = Plan {
+            reductions: Reductions::ALL,
+            ..plan.clone()
+        };
+        // The setup chooses the reductions of the model itself, such as dropping messages that can have no effect.
+        let unreduced_setup = Setup {
+            unreduced: true,
+            ..setup.clone()
+        };
 
         // A broken core may make the world endless, which only our engine would notice. So our engine runs first, and
         // stateright is skipped if that search does not finish.
-        let same_states = answer(setup, &without_reductions)?;
+        let same_states = answer(setup, &plain_plan)?;
         let stateright = match same_states {
             Answer::Unknown => Answer::Unknown,
-            _ => answer(
-                setup,
-                &Plan {
-                    engine: Engine::StaterightBfs,
-                    ..without_reductions.clone()
-                },
-            )?,
+            _ => answer(setup, &stateright_plan)?,
         };
 
         Ok(Answers {
             stateright,
             same_states,
-            unreduced: answer(
-                &Setup {
-                    unreduced: true,
-                    ..setup.clone()
-                },
-                &without_reductions,
-            )?,
-            reduced: answer(
-                setup,
-                &Plan {
-                    reductions: Reductions::ALL,
-                    ..plan.clone()
-                },
-            )?,
+            unreduced: answer(&unreduced_setup, &plain_plan)?,
+            reduced: answer(setup, &reducing_plan)?,
         })
     }
 

@@ -103,22 +103,27 @@ pub fn search_series(
             break;
         }
 
-        // Each stage gets an equal share of the remaining time. An exhaustive search usually ends long before its
-        // limit, so it may have at least a fifth. That exception ends once three searches have not finished, which
-        // shows that the user's bounds have made the worlds too large.
-        let is_too_large = |result: &&SearchResult| result.walks.is_none() && !result.is_complete();
-        let mut parts = u32::try_from(stages.len() - position).unwrap_or(u32::MAX);
-        if !stage.is_sampled && results.iter().filter(is_too_large).count() < 3 {
-            parts = parts.min(5);
+        // Each stage gets an equal share of the remaining time.
+        let mut shares = u32::try_from(stages.len() - position).unwrap_or(u32::MAX);
+
+        // An exhaustive search usually ends long before its limit, so it may have at least a fifth of that time. This
+        // exception ends once three such searches have not finished, which shows that the user's bounds have made the
+        // worlds too large.
+        let is_unfinished =
+            |result: &&SearchResult| result.walks.is_none() && !result.is_complete();
+        let are_worlds_small = results.iter().filter(is_unfinished).count() < 3;
+        if !stage.is_sampled && are_worlds_small {
+            shares = shares.min(5);
         }
 
+        // A sampled stage takes random walks until its time is up. `step_by(1)` only gives the range the right type.
         let walks = Walks {
             numbers: (0..u64::MAX).step_by(1),
             max_steps: WALK_STEPS_MAX,
         };
         let plan = Plan {
             walks: stage.is_sampled.then_some(walks),
-            timeout: Some(time_left / parts),
+            timeout: Some(time_left / shares),
             takes_any_violation: true,
             ..plan.clone()
         };

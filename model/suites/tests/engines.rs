@@ -57,7 +57,16 @@ fn found(outcome: &SearchResult) -> impl PartialEq + std::fmt::Debug {
     )
 }
 
+/// Searches each small world with our engine in three ways, and compares each result with that of stateright.
 fn both_engines_agree(share: Share) {
+    let generated = |outcome: &SearchResult| outcome.report.progress.generated;
+    let action_counts = |outcome: &SearchResult| -> Vec<_> {
+        outcome
+            .actions()
+            .map(|action| (action.kind, action.enabled, action.taken))
+            .collect()
+    };
+
     for (scope, expected) in &worlds(share) {
         let bounds = scope.bounds;
         for threads in [1, 2] {
@@ -65,44 +74,34 @@ fn both_engines_agree(share: Share) {
                 threads,
                 ..Plan::default()
             };
-            let full = searched(
-                scope,
-                &Plan {
-                    without_symmetry: true,
-                    ..plan.clone()
-                },
-            );
-            assert_eq!(found(&full), found(expected), "{bounds}");
-            assert_eq!(
-                full.report.progress.generated, expected.report.progress.generated,
-                "{bounds}"
-            );
-            let taken = |outcome: &SearchResult| -> Vec<_> {
-                outcome
-                    .actions()
-                    .map(|action| (action.kind, action.enabled, action.taken))
-                    .collect()
+
+            // Without symmetry reduction, the engine takes the very same steps as stateright.
+            let without_symmetry = Plan {
+                without_symmetry: true,
+                ..plan.clone()
             };
-            assert_eq!(taken(&full), taken(expected), "{bounds}");
+            let full = searched(scope, &without_symmetry);
+            assert_eq!(found(&full), found(expected), "{bounds}");
+            assert_eq!(generated(&full), generated(expected), "{bounds}");
+            assert_eq!(action_counts(&full), action_counts(expected), "{bounds}");
+
+            // With symmetry reduction, it finds the same, and needs fewer states if two servers are interchangeable. A
+            // voter and a server that has yet to join are not.
             let reduced = searched(scope, &plan);
             assert_eq!(found(&reduced), found(expected), "{bounds}");
-            // A voter and a server that has yet to join are not interchangeable.
             let has_twins =
                 !bounds.starts_with("2 servers · 1 initial voters") && !bounds.starts_with("1 ");
             let is_symmetric = has_twins && !scope.unreduced;
-            assert_eq!(
-                reduced.report.progress.states < expected.report.progress.states,
-                is_symmetric,
-                "{bounds}"
-            );
-            let prints = searched(
-                scope,
-                &Plan {
-                    mode: Mode::Fingerprints { seed: 1 },
-                    ..plan
-                },
-            );
-            assert_eq!(found(&prints), found(expected), "{bounds}");
+            let has_fewer_states = reduced.report.progress.states < expected.report.progress.states;
+            assert_eq!(has_fewer_states, is_symmetric, "{bounds}");
+
+            // It also finds the same if it stores only a hash of each state.
+            let with_fingerprints = Plan {
+                mode: Mode::Fingerprints { seed: 1 },
+                ..plan
+            };
+            let hashed = searched(scope, &with_fingerprints);
+            assert_eq!(found(&hashed), found(expected), "{bounds}");
         }
     }
 }
@@ -135,11 +134,14 @@ fn a_world_can_have_more_properties_than_the_engine_takes() {
     assert_eq!(violated(&WITNESSES[..15]), few);
 }
 
+/// A second opinion searches one world in four ways, both with and without the rule that its property needs. The test
+/// takes a real one that passes, and falsifies one part of it at a time.
 #[test]
 fn a_second_opinion_passes_only_if_all_searches_agree() {
     let real = SecondOpinion::run(&MAIN_CHECKS[3], &Plan::default()).expect("eight searches");
     assert_eq!(real.verdict(), Verdict::Verified, "{real:?}");
 
+    // It is an error if one search has another number of states, finds a violation, or never exercises the property.
     let verdict_with = |with_rule| SecondOpinion { with_rule, ..real }.verdict();
     let answers = real.with_rule;
     for disagreeing in [
@@ -158,14 +160,15 @@ fn a_second_opinion_passes_only_if_all_searches_agree() {
     ] {
         assert_eq!(verdict_with(disagreeing), Verdict::Error);
     }
-    assert_eq!(
-        verdict_with(Answers {
-            stateright: Answer::Unknown,
-            ..answers
-        }),
-        Verdict::Incomplete
-    );
 
+    // A search that a limit has stopped neither agrees nor disagrees.
+    let unfinished = Answers {
+        stateright: Answer::Unknown,
+        ..answers
+    };
+    assert_eq!(verdict_with(unfinished), Verdict::Incomplete);
+
+    // If the property also holds without its rule, the world has not put it to the test.
     let rule_is_not_needed = SecondOpinion {
         without_rule: answers,
         ..real

@@ -146,6 +146,9 @@ fn replies_at_once_reach_the_same_servers(share: Share) {
 }
 long_test!(replies_at_once_reach_the_same_servers);
 
+/// Term order moves all servers into each new term together, and makes them forget the earlier terms. So its states
+/// cannot equal those of the full search. The test makes them comparable with [`entered`], which does the same to one
+/// server, and then checks both directions.
 fn term_order_reaches_the_same_servers_apart_from_their_past(share: Share) {
     let mut compared = 0;
     let in_term_order = setups().filter(|setup| setup.why_not_in_term_order().is_none());
@@ -160,7 +163,7 @@ fn term_order_reaches_the_same_servers_apart_from_their_past(share: Share) {
         );
 
         // Nothing is lost: each cluster is reached, with all its servers in its highest term.
-        let mut known = HashMap::new();
+        let mut entered_cache = HashMap::new();
         for cluster in &expected {
             let highest = cluster
                 .iter()
@@ -168,7 +171,7 @@ fn term_order_reaches_the_same_servers_apart_from_their_past(share: Share) {
                 .max()
                 .expect("a server");
             let enter = |server| {
-                known
+                entered_cache
                     .entry((server, highest))
                     .or_insert_with(|| entered(server, highest, bounds))
                     .clone()
@@ -181,10 +184,14 @@ fn term_order_reaches_the_same_servers_apart_from_their_past(share: Share) {
         let distinct = |clusters: &HashSet<Vec<Server>>| {
             clusters.iter().flatten().cloned().collect::<HashSet<_>>()
         };
-        let later = |server: Server| {
+        let in_every_term = |server: Server| {
             (0..=bounds.max_term).map(move |term| entered(&server, Term(term), bounds))
         };
-        let real: HashSet<_> = distinct(&expected).into_iter().flat_map(later).collect();
+        let real: HashSet<_> = distinct(&expected)
+            .into_iter()
+            .flat_map(in_every_term)
+            .collect();
+        // Term 0 is no news to any server, so entering it only makes the server forget its past.
         let added = distinct(&servers)
             .into_iter()
             .find(|server| !real.contains(&entered(server, Term(0), bounds)));
@@ -222,7 +229,8 @@ fn nameless(model: &RaftModel, server: &Server) -> u64 {
         .expect("the identity is a symmetry")
 }
 
-/// The two tests above compare whole clusters. This one compares single servers, in every world that the full search finishes.
+/// Searches each world without and with all reductions, and compares the states that single servers reach: none may be
+/// lost, and none added. Recording these is cheaper than recording whole clusters, so larger worlds can be compared.
 fn large_worlds_have_the_same_verdicts_and_servers(share: Share) {
     let max_states = Some(if share == Share::All {
         5_000_000
@@ -252,35 +260,31 @@ fn large_worlds_have_the_same_verdicts_and_servers(share: Share) {
         let (reduced, servers) = recorded(&setup, &plan, &SERVER_RECORDER, &SERVERS);
         assert_eq!(verdicts(&reduced), verdicts(&full), "{bounds}");
 
-        // Term order forgets a server's past, and may tell it of a later term than any message has.
+        // Term order makes a server forget earlier terms, and may move the server into a later term without any
+        // message. To allow for that, `hashes` lists each server as it would be after learning of each term up to
+        // `highest`. Term 0 is never news, so with 0 the servers only forget. The hashes ignore the names of servers,
+        // because symmetry reduction keeps only one naming.
         let has_order = reduced.report.reductions.term_order;
-        let view = |servers: &HashSet<Server>, highest: u64| {
-            let each = servers
-                .iter()
-                .flat_map(|server| (0..=highest).map(move |term| (server, Term(term))));
-            let seen = |(server, term)| {
+        let hashes = |servers: &HashSet<Server>, highest: u64| {
+            let mut hashes: HashSet<u64> = HashSet::new();
+            for server in servers {
                 if has_order {
-                    entered(server, term, bounds)
+                    let told = (0..=highest).map(|term| entered(server, Term(term), bounds));
+                    hashes.extend(told.map(|server| nameless(&model, &server)));
                 } else {
-                    Server::clone(server)
+                    hashes.insert(nameless(&model, server));
                 }
-            };
-            each.map(seen)
-                .map(|server| nameless(&model, &server))
-                .collect::<HashSet<_>>()
+            }
+            hashes
         };
 
-        let real = view(&expected, 0);
-        let found = view(&servers, 0);
+        let real = hashes(&expected, 0);
+        let found = hashes(&servers, 0);
         assert!(
             !real.is_empty() && real.is_subset(&found),
             "a server state is lost in {bounds}"
         );
-        let allowed = if has_order {
-            view(&expected, bounds.max_term)
-        } else {
-            real
-        };
+        let allowed = hashes(&expected, bounds.max_term);
         assert!(
             found.is_subset(&allowed),
             "a server state is added in {bounds}"

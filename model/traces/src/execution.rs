@@ -343,7 +343,8 @@ fn changes(before: &Raft, after: &Raft) -> Vec<String> {
         ));
     }
 
-    // Report changes of the log and of snapshots, and that the server has learned of its removal.
+    // Report changes of the log and of snapshots, and that the server has learned of its removal. `kept` are compacted
+    // entries that a leader still keeps for slow followers, and `incoming` is the received part of a snapshot.
     if before.log() != after.log() {
         lines.push(format!("{id} log {} ⇨ {}", before.log(), after.log()));
     }
@@ -413,6 +414,7 @@ fn contacts(before: &Raft, after: &Raft) -> Vec<String> {
             }
         )
     };
+    // A loss of contact gets a line only if it is not just part of a change of leader or term.
     match (is_in_contact(before), is_in_contact(after), after.leader()) {
         (false, true, Some(leader)) => lines.push(format!("{id} is in contact with {leader}")),
         (true, false, Some(leader)) if before.leader() == Some(leader) => {

@@ -152,6 +152,7 @@ fn request(
         ),
     };
 
+    // `Kind::Refusal` is only for a leader that refuses a membership change. Other refusals show only in `reason`.
     if matches!(answer, Some(Answer::Refused(_))) {
         (Kind::Refusal, format!("{id} refuses to {request}"), reason)
     } else {

@@ -66,7 +66,8 @@ impl Execution {
         stream.annotated()
     }
 
-    /// Returns the event of step `index`, without its messages.
+    /// Converts step `index` into an event for the viewer: what has changed, why, and whether the step stands out.
+    /// The caller adds the messages, because their ids depend on the earlier steps.
     fn event(&self, index: usize) -> Event {
         let step = &self.steps[index];
         let before = self.before(index);
@@ -112,19 +113,21 @@ impl Execution {
             _ => step.label.clone(),
         });
 
-        // The viewer shows one decision for each step. The model is about votes and logs, so a decision about these is
-        // preferred to a leader's stepping down for a newer term. At the start of an election, the viewer shows the
-        // count of votes instead, which has only the candidate's own vote so far.
-        let decisions = step
+        // For each step, the viewer shows one *decision*: an outcome, with the values that the server has compared.
+        // `explained` has chosen by weight, so a leader's `Resignation` would hide a `Decisive` reason of the same step
+        // (a vote, a refusal, a deletion or a commit). The model is about votes and logs, so choose again, without
+        // `Resignation`.
+        let preferred = step
             .reasons
             .iter()
             .filter(|reason| matches!(reason.weight, Weight::Decisive | Weight::AgainstRule));
-        if let Some(reason) = decisions.max_by_key(|reason| reason.weight) {
+        if let Some(reason) = preferred.max_by_key(|reason| reason.weight) {
             event.decision.clone_from(&reason.decision);
             event.main_reason = Some(reason.sentence.clone());
         } else if *input == model::Event::Tick(model::Tick::Election)
             && is.raft().term() > was.raft().term()
         {
+            // At the start of an election, show the count of votes, which has only the candidate's own so far.
             event.decision = explain::of_votes(is.raft(), |voter| voter == *id)
                 .and_then(|reason| reason.decision);
         }
@@ -143,7 +146,8 @@ impl Execution {
         event
     }
 
-    /// Adds the violation of `property` in the last state, if there is one. That can be the initial state.
+    /// Adds to the stream how the last state violates `property`, if it does: the last event gets the violation, and
+    /// the stream gets a verdict and a closing sentence.
     fn add_violation(&self, stream: &mut Stream, property: &Property) {
         let Some(why) = self.ending(property) else {
             return;
@@ -166,7 +170,8 @@ impl Execution {
             servers,
         };
 
-        // A liveness property is violated by what follows the last state, and by no server in particular.
+        // A liveness property is violated by the events that follow the last state (the sequel), and by no server in
+        // particular. Other properties have no sequel.
         stream.sequel = self.sequel(property);
         if property.is_liveness() {
             violation.text = format!("after the events that follow, {why}");
@@ -177,18 +182,19 @@ impl Execution {
             });
         }
 
-        // Attach the violation to the last event; there is none if the initial state violates the property. A stale
-        // read or a lost entry is shown in place of the event's own decision.
+        // Attach the violation to the last event; there is none if the initial state violates the property. The viewer
+        // shows one comparison (a decision) for each event. For a stale read or a lost entry, it shows the committed
+        // entry that is missing, in place of what the server has compared.
         if let Some(last) = stream.events.last_mut() {
             let states = self.states(self.last());
-            let loss = match self.damage() {
+            let missing_entry = match self.damage() {
                 Some(Damage::StaleRead { server, .. }) => {
                     decision::of_stale_read(&server.to_string(), &states)
                 }
                 _ if property.name == LEADER_COMPLETENESS.name => decision::of_lost_entry(&states),
                 _ => None,
             };
-            last.decision = loss.or(last.decision.take());
+            last.decision = missing_entry.or(last.decision.take());
             last.mark = Some(Mark::Violation);
             last.violation = Some(violation);
         }
@@ -376,7 +382,7 @@ pub fn message(id: u64, from: ServerId, to: ServerId, message: &core::Message) -
 }
 
 /// Returns the fields of a message under the names of the paper's Figure 2, or Figure 13 for a snapshot. A field that
-/// the paper lacks is left out, unless it decides where the leader goes on.
+/// the paper lacks is left out, except for the index in an `AppendReply`, from which the leader computes nextIndex.
 fn fields(from: ServerId, message: &core::Message) -> Vec<(String, String)> {
     let mut fields = Vec::new();
     let mut add = |name: &str, value: &dyn Display| fields.push((name.into(), value.to_string()));

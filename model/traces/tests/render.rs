@@ -17,6 +17,7 @@ use stories::{execute, long, short};
 /// Text with characters that every format must escape.
 const NASTY: &str = "a <b> & \"c\" </script> 'd'; #e";
 
+/// Returns each delivery as the index of its step, the sender, the receiver and the message.
 fn deliveries(execution: &Execution) -> Vec<(usize, ServerId, ServerId, raftlab_core::Message)> {
     let delivered = |(at, step): (usize, &raftlab_traces::execution::Transition)| match &step.at {
         Some((to, Event::Deliver { from, message })) => Some((at, *from, *to, message.clone())),
@@ -182,6 +183,8 @@ fn narrow_text_lists_the_changed_servers() {
 fn mermaid_has_an_arrow_for_each_delivery() {
     let execution = long();
     let drawn = draw::mermaid(&nasty(&execution));
+
+    // The header has the title as a quoted string with harmless angle brackets, and then the three servers.
     let mut lines = drawn.lines();
     assert_eq!(lines.next(), Some("---"));
     let title = lines
@@ -198,6 +201,8 @@ fn mermaid_has_an_arrow_for_each_delivery() {
         body[..3],
         ["  participant n1", "  participant n2", "  participant n3"]
     );
+
+    // The arrows match the deliveries in order. Each starts with the sender, the receiver and the number of its step.
     let arrows: Vec<_> = body.iter().filter(|line| line.contains("->>")).collect();
     let expected: Vec<_> = deliveries(&execution)
         .iter()
@@ -211,6 +216,8 @@ fn mermaid_has_an_arrow_for_each_delivery() {
             .all(|(arrow, start)| arrow.starts_with(start)),
         "{drawn}"
     );
+
+    // Other events are notes: the violation at the end, with its special characters escaped, and the crash in step 9.
     let last = body.last().expect("there are lines");
     assert!(
         last.starts_with("  Note over n1,n3: ✗ a #60;b#62;") && last.ends_with("#59; #35;e"),
@@ -278,6 +285,8 @@ fn every_format_marks_the_faulty_step() {
 
 #[test]
 fn a_selection_hides_the_same_in_every_format() {
+    // Show the first nine steps, and hide n3. In the whole execution, n3 times out in steps 6 and 7, and becomes the
+    // leader of term 2 in step 10.
     let part = selected(nasty(&long()), Some(9), &["n3"], &[]);
     for (format, render) in FORMATS {
         let drawn = render(&part);
@@ -291,25 +300,30 @@ fn a_selection_hides_the_same_in_every_format() {
             "{format} shows steps after the last one"
         );
     }
-    let only = selected(plain(&long()), None, &[], &["RequestVote"]);
-    let drawn = draw::mermaid(&only);
+
+    // Show only one kind of message. Every arrow must then be of that kind.
+    let only_requests = selected(plain(&long()), None, &[], &["RequestVote"]);
+    let drawn = draw::mermaid(&only_requests);
     assert_eq!(
         drawn.matches("->>").count(),
         drawn.matches("RequestVote last").count()
     );
+
+    // The delivery of a hidden kind loses its step only if it is idle, which means that it changes no server.
     let execution = long();
-    let other = deliveries(&execution)
+    let hidden_deliveries = deliveries(&execution)
         .into_iter()
         .filter(|(.., message)| message.body.name() != "RequestVote");
-    let idle = other
+    let idle = hidden_deliveries
         .filter(|(at, ..)| {
             execution.states(execution.before(*at)) == execution.states(&execution.steps[*at].after)
         })
         .count();
     assert_eq!(
-        only.events.len(),
+        only_requests.events.len(),
         execution.steps.len() - idle,
         "other deliveries stay if they changed a server"
     );
-    assert_eq!((only.events.len(), idle > 0), (22, true));
+    // Of the 23 steps, one is idle, so the rule above was really tested.
+    assert_eq!((only_requests.events.len(), idle > 0), (22, true));
 }

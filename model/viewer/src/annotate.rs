@@ -114,21 +114,24 @@ impl Annotator {
     }
 }
 
-/// Returns the difference between two configurations. etcd's entries name their change instead: `add learner n4`.
+/// Describes the change between two configurations, which are written as `{voters | learners}`. For example, from
+/// `{n1 n2 | n3}` to `{n1 n2 n3}`, the text is "promote n3", and the detail is "2 → 3 voters".
+///
+/// etcd's entries have no such list, but name their change, as in `add learner n4`. That name is then used.
 fn difference(previous: &str, configuration: &str) -> MemberChange {
     let Some((voters, learners)) = members(configuration) else {
         return named_change(configuration);
     };
     let (old_voters, old_learners) = members(previous).unwrap_or_default();
-    let all = [&voters[..], &learners].concat();
-    let old = [&old_voters[..], &old_learners].concat();
+    let new_members = [&voters[..], &learners].concat();
+    let old_members = [&old_voters[..], &old_learners].concat();
 
     // A server that is new counts only as added, and not also as promoted or demoted.
-    let added = without(&all, &old);
-    let removed = without(&old, &all);
+    let added = without(&new_members, &old_members);
+    let removed = without(&old_members, &new_members);
     let promoted = without(&without(&voters, &old_voters), &added);
     let demoted = without(&without(&learners, &old_learners), &added);
-    let steps: Vec<_> = [
+    let actions: Vec<_> = [
         ("add", &added),
         ("promote", &promoted),
         ("demote", &demoted),
@@ -140,23 +143,22 @@ fn difference(previous: &str, configuration: &str) -> MemberChange {
     .collect();
 
     // The detail lists the members if nothing has changed. Otherwise it says whether the change affects the voters.
-    let (text, detail) = if steps.is_empty() {
-        ("members".into(), all.join(" "))
+    let (text, detail) = if actions.is_empty() {
+        ("members".into(), new_members.join(" "))
     } else if voters == old_voters {
-        (steps.join(", "), "learner".into())
+        (actions.join(", "), "learner".into())
     } else {
         (
-            steps.join(", "),
+            actions.join(", "),
             format!("{} → {}", old_voters.len(), counted(voters.len(), "voter")),
         )
     };
-    let voters = (voters != old_voters).then_some((old_voters, voters));
     MemberChange {
         text,
         detail,
         added,
         removed,
-        voters,
+        voters: (voters != old_voters).then_some((old_voters, voters)),
     }
 }
 

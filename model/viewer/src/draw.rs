@@ -79,8 +79,9 @@ pub fn select(stream: &mut Stream, selection: &Selection) {
 
 /// Removes the servers and messages that are not selected, and the events that concern nothing else.
 fn hide_unselected(stream: &mut Stream, selection: &Selection) {
-    // Events name the messages that they deliver or drop only by their ids, so first collect the ids of the selected
-    // messages.
+    // Events name the messages that they deliver or drop only by their ids, so first collect two sets of ids. A message
+    // is `shown` if its kind is selected, and its sender and receiver are both visible. To be in `of_shown_kind`, only
+    // its kind must be selected.
     let mut of_shown_kind = BTreeSet::new();
     let mut shown = BTreeSet::new();
     for (id, sent) in messages(stream) {
@@ -110,7 +111,8 @@ fn hide_unselected(stream: &mut Stream, selection: &Selection) {
             .after
             .retain(|server, _| selection.shows_server(server));
 
-        // The delivery of a hidden kind of message keeps its step if it changes a visible server.
+        // The delivery of a hidden kind of message keeps its step if it changes a visible server. The delivery of a
+        // selected kind keeps its step even if the sender is hidden.
         let delivers_hidden_kind = event
             .delivered
             .is_some_and(|id| !of_shown_kind.contains(&id));

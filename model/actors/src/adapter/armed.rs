@@ -45,7 +45,7 @@ impl ServerActor {
         armed
     }
 
-    /// Returns the armed ticks that have no argument.
+    /// Returns the ticks without an argument that can happen now. A tick is any event other than a message or a fault.
     ///
     /// Proposals are offered to every server, not only to the leader, and every running election timer may fire. It is
     /// up to the core to ignore them if it is not the leader, or may not start an election.
@@ -58,15 +58,20 @@ impl ServerActor {
         let has_next_term = bounds.allows_election_after(raft.term());
         let may_announce = bounds.max_announcements > 0;
 
+        // With automatic compaction, `Tick::Compact` finishes the snapshot that the driver has asked for. Otherwise the
+        // server may take a snapshot whenever its core allows one.
+        let is_taking_snapshot = server.saving.is_some();
         let can_compact = if bounds.automatic_compaction {
-            server.saving.is_some()
+            is_taking_snapshot
         } else {
             raft.can_compact(server.applied)
         };
         let has_chunks = !server.received.waiting().is_empty();
-        let writes_snapshot = server.saving.is_some() || has_chunks;
+        let writes_snapshot = is_taking_snapshot || has_chunks;
 
+        // `max_ticks` is the highest reading of this clock, not a limit on events of the type `Tick`.
         let Clock { now, stopped, .. } = server.clock;
+        // Only a host with this bug checks a vote request in one step, and grants the vote in a later one.
         let grants_late = self.bug() == Some(HostBug::VoteCheckTornFromGrant);
 
         // Each tick, with the condition under which it can happen.
@@ -117,24 +122,26 @@ impl ServerActor {
 
     /// Returns the configuration changes that an operator may request at this server now.
     ///
-    /// Normally these are the changes that the core would accept. Those that it would refuse are included too if no
-    /// input may be skipped, or if a test shows that a refused request has an effect on the core.
+    /// Normally these are only the changes that the core would accept, because a refused request changes nothing. The
+    /// refused ones are included too if a property must see every input, or if the core does not really ignore them.
     fn changes(&self, server: &Server) -> Vec<Reconfiguration> {
         let bounds = &self.bounds;
         if bounds.max_config_changes == 0 {
             return Vec::new();
         }
 
-        // In a cluster of two, keeping one server equals removing the other. Offer only one of the two changes.
+        // In a cluster of two, keeping one server equals removing the other. Offer only the removal, unless the
+        // rule that tells the two requests apart is disabled.
         let raft = server.raft();
         let members = bounds.ids().filter(|id| is_member(raft.membership(), *id));
         let offers_keep_only =
             members.count() > 2 || self.weakening == Some(Weakening::Rule(Rule::OneServerAtATime));
 
+        // An operator who only adds servers promotes each learner before adding the next one.
         let has_learner = raft.membership().learners().next().is_some();
         let is_wanted = |change: &Reconfiguration| match change {
             Reconfiguration::Promote(_) | Reconfiguration::AddAll(_) => true,
-            Reconfiguration::AddLearner(_) => !(bounds.only_adds && has_learner),
+            Reconfiguration::AddLearner(_) => !bounds.only_adds || !has_learner,
             Reconfiguration::Demote(_) | Reconfiguration::Remove(_) => !bounds.only_adds,
             Reconfiguration::KeepOnly(_) => !bounds.only_adds && offers_keep_only,
         };
@@ -154,14 +161,13 @@ impl ServerActor {
             }
         }
 
-        // Only a leader that lacks the rule would add several voters at once.
-        let jump = Reconfiguration::AddAll(bounds.servers as u64);
-        let is_fresh = raft.membership().voters() == &self.initial_voters;
-        if is_fresh
-            && self.initial_voters.len() + 1 < bounds.servers
-            && raft.check_change(&jump.change()).is_ok()
-        {
-            offered.push(jump);
+        // Offer to make all servers voters at once, if that adds at least two to the initial voters. Only a leader
+        // without the rule `OneServerAtATime` accepts this.
+        let add_all = Reconfiguration::AddAll(bounds.servers as u64);
+        let has_initial_voters = raft.membership().voters() == &self.initial_voters;
+        let adds_several = self.initial_voters.len() + 1 < bounds.servers;
+        if has_initial_voters && adds_several && raft.check_change(&add_all.change()).is_ok() {
+            offered.push(add_all);
         }
 
         // `check_change` only predicts that the core refuses a request, and the core may be wrong. So leave out the
@@ -210,7 +216,10 @@ fn is_member(config: &Membership, id: ServerId) -> bool {
     config.standing(id) != Standing::NonMember
 }
 
-/// Returns the fault that a host bug can cause in the server's current state.
+/// Returns the fault that exposes a host bug, if that fault can happen in the server's current state.
+///
+/// Some bugs do no harm until something goes wrong. For example, a host that ignores write errors needs a write that
+/// fails, and a write can fail only while one is pending.
 fn fault_of(bug: HostBug, server: &Server) -> Option<Fault> {
     let writing = server.driver.writing().unwrap_or_default();
     let unsynced_entries = writing
@@ -229,6 +238,7 @@ fn fault_of(bug: HostBug, server: &Server) -> Option<Fault> {
     match bug {
         HostBug::CorruptTailTruncated => has_entries.then_some(Fault::Corrupt),
         HostBug::WipedServerReturns => (server.disk != Durable::default()).then_some(Fault::Wipe),
+        // `postponed` holds the AppendEntries whose replacement of entries the disk has not finished.
         HostBug::TruncateAppendTorn => server.postponed.is_some().then_some(Fault::Tear),
         HostBug::WriteErrorSwallowed => (!server.is_synced()).then_some(Fault::FailWrite),
         HostBug::RewriteAfterError => (leads && unsynced_entries).then_some(Fault::FailWrite),

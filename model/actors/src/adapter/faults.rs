@@ -92,7 +92,8 @@ impl Reaction<'_> {
     /// Starts a new process from the server's disk.
     fn restart(&mut self) {
         let actor = self.actor;
-        let committed = self.server.raft().commit();
+        // Only the host bug `CommittedTakenForApplied` uses the old commitIndex.
+        let commit_before_crash = self.server.raft().commit();
         // Only a durable state machine keeps the entries that it has applied.
         let applied = if actor.bounds.durable_state_machine {
             self.server.applied
@@ -112,8 +113,7 @@ impl Reaction<'_> {
                 started_timers.clone_from(&effects.restart);
             });
 
-        // The host loses all that it had in memory. The server also forgets the commit of each entry that it has never
-        // applied.
+        // The host loses all that it had in memory. A `due` of 0 means that the leader-contact timer is not running.
         let server = &mut self.server;
         server.writing = None;
         server.saving = None;
@@ -121,16 +121,21 @@ impl Reaction<'_> {
         server.received = Received::default();
         server.group = Group::None;
         server.clock.due = 0;
+
+        // commitIndex is not on disk, so the server forgets which entries are committed. The ghost variables, the
+        // history that only properties read, keep the term of a commit only for the entries that were ever applied.
         let ever_applied = server.ghosts.applied.len();
         server.ghosts.committed_in.truncate(ever_applied);
 
-        // Set up the timer and the state machine of the new process before its first output is carried out.
+        // Set up the leader-contact timer and the state machine before the first output of the new process is carried
+        // out.
         self.restart_contact(&started_timers);
         if !actor.bounds.durable_state_machine {
-            self.restart_machine(committed);
+            self.restart_machine(commit_before_crash);
         }
         self.carry_out();
 
+        // A host with this bug applies its whole log, including the entries that are not committed.
         if actor.bug() == Some(HostBug::RestartAppliesLog) {
             self.server.driver.raft_mut().assume_committed();
             let entries = self.server.raft().log().entries().to_vec();

@@ -2,7 +2,7 @@
 //!
 //! Such bugs do not violate safety, and do not show without faults. They cause needless elections, or prevent needed ones.
 
-use raftlab_core::{Body, Input, Message, Raft, Role, ServerId, Timer};
+use raftlab_core::{Body, Index, Input, Message, QuorumCheck, Raft, Role, ServerId, Timer};
 
 use super::{CheckResult, CoreStep, timer_name, transfer_target};
 
@@ -45,9 +45,11 @@ pub fn timers_restart_for_a_cause(step: &CoreStep) -> CheckResult {
     }
 
     for &timer in &step.effects.restart {
-        // A restart needs a cause only if it delays a running timer. It does not if the timer starts or stops in this
-        // step, or has just fired.
-        if !before.runs(timer) || !raft.runs(timer) || *input == Input::Timeout(timer) {
+        // A restart needs a cause only if it postpones a timer: one that runs before and after the step, and has not
+        // just fired.
+        let is_postponed =
+            before.runs(timer) && raft.runs(timer) && *input != Input::Timeout(timer);
+        if !is_postponed {
             continue;
         }
 
@@ -56,10 +58,12 @@ pub fn timers_restart_for_a_cause(step: &CoreStep) -> CheckResult {
             Timer::LeaderContact => hears_leader,
             Timer::Transfer => transfer_target(before) != transfer_target(raft),
             Timer::Heartbeat | Timer::Quorum | Timer::Commit => false,
-            // A steady stream of commands, or of replies from others, must not postpone a retry.
+            // Two inputs may postpone a follower's retry: a message from that follower, and a compaction, which can
+            // start a new snapshot transfer. A steady stream of commands, or of other followers' replies, must not.
             Timer::Retry(peer) => match input {
                 Input::Receive { from, .. } => *from == peer,
-                _ => matches!(input, Input::Compact { .. }),
+                Input::Compact { .. } => true,
+                _ => false,
             },
         };
         if !has_cause {
@@ -102,7 +106,8 @@ pub fn terms_rise_for_a_cause(step: &CoreStep) -> CheckResult {
     }
 
     // The server may go one term further if it starts an election. With pre-vote, a timeout alone allows that only if
-    // the server's own pre-vote is a majority.
+    // the server's own pre-vote is a majority. `asked` is the term in which the server sent its pre-vote request, not
+    // the term that it wants to enter.
     let times_out = *input == Input::Timeout(Timer::Election);
     let may_campaign = match received(input) {
         None => times_out && (!raft.config().features().pre_vote || wins_pre_vote_alone(before)),
@@ -185,12 +190,11 @@ pub fn leaders_step_down_for_a_cause(step: &CoreStep) -> CheckResult {
     };
     let raft = step.raft;
 
-    // A leader fails check-quorum if it has not heard from a majority, or if its own disk is stalled.
-    let is_quorum_check =
-        *input == Input::Timeout(Timer::Quorum) && raft.config().features().check_quorum;
+    // A leader fails check-quorum if it has not heard from a majority, or if its own disk is stalled: the disk, which
+    // has the log up to `own_match`, still lacks the entry that it was writing at the previous check.
     let is_alive = |id| id == raft.id() || quorum.heard.contains(&id);
     let is_stalled = quorum.awaited.is_some_and(|index| index > *own_match);
-    let fails_check = is_quorum_check
+    let fails_check = is_quorum_check(input, raft)
         && (!before.membership().voters().majority_satisfies(is_alive) || is_stalled);
 
     let Role::Leader {
@@ -214,14 +218,40 @@ pub fn leaders_step_down_for_a_cause(step: &CoreStep) -> CheckResult {
 
     // The server is still the leader.
     transfer_ends_for_a_cause(before, input, raft)?;
+    prepares_next_quorum_check(input, raft, *own_match, quorum, new_quorum)?;
+    if fails_check {
+        return Err(format!(
+            "{} stays the leader. It should step down, because it has not heard from a majority, or its disk is stalled",
+            raft.id()
+        ));
+    }
+    Ok(())
+}
+
+fn is_quorum_check(input: &Input, raft: &Raft) -> bool {
+    *input == Input::Timeout(Timer::Quorum) && raft.config().features().check_quorum
+}
+
+/// Checks the two notes on which a leader will base its next quorum check: the followers that it has `heard`, and the
+/// index that is `awaited` from its own disk. Each check starts both notes afresh.
+///
+/// `old` and `new` are the notes before and after the step. Before it, the disk had the log up to `own_match`.
+fn prepares_next_quorum_check(
+    input: &Input,
+    raft: &Raft,
+    own_match: Index,
+    old: &QuorumCheck,
+    new: &QuorumCheck,
+) -> CheckResult {
+    let starts_afresh = is_quorum_check(input, raft);
 
     // A follower counts as alive only if it has replied in this term, and since the last check.
     let replier = match received(input) {
         Some((from, message)) if message.term == raft.term() => Some(from),
         _ => None,
     };
-    for id in &new_quorum.heard {
-        let has_replied_before = !is_quorum_check && quorum.heard.contains(id);
+    for id in &new.heard {
+        let has_replied_before = !starts_afresh && old.heard.contains(id);
         if !has_replied_before && Some(*id) != replier {
             return Err(format!(
                 "{} counts {id} as alive. It should only count a server that has replied since the last check",
@@ -230,24 +260,18 @@ pub fn leaders_step_down_for_a_cause(step: &CoreStep) -> CheckResult {
         }
     }
 
-    // `awaited` is the index that the disk must reach by the next quorum check, and may change only at such a check. If
-    // the disk is behind the log then, `awaited` must name an entry that is still being written.
+    // `awaited` may change only at a check. If the disk is behind the log then, `awaited` must name an entry that is
+    // still being written.
     let last = raft.log().last().index;
-    let awaits_right_write = match new_quorum.awaited {
-        _ if !is_quorum_check => new_quorum.awaited == quorum.awaited,
-        Some(index) => index <= last && (index > *own_match || *own_match == last),
-        None => *own_match == last,
+    let is_disk_current = own_match == last;
+    let awaits_right_write = match new.awaited {
+        _ if !starts_afresh => new.awaited == old.awaited,
+        Some(index) => index <= last && (index > own_match || is_disk_current),
+        None => is_disk_current,
     };
     if !awaits_right_write {
         return Err(format!(
             "{} notes the wrong index as the one that its disk must reach before the next check of the quorum. It should note an unfinished write at each check, and no entry beyond its log",
-            raft.id()
-        ));
-    }
-
-    if fails_check {
-        return Err(format!(
-            "{} stays the leader. It should step down, because it has not heard from a majority, or its disk is stalled",
             raft.id()
         ));
     }

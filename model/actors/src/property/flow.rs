@@ -154,7 +154,8 @@ pub fn needed_entries_are_kept(step: &CoreStep) -> CheckResult {
         }
     }
 
-    // A compaction must keep no more than the limit.
+    // A compaction must keep no more than the limit. The kept entries are those that the leader still has up to the
+    // base of its log.
     let Some(Input::Compact { through, .. }) = step.input else {
         return Ok(());
     };

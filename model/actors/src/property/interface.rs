@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::convert::Infallible;
 
 use raftlab_core::{
-    Answer, AppendResult, Body, Change, Effects, Flow, Index, Input, LogId, Membership, Message,
-    Payload, Progress, Raft, ReadAt, ReadId, Refusal, Role, ServerId, Span, Standing, Stored, Time,
-    Timer,
+    Answer, AppendResult, Body, Change, Effects, Flow, Index, Input, Log, LogId, Membership,
+    Message, Payload, Progress, Raft, ReadAt, ReadId, Refusal, Role, ServerId, Span, Standing,
+    Stored, Time, Timer,
 };
 use raftlab_proof::ConfigScan;
 
@@ -278,19 +278,18 @@ fn records_acknowledgements(step: &CoreStep) -> CheckResult {
         }
         _ => false,
     };
+    if !is_lost {
+        return Ok(());
+    }
 
     let source = match input {
         Input::Receive { from, .. } => format!("{from} has stored"),
         _ => "its own disk has stored".into(),
     };
-    if is_lost {
-        Err(format!(
-            "{} learns that {source} more entries, but does not record that. It should count those copies towards a majority",
-            raft.id()
-        ))
-    } else {
-        Ok(())
-    }
+    Err(format!(
+        "{} learns that {source} more entries, but does not record that. It should count those copies towards a majority",
+        raft.id()
+    ))
 }
 
 /// Checks that a server replies truly to leaders and candidates, and ignores what no correct leader can send.
@@ -317,58 +316,57 @@ fn replies_to_requests(step: &CoreStep) -> CheckResult {
     let (Some(before), Some(Input::Receive { from, message })) = (step.before, step.input) else {
         return Ok(());
     };
-
-    // Decide whether the message needs a reply, and whether it may change the server.
-    let has_leader = before.is_leader() || before.runs(Timer::LeaderContact);
-    let is_outdated = is_request(&message.body) && message.term < before.term();
-    let is_pre_vote = matches!(message.body, Body::PreVote { .. });
-    let is_disregarded = disregards_votes(before)
-        && matches!(
-            message.body,
-            Body::RequestVote {
-                transfer: false,
-                ..
-            }
-        );
-    let must_reply = match message.body {
-        _ if is_outdated => true,
-        Body::PreVote { .. } => !has_leader,
-        Body::RequestVote { .. } => !is_disregarded,
-        _ => false,
-    };
-    let may_change = !is_outdated && !is_pre_vote && !is_disregarded;
-
-    // `Removed` only tells the sender of its removal, so that message does not count as the reply.
-    let is_reply =
-        |(to, sent): &(ServerId, Message)| to == from && !matches!(sent.body, Body::Removed { .. });
-
-    // Both errors below give the same reason, which depends on the kind of request.
-    let reason = match message.body {
-        _ if is_outdated => {
-            "the sender is in an earlier term, and only needs to learn the current one"
-        }
-        Body::PreVote { .. } => "a pre-vote only asks how it would vote",
-        Body::RequestVote { transfer: true, .. } => "the leader itself has asked for this election",
-        _ if is_disregarded => "it still hears from a leader",
-        _ => "it has no leader to protect",
-    };
     let raft = step.raft;
 
-    if must_reply && !step.sent.iter().any(is_reply) {
-        return Err(format!(
+    // The two requirements. Each takes the reason that its error message gives.
+    let must_reply = |reason: &str| -> CheckResult {
+        // `Removed` only tells the sender of its removal, so that message does not count as the reply.
+        let is_reply = |(to, sent): &(ServerId, Message)| {
+            to == from && !matches!(sent.body, Body::Removed { .. })
+        };
+        if step.sent.iter().any(is_reply) {
+            return Ok(());
+        }
+        Err(format!(
             "{} does not answer the {} of {from}. It should reply, because {reason}",
             raft.id(),
             message.body.name()
-        ));
-    }
-    if !may_change && raft != before {
-        return Err(format!(
+        ))
+    };
+    let must_not_change = |reason: &str| -> CheckResult {
+        if raft == before {
+            return Ok(());
+        }
+        Err(format!(
             "the {} of {from} changes the state of {}. It should change nothing, because {reason}",
             message.body.name(),
             raft.id()
-        ));
+        ))
+    };
+
+    if is_request(&message.body) && message.term < before.term() {
+        let reason = "the sender is in an earlier term, and only needs to learn the current one";
+        must_reply(reason)?;
+        return must_not_change(reason);
     }
-    Ok(())
+    match message.body {
+        Body::PreVote { .. } => {
+            let reason = "a pre-vote only asks how it would vote";
+            let has_leader = before.is_leader() || before.runs(Timer::LeaderContact);
+            if !has_leader {
+                must_reply(reason)?;
+            }
+            must_not_change(reason)
+        }
+        Body::RequestVote { transfer: true, .. } => {
+            must_reply("the leader itself has asked for this election")
+        }
+        Body::RequestVote { .. } if disregards_votes(before) => {
+            must_not_change("it still hears from a leader")
+        }
+        Body::RequestVote { .. } => must_reply("it has no leader to protect"),
+        _ => Ok(()),
+    }
 }
 
 /// Returns whether a server protects its leader from requests for votes (dissertation 4.2.3, 6.4.1).
@@ -431,34 +429,15 @@ fn replies_truly(step: &CoreStep) -> CheckResult {
         _ => None,
     };
 
-    // Compacted entries count as matching: they are committed, so every leader has the same ones.
-    let log = raft.log();
-    let in_log = log.entries().iter().map(|entry| entry.id);
-    let known: Vec<LogId> = [LogId::ZERO, log.base()]
-        .into_iter()
-        .chain(in_log)
-        .collect();
-    let has = |id: &LogId| id.index < log.base().index || known.contains(id);
-
-    // Check each reply against the entries that the leader has named. `prev` is meaningful only for AppendEntries.
+    // The ids of the leader's entries that the input names. For an AppendEntries, `prev` is listed last.
     let offered = offered_entries(input);
-    let prev = offered.last().copied().unwrap_or_default();
     for (to, reply) in &step.sent {
         let is_true = match reply.body {
             Body::AppendReply { answer, .. } => match answer {
-                AppendResult::Accepted { matched } => {
-                    // The follower must acknowledge one of the offered entries, and have all of them up to there. It
-                    // may also acknowledge an index that it knew to be committed, because every leader has that entry.
-                    let is_committed = step.before.is_some_and(|before| matched <= before.commit());
-                    let justifies =
-                        |id: &LogId| id.index == matched || (is_committed && id.index < matched);
-                    let mut acknowledged = offered.iter().filter(|id| id.index <= matched);
-                    offered.iter().any(justifies) && (is_committed || acknowledged.all(has))
-                }
+                AppendResult::Accepted { matched } => may_acknowledge(step, &offered, matched),
                 AppendResult::Rejected { hint, .. } => {
-                    // The hint must be the last entry that can still match the leader's log.
-                    let may_match = |id: &&LogId| id.index <= prev.index && id.term <= prev.term;
-                    !has(&prev) && known.iter().rfind(may_match) == Some(&hint)
+                    let prev = offered.last().copied().unwrap_or_default();
+                    may_reject(raft.log(), prev, hint)
                 }
             },
             // A follower holds no bytes of a snapshot other than the one that it is receiving.
@@ -466,10 +445,12 @@ fn replies_truly(step: &CoreStep) -> CheckResult {
                 Some(incoming) if incoming.last == last => held <= incoming.received,
                 _ => held == 0,
             },
+            // A server may be told of its removal only as of a committed entry.
             Body::Removed { at } => {
                 let is_removed = raft.membership().standing(*to) == Standing::NonMember;
-                has(&at) && at.index <= raft.commit() && is_removed
+                has_entry(raft.log(), at) && at.index <= raft.commit() && is_removed
             }
+            // This reply only tells the current term. It must not answer another reply.
             Body::NewerTerm => request.is_some_and(is_request),
             _ => true,
         };
@@ -484,6 +465,40 @@ fn replies_truly(step: &CoreStep) -> CheckResult {
         }
     }
     Ok(())
+}
+
+/// Returns whether a follower may acknowledge the index `matched`, after its leader has named the `offered` entries.
+fn may_acknowledge(step: &CoreStep, offered: &[LogId], matched: Index) -> bool {
+    // Every leader has the committed entries. So the follower may acknowledge an index that it knew to be committed,
+    // even one beyond the offered entries.
+    if step.before.is_some_and(|before| matched <= before.commit()) {
+        return offered.iter().any(|id| id.index <= matched);
+    }
+
+    // Otherwise it must acknowledge one of the offered entries, and have all of them up to there.
+    let is_offered = offered.iter().any(|id| id.index == matched);
+    let mut acknowledged = offered.iter().filter(|id| id.index <= matched);
+    is_offered && acknowledged.all(|id| has_entry(step.raft.log(), *id))
+}
+
+/// Returns whether a follower with this `log` may reject the entries after `prev`, and send this `hint`. It must lack
+/// `prev`, and the hint must be its last entry that can still match the leader's log.
+fn may_reject(log: &Log, prev: LogId, hint: LogId) -> bool {
+    let may_match = |id: &LogId| id.index <= prev.index && id.term <= prev.term;
+    !has_entry(log, prev) && known_ids(log).rfind(may_match) == Some(hint)
+}
+
+/// Returns whether `log` has the entry `id`. Compacted entries count: they are committed, so every leader has the same
+/// ones.
+fn has_entry(log: &Log, id: LogId) -> bool {
+    id.index < log.base().index || known_ids(log).any(|known| known == id)
+}
+
+/// Returns, in order, the ids that `log` knows: that of the empty log, that of its last compacted entry, and those of
+/// its entries.
+fn known_ids(log: &Log) -> impl DoubleEndedIterator<Item = LogId> {
+    let in_log = log.entries().iter().map(|entry| entry.id);
+    [LogId::ZERO, log.base()].into_iter().chain(in_log)
 }
 
 /// Says what a correct server does in place of a false `reply`. The text continues the words "It should".
@@ -623,6 +638,9 @@ fn compacts_only_committed(raft: &Raft) -> CheckResult {
 }
 
 /// Checks that a request gets an answer that fits the state after the step, and that no other input gets one.
+///
+/// A request is an input from a client, an operator or the host, such as a proposal. The core returns the answer to its
+/// host in the same step. Replies to other servers are checked by [`replies_truly`].
 fn answers_truly(step: &CoreStep) -> CheckResult {
     let Some(input) = step.input else {
         return Ok(());
@@ -630,11 +648,12 @@ fn answers_truly(step: &CoreStep) -> CheckResult {
     let raft = step.raft;
     let answer = step.effects.answer;
     let payload = |index| raft.log().get(index).map(|entry| &entry.payload);
+    let was_transferring = step.before.and_then(transfer_target).is_some();
 
     let is_true = match (input, answer) {
         // A leader must not append entries during a leadership transfer, or its successor might never catch up
         // (dissertation 3.10).
-        (_, Some(Answer::Proposed(_))) if step.before.and_then(transfer_target).is_some() => false,
+        (_, Some(Answer::Proposed(_))) if was_transferring => false,
         // These inputs are not requests, so they get no answer.
         (
             Input::Receive { .. } | Input::Timeout(_) | Input::Stored(_) | Input::Persisted(_),
@@ -650,15 +669,16 @@ fn answers_truly(step: &CoreStep) -> CheckResult {
         },
         (_, Some(Answer::Transferring { to })) => {
             // A leader may step down as soon as it has sent TimeoutNow to its successor.
-            let has_told = step
+            let has_sent_timeout_now = step
                 .sent
                 .iter()
                 .any(|(_, sent)| sent.body == Body::TimeoutNow);
+            // A request for a transfer must get the target that it asked for. Other requests are only redirected.
             let is_as_asked = match input {
                 Input::Transfer(asked) => *asked == to,
                 _ => true,
             };
-            (has_told || transfer_target(raft) == Some(to))
+            (has_sent_timeout_now || transfer_target(raft) == Some(to))
                 && is_other_voter(raft, to)
                 && is_as_asked
         }
@@ -668,7 +688,9 @@ fn answers_truly(step: &CoreStep) -> CheckResult {
         }
         (Input::Reconfigure(change), Some(Answer::Proposed(id))) => match payload(id.index) {
             Some(Payload::Membership(to)) => {
-                raft.log().contains(id) && is_next(raft, to) && is_ready(raft, change, to)
+                raft.log().contains(id)
+                    && accepts_only_single_changes(raft, to)
+                    && new_voters_have_caught_up(raft, change, to)
             }
             _ => false,
         },
@@ -694,7 +716,7 @@ fn answers_truly(step: &CoreStep) -> CheckResult {
 
     // The answer is wrong. Say what the server should have done instead.
     let correct = match (input, answer) {
-        (_, Some(Answer::Proposed(_))) if step.before.and_then(transfer_target).is_some() => {
+        (_, Some(Answer::Proposed(_))) if was_transferring => {
             "refuse it, because it is transferring leadership"
         }
         (Input::Reconfigure(_), Some(Answer::Proposed(_))) => {
@@ -718,7 +740,7 @@ fn is_other_voter(raft: &Raft, id: ServerId) -> bool {
 
 /// Returns whether a request for the whole configuration `to` gets the right answer from every configuration in the
 /// log: accepted if it is one change away, and refused if it is the same or further away.
-fn is_next(raft: &Raft, to: &Membership) -> bool {
+fn accepts_only_single_changes(raft: &Raft, to: &Membership) -> bool {
     let in_log = raft.log().changes().map(|(_, members)| &**members);
     let mut configs = std::iter::once(members_below(raft)).chain(in_log);
 
@@ -753,7 +775,7 @@ fn required_of_new_voter(leader: &Raft, change: &Change) -> Index {
 }
 
 /// Returns whether all new voters of `to`, the latest configuration, have the entries that they need.
-fn is_ready(leader: &Raft, change: &Change, to: &Membership) -> bool {
+fn new_voters_have_caught_up(leader: &Raft, change: &Change, to: &Membership) -> bool {
     let required = required_of_new_voter(leader, change);
     let previous = previous_members(leader);
     let has_all = |id| {
@@ -786,7 +808,8 @@ fn is_true_refusal(raft: &Raft, change: &Change, refusal: Refusal) -> bool {
             lags && standing(learner) == Standing::Learner
         }
         Refusal::LastVoter(id) => voters.len() == 1 && voters.contains(id),
-        // Not checked here: these refuse a request for a whole configuration, which `is_next` tests.
+        // Not checked here: these refuse a request for a whole configuration, which
+        // `accepts_only_single_changes` tests.
         Refusal::NoVoters | Refusal::NoChange | Refusal::TooFar { .. } => true,
     }
 }

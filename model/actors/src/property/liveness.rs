@@ -712,7 +712,7 @@ pub const LIVENESS: &[Property] = &[
 ];
 
 fn propose(_: &Raft) -> Input {
-    Input::Propose(Command::new(b"calm"))
+    Input::Propose(Command::new(b"live"))
 }
 
 fn transfer(leader: &Raft) -> Input {

@@ -76,7 +76,8 @@ fn after_timeout(before: &Raft, timer: Timer, step: &CoreStep) -> Omitted {
     }
 }
 
-/// Returns the required action that the server has omitted after `message`, if there is one.
+/// Returns the required action that the server has omitted after `message`, if there is one. The action is worded to
+/// continue "n1 should now …".
 fn after_message(before: &Raft, from: ServerId, message: &Message, step: &CoreStep) -> Omitted {
     // `replies_to_requests` checks the reaction to a request from an earlier term.
     if message.term < before.term() {
@@ -89,12 +90,17 @@ fn after_message(before: &Raft, from: ServerId, message: &Message, step: &CoreSt
 
     match &message.body {
         Body::RequestVote { last, transfer } => {
+            // A server that already knows the leader of this term may refuse, even if it has not voted.
             let has_free_vote =
                 before.leader().is_none() && before.voted_for().is_none_or(|vote| vote == from);
+            // A server may disregard a candidate to protect its leader, unless that leader has asked for the election.
             let listens = *transfer || !disregards_votes(before);
+            let should_grant =
+                (is_new_term || has_free_vote) && listens && *last >= before.log().last();
+            let grants = step.sends(from, |body| *body == Body::VoteReply { granted: true });
             require_if(
-                (is_new_term || has_free_vote) && listens && *last >= before.log().last(),
-                step.sends(from, |body| *body == Body::VoteReply { granted: true }),
+                should_grant,
+                grants,
                 "grant its vote, because that is free, and the candidate's log is up-to-date",
             )
         }
@@ -122,13 +128,19 @@ fn after_message(before: &Raft, from: ServerId, message: &Message, step: &CoreSt
             ..
         } if may_follow => follows_entries(before, from, *prev, entries, *commit, step),
         Body::InstallSnapshot(chunk) if may_follow => follows_snapshot(before, from, chunk, step),
+        // Any other message requires an action only if it is from the server's own term.
         _ if is_new_term => None,
-        body => after_reply_or_order(before, from, body, step),
+        body => after_reply_or_timeout_now(before, from, body, step),
     }
 }
 
 /// Returns the required action that the server has omitted after a reply or a `TimeoutNow` of its own term.
-fn after_reply_or_order(before: &Raft, from: ServerId, body: &Body, step: &CoreStep) -> Omitted {
+fn after_reply_or_timeout_now(
+    before: &Raft,
+    from: ServerId,
+    body: &Body,
+    step: &CoreStep,
+) -> Omitted {
     let raft = step.raft;
     match (body, raft.role()) {
         (Body::PreVoteReply { asked, granted }, _) => require_if(
@@ -193,6 +205,7 @@ fn follows_entries(
 
     let last = before.log().last();
     let features = raft.config().features();
+    // Only these features need to know whether the follower has heard from its leader recently.
     let tracks_contact =
         features.pre_vote || features.disregard_votes || features.lease().is_some();
     let replies = step.sends(leader, |body| matches!(body, Body::AppendReply { .. }));
@@ -202,6 +215,7 @@ fn follows_entries(
         |body| matches!(body, Body::AppendReply { answer, .. } if *answer == accepted),
     );
 
+    // Each requirement has three parts: when it applies, what the follower must then have done, and that in words.
     // Acceptance or rejection is required only if `prev` is at the end of the follower's log, or beyond it.
     let omissions = [
         require_if(

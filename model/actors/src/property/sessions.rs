@@ -30,7 +30,8 @@ pub fn exactly_once(server: Observed) -> CheckResult {
         }
     }
 
-    // The response to a command is the index of its first copy in the log.
+    // In the model, the response to a command is the log index at which it was executed. A retry is a later copy of the
+    // command in the log, so its response must be the index of the first copy.
     let applied = &server.ghosts.applied;
     for (index, response) in &machine.answered {
         let entry = server.ghosts.applied_at(*index);
@@ -54,6 +55,9 @@ pub fn matches_its_log(server: Observed) -> CheckResult {
     };
     let id = server.id();
     let applied = server.applied;
+
+    // Compute the right result from the entries up to lastApplied. The ghost variables have every entry that the server
+    // has ever applied, which can be more after a restart.
     let ever_applied = &server.ghosts.applied;
     let end = usize::try_from(applied.0).unwrap_or(usize::MAX);
     let expected = Expected::of(&ever_applied[..ever_applied.len().min(end)]);
@@ -74,10 +78,12 @@ pub fn matches_its_log(server: Observed) -> CheckResult {
         ));
     }
 
-    // The same sessions must be open, in any order.
+    // The same sessions must be open, in any order. There is nothing to compare before the first command, or after a
+    // host bug has lost the session table.
     let Some(open) = machine.open_sessions(applied) else {
         return Ok(());
     };
+    // `Expected` lists separately the open sessions that have had a command, and those that have not.
     let expected_open = [expected.unused, expected.used].concat();
     let are_same = open.len() == expected_open.len()
         && expected_open.iter().all(|session| open.contains(session));

@@ -156,7 +156,7 @@ impl<'m, const W: usize> Space<W> for Machine<'m> {
 }
 
 impl<'m, const W: usize> Worker<Caches<'m, W>> {
-    /// Inserts and checks the initial state.
+    /// Stores the initial state, counts it, and records its *findings*: the properties that it violates or reaches.
     fn insert_initial(&mut self, level: &LevelContext<W>, state: &State<W>) {
         let machine = self.cache.machine;
         let Some(number) = level.reserve(&mut self.cursor) else {
@@ -175,13 +175,15 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         self.cursor.advance();
         level.known.records.link(number, NONE, 0);
 
-        // As in stateright, the initial state also counts as a step.
+        // Count one new state, and one new entry in the table. As in stateright, the initial state also counts as a
+        // generated step.
         self.tally.fresh += 1;
         self.tally.generated += 1;
         level.count_words(1, 0);
         level.totals.take_steps(&mut self.tally);
 
-        // No step has led to this state, so all properties must be evaluated.
+        // Later states only need the properties that their last step can have changed. Here none is skipped (`EMPTY`):
+        // first come the properties of actor states, and then the properties of the whole state.
         let mut findings = self.cache.evaluator.of_parts(state);
         findings |= self
             .cache
@@ -272,7 +274,10 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         }
     }
 
-    /// Takes all steps from the state with this `number`, whose `cells` are already looked up.
+    /// Takes all steps from the state with this `number`, and queues the next states for lookup.
+    ///
+    /// A state consists of one *cell* for each actor (its own state and its inbox), followed by a global part. `cells`
+    /// are the state's cells, already looked up. Each of them lists the steps that its actor can take.
     fn expand(
         &mut self,
         level: &LevelContext<W>,
@@ -299,15 +304,16 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
             && cells.iter().filter(|cell| cell.is_crashed()).count() < machine.max_crashes;
 
         for (actor, cell) in cells.iter().enumerate() {
-            // Count the cell's actions for the statistics.
+            // For the statistics, count a visit of the cell's summary, which says how many actions of each kind the
+            // cell has. A special summary depends on the global part too, or contains a panic.
             if cell.is_special() {
                 self.visit_special(machine, &from, actor, cell.summary());
             } else {
                 self.visit(cell.summary());
             }
 
-            // Steps that only send lead back to this state if all their messages are in flight already. They are then
-            // counted, but not taken.
+            // The steps that do nothing but send come last in the list. If all their messages are in flight already,
+            // they lead back to this state, so they are counted, but not taken.
             let mut steps = cell.steps;
             if cell.has_send_only()
                 && self
@@ -321,10 +327,10 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
 
             for (index, step) in steps.iter().enumerate() {
                 let via = StepId::new(actor, index, step.changes_actor());
-                if step.has_more() {
-                    self.take_step(level, &from, via, *step, may_crash);
+                if step.is_complex() {
+                    self.take_complex_step(level, &from, via, *step, may_crash);
                 } else {
-                    // Most steps change only this cell.
+                    // Most steps are simple: they change only this cell, and violate or reach no property.
                     let mut next = *state;
                     next[actor] = step.cell;
                     let candidate = Candidate {
@@ -340,7 +346,8 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
             }
         }
 
-        // These steps belong to no single actor.
+        // Two kinds of step belong to no single actor. In a search in term order, the next term can begin once an actor
+        // waits for it. And a lossy network can lose the messages to actors that do not exist.
         if cells.iter().any(CachedCell::waits) {
             self.begin_next_term(level, state, number);
         }
@@ -413,9 +420,10 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         }
     }
 
-    /// Takes a step that affects more than its actor's state and inbox. Computes the next state and its fingerprint.
+    /// Takes a step that does more than replace its actor's cell: it sends messages, has an *effect* on the global part
+    /// (such as using a budget), violates or reaches a property, or is a crash. Effect 0 changes nothing.
     #[inline]
-    fn take_step(
+    fn take_complex_step(
         &mut self,
         level: &LevelContext<W>,
         from: &Source<W>,
@@ -426,8 +434,8 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         let machine = self.cache.machine;
         let reaction = machine.reaction(step.reaction());
         if reaction.is_crash && !may_crash {
-            // The cell's summary counts a crash without a global effect as taken in every state. Here too many actors
-            // are down already, so that count is corrected.
+            // Too many actors are down already, so the crash is impossible. But `expand` has counted all steps without
+            // an effect in advance, through the cell's summary, so that count is taken back.
             if reaction.effect == 0 {
                 self.tally.uncount_step(reaction.kind);
             }
@@ -453,6 +461,7 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
             next[machine.actors] = after.global;
         }
 
+        // `sends` lists each receiver once and never the actor itself, so `from` still has the receiver's current cell.
         for &(to, bundle) in &reaction.sends {
             let to = to as usize;
             let (cell, cell_fingerprint) = self.cache.tables.add(from.state[to], bundle);
@@ -472,7 +481,8 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         self.queue_candidate(level, candidate, reaction.findings, from.state);
     }
 
-    /// Counts a step, records the properties that it violates or reaches, and queues the next state for lookup.
+    /// Counts a step, records the properties that it violates or reaches, and queues the next state (the `candidate`)
+    /// for lookup. `findings` is the bit set of those properties, as far as the caller knows them.
     #[inline]
     fn queue_candidate(
         &mut self,
@@ -483,7 +493,8 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
     ) {
         self.tally.generated += 1;
         if self.cache.machine.reductions.replies_at_once {
-            // The replies change further cells, so the fingerprint is computed anew.
+            // With this reduction, a message that only causes replies is answered within the step that sends it. The
+            // replies change further cells, so the fingerprint is computed anew.
             let add = |cell, bundle| self.cache.tables.add(cell, bundle).0;
             self.cache
                 .machine
@@ -497,7 +508,7 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
             findings |= evaluator.of_transition(from, candidate.via, &candidate.state);
             self.record_property_panic(&candidate);
         }
-        if level.has_news(findings.into()) {
+        if level.has_unreported(findings.into()) {
             self.record_discovery(findings, &candidate);
         }
 
@@ -507,7 +518,7 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         }
 
         // With symmetry, all renamings of a state must count as one state, so the candidate gets the fingerprint that
-        // they have in common.
+        // they have in common. Exact mode also needs a second fingerprint, `check`, to detect collisions of the first.
         if level.known.symmetric {
             self.cache
                 .orbit
@@ -571,22 +582,23 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         }
     }
 
-    /// Looks up all queued candidates, and adds those that are new.
+    /// Looks up all queued candidates (next states) in the table of known states, and adds those that are new and
+    /// within the model's boundary.
     fn flush(&mut self, level: &LevelContext<W>) {
         // In a distributed search, only the process that owns a fingerprint can tell whether it is new.
         if let Some(partition) = level.partition {
             return self.ask_owners(level, partition);
         }
 
-        // Read all buckets first, so that their cache misses overlap.
+        // Read all buckets first, so that their cache misses overlap. `touched` only keeps the compiler from removing
+        // the reads.
         let mut batch = std::mem::take(&mut self.cache.batch);
         for candidate in &batch {
             self.cache.touched ^= level.known.visited.touch(table_key(candidate.fingerprint));
         }
 
         let fresh_before = self.tally.fresh;
-        // Number of candidates that are not in the table, but may be on disk.
-        let mut undecided = 0;
+        let mut deferred = 0;
         for candidate in &batch {
             let Candidate {
                 fingerprint,
@@ -597,10 +609,10 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
 
             // The boundary is slow to evaluate, so it is only tested for states that are not in the table. Those in the
             // table have passed it before.
-            let mut known = None;
+            let mut existing = None;
             if self.cache.machine.has_boundary {
-                known = level.known.find(fingerprint, check, state);
-                if known.is_none() && !self.is_within(level, candidate) {
+                existing = level.known.find(fingerprint, check, state);
+                if existing.is_none() && !self.is_within(level, candidate) {
                     continue;
                 }
             }
@@ -610,27 +622,31 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
             let Some(number) = level.reserve(&mut self.cursor) else {
                 break;
             };
-            let known = known.or_else(|| level.known.insert(fingerprint, check, state, number));
-            if known.is_some() {
+            // `insert` returns `None` if it has added the state.
+            let existing =
+                existing.or_else(|| level.known.insert(fingerprint, check, state, number));
+            if existing.is_some() {
                 continue;
             }
 
-            // The state was not in the table. It may still be on disk.
+            // The state was not in the table. If the search has moved states to disk, it may still be one of those, so
+            // counting and checking it is deferred until the files have been read.
             self.cursor.advance();
             level
                 .known
                 .records
                 .link(number, candidate.parent, candidate.via.0);
             if level.defers {
-                undecided += 1;
+                deferred += 1;
             } else {
                 self.add_new_state(level, candidate);
             }
         }
 
+        // Keep the buffer for the next batch, and add the new table entries (words) and the steps to the shared totals.
         batch.clear();
         self.cache.batch = batch;
-        level.count_words(self.tally.fresh - fresh_before, undecided);
+        level.count_words(self.tally.fresh - fresh_before, deferred);
         level.totals.take_steps(&mut self.tally);
     }
 
@@ -714,7 +730,7 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
         findings |= evaluator.of_state(&candidate.state[..=machine.actors], level.reported);
 
         self.record_property_panic(candidate);
-        if level.has_news(findings.into()) {
+        if level.has_unreported(findings.into()) {
             self.record_discovery(findings, candidate);
         }
     }

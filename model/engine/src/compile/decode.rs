@@ -43,7 +43,8 @@ impl Machine<'_> {
             .kind
     }
 
-    /// Returns every step from `state`, with the next state.
+    /// Returns every step from `state`, with the next state. A state has the number of each actor's *cell* (its own
+    /// state and its inbox), followed by the number of the global part, which holds the budgets and the history.
     pub fn steps(&self, state: &[u32]) -> Vec<(StepId, Vec<u32>)> {
         let global = state[self.actors];
         let cells: Vec<_> = state[..self.actors]
@@ -53,7 +54,8 @@ impl Machine<'_> {
         let may_crash = self.may_crash(&cells);
         let mut steps = Vec::new();
 
-        // The steps of the actors.
+        // The steps of the actors, which the row of each cell lists. A step is impossible if its budget is used up, or
+        // if it would crash one actor too many.
         for actor in 0..self.actors {
             for (index, step) in self.row(state[actor]).steps.iter().enumerate() {
                 let reaction = self.reaction(step.reaction());
@@ -63,7 +65,8 @@ impl Machine<'_> {
                 }
 
                 // A step replaces the actor's cell and the global part, and adds its messages to the cells of their
-                // receivers.
+                // receivers. `sends` lists each receiver once and never the actor itself (`step.cell` has the messages
+                // to itself), so `state[to]` still equals `next[to]`.
                 let mut next = state.to_vec();
                 next[actor] = step.cell;
                 next[self.actors] = next_global;
@@ -74,7 +77,8 @@ impl Machine<'_> {
             }
         }
 
-        // The steps that belong to no actor: losing an undeliverable message, and beginning the next term.
+        // The steps that belong to no actor: losing a message to an actor that does not exist, and, in a search in term
+        // order, beginning the next term.
         for (index, loss) in self.losses(global).into_iter().enumerate() {
             let next_global = self.apply_effect(global, loss.effect);
             if next_global != NOT_AFFORDABLE {
@@ -88,7 +92,7 @@ impl Machine<'_> {
             steps.push((StepId::NEXT_TERM, next));
         }
 
-        // With this reduction, each step also includes all the replies that it causes at once.
+        // With this reduction, a message that only causes replies is answered within the step that sends it.
         if self.reductions.replies_at_once {
             for (_, next) in &mut steps {
                 self.send_replies(next, state, |cell, bundle| self.add(cell, bundle));

@@ -172,8 +172,9 @@ impl<S: System + ?Sized> Local<S> {
         }
     }
 
-    /// Runs the actor's code for `event`, and returns the result. stateright's `next_state` does the same for a whole
-    /// system. Returns `None` if nothing changes: stateright does not count that as a step.
+    /// Runs the actor's code for `event`, and returns the actor's new state and the messages that it sends. `envelope`
+    /// is the message of a delivery. stateright's `next_state` does the same for a whole system. Returns `None` if
+    /// nothing changes: stateright does not count that as a step.
     pub fn react(
         &self,
         system: &S,
@@ -234,6 +235,7 @@ impl<S: System + ?Sized> Local<S> {
                 });
                 after.choices.remove(key);
             }
+            // stateright has no such event. A search in term order uses it to move all actors to the next term.
             Event::Enter(term) => {
                 system.terms()?.enter(id, &mut state, term, &mut out);
                 after.current_term = Some(term);

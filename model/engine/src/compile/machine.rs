@@ -210,8 +210,8 @@ impl Tables {
             seed,
             max_crashes: model.max_crashes,
             lossy: model.lossy_network == LossyNetwork::Yes,
-            // An ordered network keeps its dead messages, because one at the head of a queue still blocks the messages
-            // behind it.
+            // A message is dead if its receiver will ignore it forever. Term order treats messages of earlier terms as
+            // dead. An ordered network keeps dead messages, because one at the head of a queue still blocks the rest.
             removes_dead: (system.removes_dead() || reductions.term_order)
                 && network != NetworkKind::Queues,
             has_boundary: system.has_boundary(),
@@ -241,7 +241,8 @@ impl Tables {
             error: OnceLock::new(),
         };
 
-        // The empty effect must get the number 0.
+        // An effect is a step's change to the global part of a state. The search takes effect 0 to mean "no change", so
+        // the empty effect must be stored first.
         tables.effect_number(Effect::default());
         tables
     }

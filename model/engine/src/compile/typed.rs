@@ -111,11 +111,12 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
     pub fn local_number(&self, local: Local<S>, origin: Origin) -> u32 {
         let key = local.key();
 
-        // `make` takes the value if it is new. Otherwise it is left for comparison with the stored one.
-        let mut unused = Some(local);
+        // `make` runs only if the hash `key` is new. It then takes the value out of `duplicate`, and fills `renamed`.
+        // Otherwise the value stays in `duplicate`, to be compared with the stored one in case the hashes collide.
+        let mut duplicate = Some(local);
         let mut renamed = Vec::new();
         let make = |number| {
-            let local = unused.take().expect("made once");
+            let local = duplicate.take().expect("made once");
 
             // Symmetry needs the state's hash under each permutation. The first permutation is the identity, whose hash
             // is `key`.
@@ -146,7 +147,7 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         };
 
         let number = self.tables.locals.intern_at(key, make).0;
-        self.check_hash(number, unused.as_ref());
+        self.check_hash(number, duplicate.as_ref());
 
         // Symmetry merges states by the hashes of their renamed parts. So a renamed actor state must also equal the
         // stored one that has the same hash, if there is one.
@@ -165,11 +166,12 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
     pub fn envelope_number(&self, envelope: Envelope<Msg<S>>, origin: Origin) -> u32 {
         let key = content_hash(Domain::Envelope, &envelope);
 
-        // `make` takes the value if it is new. Otherwise it is left for comparison with the stored one.
-        let mut unused = Some(envelope);
+        // `make` runs only if the hash `key` is new. It then takes the value out of `duplicate`, and fills `renamed`.
+        // Otherwise the value stays in `duplicate`, to be compared with the stored one in case the hashes collide.
+        let mut duplicate = Some(envelope);
         let mut renamed = Vec::new();
         let make = |number| {
-            let envelope = unused.take().expect("made once");
+            let envelope = duplicate.take().expect("made once");
 
             // Symmetry needs the message's hash under each permutation. The first permutation is the identity, whose
             // hash is `key`.
@@ -197,7 +199,7 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         };
 
         let number = self.tables.envelopes.intern_at(key, make).0;
-        self.check_message_hash(number, unused.as_ref());
+        self.check_message_hash(number, duplicate.as_ref());
 
         // As for actor states, the hashes of renamed messages must not collide either.
         for (envelope, &key) in renamed
@@ -261,10 +263,10 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
             .collect();
 
         // `make` takes the history if the global state is new.
-        let mut unused = Some(history);
+        let mut duplicate = Some(history);
         let make = |number| {
             tables.set_fingerprints(tables.global_fingerprints.make_all(number), |by| keys[by]);
-            let history = unused.take().expect("made once");
+            let history = duplicate.take().expect("made once");
             let _ = self.histories.make(number).set(history);
             Global {
                 sequence: tables.next_sequence(),
@@ -274,7 +276,7 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         let number = tables.globals.intern_at(keys[0], make).0;
 
         // Histories with the same hash must be equal, also after renaming.
-        if let Some(history) = unused {
+        if let Some(history) = duplicate {
             self.check_history_hash(number, &history);
         } else if tables.records_history {
             for (by, &key) in tables.group.iter().zip(&keys).skip(1) {
@@ -429,15 +431,21 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         self.global_number(global, history)
     }
 
-    /// Completes the `reaction` of the actor state `number` with the step that its code has taken.
+    /// Fills in a `reaction`, the stored result of one event at the actor state `number`, so that the search never has
+    /// to run the actor's code for that event again. `transition` is what the code has returned: the new actor state,
+    /// and the sent messages.
     fn add_transition(&self, reaction: &mut Reaction, number: u32, transition: Transition<S>) {
         let tables = &self.tables;
         let before = self.local(number);
         let (after, _) = &transition;
-        let news = self.system.observation(&before.state, &after.state);
-        self.audit_order(&transition, news.is_some());
 
-        // Properties of steps apply only if the actor's own state has changed, and not just its timers or messages.
+        // An observation is a fact about the step that budgets depend on, such as a newly acknowledged command. In a
+        // search in term order, the step must meet the premises of that reduction, which allow no observation.
+        let observation = self.system.observation(&before.state, &after.state);
+        self.audit_order(&transition, observation.is_some());
+
+        // The findings are the properties that the step, or the new actor state, violates or reaches. Properties of
+        // steps apply only if the actor's own state has changed, and not just its timers or messages.
         let (after, sent) = transition;
         if before.state != after.state {
             reaction.findings =
@@ -452,6 +460,8 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
             .map(|envelope| self.envelope_number(envelope, origin))
             .collect();
         let local = self.local_number(after, origin);
+        // After the search, `test_dropped` follows the recorded steps, to test that a message which was dropped as dead
+        // has no effect in any later state of its receiver.
         tables.record_step(number, local);
 
         reaction.findings |= tables.locals.get(local).findings;
@@ -462,7 +472,7 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         reaction.effect = tables.effect(
             reaction.event,
             reaction.cause,
-            news,
+            observation,
             sent,
             routed.undeliverable,
         );
@@ -476,6 +486,7 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
 }
 
 impl<S: System + ?Sized> Code for TypedModel<'_, S> {
+    /// Starts all actors, and returns the initial state as numbers.
     fn initial(&self) -> Vec<u32> {
         let tables = &self.tables;
         let machine = self.machine();
@@ -502,11 +513,12 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
         let mut sent = Vec::new();
         for actor in 0..tables.actors {
             let (mut local, envelopes) = Local::start(self.system, actor);
-            // A search in term order begins in term 0.
+            // A search in term order, which explores one term after another, begins in term 0. The start of an actor
+            // must meet the premises of that reduction, like any step.
             local.current_term = self.terms().map(|_| 0);
             let started = (local, envelopes);
-            let has_news = false;
-            self.audit_order(&started, has_news);
+            let has_observation = false;
+            self.audit_order(&started, has_observation);
 
             let (local, envelopes) = started;
             locals.push(self.local_number(local, Origin::Start));
@@ -521,7 +533,8 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
             state.push(machine.cell(local, &machine.without_dead(local, inbox)));
         }
         if tables.reductions.replies_at_once {
-            // There is no previous state, so the replies of all actors are sent.
+            // With this reduction, a message that only causes replies is answered at once. `&[]` stands for the
+            // previous state: there is none, so every cell counts as changed, and is checked for such messages.
             machine.send_replies(&mut state, &[], |cell, bundle| machine.add(cell, bundle));
         }
         state.push(self.initial_global(sent, undeliverable));
@@ -617,6 +630,9 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
             || self.system.removes_dead() && self.system.is_dead(*dst, &receiver.state, *src, msg)
     }
 
+    /// Returns the number of the global part that follows `global` after a step with this effect, or `NOT_AFFORDABLE`.
+    /// The global part is all of a state that belongs to no actor, such as the history and the used budgets. A budget
+    /// limits how often an event, such as a crash, can happen in an execution.
     fn apply_effect(&self, global: u32, effect_id: u32) -> u32 {
         let tables = &self.tables;
         let old = tables.globals.get(global);
@@ -629,10 +645,12 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
         {
             return NOT_AFFORDABLE;
         }
-        if let Some(news) = effect.news {
-            self.system.record_observation(news, &mut spent);
+        // The budget counters also store what the system has observed in the step, if its budgets depend on that.
+        if let Some(observation) = effect.news {
+            self.system.record_observation(observation, &mut spent);
         }
 
+        // This call changes no state. It lets the system report which budgets were never used up.
         self.system.note_spent(&spent);
 
         // Messages to actors that do not exist stay in the global part until the network loses them.
@@ -645,8 +663,10 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
         }
 
         let history = self.history(global);
+        // With symmetry, test that the history records the step's messages alike under any names of the actors.
         self.audit_history(history, effect);
 
+        // `last` is the last delivered message. `origin` lets a checkpoint recreate this global part.
         let next = Global {
             spent,
             last: effect.last.or(old.last),

@@ -182,8 +182,8 @@ impl Files {
             .directory
             .join(format!("merged-{:06}", self.counts.runs));
 
-        // The next word is the lowest among the runs. Every run that has this word advances, so that it is written only
-        // once.
+        // A word is a fingerprint, and runs are sorted by `table_key`, so the next word is the one with the lowest key.
+        // Every run that has this word advances, so that the word is written only once.
         let mut next = || -> io::Result<Option<u64>> {
             let lowest = runs
                 .iter()

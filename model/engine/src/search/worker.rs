@@ -88,7 +88,7 @@ impl<const W: usize> LevelContext<'_, W> {
 
     /// Returns whether one of these findings was not reported in an earlier level.
     #[inline]
-    pub fn has_news(&self, findings: PropertySet) -> bool {
+    pub fn has_unreported(&self, findings: PropertySet) -> bool {
         !findings.without(self.reported).is_empty()
     }
 
@@ -99,7 +99,8 @@ impl<const W: usize> LevelContext<'_, W> {
         }
     }
 
-    /// Counts new states, and other new words in the table. Requests a pause if it must grow.
+    /// Counts new entries (words) in the table of known states: `states` are known to be new states, and `others` are
+    /// not. Requests a pause if the table must grow.
     pub fn count_words(&self, states: u64, others: u64) {
         self.totals.add_words(states, others);
         if self.totals.words() > self.max_words {

@@ -13,8 +13,8 @@ use raftlab_actors::{
 };
 use raftlab_core::{
     Answer, Apply, Batch, Body, Chunk, Config, DiskIo, Driver, Durable, Effects, Entry, Index,
-    Input, Message, Options, Output, Raft, ReadAt, ReadId, Role, ServerId, Snapshot, Stored, Term,
-    Time, Write,
+    Input, Message, Options, Output, Raft, ReadAt, ReadId, ServerId, Snapshot, Stored, Term, Time,
+    Write,
 };
 use raftlab_engine::{catch_panic, located_panic_message};
 use raftlab_proof::Transition;
@@ -136,8 +136,8 @@ struct Reaction<'a> {
     output: &'a Output,
     /// True if this is a step of a leader, which may be the step that ends its leadership.
     leads: bool,
-    /// Number of records whose write the input confirms.
-    confirmed_records: usize,
+    /// Number of writes that the input confirms to be on disk.
+    confirmed_writes: usize,
 }
 
 /// Returns the host's name for the bytes of the snapshot that ends at `index`.
@@ -179,8 +179,10 @@ impl Host {
         host
     }
 
-    /// Starts a server from `disk` at the time `now`, and checks its first effects. With the `history` of its state
-    /// machine, all properties are checked.
+    /// Starts a server from `disk` at the time `now`, and checks its first effects. Failed checks end up in `broken`.
+    ///
+    /// Every server is checked against the proof obligations. Passing a `history` of what its state machine has applied
+    /// also turns on the slower checks, for this and all later steps: the properties, and those of the driver.
     fn start(
         config: &Arc<Config>,
         options: Options,
@@ -300,7 +302,8 @@ impl Host {
         })
     }
 
-    /// Returns the server after an event, or `None` if the event is impossible or leaves it as it is.
+    /// Returns the server after an event, with the checks that the event has failed in its field `broken`. Returns
+    /// `None` if the event is impossible or leaves the server as it is.
     pub(super) fn after(&self, event: &Event) -> Option<Host> {
         let mut next = Host {
             broken: Vec::new(),
@@ -319,24 +322,29 @@ impl Host {
                 let keeps_applied = false;
                 self.crash(&config.into(), written, keeps_applied)
             }
+            // `WaitUntil` and `Settle` are events of a leader only.
             Event::WaitUntil(now) => {
-                let is_possible = is_leader(self.raft()) && self.now < *now;
+                let is_possible = self.raft().is_leader() && self.now < *now;
                 is_possible.then_some(Host { now: *now, ..next })
             }
             Event::Settle => {
+                // Let the leader work with a perfect disk and perfect followers, and see what it leaves undone.
                 let undone = leader_progress::settle(&mut next);
                 next.broken.extend(undone);
                 next.check_fields();
-                is_leader(self.raft()).then_some(next)
+                self.raft().is_leader().then_some(next)
             }
+            // A burst is a long series of similar inputs.
             Event::Burst(burst) => Some(burst.play(next)).filter(|next| next != self),
             Event::SkipRounds => {
+                // Advance a leader's heartbeat round by 2^32. If cut to 32 bits, the old and new rounds look equal.
                 next.driver.raft_mut().skip_rounds(FAR);
                 Some(next)
             }
             Event::Group(events) => {
-                // The checks that use `records` are about single steps, so the group runs without them. The group runs
-                // on a copy of the server, and only its violations are kept.
+                // A group passes several inputs to the driver before it takes the output. It runs on a copy of the
+                // server, and only its violations are kept. The copy has no `records`, which turns off the slower
+                // checks: they are about single steps.
                 let bare = Host {
                     records: None,
                     ..next.clone()
@@ -345,6 +353,7 @@ impl Host {
                 (!next.broken.is_empty()).then_some(next)
             }
             Event::FailToSave => {
+                // The host fails to take a snapshot. Only a host with `records` keeps track of that work.
                 next.records.as_mut()?.driver_checks.end_snapshot();
                 next.driver.snapshot_failed();
                 Some(next)
@@ -418,24 +427,30 @@ impl Host {
     /// Passes an input to the driver, and checks the step against the obligations and the premises. Returns the server
     /// afterwards, or `None` if nothing has changed.
     ///
+    /// The obligations are the rules for one step from which the safety proof follows. They assume that a step's writes
+    /// are on disk at once. The premises are what the driver must do so that the proof also holds with a slow disk.
+    ///
     /// `next` is the copy of this server that takes the step. If the input is a report of the disk, that copy's disk
     /// has already done the work.
     fn step(&self, mut next: Host, input: &Input) -> Option<Host> {
-        let confirmed_records = match (input, &self.writing) {
+        let confirmed_writes = match (input, &self.writing) {
             (Input::Persisted(_), Some(batch)) => batch.writes().len(),
             _ => 0,
         };
-        // With inline writes, a driver that is writing accepts nothing but the confirmation of its batch.
-        if !self.driver.accepts_input() && confirmed_records == 0 {
+        // With inline writes (`DiskIo::Inline`), the driver blocks while the disk writes, and accepts nothing but the
+        // confirmation of its batch.
+        if !self.driver.accepts_input() && confirmed_writes == 0 {
             return None;
         }
 
+        // `effects` is what the core asks for. `output` is what the driver releases to the host now.
         let mut effects = Effects::default();
         next.feed(input, |_, observed| effects = observed.clone());
         let output = next.driver.output();
 
         // Check these properties before the early return below, because ignoring an input can violate them too.
-        if self.records.is_some() {
+        let checks_all_properties = self.records.is_some();
+        if checks_all_properties {
             let step = CoreStep::new(Some((self.raft(), input)), self.now, next.raft(), &effects);
             let broken_properties = properties::broken_by_core(&step);
             next.broken.extend(broken_properties);
@@ -451,19 +466,25 @@ impl Host {
         // step, and are left out.
         let mut step = Transition::new(self.raft(), self.now, input, next.raft(), &effects);
         if self.options.disk_io == DiskIo::Parallel {
-            step.add_messages(output.messages.iter().filter(|sent| has_entries(sent)));
+            step.add_messages(
+                output
+                    .messages
+                    .iter()
+                    .filter(|sent| is_append_entries(sent)),
+            );
         }
         let broken_obligations = broken(&step);
         next.broken.extend(broken_obligations);
 
-        // Check the premises about what the driver does with the effects.
+        // Check the premises about what the driver does with the effects. A step in which a leader steps down within
+        // its term still counts as a leader's step.
         let keeps_term = self.raft().term() == next.raft().term();
-        let leads = is_leader(next.raft()) || (is_leader(self.raft()) && keeps_term);
+        let leads = next.raft().is_leader() || (self.raft().is_leader() && keeps_term);
         let reaction = Reaction {
             effects: &effects,
             output: &output,
             leads,
-            confirmed_records,
+            confirmed_writes,
         };
         next.record(EFFECTS_WAIT_FOR_DISK, self.check_waiting(&reaction, &next));
         next.require(!can_tear(effects.writes()), WRITES_CANNOT_TEAR);
@@ -481,7 +502,7 @@ impl Host {
         if is_changed && leads {
             // A leader's effects leave before its writes are on disk, so losing these writes now must be safe. If the
             // leader has just stepped down, use its state before the step.
-            let leader = if is_leader(next.raft()) {
+            let leader = if next.raft().is_leader() {
                 next.raft()
             } else {
                 self.raft()
@@ -489,6 +510,7 @@ impl Host {
             next.record("leader-can-crash", next.check_crash_of(leader));
         }
 
+        // If all properties are checked, finish with those that compare the server before and after the step.
         if let (Some(before), Some(after)) = (self.observed(), next.observed()) {
             let broken_properties = properties::broken_by_step(before, input, after);
             next.broken.extend(broken_properties);
@@ -679,29 +701,33 @@ impl Host {
     }
 
     /// Checks that each effect that leaves or waits after a step comes from the core, and has overtaken no write.
+    ///
+    /// For example, a vote must not be sent before it is on disk. So the driver holds an effect back until all writes
+    /// up to its own step have finished. `self` is the server before the step, and `next` the server after it.
     fn check_waiting(&self, reaction: &Reaction, next: &Host) -> CheckResult {
-        // List each effect of the core with the number of writes that it must wait for. A leader's need not wait.
+        // The sources are the effects that the core has produced: those held back from earlier steps, and the new ones.
+        // Each comes with the number of writes that it needs on disk. The new effects of a leader need none.
         let all_writes = self.pending().count() + reaction.effects.writes().len();
         let new_effects_need = if reaction.leads { 0 } else { all_writes };
         let new_effects = visible(reaction.effects).map(|source| (source, new_effects_need));
         let sources: Vec<(Visible, usize)> = self.held().chain(new_effects).collect();
 
-        // Find an equal effect of the core that needs no more writes than `effect` waits for. The needs were counted
-        // before this step, so they include the writes that the step has confirmed. Effects mostly keep their order, so
-        // each search starts where the last one has ended.
+        // An effect is in order if it has an equal source whose needed writes are all accounted for: the effect still
+        // waits for them, or this step has confirmed them. Effects mostly keep their order, so each search starts where
+        // the last one has ended.
         let mut start = 0;
         let mut has_source = |effect: &Visible, waits_for: usize| {
             let found = (start..sources.len()).chain(0..start).find(|&position| {
                 let (source, needs) = &sources[position];
-                source == effect && *needs <= waits_for + reaction.confirmed_records
+                source == effect && *needs <= waits_for + reaction.confirmed_writes
             });
             start = found.unwrap_or(0);
             found.is_some()
         };
 
-        // An effect that leaves now waits for no write.
-        let left = leaving(reaction.output).map(|effect| (effect, 0));
-        let mut effects = left.chain(next.held());
+        // Test the effects that leave now, and so wait for no write, and those that the driver still holds back.
+        let released = leaving(reaction.output).map(|effect| (effect, 0));
+        let mut effects = released.chain(next.held());
         let Some((early, _)) = effects.find(|(effect, waits_for)| !has_source(effect, *waits_for))
         else {
             return Ok(());
@@ -748,13 +774,16 @@ impl Host {
         };
 
         // Serializing the disk is slow, so it is tested only if all properties are checked.
-        let is_intact = history.is_none() || survives_saving(&disk);
+        let checks_all_properties = history.is_some();
+        let is_intact = !checks_all_properties || survives_saving(&disk);
 
         let mut next = Host::start(config, options, disk, self.now, history);
         next.require(is_intact, DISK_SURVIVES_SAVING);
 
-        // If writes were pending, the steps behind them are struck from the execution. The state before the crash is
-        // then that of an earlier step, which is what the restart has recovered from the disk.
+        // Check the crash against the proof obligations, which assume that writes are on disk at once. A step whose
+        // writes are lost counts as never taken, because the driver still held back its effects. So if writes were
+        // pending, the recovered state also stands for the state before the crash. A leader's effects are not held
+        // back, so `step` checks separately that a leader can lose its pending writes.
         let before = if self.is_writing() {
             next.raft()
         } else {
@@ -798,10 +827,6 @@ fn broken(step: &Transition) -> Vec<Broken> {
     broken
 }
 
-fn is_leader(raft: &Raft) -> bool {
-    matches!(raft.role(), Role::Leader { .. })
-}
-
 /// Returns whether a crash between the records of one step can leave more than a new term and vote.
 fn can_tear(writes: &[Write]) -> bool {
     // A promise is no part of the state that the obligations speak of.
@@ -827,7 +852,7 @@ fn with_writes<'a>(disk: &Durable, writes: impl IntoIterator<Item = &'a Write>) 
     disk
 }
 
-fn has_entries((_, message): &(ServerId, Message)) -> bool {
+fn is_append_entries((_, message): &(ServerId, Message)) -> bool {
     matches!(message.body, Body::AppendEntries { .. })
 }
 
@@ -842,12 +867,12 @@ fn visible(effects: &Effects) -> impl Iterator<Item = Visible<'_>> {
         .chain(reads)
 }
 
-/// Returns the visible effects that the driver releases. Messages with entries are left to the obligations.
+/// Returns the visible effects that the driver releases. AppendEntries are left to the obligations.
 fn leaving(output: &Output) -> impl Iterator<Item = Visible<'_>> {
     let messages = output
         .messages
         .iter()
-        .filter(|sent| !has_entries(sent))
+        .filter(|sent| !is_append_entries(sent))
         .map(Visible::Message);
     let for_state_machine = output.apply.iter().filter_map(|apply| match apply {
         Apply::Restore(snapshot) => Some(Visible::Restore(snapshot)),

@@ -186,6 +186,11 @@ impl Campaign {
     }
 
     /// Takes walks from states that are at most `depth_max` events away from the start, until one finds a violation.
+    /// Returns the number of steps taken, and the outcome. `without` is a rule of the core to disable.
+    ///
+    /// Each short random walk starts from a state in the archive. A state is archived if it has a new combination of
+    /// traits, which are coarse facts about the server's role, log, disk and so on. So a rare situation is explored as
+    /// much as a common one.
     fn explore(
         self,
         without: Option<Rule>,
@@ -198,6 +203,7 @@ impl Campaign {
             return (0, Ending::Steps(violation.into()));
         }
 
+        // `generator` draws events from stream 0 of the seed. All other random choices use stream 1.
         let mut generator = self.generator();
         let mut random = Rng::for_walk(self.seed, 1);
         let mut seen = Seen::default();
@@ -223,6 +229,7 @@ impl Campaign {
             for _ in 0..WALK_LENGTH {
                 steps += 1;
                 let event = match self.variant {
+                    // A burst is a long series of similar inputs. `steps` gives each burst a unique number.
                     Variant::Bursts => Event::Burst(Burst::draw(&host, steps, &mut random)),
                     _ => generator.event(&host),
                 };
@@ -232,8 +239,8 @@ impl Campaign {
                 };
                 events.push(event);
 
-                // Replay the whole path from the initial state, and simplify the violation. Passing 0 to `must_stop`
-                // exempts the simplification from the limit on steps.
+                // Replay the whole path from the initial state, and simplify the violation. `must_stop` takes the
+                // number of steps so far, so passing 0 exempts the simplification from the limit on steps.
                 if !next.broken.is_empty() {
                     let path = [path_to(&archive, origin), events].concat();
                     let violation =
@@ -242,8 +249,8 @@ impl Campaign {
                     return (steps, Ending::Steps(violation.into()));
                 }
 
-                // Keep a new state for later walks. It also becomes the origin of the rest of this walk, so that
-                // `events` always holds the events since the last kept state.
+                // Archive a state with new traits for later walks. It also becomes the origin of the rest of this walk,
+                // so that `events` always holds the events since the last archived state.
                 let depth = archive[origin].depth + events.len();
                 if depth <= depth_max && seen.insert(&host, &next) {
                     archive.push(Kept {

@@ -121,41 +121,47 @@ pub(super) fn run(must_stop: MustStop) -> (u64, Ending) {
     (count, Ending::Passed)
 }
 
-/// Shortens the `steps` whose last one has `broken` something, and describes them.
+/// Returns the report of a violation, with as few of the `steps` as still cause one. `broken` is the check that the
+/// last step has failed, in a table with room for `sessions_max` sessions.
 fn violation(sessions_max: usize, steps: Vec<Step>, mut broken: Broken) -> CaseViolation {
     // A shorter list counts if its last step fails, and no earlier one does. The failure may differ from the original
     // one, so `broken` is updated with the list.
     let mut attempts = 0;
     let steps = shrink(steps, |fewer| {
         attempts += 1;
-        let Some((last, earlier)) = fewer
-            .split_last()
-            .filter(|_| attempts <= SHRINK_ATTEMPTS_MAX)
-        else {
+        if attempts > SHRINK_ATTEMPTS_MAX {
+            return false;
+        }
+        let Some((last, earlier)) = fewer.split_last() else {
             return false;
         };
+
         let mut table = Table::new(sessions_max);
-        let is_last_to_fail = earlier.iter().all(|step| table.apply(*step).is_ok());
-        let failure = is_last_to_fail.then(|| table.apply(*last).err()).flatten();
-        failure.map(|failure| broken = failure).is_some()
+        if earlier.iter().all(|step| table.apply(*step).is_ok())
+            && let Err(failure) = table.apply(*last)
+        {
+            broken = failure;
+            return true;
+        }
+        false
     });
 
     // Describe only the last entries, and summarize the earlier ones in one line.
     let omitted = steps.len().saturating_sub(REPORTED_MAX);
-    let mut events =
-        Vec::from_iter((omitted > 0).then(|| format!("{omitted} earlier entries are applied")));
-    events.extend(
-        steps[omitted..]
-            .iter()
-            .map(|Step { at, request, .. }| match request {
-                None => format!("entry {at} opens session {at}"),
-                Some(request) => format!(
-                    "entry {at} has {}, whose client still awaits the response to command {}",
-                    in_words(*request),
-                    request.unanswered.0
-                ),
-            }),
-    );
+    let mut events = Vec::new();
+    if omitted > 0 {
+        events.push(format!("{omitted} earlier entries are applied"));
+    }
+    for Step { at, request, .. } in &steps[omitted..] {
+        events.push(match request {
+            None => format!("entry {at} opens session {at}"),
+            Some(request) => format!(
+                "entry {at} has {}, whose client still awaits the response to command {}",
+                in_words(*request),
+                request.unanswered.0
+            ),
+        });
+    }
     CaseViolation {
         setting: format!(
             "A state machine has room for {}, by which it recognizes the retries of clients.",

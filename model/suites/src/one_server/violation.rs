@@ -127,10 +127,12 @@ impl StepsViolation {
         }
     }
 
-    /// Returns a small cluster with the features and the kinds of event that this violation needs.
+    /// Returns the bounds of a small cluster with the features and the kinds of event that this violation needs. A
+    /// search of that cluster may show the consequences of the mistake of this one server.
     pub fn world(&self) -> Bounds {
         let hosts = || self.steps.iter().map(|(_, host)| host).chain([&self.start]);
-        let occurs = |is_wanted: fn(&Event) -> bool| {
+        // The limit for a kind of event is 1 if the violation has such an event, and otherwise 0.
+        let one_if_any = |is_wanted: fn(&Event) -> bool| {
             u32::from(self.steps.iter().any(|(event, _)| is_wanted(event)))
         };
         let has_snapshot = hosts()
@@ -143,12 +145,12 @@ impl StepsViolation {
             max_term: 2,
             max_timeouts: Some(2),
             max_proposals: 1,
-            max_crashes: occurs(|event| {
+            max_crashes: one_if_any(|event| {
                 matches!(event, Event::Crash { .. } | Event::RestartWith(_))
             }),
-            max_reads: occurs(|event| matches!(event, Event::Input(Input::Read(_)))),
-            max_transfers: occurs(|event| matches!(event, Event::Input(Input::Transfer(_)))),
-            max_heartbeats: occurs(|event| {
+            max_reads: one_if_any(|event| matches!(event, Event::Input(Input::Read(_)))),
+            max_transfers: one_if_any(|event| matches!(event, Event::Input(Input::Transfer(_)))),
+            max_heartbeats: one_if_any(|event| {
                 *event == Event::Input(Input::Timeout(Timer::Heartbeat))
             }),
             max_compactions: has_snapshot.into(),
@@ -166,32 +168,40 @@ impl StepsViolation {
             bounds.disk = model::Disk::Buffered;
             bounds.max_crashes = 1;
         }
-        // The sampler's leases are too long for the clocks of the model.
+        // The model's clocks run for only a few ticks, so replace this server's leases with short ones.
         if bounds.features.lease().is_some() {
             bounds = crate::damage::with_leases(&bounds);
         }
         bounds
     }
 
-    /// Returns the step with this index as an event of a stream.
+    /// Describes the step with this index for the viewer: what happens, why the server reacts as it does, and its state
+    /// afterwards.
     fn event(&self, index: usize) -> stream::Event {
-        let (event, is) = &self.steps[index];
-        let was = self.before(index);
-        let has_panicked = is.broken.iter().any(|broken| broken.name == NO_PANIC);
+        let (event, after) = &self.steps[index];
+        let before = self.before(index);
+        let is_faulty = !after.broken.is_empty();
+        let has_panicked = after.broken.iter().any(|broken| broken.name == NO_PANIC);
 
-        // Repeat the step, to see its effects. A panic leaves none to explain.
+        // The effects of a step are not stored, so repeat the step on a copy. A panic leaves no effects to explain.
         let mut because = Vec::new();
-        let mut host = was.clone();
+        let mut host = before.clone();
         if !has_panicked && let Some(input) = host.input_of(event) {
             let mut effects = Effects::default();
             host.feed(&input, |_, observed| effects = observed.clone());
             let output = host.take_output();
 
             let sent: Vec<_> = effects.messages().cloned().collect();
-            let mut reasons = explain(was.raft(), &model::Event::from(&input), is.raft(), &sent);
-            // Raft's rules do not explain a faulty step, and the conversion to the model's event loses a membership
-            // change. In both cases, keep only the reasons that point out a violated rule.
-            if !is.broken.is_empty() || matches!(input, Input::Reconfigure(_)) {
+            let mut reasons = explain(
+                before.raft(),
+                &model::Event::from(&input),
+                after.raft(),
+                &sent,
+            );
+            // `explain` justifies a step by Raft's rules, which would mislead for a faulty step. It would also mislead
+            // for a membership change, which the conversion to the model's event turns into another event. In both
+            // cases, keep only the reasons that point out a violated rule.
+            if is_faulty || matches!(input, Input::Reconfigure(_)) {
                 reasons.retain(|reason| reason.weight == Weight::AgainstRule);
             }
             // The sender is not a real server, so drop the sentences that explain its behavior.
@@ -201,7 +211,7 @@ impl StepsViolation {
             because = informative(&reasons);
 
             // For the faulty step, also list what the server has actually done.
-            if !is.broken.is_empty() {
+            if is_faulty {
                 because.extend(effects_in_words(&effects, &output));
             }
         }
@@ -209,9 +219,9 @@ impl StepsViolation {
         stream::Event {
             at: index as u64 + 1,
             server: Some(ME.to_string()),
-            label: sentence(was, event),
+            label: sentence(before, event),
             because,
-            after: state(is),
+            after: state(after),
             ..stream::Event::default()
         }
     }
@@ -288,7 +298,7 @@ fn sentence(host: &Host, event: &Event) -> String {
     }
 }
 
-/// Lists the fields of a message under the paper's names, and those of the others that are in use.
+/// Lists the fields of a message: first under the paper's names, and then our additional fields if they are in use.
 pub(super) fn contents(sent: &Message) -> String {
     // Start with the fields that the viewer shows. The sender given here is a placeholder, so fields such as leaderId
     // are left out. The entries are listed one by one below.

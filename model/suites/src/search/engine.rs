@@ -31,6 +31,12 @@ const SHORTENING_STATES_MAX: u64 = 5_000_000;
 const FALLBACK_STATES_MAX: u64 = 20_000_000;
 
 /// Searches the world of `setup`. If a reduction turns out to be wrong for this core, searches again without it.
+///
+/// Three reductions assume something about the core, and the engine tests these assumptions as it searches:
+///
+/// - Symmetry merges the states that differ only in the names of servers.
+/// - Term order searches one term after another, and forgets the earlier ones.
+/// - Dead messages, which a correct core would ignore forever, are dropped from the network.
 pub(super) fn search(setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchResult, Failure> {
     let model = RaftModel::new(setup.clone());
     let exploration = planned(&model, plan).on_progress(watch);
@@ -64,23 +70,25 @@ pub(super) fn search(setup: Setup, plan: &Plan, watch: Watch) -> Result<SearchRe
     }
 
     // The core may also react to a message that was dropped as dead. Only a search that keeps such messages shows
-    // whether that reaction leads to a violation.
+    // whether that reaction leads to a violation. `must_keep` returns the messages of `setup.kept`, plus any that this
+    // search has found to have an effect.
     let kept = model.must_keep();
-    let violating = result
+    let has_dropped_live_message = kept != setup.kept;
+    let has_violation = result
         .as_ref()
-        .ok()
-        .filter(|report| report.violations().next().is_some());
-    // If a search with reductions has found a violation, `conclude` searches again for a shorter one, so there is no
-    // need to search again here.
-    let will_be_shortened = violating.is_some_and(|report| report.reductions.any());
-    if kept != setup.kept && !will_be_shortened {
+        .is_ok_and(|report| report.violations().next().is_some());
+    // A violation needs no second search here if reductions were used. `conclude` confirms that violation by a replay,
+    // and is in charge of looking for a shorter one.
+    let will_be_shortened =
+        has_violation && result.as_ref().is_ok_and(|report| report.reductions.any());
+    if has_dropped_live_message && !will_be_shortened {
         warn!(
             ?kept,
             "the core reacts to dead messages: searching again with them"
         );
         let again = search(Setup { kept, ..setup }, &fallback(plan), watch)?;
         // Prefer the new result, unless that would lose a violation that only the first search has found.
-        if again.violation.is_some() || violating.is_none() {
+        if again.violation.is_some() || !has_violation {
             return Ok(again);
         }
     }
@@ -98,7 +106,8 @@ fn fallback(plan: &Plan) -> Plan {
     }
 }
 
-/// Turns the engine's report into a result. Confirms its first violation, and tries to find a shorter one.
+/// Turns the engine's report into a result. Confirms its first violation by a replay, and tries to find a shorter
+/// one.
 fn conclude(
     model: &RaftModel,
     report: Report<RaftModel>,
@@ -106,30 +115,7 @@ fn conclude(
     watch: Watch,
 ) -> Result<SearchResult, Failure> {
     let setup = model.setup().clone();
-
-    // If several violations are equally short, the order of the properties decides.
-    let violations = report
-        .violations()
-        .filter_map(|found| Some((&found.path, violated(model, found)?)));
-    let position =
-        |property: &Property| setup.judged().position(|other| other.name == property.name);
-    let first = violations.min_by_key(|(path, property)| (path.len(), position(property)));
-
-    // A panic, or a violation that no replay confirms, is a bug in the model or in the engine.
-    if let (None, Some(panic)) = (first, report.discovery(PANIC)) {
-        let message = panic.message.as_deref().unwrap_or_default();
-        let last_step = panic
-            .path
-            .last()
-            .map_or_else(|| "the initial state".to_string(), label);
-        return Err(failed(format!(
-            "{message} (after {} steps, in `{last_step}`)",
-            panic.path.len()
-        )));
-    }
-    if first.is_none() && report.violations().next().is_some() {
-        return Err(failed("a replay does not confirm the violation"));
-    }
+    let first = first_violation(model, &report)?;
 
     // Reductions distort the depths, so a search without them may find a shorter execution.
     if let Some((path, _)) = first
@@ -144,17 +130,15 @@ fn conclude(
 
     let is_shortest = report.violations().all(|found| found.is_shortest);
     let confirmed = first.map(|(path, property)| {
-        // Renaming the servers can undo the violation of a property that only claims to tolerate symmetry.
-        confirm(
-            model,
-            property,
-            with_servers_in_order(model, path),
-            is_shortest,
-        )
-        .or_else(|_| confirm(model, property, path.clone(), is_shortest))
+        // Rename the servers so that n1 acts first, which is easier to read. That can undo the violation of a property
+        // that only claims to tolerate symmetry, so fall back to the original names.
+        let renamed = with_servers_in_order(model, path);
+        confirm(model, property, renamed, is_shortest)
+            .or_else(|_| confirm(model, property, path.to_vec(), is_shortest))
     });
     let violation = confirmed.transpose()?;
 
+    // A witness is a situation that the search has watched for. Note the depth at which each was first reached.
     let depth = |name| report.discovery(name).map(|found| found.path.len());
     let witnesses = setup
         .watched()
@@ -174,6 +158,43 @@ fn conclude(
         walks: None,
         separate: None,
     })
+}
+
+/// Returns the shortest path in `report` that violates a property, and that property. If several paths are equally
+/// short, the order of the properties decides.
+///
+/// Fails if the report has only a panic, or only violations that no replay confirms. Both are bugs in the model or in
+/// the engine.
+fn first_violation<'a>(
+    model: &RaftModel,
+    report: &'a Report<RaftModel>,
+) -> Result<Option<(&'a [Action], &'static Property)>, Failure> {
+    let violations = report
+        .violations()
+        .filter_map(|found| Some((found.path.as_slice(), violated(model, found)?)));
+    let setup = model.setup();
+    let position =
+        |property: &Property| setup.judged().position(|other| other.name == property.name);
+    let first = violations.min_by_key(|(path, property)| (path.len(), position(property)));
+    if first.is_some() {
+        return Ok(first);
+    }
+
+    if let Some(panic) = report.discovery(PANIC) {
+        let message = panic.message.as_deref().unwrap_or_default();
+        let last_step = panic
+            .path
+            .last()
+            .map_or_else(|| "the initial state".to_string(), label);
+        return Err(failed(format!(
+            "{message} (after {} steps, in `{last_step}`)",
+            panic.path.len()
+        )));
+    }
+    if report.violations().next().is_some() {
+        return Err(failed("a replay does not confirm the violation"));
+    }
+    Ok(None)
 }
 
 /// Returns the plan of a short search without reductions, for a violation that takes at most `steps`.

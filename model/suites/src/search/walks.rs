@@ -19,7 +19,8 @@ pub(super) fn search(
     plan: &Plan,
     watch: Watch,
 ) -> Result<SearchResult, Failure> {
-    // Removing dead messages only pays off in a search that stores states.
+    // Removing dead messages only pays off in a search that stores states. `first_only`, which ends a search at its
+    // first violation, is only for stateright: a walk checks the properties itself.
     let model = RaftModel::new(Setup {
         remove_dead: false,
         first_only: false,

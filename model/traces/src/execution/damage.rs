@@ -105,8 +105,9 @@ pub(super) fn remarks(was: &Server, event: &Event, after: &State) -> Vec<String>
         );
     }
 
-    // A read normally sees all that the server has applied. A stale read has its own index, which is lower if the
-    // server has applied further entries after answering.
+    // The model records answered reads in `ghosts`, variables that a real server does not have. Only for a stale read
+    // does it record how far the server had applied its log when it answered (`shown`). The server may have applied
+    // more entries later in the same step.
     if is.ghosts.reads_answered > was.ghosts.reads_answered {
         let index = is.ghosts.stale.map_or(is.applied, |read| read.shown);
         remarks.push(if index < is.applied {

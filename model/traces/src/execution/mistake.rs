@@ -42,8 +42,9 @@ impl Execution {
     }
 }
 
-/// Marks a step as faulty if the `intact` model, which follows all rules, would take it differently. A faulty step also
-/// loses the reasons that do not apply to a faulty server.
+/// Marks a step as faulty if the `intact` model, which follows all rules, would take it differently. `weakening` is the
+/// disabled rule or the host bug with which the step was taken. A faulty step also loses those of its explanations
+/// (reasons) that only apply to a correct server.
 pub(super) fn mark(
     step: &mut Transition,
     before: &State,
@@ -62,6 +63,7 @@ pub(super) fn mark(
     // In general, a step is faulty if it deviates from the correct one, which the last arm tests. The other arms are
     // the cases in which that comparison would blame the wrong step.
     let is_faulty = match event {
+        // Some faults include a wrong reaction of the host, which is then the mistake.
         Event::Fault(fault) if is_mishandled(*fault) => true,
         // A server may postpone a request. The mistake comes later, when the server grants the vote without checking
         // the request again (`Tick::Grant`).
@@ -80,6 +82,7 @@ pub(super) fn mark(
         }
         // A stopped clock is not the server's mistake, but answering a read with it is.
         _ if is.clock.stopped => is.ghosts.reads_answered > was.ghosts.reads_answered,
+        // If even the correct server would violate a property here, the mistake was made earlier.
         _ => {
             would_be.violation.is_none() && deviates(was, is, would_be, [&step.done, &correct.done])
         }

@@ -277,14 +277,16 @@ impl Delivery<'_> {
 
 /// Replication.
 impl Delivery<'_> {
-    /// Explains what a follower does with its log.
+    /// Explains what a follower does with an AppendEntries, whose `entries` follow the entry `prev`. Returns `None` if
+    /// there is nothing to say. `was` and `is` are the follower before and after the step, and `decided` turns an
+    /// outcome, together with the values that the follower has compared (its grounds), into a sentence.
     fn of_append(self, prev: LogId, entries: &[Entry]) -> Option<Reason> {
         let Delivery {
             id, from, was, is, ..
         } = self;
 
-        // If the reply still waits for the disk, a change of the log or of commitIndex shows that the request was
-        // accepted.
+        // `answer` is `None` if the reply still waits for the disk. Then a change of the log or of commitIndex shows
+        // that the request was accepted.
         let has_new_log = was.log().last() != is.log().last();
         let is_accepted = self
             .answer()
@@ -301,7 +303,7 @@ impl Delivery<'_> {
         }
 
         // The consistency check: the log must contain the entry `prev`, which comes before the new entries.
-        let previous = Grounds::Entries {
+        let prev_comparison = Grounds::Entries {
             theirs: cell(from, prev),
             own: Cell::new(
                 &id,
@@ -310,7 +312,7 @@ impl Delivery<'_> {
             ),
         };
         if !has_entry(was, prev) {
-            return decided(is, Subject::Append, is_accepted, previous);
+            return decided(is, Subject::Append, is_accepted, prev_comparison);
         }
 
         // If an old entry is gone, the follower has truncated its log. Compare the first deleted entry with the
@@ -333,8 +335,10 @@ impl Delivery<'_> {
 
         // The check has passed, and nothing was deleted. The comparison with `prev` is shown only if that entry is
         // really in the log: there is none before index 1, and it may have been compacted.
+        let is_prev_in_log = prev.index > Index(0) && was.log().contains(prev);
         match entries {
-            // A heartbeat from the known leader. If it advances commitIndex, `of_leader_commit` explains that instead.
+            // A heartbeat. It gets this reason only if the follower knew the leader already. If it advances
+            // commitIndex, `of_leader_commit` explains that instead.
             [] if was.commit() == is.commit() => Some(
                 cite!(
                     "§5.2",
@@ -344,15 +348,17 @@ impl Delivery<'_> {
                 .obvious(),
             )
             .filter(|_| was.leader() == Some(from)),
+            // A repeated or delayed request, which brings nothing new.
             [.., last] if !has_new_log && has_entry(was, last.id) => Some(Reason {
-                decision: Decision::new(&id, Subject::Append, is_accepted, previous)
-                    .filter(|_| prev.index > Index(0) && was.log().contains(prev)),
+                decision: Decision::new(&id, Subject::Append, is_accepted, prev_comparison)
+                    .filter(|_| is_prev_in_log),
                 ..cite!(
                     "§5.3",
                     "{id} leaves its log as it is",
                     because = "it has these entries already"
                 )
             }),
+            // The first entries of the log, which need no consistency check.
             [first, ..] if has_new_log && first.id.index == Index(1) => Some(
                 cite!(
                     "§5.3",
@@ -361,8 +367,9 @@ impl Delivery<'_> {
                 )
                 .obvious(),
             ),
-            _ if has_new_log && prev.index > Index(0) && was.log().contains(prev) => {
-                decided(is, Subject::Append, is_accepted, previous)
+            // New entries were appended after `prev`.
+            _ if has_new_log && is_prev_in_log => {
+                decided(is, Subject::Append, is_accepted, prev_comparison)
             }
             _ => None,
         }

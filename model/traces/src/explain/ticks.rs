@@ -8,7 +8,12 @@ use super::{
     Reason, Sent, decided, has_committed_as_leader, has_won, hears_from_leader, of_installation,
 };
 
-/// Explains a tick, except for winning an election and committing as the leader.
+/// Explains a *tick*: an event at one server that is neither a delivery nor a fault, such as a timeout or a client's
+/// request. `was` and `is` are the server before and after it. The caller explains a won election and a leader's
+/// commit.
+///
+/// A section such as `§5.2` is in the paper, and one such as `D 3.10` is in the dissertation. `obvious` and `notable`
+/// set the importance of a reason, which decides whether traces show it.
 pub(super) fn explain(was: &Raft, tick: Tick, is: &Raft, sent: Sent) -> Option<Reason> {
     let id = was.id();
     let has_sent = !sent.is_empty();
@@ -112,11 +117,12 @@ fn of_election_timeout(was: &Raft, is: &Raft) -> Option<Reason> {
     }
 }
 
-/// Explains why a server accepts or refuses a client's command or read.
+/// Explains why a server accepts or refuses a client's command or read. The answer to the client is not known here, so
+/// it is inferred from the server before (`was`) and after (`is`) the request.
 fn of_request(was: &Raft, tick: Tick, is: &Raft) -> Option<Reason> {
     let id = was.id();
     let term = was.term();
-    let is_read = tick != Tick::Propose;
+    let is_read = matches!(tick, Tick::Read(_));
     let has_appended = is.log().last() > was.log().last();
     let has_lease = is
         .reads()
@@ -142,6 +148,7 @@ fn of_request(was: &Raft, tick: Tick, is: &Raft) -> Option<Reason> {
         _ if is_read && has_lease && was.reads() == is.reads() => {
             decided(is, Subject::Read, true, Grounds::Lease)?
         }
+        // Without a lease, the leader changes because it stores the read until a majority has confirmed its leadership.
         _ if is_read && was != is => cite!(
             "§8",
             "{id} accepts the read",
@@ -191,7 +198,8 @@ fn of_quorum(was: &Raft, is: &Raft) -> Option<Reason> {
         return None;
     };
 
-    // A leader also steps down if its own disk is stalled, whichever voters it hears from.
+    // A leader also steps down if its own disk is stalled, whichever voters it hears from. `awaited` is the index that
+    // the disk had to reach by this check, and `own_match` is the index that it has reached.
     if let Some(awaited) = quorum.awaited
         && awaited > *own_match
         && !is.is_leader()

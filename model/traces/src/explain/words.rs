@@ -54,6 +54,7 @@ fn by_rule(decision: &Decision) -> Option<String> {
         (Subject::Compact, Grounds::Change { to, .. }) => {
             format!("replaces its log up to index {to} by a snapshot")
         }
+        // This crate creates a decision about a read only if the read is answered under a lease.
         (Subject::Read, _) => "relies on its lease, and asks no other server".into(),
         // All other decisions are put together from two parts, as in "rejects the request: it has no entry 3".
         _ => format!("{}: {}", effect(decision)?, cause(decision)?),
@@ -117,6 +118,8 @@ fn candidate(grounds: &Grounds) -> Option<&String> {
     }
 }
 
+/// Says why a server has made a decision, from the values that it has compared (the grounds). The text follows a colon,
+/// as in "rejects the request: it has no entry 3". Returns `None` for grounds that have no such wording.
 fn cause(decision: &Decision) -> Option<String> {
     let server = &decision.server;
     Some(match &decision.grounds {
@@ -153,10 +156,11 @@ fn cause(decision: &Decision) -> Option<String> {
             format!("it has counted that entry on {} servers", share(tally))
         }
 
+        // `Change` is a number that the step has raised. For a snapshot, that is the last index that it covers.
         Grounds::Change { to, .. } if decision.subject == Subject::Install => {
             format!("it lacks the leader's entry {to}")
         }
-        // The other decisions that get here with these grounds start an election or ask for pre-votes.
+        // Otherwise the number is a term, for which the server starts an election or asks for pre-votes.
         Grounds::Change { .. } => "it has not heard from a leader in time".into(),
         Grounds::Retry { .. }
         | Grounds::Lease

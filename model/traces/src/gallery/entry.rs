@@ -50,6 +50,17 @@ const TOPICS: [&str; 8] = [
 impl Counterexample {
     /// Parses the header of `trace`, the text of the file `NAME.trace`. The steps are not read, and can be missing.
     ///
+    /// The header has one *fact* on each line: a key, and then columns that are separated by two spaces. `rule` names
+    /// the rule that is broken, `way` says how (by disabling it in the core, or by a bug in the host), `instead` says
+    /// what the faulty server does, and `order` gives the entry's place in the gallery:
+    ///
+    /// ```text
+    /// rule      ack-after-sync  §5.1, Figure 2: A follower acknowledges entries only after they are on its disk.
+    /// order     durability 1
+    /// way       host  AckBeforeSync
+    /// instead   It acknowledges entries that are only in memory.
+    /// ```
+    ///
     /// # Errors
     ///
     /// Fails if a fact is unknown, repeated, missing or invalid.

@@ -120,8 +120,8 @@ fn responsible_for(broken: &str) -> Functions {
 const RECOVERY: Functions = &["recover", "start_observed"];
 const RECONFIGURATION: Functions = &["next_membership", "reconfigure", "lagging_new_voter"];
 
-/// Returns the functions that a step has run, as far as its outcome shows. The functions behind a rare outcome come
-/// first, and the event's usual handlers last.
+/// Returns the names of the core's functions that a step has run, as places in which to look for a bug. The functions
+/// behind a rare outcome come first, because they are the more likely cause, and the event's usual handlers last.
 fn involved(was: &Raft, event: &Event, is: &Raft) -> Vec<&'static str> {
     // Nothing records which functions have run, so infer what has happened from the event, and from the server's state
     // before and after the step.
@@ -138,17 +138,13 @@ fn involved(was: &Raft, event: &Event, is: &Raft) -> Vec<&'static str> {
     let has_majority = matches!(is.role(), Role::Candidate { votes } if 2 * votes.len() > is.membership().voters().len());
     let has_won = is.is_leader() && !was.is_leader();
     let has_committed = is.commit() != was.commit();
-    let is_installed = is.log().base() != was.log().base();
+    let has_new_snapshot = is.log().base() != was.log().base();
     let has_lost_vote =
         is.term() == was.term() && was.voted_for().is_some() && is.voted_for().is_none();
-    let has_new_lease = was
-        .reads()
-        .zip(is.reads())
-        .is_some_and(|(old, new)| old.lease != new.lease);
-    let has_new_round = was
-        .reads()
-        .zip(is.reads())
-        .is_some_and(|(old, new)| old.open != new.open);
+    let reads = was.reads().zip(is.reads());
+    let has_new_lease = reads.is_some_and(|(old, new)| old.lease != new.lease);
+    // `open` is the round of heartbeats that is under way to confirm reads.
+    let has_changed_round = reads.is_some_and(|(old, new)| old.open != new.open);
 
     // Each outcome points to the functions that cause it. A candidate that has a majority should have won, so it points
     // to the same functions as a victory. A follower's commitIndex also moves when it installs a snapshot, which does
@@ -166,11 +162,11 @@ fn involved(was: &Raft, event: &Event, is: &Raft) -> Vec<&'static str> {
             &["advance_commit", "quorum_index", "quorum_value"],
         ),
         (
-            has_committed && !is.is_leader() && !is_installed,
+            has_committed && !is.is_leader() && !has_new_snapshot,
             &["follow_commit"],
         ),
         (has_new_lease, &["extend_lease"]),
-        (has_new_round && message.is_some(), &["confirm_round"]),
+        (has_changed_round && message.is_some(), &["confirm_round"]),
         (true, handlers(event)),
     ];
     let occurred = outcomes

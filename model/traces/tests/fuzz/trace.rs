@@ -10,19 +10,24 @@ use raftlab_traces::trace::{Recorded, Trace};
 /// Maximum number of steps to replay. Longer traces take too long.
 const STEPS_MAX: usize = 12;
 
-/// Parses a randomly mutated counterexample trace.
+/// Parses a randomly mutated counterexample trace. The bytes of `input` make all random choices. `reached` counts the
+/// kinds of outcome, to show that the fuzzer gets past the first checks of the parser.
 ///
 /// # Panics
 ///
-/// Panics if the parser panics, or if the printed trace is parsed differently.
+/// Panics if the parser panics, if the printed trace is parsed differently, or if an error names a line that does not
+/// exist.
 pub fn run(input: &[u8], reached: &mut Reached) {
     let mut source = Source::new(input);
+
+    // One in 16 texts is raw bytes. The others are mutations of a real trace.
     let text = if source.byte().is_multiple_of(16) {
         String::from_utf8_lossy(source.rest()).into_owned()
     } else {
         let trace = source.one_of(traces());
         source.mutate_text(trace)
     };
+
     match Trace::parse(&text) {
         Ok(trace) => {
             reached.note("traces");
@@ -32,14 +37,16 @@ pub fn run(input: &[u8], reached: &mut Reached) {
                 Ok(without_lines(trace.clone())),
                 "a printed trace must be parsed unchanged"
             );
+
+            // Building the trace's world and replaying it may fail, but must not panic. Replays are slow, so only a
+            // quarter of the short traces get one.
             reached.note(if trace.setup().is_ok() {
                 "traces with a valid world"
             } else {
                 "traces without a valid world"
             });
             if trace.steps.len() <= STEPS_MAX && source.byte().is_multiple_of(4) {
-                let is_replayed = replays(&trace);
-                reached.note(if is_replayed {
+                reached.note(if trace.replay().is_ok() {
                     "traces that replay"
                 } else {
                     "traces that do not replay"
@@ -58,11 +65,6 @@ pub fn run(input: &[u8], reached: &mut Reached) {
             );
         }
     }
-}
-
-/// Returns whether a trace can be replayed. A core with a disabled rule can panic, which is expected and not printed.
-fn replays(trace: &Trace) -> bool {
-    trace.replay().is_ok()
 }
 
 /// Removes the line numbers, which are not part of a trace's content.

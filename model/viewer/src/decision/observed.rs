@@ -10,7 +10,10 @@ use crate::stream::{
 
 type States = BTreeMap<String, ServerState>;
 
-/// Returns the decision to show for an event, which follows the `earlier` ones and finds the servers in `states`.
+/// Returns the decision to show for an event, which follows the `earlier` ones. `states` are the servers before it.
+///
+/// A *decision* is a question that a server answers (the subject, such as "commit this entry?"), the answer, and the
+/// values that the server has compared (the grounds, such as the copies of the entry).
 pub fn of_event(earlier: &[Event], states: &States, event: &Event) -> Option<Decision> {
     // If the event already has a decision, only add details: the logs behind a count of votes, or the write whose
     // copies are counted.
@@ -38,7 +41,8 @@ pub fn of_event(earlier: &[Event], states: &States, event: &Event) -> Option<Dec
         return Some(decision);
     }
 
-    // For any other event, infer the decision from the server's states before and after it.
+    // The remaining events have no decision yet. Some come from servers that were only observed from outside, such as
+    // those of etcd. For these, infer the decision from the server's states before and after the event.
     let server = event.server.as_ref()?;
     let before = states.get(server)?;
     let after = event.after.get(server)?;
@@ -46,7 +50,8 @@ pub fn of_event(earlier: &[Event], states: &States, event: &Event) -> Option<Dec
         return of_start(server, after, states);
     }
 
-    // Infer nothing if the server's own code has shown that there is no decision, or if the server is not running.
+    // An event that `is_explained` comes from a replay of our own core, which has already found that there is nothing
+    // to decide. A server that is not running decides nothing, either.
     if event.is_explained || event.kind == Kind::Crash || before.status == Status::Down {
         return None;
     }
@@ -64,7 +69,8 @@ pub fn of_event(earlier: &[Event], states: &States, event: &Event) -> Option<Dec
         .or_else(|| step.election(event))
         .or_else(|| step.snapshot())?;
 
-    // States may be samples, or come from a faulty view, so they cannot prove that a rule was broken.
+    // The states may be samples with unseen steps between them, or be reported wrongly, so they cannot prove that a
+    // rule was broken.
     Decision::new(server, subject, true, grounds).filter(|decision| !decision.is_against_rule)
 }
 
@@ -124,53 +130,59 @@ fn with_compared_logs(mut decision: Decision, earlier: &[Event]) -> Decision {
 fn of_answer(request: &Request, earlier: &[Event], states: &States) -> Option<Decision> {
     // Only an answered request has a decision, and it lies among the events since the request was sent.
     request.answer.as_ref()?;
-    let is_start = |event: &Event| {
+    let sends_request = |event: &Event| {
         event
             .request
             .as_ref()
             .is_some_and(|other| other.client == request.client)
     };
-    let meanwhile = &earlier[earlier.iter().rposition(is_start)? + 1..];
+    let meanwhile = &earlier[earlier.iter().rposition(sends_request)? + 1..];
 
     if request.is_write {
-        let command = request.command.as_ref()?;
-        let is_its_count = |decision: &&Decision| match &decision.grounds {
-            Grounds::Copies { write, .. } => write.as_ref() == Some(command),
-            _ => false,
-        };
-
-        // Take the last count of the write's copies. A leader that gets no reply never counts, so then count the copies
-        // from its state.
-        let count = decisions(meanwhile)
-            .rfind(is_its_count)
-            .cloned()
-            .or_else(|| {
-                let server = request.server.as_ref()?;
-                let leader = states
-                    .get(server)
-                    .filter(|state| state.role == Role::Leader && state.status != Status::Down)?;
-                let entry = leader
-                    .log
-                    .iter()
-                    .rfind(|entry| entry.index > leader.commit && entry.value == *command)?;
-                Decision::new(
-                    server,
-                    Subject::Commit,
-                    false,
-                    copies(server, leader, entry),
-                )
-            })?;
-
-        // A count that disagrees with the answer does not explain it.
-        return (count.is_yes == request.is_done).then_some(count);
+        of_write(request, meanwhile, states)
+    } else {
+        of_read(request, meanwhile, states)
     }
+}
 
-    // For a read, find its arrival at a server. Events do not say which request arrives, so give up if there is more
-    // than one arrival.
-    let arrival = meanwhile
+/// Returns the leader's last count of the copies of a write, which explains why the write has succeeded or failed.
+/// `meanwhile` are the events between the request and its answer.
+fn of_write(request: &Request, meanwhile: &[Event], states: &States) -> Option<Decision> {
+    let command = request.command.as_ref()?;
+    let counts_this_write = |decision: &&Decision| match &decision.grounds {
+        Grounds::Copies { write, .. } => write.as_ref() == Some(command),
+        _ => false,
+    };
+
+    let count = if let Some(count) = decisions(meanwhile).rfind(counts_this_write) {
+        count.clone()
+    } else {
+        // A leader that gets no reply never counts. So count the copies of its uncommitted entry from its state.
+        let server = request.server.as_ref()?;
+        let leader = states
+            .get(server)
+            .filter(|state| state.role == Role::Leader && state.status != Status::Down)?;
+        let entry = leader
+            .log
+            .iter()
+            .rfind(|entry| entry.index > leader.commit && entry.value == *command)?;
+        let grounds = copies(server, leader, entry);
+        Decision::new(server, Subject::Commit, false, grounds)?
+    };
+
+    // A count that disagrees with the answer does not explain it.
+    (count.is_yes == request.is_done).then_some(count)
+}
+
+/// Returns how a server has confirmed that it may answer a read. `meanwhile` are the events between the request and its
+/// answer. Returns `None` if the read has failed.
+fn of_read(request: &Request, meanwhile: &[Event], states: &States) -> Option<Decision> {
+    // Find the read's arrival at a server. Events do not say which request arrives, so give up if there is more than
+    // one arrival.
+    let arrival_index = meanwhile
         .iter()
         .position(|event| event.kind == Kind::Client)?;
-    let (arrival, later) = meanwhile[arrival..].split_first()?;
+    let (arrival, later) = meanwhile[arrival_index..].split_first()?;
     let server = arrival.server.as_ref()?;
     if !request.is_done || later.iter().any(|event| event.kind == Kind::Client) {
         return None;
@@ -181,6 +193,8 @@ fn of_answer(request: &Request, earlier: &[Event], states: &States) -> Option<De
     let grounds = if arrival.sent.is_empty() {
         arrival.decision.as_ref()?.grounds.clone()
     } else if arrival.sent.iter().all(|message| message.is_heartbeat) {
+        // Only a reply that was sent after the read's arrival confirms the read. `event.message(later)` returns the
+        // message that `event` delivers, but only if one of the `later` events has sent it.
         let replies: Vec<_> = later
             .iter()
             .filter_map(|event| event.message(later))
@@ -202,7 +216,8 @@ fn of_answer(request: &Request, earlier: &[Event], states: &States) -> Option<De
             .clone()
     };
 
-    // A long run leaves out replies, so too few of them prove nothing.
+    // With too few confirmations, the decision would accuse the server of breaking a rule. But the stream of a long run
+    // leaves out some replies, so show nothing in that case.
     Decision::new(server, Subject::Read, true, grounds).filter(|decision| !decision.is_against_rule)
 }
 

@@ -112,34 +112,12 @@ pub struct Note<'a> {
 }
 
 impl<'a> Layout<'a> {
-    /// Computes the positions for a picture of the whole stream.
+    /// Computes the positions for a sequence diagram of the whole stream. Each server has a vertical line (its *lane*),
+    /// and each step has a row. A *note* beside a lane says what a step has changed at that server.
     pub fn new(stream: &'a Stream) -> Layout<'a> {
         let frames = frames(stream);
         let changes: Vec<_> = frames.iter().map(Note::of_change).collect();
-
-        // From left to right: the labels, and then the lanes. Beside each lane, there is room for its widest note.
-        let note_room = |lane: usize| {
-            let notes = changes.iter().flatten().filter(|note| note.lane == lane);
-            let widest = notes
-                .map(Note::width)
-                .fold(text_width("follower @0"), i32::max);
-            widest + 2 * BESIDE
-        };
-        let lane_count = stream.servers.len();
-        let labels_end = LABEL + px(LABEL_CHARS * CHAR_TENTHS / 10);
-        let mut lanes = vec![labels_end + if lane_count > 1 { note_room(0) } else { 20 }];
-        for lane in 1..lane_count {
-            // The outer lanes have their notes on the outside. Any other note may be on either side of its lane.
-            let inner = [lane - 1, lane].into_iter();
-            let inner = inner.filter(|&lane| 0 < lane && lane + 1 < lane_count);
-            let arrow_room = if lane_count > 3 { 110 } else { 150 };
-            lanes.push(lanes[lane - 1] + inner.map(note_room).fold(arrow_room, i32::max));
-        }
-
-        // `lanes` has a first position even if there is no server. That position is dropped once the width is known.
-        let last_lane = lanes.len() - 1;
-        let width = (lanes[last_lane] + note_room(last_lane)).max(WIDTH_MIN);
-        lanes.truncate(lane_count);
+        let (lanes, width) = place_lanes(stream.servers.len(), &changes);
 
         // From top to bottom: the title, the legend, the initial states, and then a row for each step.
         let mut title = wrap(&stream.title, chars_in(width - 2 * MARGIN, TITLE_FONT_SIZE));
@@ -178,7 +156,10 @@ impl<'a> Layout<'a> {
         lane.map_or(0, |lane| self.lanes[lane])
     }
 
-    /// Adds a row below the others. `delivered` has the ids of all messages that ever arrive.
+    /// Adds the row of one step below the others, and places the step's `note` beside its server's lane.
+    ///
+    /// `delivered` has the ids of all messages that ever arrive. Any other message is lost, and is drawn as a short
+    /// arrow (a stub) that ends within this row.
     fn add_row(&mut self, frame: Frame<'a>, note: Option<Note<'a>>, delivered: &BTreeSet<u64>) {
         let top = self.bottom;
         let y = top + 16;
@@ -195,6 +176,8 @@ impl<'a> Layout<'a> {
         let mistake: Vec<_> = mistakes
             .flat_map(|text| wrap(text, LABEL_CHARS - 2))
             .collect();
+
+        // The arrows that leave or arrive in this step, on each side of the lane.
         let [left, right] = self.arrows(&frame, delivered);
 
         // The row must be high enough for its text, for the stubs of lost messages, and for its note.
@@ -203,7 +186,8 @@ impl<'a> Layout<'a> {
         self.bottom = y + text_height.max(stubs_height);
 
         if let Some(mut note) = note {
-            // The note goes on the side with fewer arrows, which is the outer side for the first and the last server.
+            // The first and the last lane have their notes on the outside. In between, a note goes on the side with
+            // fewer arrows. It starts below the arrows of its side.
             let is_last_lane = note.lane + 1 == self.lanes.len();
             note.is_left = !is_last_lane && (note.lane == 0 || left.crowding() < right.crowding());
             let arrows = if note.is_left { &left } else { &right };
@@ -220,6 +204,7 @@ impl<'a> Layout<'a> {
             label,
             reasons,
             mistake,
+            // This order only decides which side is drawn first.
             lost: [right.lost, left.lost],
         });
     }
@@ -261,7 +246,7 @@ impl<'a> Note<'a> {
             lane,
             is_left: lane == 0 && stream.servers.len() > 1,
             y,
-            lines: standing(server, &stream.servers[lane]),
+            lines: role_and_vote(server, &stream.servers[lane]),
             dropped: None,
             log: (!server.log.is_empty()).then_some(server),
         };
@@ -282,10 +267,12 @@ impl<'a> Note<'a> {
             lines.push(format!("disk: term {}", after.disk.term));
             lines.extend(after.disk.vote.iter().map(|vote| format!("vote={vote}")));
         } else {
-            // A vote is repeated in a new term, because it is a new vote.
-            let known = standing(before, name);
-            lines = standing(after, name);
-            lines.retain(|line| before.term != after.term || !known.contains(line));
+            // In a new term, all lines are shown, because even a vote for the same server is a new vote.
+            lines = role_and_vote(after, name);
+            if before.term == after.term {
+                let old_lines = role_and_vote(before, name);
+                lines.retain(|line| !old_lines.contains(line));
+            }
             if before.commit != after.commit {
                 lines.push(format!("commit {}", after.commit));
             }
@@ -346,8 +333,39 @@ fn dropped_entries(before: &ServerState, after: &ServerState) -> Option<String> 
     }
 }
 
+/// Returns the horizontal position of each lane, and the width of the picture. From left to right, the picture has the
+/// labels of the steps, and then the lanes, each with room for the widest of its `notes`.
+fn place_lanes(lane_count: usize, notes: &[Option<Note>]) -> (Vec<i32>, i32) {
+    let note_room = |lane: usize| {
+        let of_lane = notes.iter().flatten().filter(|note| note.lane == lane);
+        let widest = of_lane
+            .map(Note::width)
+            .fold(text_width("follower @0"), i32::max);
+        widest + 2 * BESIDE
+    };
+
+    // The first lane has its notes on the left, unless it is the only lane.
+    let labels_end = LABEL + px(LABEL_CHARS * CHAR_TENTHS / 10);
+    let mut lanes = vec![labels_end + if lane_count > 1 { note_room(0) } else { 20 }];
+
+    // The gap between two lanes must fit an arrow, and the notes of both. Only the first and the last lane need no room
+    // there, because their notes are on the outside.
+    let arrow_room = if lane_count > 3 { 110 } else { 150 };
+    for lane in 1..lane_count {
+        let neighbours = [lane - 1, lane].into_iter();
+        let inner = neighbours.filter(|&lane| 0 < lane && lane + 1 < lane_count);
+        lanes.push(lanes[lane - 1] + inner.map(note_room).fold(arrow_room, i32::max));
+    }
+
+    // `lanes` has a first position even if there is no server. That position is dropped once the width is known.
+    let last_lane = lanes.len() - 1;
+    let width = (lanes[last_lane] + note_room(last_lane)).max(WIDTH_MIN);
+    lanes.truncate(lane_count);
+    (lanes, width)
+}
+
 /// Describes role and term of the server `name`, such as `follower @1`. A vote for another server gets a second line.
-fn standing(server: &ServerState, name: &str) -> Vec<String> {
+fn role_and_vote(server: &ServerState, name: &str) -> Vec<String> {
     let mut lines = vec![format!("{} @{}", server.role.name(), server.term)];
     let vote = server.vote.iter().filter(|vote| *vote != name);
     lines.extend(vote.map(|vote| format!("vote={vote}")));

@@ -36,7 +36,8 @@ pub fn mermaid(stream: &Stream) -> String {
         }
     }
 
-    // The violation is a note across all servers.
+    // The violation is a note across all servers. For liveness, the note starts with the events that follow the last
+    // step (the sequel).
     if let Some(ending) = &stream.ending {
         let text = [&stream.sequel[..], &[format!("✗ {ending}")]]
             .concat()

@@ -246,16 +246,19 @@ impl Run {
         Ok(())
     }
 
-    /// Runs a phase until it reaches a moment at which an earlier run has been, and returns that run as it was at the
-    /// end of the phase. Returns `None` if it had to run the whole phase itself.
+    /// Runs a phase, unless the cache knows how it ends.
     ///
-    /// Adds the moments that it looked up in vain to `moments`.
+    /// A phase is a period of virtual time with fixed faults. A [`Moment`] is a hash of all that decides the rest of
+    /// the phase. If the cache has the current hash, this function stops, and returns the cached run as it was at the
+    /// end of the phase. Otherwise it runs the whole phase and returns `None`. It adds the hashes that the cache lacked
+    /// to `moments`, so that the caller can store them.
     fn run_until_remembered(
         &mut self,
         phase: &Phase,
         moments: &mut Vec<Moment>,
     ) -> Result<Option<Rc<Run>>, String> {
         let mut end = End::of(phase.length, self.now);
+        // In a phase without proposals, the next one is never due.
         let mut next_proposal = if phase.proposes {
             self.now + FIRST_PROPOSAL
         } else {
@@ -264,13 +267,14 @@ impl Run {
         self.begin_phase(phase)?;
 
         for _ in 0..WAKEUPS_MAX {
-            // A timer that fires can send messages, so repeat until no message and no timer is left at this moment.
+            // A timer that fires can send messages, so repeat until no message and no timer is due now.
             self.deliver_all(phase)?;
             if self.fire_due_timers(phase)? {
                 continue;
             }
 
-            // Nothing more happens at this moment, so look whether an earlier run knows how the phase ends from here.
+            // Before time advances, ask the cache how the phase ends from here, but only the first `LOOKUPS` times. A
+            // run with a timeline must record every event, so it cannot skip ahead.
             if self.timeline.is_none() && moments.len() < LOOKUPS && self.now < end.time {
                 let moment = self.moment(phase, end, next_proposal);
                 if let Some(finished_run) = self.remembered_end(moment) {
@@ -279,13 +283,13 @@ impl Run {
                 moments.push(moment);
             }
 
-            // Advance to the next timeout, slow message or proposal, or else to the end of the phase.
+            // Advance to the next timeout, proposal or arrival over a slow link, or else to the end of the phase.
             let arrival = self.next_arrival();
             let next = self.next_timeout().min(arrival).min(next_proposal);
             self.advance_to(next.min(end.time))?;
             if next > end.time {
-                // A phase that runs until the cluster is settled goes on for an election, and then for followers to
-                // catch up.
+                // A phase of fixed length is over now. A phase that runs until the cluster is settled is extended:
+                // first while it lacks a leader, and then once more so that the followers can catch up.
                 let Some(later) = end.postponed(|| self.needs_election(phase)) else {
                     return Ok(None);
                 };
@@ -293,7 +297,7 @@ impl Run {
                 continue;
             }
 
-            // Handle what is due at the new time. Timers fire in the next iteration.
+            // Handle what is due at the new time. All delayed messages arrive at once. Timers fire in the next round.
             if next == arrival {
                 for (from, to, message) in std::mem::take(&mut self.delayed) {
                     self.deliver(to, Input::Receive { from, message }, phase);

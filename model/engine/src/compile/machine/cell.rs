@@ -194,7 +194,10 @@ impl Machine<'_> {
         self.cells.intern_at(key, make).0
     }
 
-    /// Adds the messages of `bundle` to the inbox of cell `number`, and returns the id of the resulting cell.
+    /// Returns the number of the cell that results if the messages of `bundle` arrive in the inbox of cell `number`. A
+    /// bundle is a group of messages to one actor.
+    ///
+    /// Each cell is stored only once, and is found by its *key*, a hash of the actor state and the inbox.
     pub fn add(&self, number: u32, bundle: u32) -> u32 {
         let cell = self.cells.get(number);
         let bundle = self.bundles.get(bundle).iter().copied();
@@ -226,6 +229,8 @@ impl Machine<'_> {
             return number;
         }
 
+        // The closure runs only if the cell is new. The inbox is a bit set in a duplicating network, and a list
+        // otherwise.
         self.cell_of(key, cell.local, || {
             let mut inbox = cell.inbox.to_vec();
             for &message in &added {
@@ -256,7 +261,9 @@ impl Machine<'_> {
             Event::Drop(message) => Some(message),
             _ => None,
         };
-        // There are shortcuts for events that neither remove nor add a message.
+
+        // If no message is removed or added, the cell changes only with the actor's state. A duplicating network has a
+        // faster way to compute that change.
         if taken.is_none() && to_self.is_empty() {
             if next_local == cell.local {
                 return number;
@@ -266,8 +273,8 @@ impl Machine<'_> {
             }
         }
 
-        // In general, the key is computed from the new inbox, so that inbox must be built first. The only exception
-        // follows at the end.
+        // A cell is found by its key, a hash of the actor state and the inbox. In general, the new inbox must be built
+        // to compute that key.
         let next_inbox = || {
             let mut messages = self.messages(cell).into_vec();
             if let Some(message) = taken {
@@ -278,12 +285,13 @@ impl Machine<'_> {
             }
             messages
         };
-        if self.network != NetworkKind::Bag || self.removes_dead {
+        let can_update_key = self.network == NetworkKind::Bag && !self.removes_dead;
+        if !can_update_key {
             return self.cell(next_local, &self.without_dead(next_local, next_inbox()));
         }
 
-        // The inbox is a multiset from which no dead messages are removed. So, as in `add`, the new key follows from
-        // the old one. Usually the cell exists already, and needs no new inbox.
+        // The inbox is a multiset, and only the messages above leave or enter it. The key is a sum over the actor state
+        // and the messages, so it can be updated. Usually the cell exists already, and needs no new inbox.
         let mut key = self.cells.key(number);
         key = key.wrapping_sub(self.locals.key(cell.local));
         key = key.wrapping_add(self.locals.key(next_local));

@@ -50,17 +50,17 @@ impl Successor {
     const FLAGS_AT: u32 = 28;
     /// Flag of a step that does more than change its actor's state and inbox: it sends messages, changes the global
     /// state, violates or reaches a property, or is a crash.
-    const HAS_MORE: u32 = 1 << Successor::FLAGS_AT;
+    const COMPLEX: u32 = 1 << Successor::FLAGS_AT;
     /// Flag of a step that changes the actor's own state, and not only messages.
     const CHANGES_ACTOR: u32 = 2 << Successor::FLAGS_AT;
 
     fn new(delta: u64, cell: u32, number: u32, reaction: &Reaction) -> Successor {
-        assert!(number < Successor::HAS_MORE, "too many reactions");
-        let needs_more = !reaction.sends.is_empty()
+        assert!(number < Successor::COMPLEX, "too many reactions");
+        let is_complex = !reaction.sends.is_empty()
             || reaction.effect != 0
             || reaction.findings != 0
             || reaction.is_crash;
-        let more = if needs_more { Successor::HAS_MORE } else { 0 };
+        let complex = if is_complex { Successor::COMPLEX } else { 0 };
         let changes = if reaction.changes_actor {
             Successor::CHANGES_ACTOR
         } else {
@@ -69,17 +69,17 @@ impl Successor {
         Successor {
             delta,
             cell,
-            reaction: number | more | changes,
+            reaction: number | complex | changes,
         }
     }
 
     /// Returns the id of the step's `Reaction`, without the flags.
     pub fn reaction(self) -> u32 {
-        self.reaction & (Successor::HAS_MORE - 1)
+        self.reaction & (Successor::COMPLEX - 1)
     }
 
-    pub fn has_more(self) -> bool {
-        self.reaction & Successor::HAS_MORE != 0
+    pub fn is_complex(self) -> bool {
+        self.reaction & Successor::COMPLEX != 0
     }
 
     pub fn changes_actor(self) -> bool {
@@ -131,15 +131,16 @@ impl<'m> Machine<'m> {
         cell.row.get_or_init(|| self.make_row(number, cell))
     }
 
-    /// Computes the row of `cell`, whose id is `number`, from the actor's reactions to its messages and to its own
-    /// events.
+    /// Computes the row of `cell`, whose id is `number`: all steps that the actor can take with this state and this
+    /// inbox, and a summary that counts its actions for the statistics.
     fn make_row(&self, number: u32, cell: &Cell) -> Row {
         let mut steps = Vec::new();
         let mut send_only_steps = Vec::new();
         let mut summary = Summary::default();
 
-        // Turn a reaction into a step. In a duplicating network, a step may leave its own cell as it is, and only send
-        // messages. Such steps are collected separately.
+        // Turn a reaction into a step. In a duplicating network, a step may do nothing but send messages: it keeps its
+        // cell, has no effect on the global state, and violates or reaches no property (no findings). Such steps are
+        // collected separately.
         let mut add = |reaction_id: u32| {
             let Some(step) = self.step(number, cell, reaction_id, &mut summary) else {
                 return;
@@ -182,7 +183,8 @@ impl<'m> Machine<'m> {
         self.step_count
             .fetch_add(steps.len() as u64, Ordering::Relaxed);
 
-        // Sorting lets all cells with the same counts share one summary.
+        // Sorting lets all cells with the same counts share one summary. A summary is *special* if the search must also
+        // read the global state to use it: it has a panic, or an ignored action (no-op) that needs a budget (`cause`).
         summary.unconditional.sort_unstable();
         summary.no_ops.sort_unstable();
         let depends_on_budgets = summary.no_ops.iter().any(|no_ops| no_ops.cause.is_some());
@@ -220,7 +222,9 @@ impl<'m> Machine<'m> {
             .0
     }
 
-    /// Returns the step for reaction `reaction_id` in `cell`, or `None` if it changes nothing or panics. Updates `summary`.
+    /// Returns the step that a reaction gives in `cell`, whose id is `number`. A *reaction* is the stored result of
+    /// running the actor's code for one event. Returns `None` if the search has no step to take, because the reaction
+    /// changes nothing or panics. Adds the reaction to `summary`, the cell's counts for the statistics.
     fn step(
         &self,
         number: u32,
@@ -238,6 +242,8 @@ impl<'m> Machine<'m> {
                 return None;
             }
             ReactionResult::Panic(_) => {
+                // A panic can only happen while the budget that its event uses (its cause) lasts. So one panic for each
+                // budget is enough to tell whether a state has any.
                 let has_same_cause = |other: &u32| self.reaction(*other).cause == reaction.cause;
                 if !summary.panics.iter().any(has_same_cause) {
                     summary.panics.push(reaction_id);
@@ -247,12 +253,12 @@ impl<'m> Machine<'m> {
         };
         let next = self.next_cell(number, cell, reaction.event, next_local, to_self);
 
-        // A step without a global effect is possible in every state that contains the cell, so the summary counts it. A
-        // step with an effect depends on the budgets, so the search counts it state by state.
+        // Effect 0 leaves the global part of the state, such as the budgets, unchanged. Such a step is possible in
+        // every state that contains the cell, so the summary counts it. The search counts other steps state by state.
         if reaction.effect == 0 {
             summary.count_unconditional(reaction.kind);
-            // A step that leads back to the same state is only counted. That includes a step whose replies are sent at
-            // once, because these replies are already in flight.
+            // A step that leads back to the same state is only counted. That includes a delivery that only causes
+            // replies, if a reduction has already sent these replies together with the message (`happens_at_once`).
             if next == number
                 && (reaction.sends.is_empty() || self.happens_at_once(cell.local, reaction))
             {

@@ -118,8 +118,9 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
                 steps.any(|((id, new), old)| **old != *new && holds(id, old, new) == result)
             }
             Reads::Transition(holds) => {
-                // The search evaluates this kind of condition both with the step and on the state alone, so the
-                // discovery may come from either.
+                // This kind of condition gets all actor states, and optionally the step that has led to them: the actor
+                // that has moved, its previous state, and the action. The search evaluates the condition both with and
+                // without the step, so the result may come from either.
                 let moved = action.and_then(|action| {
                     let (_, id) = call_of::<S>(action);
                     Some((id, &**before.actor_states.get(usize::from(id))?, action))

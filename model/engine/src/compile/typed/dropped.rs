@@ -101,29 +101,33 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         result
     }
 
-    /// Returns every message of the search under every permutation.
+    /// Returns every message of the search under every permutation of the actors, with a table of the renamings.
+    ///
+    /// For example, with two actors, `n1 → n2` adds both itself and `n2 → n1`, and the table says that swapping the
+    /// actors turns each of the two into the other.
     fn all_renamed_messages(&self, group: &Group) -> Messages<S> {
         let mut envelopes = Vec::new();
         let mut indexes = HashMap::new();
         let mut renamed = Vec::new();
 
         for number in 0..self.tables.envelopes.len() {
-            let keys = &self.tables.envelopes.get(number).keys;
+            // The message's hash under each permutation. Permutation 0 is the identity.
+            let hashes = &self.tables.envelopes.get(number).keys;
 
             // A message that is a renaming of an earlier one was already added, together with all its other renamings.
-            if indexes.contains_key(&keys[0]) {
+            if indexes.contains_key(&hashes[0]) {
                 continue;
             }
 
             // Add each distinct renaming of the message. Several permutations can give the same one, so `permutations`
             // gets only the first permutation for each.
             let mut permutations = Vec::new();
-            for (by, key) in keys.iter().enumerate() {
-                if indexes.contains_key(key) {
+            for (by, hash) in hashes.iter().enumerate() {
+                if indexes.contains_key(hash) {
                     continue;
                 }
                 let permutation = &self.tables.group[by];
-                indexes.insert(*key, envelopes.len());
+                indexes.insert(*hash, envelopes.len());
                 envelopes.push(self.permuted_envelope(self.envelope(number), permutation));
                 permutations.push(by);
             }
@@ -132,8 +136,8 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             // such a message once more is the same as renaming the original by the product of both permutations.
             for by in permutations {
                 let products = &group.products[by];
-                let renamed_keys = products.iter().map(|product| &keys[*product]);
-                renamed.push(renamed_keys.map(|key| indexes[key]).collect());
+                let renamed_hashes = products.iter().map(|product| &hashes[*product]);
+                renamed.push(renamed_hashes.map(|hash| indexes[hash]).collect());
             }
         }
         Messages {
@@ -159,21 +163,26 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         keys.iter().copied().min().unwrap_or(0)
     }
 
-    /// Returns the orbits with the steps between them, and a list that gives each actor state's place in its orbit,
-    /// indexed by the number of the state.
+    /// Groups the actor states into *orbits*, the sets of states that are equal up to renaming of the actors. One state
+    /// of each orbit is its representative. Returns the orbits with the steps between them, and for each actor state,
+    /// indexed by its number, its place in its orbit. The caller carries each message that the search has dropped along
+    /// these steps, to find all later states of the message's receiver.
+    ///
+    /// A permutation (`by`) is an index in the symmetry group, where 0 is the identity. A state's `keys` are its hashes
+    /// under each permutation.
     fn orbits(&self, group: &Group) -> (Vec<Orbit>, Vec<Member>) {
         let tables = &self.tables;
         let mut orbits: Vec<Orbit> = Vec::new();
-        let mut by_key = HashMap::new();
+        let mut orbit_by_key = HashMap::new();
 
         for representative in self.representatives() {
             // A renaming that leaves the state as it is may still turn one dropped message into another. So each such
             // renaming counts as a step from the orbit to itself.
             let keys = &tables.locals.get(representative).keys;
-            let keeps_state = (1..keys.len()).filter(|by| keys[*by] == keys[0]);
-            let next = keeps_state.map(|by| (orbits.len(), by)).collect();
+            let neutral_renamings = (1..keys.len()).filter(|by| keys[*by] == keys[0]);
+            let next = neutral_renamings.map(|by| (orbits.len(), by)).collect();
 
-            by_key.insert(self.orbit_key(representative), orbits.len());
+            orbit_by_key.insert(self.orbit_key(representative), orbits.len());
             orbits.push(Orbit {
                 representative,
                 next,
@@ -186,9 +195,9 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         let mut members = Vec::new();
         for number in 0..tables.locals.len() {
             let keys = &tables.locals.get(number).keys;
-            let orbit = by_key[&self.orbit_key(number)];
-            let wanted = tables.locals.key(orbits[orbit].representative);
-            let to_representative = keys.iter().position(|key| *key == wanted);
+            let orbit = orbit_by_key[&self.orbit_key(number)];
+            let representative_key = tables.locals.key(orbits[orbit].representative);
+            let to_representative = keys.iter().position(|key| *key == representative_key);
             if to_representative.is_none() {
                 tables.record_error(Error::NotSymmetric(
                     "renaming an actor state loses a part of it".into(),
@@ -204,7 +213,8 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         for &(before, after) in tables.local_steps.lock().iter() {
             let before = members[before as usize];
             let after = members[after as usize];
-            // Translate from the names of the old representative to those of the step, and on to those of the new one.
+            // `by` renames a message that is carried along this step. It combines two renamings: from the first
+            // orbit's representative to the state `before`, and from `after` to the second orbit's representative.
             let from_representative = group.inverses[before.to_representative];
             let by = group.products[from_representative][after.to_representative];
             orbits[before.orbit].next.insert((after.orbit, by));

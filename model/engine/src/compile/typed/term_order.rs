@@ -60,7 +60,7 @@ impl Sent {
 struct Sample {
     locals: Vec<u32>,
     /// Number of messages of earlier terms for each actor state, and of later ones.
-    size: usize,
+    messages_per_state: usize,
     threads: usize,
     /// Number of pairs of an actor state and a message that were checked.
     checked_pairs: AtomicU64,
@@ -138,9 +138,9 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
 
 /// The premises.
 impl<S: System + ?Sized> TypedModel<'_, S> {
-    /// Checks premises 1 and 2 for a step in the current term, or for the start of an actor. `has_news` is true if the
-    /// step has an [observation](System::observation).
-    pub fn audit_order(&self, (after, sent): &Transition<S>, has_news: bool) {
+    /// Checks premises 1 and 2 for a step in the current term, or for the start of an actor. `has_observation` is true
+    /// if the step has an [observation](System::observation).
+    pub fn audit_order(&self, (after, sent): &Transition<S>, has_observation: bool) {
         let (Some(terms), Some(current)) = (self.terms(), after.current_term) else {
             return;
         };
@@ -158,14 +158,21 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             self.record_disorder("an actor sends a message of another term", &(after, other));
         }
 
-        if has_news {
+        if has_observation {
             self.record_disorder("budgets depend on what an actor has observed", after);
         }
     }
 
-    /// Checks premises 3 to 5, after a search of this many `states`. Returns the number of pairs of an actor state and a
-    /// message that it has checked, and the number of all pairs. `known_replies` are replies to messages of earlier
-    /// terms that the test of dropped messages has found.
+    /// Tests the deliveries that a search in term order leaves out: those of a message to an actor in another term.
+    /// Premises 3 and 4 say that a message of a later term is ignored, or acts as if the actor had entered that term
+    /// first. Premise 5 says that a message of an earlier term changes no actor, and that a reply to such a message at
+    /// most makes its receiver enter a term.
+    ///
+    /// `states` is the size of the search, which decides how many pairs of an actor state and a message are tested.
+    /// Returns the number of tested pairs, and the number of all pairs.
+    ///
+    /// `known_replies` are replies to messages of earlier terms that [`Self::test_dropped`] has already found. They are
+    /// passed in because a sample of the pairs could miss them.
     pub fn audit_other_terms(
         &self,
         states: u64,
@@ -194,22 +201,23 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             }
         }
 
-        // A larger search may spend more time on the test.
-        let pairs = usize::try_from(PAIRS_MIN + states / STATES_PER_PAIR).unwrap_or(usize::MAX);
-        let size = if tables.reductions.all_premises {
+        // A larger search may spend more time on the test. The pairs are divided evenly among the actor states.
+        let pairs_max = usize::try_from(PAIRS_MIN + states / STATES_PER_PAIR).unwrap_or(usize::MAX);
+        let messages_per_state = if tables.reductions.all_premises {
             usize::MAX
         } else {
-            SAMPLE_MIN.max(pairs / locals.len().max(1))
+            SAMPLE_MIN.max(pairs_max / locals.len().max(1))
         };
         let sample = Sample {
             locals,
-            size,
+            messages_per_state,
             threads,
             checked_pairs: AtomicU64::new(0),
             all_pairs: AtomicU64::new(0),
         };
 
-        // The search has never delivered the replies to messages of earlier terms, so they are checked too.
+        // First test the messages of the search. Actors may reply to those of earlier terms. The search has never seen
+        // such replies, so a second pass tests them too. No third pass is needed: a reply to a reply breaks premise 5.
         let mut replies = self.audit_pairs(terms, &sample, &messages, Sent::InSearch);
         for reply in known_replies {
             replies.insert(MessageKey::of(terms, &reply), reply);
@@ -222,8 +230,9 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         )
     }
 
-    /// Checks premises 3 to 5 for each actor state of the `sample`, with all or some of the `messages` to that actor.
-    /// Returns the replies that the actors send to messages of earlier terms.
+    /// Delivers to each actor state of the `sample` all or some of the `messages` of other terms, and records an error
+    /// if a delivery breaks a premise of term order. `sent` says whether these messages come from the search, or are
+    /// replies from an earlier call. Returns the replies that the actors send to messages of earlier terms.
     fn audit_pairs(
         &self,
         terms: &dyn Terms<S::Actor>,
@@ -247,13 +256,14 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             .filter_map(|number| self.local(*number).current_term)
             .collect();
 
-        // Check one actor state: premise 5 with the messages of earlier terms, and premises 3 and 4 with those of later
-        // terms.
+        // Check one actor state. A message of an earlier term must not change it (premise 5). A message of a later term
+        // must be ignored, or act as if the actor had first entered each begun term up to that one (premises 3 and 4).
         let audit = |number: u32, replies: &mut Messages<S>| {
             let local = self.local(number);
             let actor_term = terms.of_state(&local.state);
             let [earlier, later] = sent.split(&inboxes[local.actor], actor_term);
 
+            // The state's hash selects the sample, so that different states are tested with different messages.
             let key = self.tables.locals.key(number);
             for (_, envelope) in sample.choose(earlier, key) {
                 for reply in self.audit_earlier(local, envelope, sent) {
@@ -326,8 +336,10 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         replies
     }
 
-    /// Checks premises 3 and 4 for an actor state and a message of a later term. `terms_to_enter` are the terms that
-    /// the search begins before it delivers the message, in order. The last of them is the message's own.
+    /// Tests that a search in term order loses nothing by delaying a message of a later term (premises 3 and 4).
+    ///
+    /// A real actor can receive the message at once. The search first makes the actor enter the `terms_to_enter`, in
+    /// order, of which the last is the message's own. Records an error if the two ways end differently.
     fn audit_later<'t>(
         &self,
         local: &Local<S>,
@@ -352,11 +364,11 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         }
 
         // Premise 3: a message that has an effect takes the actor to its term.
-        let mut entered = local.clone();
+        let mut entered_first = local.clone();
         for &term in terms_to_enter {
-            entered = self.entered(&entered, term);
+            entered_first = self.entered(&entered_first, term);
         }
-        let (Some(terms), Some(term)) = (self.terms(), entered.current_term) else {
+        let (Some(terms), Some(term)) = (self.terms(), entered_first.current_term) else {
             return;
         };
         if terms.of_state(&after.state) < term {
@@ -365,9 +377,10 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         }
 
         // Premise 4: the search enters the term before the delivery, while a real actor enters it through the delivery.
-        // Both must end in the same state, and send the same messages.
+        // Both must end in the same state, and send the same messages. `after` has reached the term already, but only
+        // `entered` sets `current_term` and forgets data of earlier terms, so the comparison needs it on both sides.
         let real = (self.entered(&after, term), sent);
-        let searched = self.delivered(&entered, envelope);
+        let searched = self.delivered(&entered_first, envelope);
         let (real_after, real_sent) = &real;
         let (searched_after, searched_sent) = &searched;
         if real_after != searched_after || self.in_order(real_sent) != self.in_order(searched_sent)
@@ -424,13 +437,13 @@ impl Sample {
         })
     }
 
-    /// Returns at most `size` of the messages, at equal distances. `key` decides which.
+    /// Returns at most `messages_per_state` of the messages, at equal distances. `key` decides which.
     fn choose<'m, T>(
         &self,
         messages: &'m [T],
         key: u128,
     ) -> impl Iterator<Item = &'m T> + use<'m, T> {
-        let distance = messages.len().div_ceil(self.size).max(1);
+        let distance = messages.len().div_ceil(self.messages_per_state).max(1);
         let first = usize::try_from(key % distance as u128).unwrap_or(0);
         let chosen = messages.iter().skip(first).step_by(distance);
         self.checked_pairs

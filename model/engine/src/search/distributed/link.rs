@@ -93,7 +93,8 @@ pub(crate) struct Link {
 }
 
 impl Link {
-    /// Connects to all other processes. Gives up if the flag `interrupt` is set.
+    /// Connects to all other processes, and starts timely, the dataflow library that carries the packets between them.
+    /// Gives up if the flag `interrupt` is set.
     pub fn connect(cluster: &Cluster, interrupt: Option<&AtomicBool>) -> Result<Link, Error> {
         let to_error = |error: std::io::Error| Error::Cluster(error.to_string());
         let (sockets, health) = connect(cluster, interrupt)?;
@@ -118,8 +119,8 @@ impl Link {
         // Pass a clock: without one, timely never puts its thread to sleep.
         let mut worker = Worker::new(config, allocator, Some(Instant::now()));
 
-        // The link sends through `input`, finds what has arrived in `mailbox`, and learns from `probe` when a round has
-        // ended.
+        // The link sends through `input`, finds what has arrived in `mailbox`, and learns from `probe` when all queries
+        // of a round of the search have been answered. `agreement` numbers the exchanges of status between processes.
         let mailbox = Rc::new(RefCell::new(Mailbox::default()));
         let mut input = InputHandle::new();
         let mut probe = ProbeHandle::new();
@@ -372,7 +373,11 @@ impl Drop for Link {
     }
 }
 
-/// Builds the dataflow that the top of this file shows.
+/// Builds the dataflow that carries all packets between the processes: input → sender → owner → asker → probe.
+///
+/// Each fingerprint belongs to one process, its *owner*. A process that has generated a state, the *asker*, sends a
+/// query to the owner, which answers whether the state is new. Every process plays both roles. A timestamp is the
+/// number of a round, and a round stays open as long as an operator holds a capability for it.
 fn dataflow(
     scope: Scope<u64>,
     input: &mut InputHandle<u64, Packets>,
@@ -394,7 +399,8 @@ fn dataflow(
             }
         });
 
-    // The owner puts what arrives into the mailbox, and sends the answers that it finds there.
+    // The owner puts what arrives into the mailbox, and sends the answers that it finds there. `Exchange` routes each
+    // packet to the process that it is addressed to.
     let to = |packet: &Packet| u64::from(packet.to);
     let answered = sent.unary::<Packets, _, _, _>(Exchange::new(to), "owner", |_, info| {
         // Answers are computed outside the dataflow, so the link needs a way to wake this operator to send them.
@@ -408,7 +414,8 @@ fn dataflow(
                         mailbox.arrived(from, payload);
                         continue;
                     };
-                    // The query keeps a capability, so that its round stays open until it is answered.
+                    // The query keeps a capability, so that its round stays open until it is answered. No query is
+                    // lost here: `retain_least` is `None` only without a timestamp, and every packet has its round.
                     if let Some(capability) = capability.retain_least(port) {
                         mailbox.queries.push_back(Query {
                             from,

@@ -187,8 +187,8 @@ impl<const W: usize, S: Distributable<W>> Process<'_, W, S> {
         Ok(())
     }
 
-    /// Explores the first levels, or loads a checkpoint. Returns the states of the current level that are not yet
-    /// expanded.
+    /// Explores the first levels, or loads a checkpoint. A checkpoint can be from the middle of a level, and the result
+    /// is then the states of that level that are not yet expanded. Otherwise the result is empty.
     fn start(&mut self, cluster: &Cluster) -> Result<Vec<Range<u32>>, Error> {
         let identity = self.identity(cluster);
         let resume = self
@@ -211,7 +211,7 @@ impl<const W: usize, S: Distributable<W>> Process<'_, W, S> {
         });
         let statuses = self.member.exchange(status)?;
         if statuses.iter().any(|status| status.identity != identity) {
-            // All processes see the same statuses, so each of them finds this error by itself.
+            // All processes see the same statuses, so each of them finds this error, and none has to be told.
             self.member.is_error_announced = true;
             return Err(Error::Cluster(
                 "the processes run different models or options; start all of them alike".into(),
@@ -255,8 +255,8 @@ impl<const W: usize, S: Distributable<W>> Process<'_, W, S> {
         )
     }
 
-    /// Explores the first levels, which every process does on its own, until a level is large enough to be divided.
-    /// Then drops the states that other processes own.
+    /// Explores the first levels, which every process does on its own, until a level has `split_at` states and is
+    /// therefore worth dividing. Then drops those states of that level whose fingerprints other processes own.
     fn explore_first_levels(&mut self, split_at: u64) -> Result<(), Error> {
         let search = &mut self.search;
         search.begin();
@@ -271,9 +271,9 @@ impl<const W: usize, S: Distributable<W>> Process<'_, W, S> {
             search.check_model()?;
         }
 
-        // Without a limit, every process has found the same states so far, and keeps only those that it owns. But a
-        // limit may have stopped each one at another place. If they dropped states then, none might be left, and the
-        // search would seem complete.
+        // Every process has found the same states so far, so each can keep just its own share. That is not true after a
+        // limit, such as a timeout, which may have stopped each process at another place. Dropping states could then
+        // leave none at all, and the search would seem complete.
         let this_process = self.member.link.process as usize;
         if !search.limits.is_reached() && !search.frontier.is_empty() {
             search.peers.distribution_mut().split_depth = Some(search.levels.depth());

@@ -126,19 +126,28 @@ impl Burst {
 
     /// Returns the same burst at about half its length, unless it has no length to choose.
     pub(crate) fn halved(self) -> Option<Burst> {
-        let ends_by_itself = matches!(
+        let length = self.length / 2;
+        (length > 0 && !self.ends_by_itself()).then_some(Burst { length, ..self })
+    }
+
+    /// Returns whether the burst goes on until it reaches a goal, such as a won election. Its length is then only a cap
+    /// of a few hundred steps.
+    fn ends_by_itself(self) -> bool {
+        matches!(
             self.purpose,
             Purpose::Election | Purpose::Replies | Purpose::Writes
-        );
-        let length = self.length / 2;
-        (length > 0 && !ends_by_itself).then_some(Burst { length, ..self })
+        )
     }
 
     /// Takes the steps of the burst, up to the first checked one that breaks something. Returns the server afterwards.
+    ///
+    /// A burst is a series of up to thousands of similar inputs, which looks for hidden size limits in the core.
+    /// Checking a step is slow, so most steps are taken unchecked.
     pub(crate) fn play(self, host: Host) -> Host {
         let mut player = Player {
             host,
             random: Rng::for_walk(0, self.number),
+            // Each burst has its own range of step ids, so the reads and members that they name are always new.
             step_id: self.number * INPUTS_MAX,
         };
 
@@ -155,16 +164,13 @@ impl Burst {
                 break;
             };
 
-            // Always check the last step. Unless too many reads wait, also check the steps next to a power of two, and
-            // all steps of elections, replies and writes.
-            let is_likely_limit = (step - 1..=step + 1).any(u64::is_power_of_two);
-            let is_wanted = is_likely_limit
-                || matches!(
-                    self.purpose,
-                    Purpose::Election | Purpose::Replies | Purpose::Writes
-                );
-            let is_checked =
-                step == steps || (is_wanted && waiting_reads(&player.host) <= READS_CHECKED_MAX);
+            // Check the steps next to a power of two, where a fixed buffer or a narrow counter would overflow, and all
+            // steps of a burst that may end at any step. With many waiting reads that is too slow, so only the last
+            // step is checked then.
+            let is_near_power_of_two = (step - 1..=step + 1).any(u64::is_power_of_two);
+            let is_worth_checking = is_near_power_of_two || self.ends_by_itself();
+            let is_checked = step == steps
+                || (is_worth_checking && waiting_reads(&player.host) <= READS_CHECKED_MAX);
 
             if !is_checked {
                 drop(player.host.take_unchecked(&event));

@@ -164,6 +164,7 @@ pub fn random(args: &RandomArgs, common: &Common, console: &Console) -> Result<u
     let seed = failed.seed;
     let verdict = failed.problem.verdict;
     let reason = format!("{} (seed {seed})", failed.problem.property);
+    // `save` shrinks the plan, the seed's random scenario. A failure elsewhere, as in the store's test, has no plan.
     if failed.plan.is_some() && !args.no_shrink {
         console.note(&format!(
             "seed {seed} fails: {}. Shrinking its scenario",
@@ -395,15 +396,15 @@ fn save(
     Ok(())
 }
 
-/// Prints a table of how many seeds it takes to detect each disabled rule or injected bug. `names` are the values of
-/// `--without`. If they stand for a single defect, the scenario that detects it is saved too.
+/// Prints a table of how many seeds it takes to detect each weakening, which is a disabled rule or an injected bug.
+/// `names` are the values of `--without`. If they stand for a single weakening, the scenario that detects it is saved.
 fn table(
     names: &[String],
     args: &RandomArgs,
     common: &Common,
     console: &Console,
 ) -> Result<u8, Failure> {
-    let rows = defects_named(names)?;
+    let weakenings = weakenings_named(names)?;
 
     let print = |name: &str, seeds: &str, property: &str| {
         console.print(&fit(&format!("{name:30} {seeds:>6}  {property}\n")));
@@ -411,37 +412,39 @@ fn table(
     print("weakening", "seeds", "violated in the simulator");
     let first_seed = common.seed.unwrap_or(1);
     let mut tried = 0;
-    let mut found = 0;
-    for planted in &rows {
-        let name = planted.name;
-        if simulated(planted).is_err() {
+    let mut detected = 0;
+    for weakening in &weakenings {
+        let name = weakening.name;
+        // The simulator cannot reproduce every bug that the model checker can.
+        if simulated(weakening).is_err() {
             print(name, "–", "not simulated");
             continue;
         }
 
         tried += 1;
-        let (tally, failed) = search(args, first_seed, Some(*planted), || {});
+        // The search stops at the first seed that fails, so its tally has the number of seeds that were needed.
+        let (tally, failed) = search(args, first_seed, Some(*weakening), || {});
         let Some(failed) = failed else {
             print(name, &format!(">{}", args.seeds), "not found");
             continue;
         };
-        // Only a violation counts as detecting the defect. Any other problem ends the table, and is shown instead.
+        // Only a violation detects the weakening. Any other problem is a bug in the checks, and ends the table.
         if failed.problem.verdict != Verdict::Violated {
             print_problem(&failed.problem, console);
             return Ok(failed.problem.verdict.exit());
         }
-        found += 1;
+        detected += 1;
         print(name, &tally.seeds.to_string(), &failed.problem.property);
-        if rows.len() == 1 {
+        if weakenings.len() == 1 {
             save(failed, args, common, console)?;
         }
     }
 
     let seeds = args.seeds;
     console.print(&format!(
-        "{found} of {tried} weakenings were detected in the simulator, within {seeds} seeds\n"
+        "{detected} of {tried} weakenings were detected in the simulator, within {seeds} seeds\n"
     ));
-    Ok(if found == tried {
+    Ok(if detected == tried {
         exit::OK
     } else {
         exit::INCOMPLETE
@@ -449,18 +452,18 @@ fn table(
 }
 
 /// Returns the disabled rules and injected bugs that the values of `--without` stand for.
-fn defects_named(names: &[String]) -> Result<Vec<&'static Counterexample>, Failure> {
+fn weakenings_named(names: &[String]) -> Result<Vec<&'static Counterexample>, Failure> {
     if names == ["all"] {
         return Ok(gallery::all().collect());
     }
 
-    let mut defects = Vec::new();
+    let mut weakenings = Vec::new();
     for name in names {
         let counterexample = gallery::find(name)?;
         simulated(counterexample)?;
-        defects.push(counterexample);
+        weakenings.push(counterexample);
     }
-    Ok(defects)
+    Ok(weakenings)
 }
 
 impl Tally {

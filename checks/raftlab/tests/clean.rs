@@ -20,8 +20,12 @@ fn only_old_runs_are_deleted() {
     let home = Path::new(env!("CARGO_TARGET_TMPDIR")).join("clean");
     let _ = fs::remove_dir_all(&home);
     let runs = home.join("runs");
+
+    // A run has ended if it has a report, or if the process whose id ends its name is gone. No process has the id
+    // 999999999. Only `killed` and `old` may be deleted: the first run is still going, the newest is always kept, and
+    // the last is outside `runs`.
     let running = format!("20260101T000000Z-up-{}", std::process::id());
-    for (name, has_ended) in [
+    for (name, has_report) in [
         (running.as_str(), false),
         ("20260102T000000Z-killed-999999999", false),
         ("20260103T000000Z-old-1", true),
@@ -29,7 +33,7 @@ fn only_old_runs_are_deleted() {
         ("../elsewhere", true),
     ] {
         fs::create_dir_all(runs.join(name)).unwrap();
-        let file = if has_ended {
+        let file = if has_report {
             "report.json"
         } else {
             "record.jsonl"
@@ -37,6 +41,9 @@ fn only_old_runs_are_deleted() {
         fs::write(runs.join(name).join(file), "").unwrap();
         fs::write(runs.join(name).join(MARK), name).unwrap();
     }
+
+    // These look like old runs, but must stay. raftlab writes a run's name into the file `MARK`, so a directory without
+    // that file, or with another name in it, is a person's own. Symbolic links stay too.
     fs::create_dir(runs.join("20260101T000000Z-notes-999999999")).unwrap();
     let renamed = runs.join("20260103T000000Z-renamed-999999999");
     fs::create_dir(&renamed).unwrap();
@@ -60,6 +67,7 @@ fn only_old_runs_are_deleted() {
         String::from_utf8(output.stdout).unwrap()
     };
 
+    // A dry run changes nothing, and a real one deletes exactly the two runs.
     let mut expected = names(&runs);
     assert!(clean(&["--dry-run"]).contains("2 runs would be deleted"));
     assert_eq!(names(&runs), expected);

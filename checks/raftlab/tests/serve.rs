@@ -111,15 +111,17 @@ fn eventually<T>(value: impl Fn() -> Option<T>) -> T {
     panic!("it does not happen")
 }
 
+/// A click on the course's page sends a request to the API. `strace` watches the server while it answers such requests.
 #[test]
 #[ignore = "needs strace"]
 fn a_click_opens_no_file_and_starts_no_process() {
     let server = WebLab::start();
     let question = json!({"scenario": "up 3\nput x 1\nkill leader\nwait 3s", "rule": "persist-vote", "steps": "crash n1"});
-    // The first request asks the system for the number of cores.
+    // The first request opens files to learn the number of cores, so send it before the trace starts.
     server.post("/api/catalogue", &question);
 
-    let calls = [
+    // Trace the system calls of all threads that take a file name or start a process.
+    let arguments = [
         "-f",
         "-e",
         "trace=%file,fork,vfork",
@@ -127,7 +129,7 @@ fn a_click_opens_no_file_and_starts_no_process() {
         &server.process.id().to_string(),
     ];
     let mut strace = Command::new("strace")
-        .args(calls)
+        .args(arguments)
         .stderr(Stdio::piped())
         .spawn()
         .expect("strace is installed");
@@ -136,19 +138,20 @@ fn a_click_opens_no_file_and_starts_no_process() {
         .map_while(Result::ok);
     let is_traced = lines.next().is_some_and(|line| line.contains(" attached"));
 
-    for call in ["catalogue", "play", "page", "counterexample", "follow"] {
+    for endpoint in ["catalogue", "play", "page", "counterexample", "follow"] {
         assert!(
             server
-                .post(&format!("/api/{call}"), &question)
+                .post(&format!("/api/{endpoint}"), &question)
                 .get("error")
                 .is_none(),
-            "{call}"
+            "{endpoint}"
         );
     }
-    // This request does open a directory, which shows that the trace works.
+    // This request is no click, and does look for a run's `record.jsonl`. It shows that the trace works.
     receive(send(server.port, "GET /api/runs/no-such-run", OWN, ""));
     drop(server);
 
+    // Keep the calls that have a path in quotes or start a process. All must come from that last request.
     let calls: Vec<_> = lines
         .filter(|line| line.contains("(\"") || line.contains(", \"") || line.contains("fork("))
         .collect();

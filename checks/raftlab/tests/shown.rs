@@ -14,7 +14,8 @@ fn read(path: &Path) -> String {
     fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-/// `bench/weakenings.txt` has a row for each weakening, and the simulator confirms some of them.
+/// `bench/weakenings.txt` is the saved output of `raftlab random --without all`. For each weakening (a disabled rule or
+/// an injected bug), a row has its name, the number of seeds that detecting it took, and the violated property.
 fn the_table_of_weakenings_is_complete_and_correct(share: Share) {
     let table = read(&checks_dir().join("bench/weakenings.txt"));
     let row = |name: &str| {
@@ -24,17 +25,18 @@ fn the_table_of_weakenings_is_complete_and_correct(share: Share) {
         found.unwrap_or_else(|| panic!("no row for {name}"))
     };
 
-    let counterexamples = gallery::all();
+    // Every weakening must have a row, or `row` panics. It was detected if the row has a number, and not `>100` or `–`.
     let is_detected = |line: &str| {
         line.split_whitespace()
             .nth(1)
             .is_some_and(|seeds| seeds.parse::<u64>().is_ok())
     };
-    let detected = counterexamples
-        .filter(|counterexample| is_detected(row(counterexample.name)))
+    let detected = gallery::all()
+        .filter(|weakening| is_detected(row(weakening.name)))
         .count();
     assert!(detected >= 40, "the simulator detects only {detected}");
 
+    // The total in the last line must agree with the rows. That line and the heading are the 2 lines that are no rows.
     let tried = table
         .lines()
         .filter(|line| !line.contains("not simulated"))
@@ -45,6 +47,7 @@ fn the_table_of_weakenings_is_complete_and_correct(share: Share) {
     );
     assert_eq!(table.lines().last(), Some(total.as_str()));
 
+    // Compute a sample of the rows again, to notice if the table is out of date.
     for rule in share.of([
         "commit-own-term",
         "pre-vote-first",

@@ -52,9 +52,16 @@ fn links(page: &Path) -> Vec<String> {
     links
 }
 
+/// Returns the number of runs that an overview page shows as verified.
+fn verified_runs(page: &Path) -> usize {
+    let text = std::fs::read_to_string(page).unwrap();
+    text.matches(">VERIFIED</b>").count()
+}
+
 #[test]
 #[ignore = "slow"]
 fn every_scenario_meets_its_expectations() {
+    // `run all` prints ✔ for each scenario that went as it says, even if it says that a property is violated.
     let dir = dir("all");
     let output = lab(&["run", "all", "--dir", dir.to_str().unwrap()]);
     let text = all_output(&output);
@@ -69,7 +76,8 @@ fn every_scenario_meets_its_expectations() {
             .to_string()
     };
 
-    // The summary of a declared violation is only its name, which two scenarios can share.
+    // Each summary must say something specific to its scenario, so no two may be equal apart from numbers. Scenarios
+    // that declare a violation are exempt: their summary is only the name of the property, which two can share.
     let (violating, holding): (Vec<_>, Vec<_>) = SCENARIOS
         .iter()
         .partition(|(_, text)| text.contains("\nviolates "));
@@ -83,12 +91,9 @@ fn every_scenario_meets_its_expectations() {
         "two results differ only in numbers: {results:#?}"
     );
 
+    // The overview page links to every run. A declared violation passes, but is not shown as verified.
     let page = dir.join("index.html");
-    let verified = std::fs::read_to_string(&page)
-        .unwrap()
-        .matches(">VERIFIED</b>")
-        .count();
-    assert_eq!(verified, passed - violating.len());
+    assert_eq!(verified_runs(&page), passed - violating.len());
     assert_eq!(
         links(&page)
             .iter()
@@ -150,6 +155,7 @@ fn count(line: &str, word: &str) -> u64 {
 #[test]
 #[ignore = "slow"]
 fn random_runs_violate_nothing() {
+    // Exit code 0 means that no seed has violated a property. Every 20th seed is played twice, to check determinism.
     let output = lab(&["random", "--seeds", "64", "--seed", "0", "--for", "5s"]);
     let text = String::from_utf8_lossy(&output.stdout);
     assert_eq!(output.status.code(), Some(0), "{text}");
@@ -164,9 +170,11 @@ fn random_runs_violate_nothing() {
         "the result is printed once: {text}"
     );
 
+    // That means little unless the runs were eventful. The output counts each kind of fault after "faults", and each
+    // property after "checked". All of these faults must have occurred, and these properties must have been checked.
     let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
     let (_, counts) = words.split_once(" faults ").unwrap();
-    let (faults, recoveries) = counts.split_once(" checked ").unwrap();
+    let (faults, properties) = counts.split_once(" checked ").unwrap();
     for fault in [
         "clock_jump",
         "clock_rate",
@@ -184,13 +192,14 @@ fn random_runs_violate_nothing() {
     ] {
         assert!(count(faults, &format!("{fault} ")) > 0, "{fault}: {faults}");
     }
-    for recovery in [
+    // These are only the last words of each property, which its count follows.
+    for property in [
         "does not disrupt the leader ",
         "link cannot depose the leader ",
         "nothing cannot depose the leader ",
         "stalled disk is replaced ",
     ] {
-        assert!(count(recoveries, recovery) > 0, "{recovery}: {recoveries}");
+        assert!(count(properties, property) > 0, "{property}: {properties}");
     }
 }
 
@@ -207,8 +216,11 @@ fn errors_suggest_the_correct_name() {
     }
 }
 
+/// `wording` compares each line of the output, and so the table, with this test's file in `tests/wording`. The added
+/// line `END` reveals an output that stops early.
 #[test]
 fn compare_prints_two_runs_in_one_table() {
+    // One scenario with two settings.
     let dir_of_both = dir("compared");
     let arguments = [
         "compare",
@@ -224,6 +236,7 @@ fn compare_prints_two_runs_in_one_table() {
     all_output(&output).lines().chain(["END"]).for_each(wording);
     std::fs::remove_dir_all(&dir_of_both).unwrap();
 
+    // Two scenarios. The page shows the verdicts of both runs, and links to them.
     let dir_of_both = dir("compared-two");
     let output = lab(&[
         "compare",
@@ -234,16 +247,11 @@ fn compare_prints_two_runs_in_one_table() {
     ]);
     all_output(&output).lines().chain(["END"]).for_each(wording);
     let page = dir_of_both.join("index.html");
-    assert_eq!(
-        std::fs::read_to_string(&page)
-            .unwrap()
-            .matches(">VERIFIED</b>")
-            .count(),
-        2
-    );
+    assert_eq!(verified_runs(&page), 2);
     assert_eq!(links(&page), ["a/index.html", "b/index.html"]);
     std::fs::remove_dir_all(&dir_of_both).unwrap();
 
+    // Two runs that would be the same are a usage error.
     for same in [
         &["compare", "rejoin"][..],
         &["compare", "rejoin", "--servers", "3", "--vs", "servers=3"],

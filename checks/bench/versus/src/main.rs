@@ -112,17 +112,17 @@ fn fsync_latency(dir: &Path) -> std::io::Result<String> {
     ))
 }
 
+/// Puts load on a system that is already running, and prints its throughput and latencies as one line of JSON.
 async fn drive(flags: &Flags) -> anyhow::Result<()> {
+    let write_percent = 100_u32.saturating_sub(flags.read_percent);
     let plan = Plan {
         clients: 0..flags.clients as u64,
         keys: flags.keys,
         key_prefix: "k",
-        reads: (
-            flags.read_percent,
-            100_u32.saturating_sub(flags.read_percent),
-        ),
+        reads: (flags.read_percent, write_percent),
         mix: Mix::Puts,
         value_bytes: flags.value_bytes,
+        // Without a rate, each client sends its next request as soon as it has the last response.
         rate: None,
         seed: flags.seed,
     };

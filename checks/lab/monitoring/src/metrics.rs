@@ -122,36 +122,27 @@ struct Family<'a> {
     values: String,
 }
 
-/// Combines the pages of several servers into one. Every value gets a label `instance`, as Prometheus itself adds it.
+/// Combines the `/metrics` pages of several servers, given by server name, into one. Every value gets a label
+/// `instance`, as Prometheus itself adds it: `up 1` on the page of n1 becomes `up{instance="n1"} 1`.
 pub fn together(pages: &BTreeMap<String, String>) -> String {
     // The format requires the values of a metric family to stand together, below one copy of the family's comments. So
     // the pages are regrouped by family instead of being concatenated.
     let mut families: Vec<Family<'_>> = Vec::new();
     for (server, page) in pages {
+        // Position in `families` of the family that the latest comment on this page has named.
         let mut current = 0;
         for line in page.lines().filter(|line| !["# EOF", ""].contains(line)) {
             // A comment such as `# TYPE name gauge` starts a family. Any other line is a value of the current family.
             let comment = line.strip_prefix("# ");
-            let Some(name) = comment.and_then(|comment| comment.split(' ').nth(1)) else {
-                if let Some(family) = families.get_mut(current) {
-                    family.values.extend([&labelled(line, server), "\n"]);
+            if let Some(name) = comment.and_then(|comment| comment.split(' ').nth(1)) {
+                current = find_or_add(&mut families, name);
+                // Every server repeats the same comments, so keep each only once.
+                let comments = &mut families[current].comments;
+                if !comments.lines().any(|comment| comment == line) {
+                    comments.extend([line, "\n"]);
                 }
-                continue;
-            };
-
-            // Make the named family the current one. Every server repeats the same comments, so keep each only once.
-            let known = families.iter().position(|family| family.name == name);
-            current = known.unwrap_or(families.len());
-            if known.is_none() {
-                families.push(Family {
-                    name,
-                    comments: String::new(),
-                    values: String::new(),
-                });
-            }
-            let comments = &mut families[current].comments;
-            if !comments.lines().any(|comment| comment == line) {
-                comments.extend([line, "\n"]);
+            } else if let Some(family) = families.get_mut(current) {
+                family.values.extend([&labelled(line, server), "\n"]);
             }
         }
     }
@@ -161,6 +152,19 @@ pub fn together(pages: &BTreeMap<String, String>) -> String {
         combined.extend([family.comments, family.values]);
     }
     combined + "# EOF\n"
+}
+
+/// Returns the position of the family with this name. If there is none yet, appends an empty one.
+fn find_or_add<'a>(families: &mut Vec<Family<'a>>, name: &'a str) -> usize {
+    if let Some(position) = families.iter().position(|family| family.name == name) {
+        return position;
+    }
+    families.push(Family {
+        name,
+        comments: String::new(),
+        values: String::new(),
+    });
+    families.len() - 1
 }
 
 /// Adds the label `instance` to a line.

@@ -75,7 +75,7 @@ impl Sample {
         }
     }
 
-    /// Creates a sample from a server's answers to `/status` and `/metrics`. The page may be empty.
+    /// Creates a sample from a server's answers to `/status` and `/metrics`. The latter, `page`, may be empty.
     pub fn of(at_us: u64, status: StatusDocument, page: &str) -> Sample {
         // Our servers put a prefix before the names that Prometheus' library for Go gives to the figures of a process.
         let first_of = |names: &[&str]| {

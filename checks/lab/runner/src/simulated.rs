@@ -164,7 +164,7 @@ pub fn cluster(setup: Setup, listener: Listener, limits: Limits) -> Result<Clust
     let (defect, flags) = spec::without(&setup.flags)?;
     let settings = spec::settings(&flags)?;
 
-    // The inputs of the servers are recorded only if the setup asks for it.
+    // The recorder collects the servers' inputs for a later replay. It stays empty unless the setup asks for that.
     let recorder = Recorder::default();
     let active_recorder = setup.is_recorded.then(|| recorder.clone());
     let inputs = Box::new(Inputs(active_recorder));
@@ -172,7 +172,8 @@ pub fn cluster(setup: Setup, listener: Listener, limits: Limits) -> Result<Clust
     let simulation = Simulation::new(setup.seed, settings.spec, settings.durations, inputs);
     let mut simulation = host_bugs::weaken(simulation, defect);
 
-    // Founding ids add entries that no client has asked for, so only runs with `--buggify` use them.
+    // A founding id is a random number that the first leader puts into the log, to tell its cluster from all others.
+    // That adds entries that no client has asked for, so only runs with `--buggify`, which injects rare events, use it.
     let has_rare_events = settings.durations.buggify.until > Time(0);
     if has_rare_events {
         simulation = simulation.with_founding_ids();

@@ -102,6 +102,7 @@ impl Narrator {
                 let members = Members::initial((1..=setup.initial_voters).map(ServerId));
                 ("all", self.configuration("all", members)?)
             }
+            // Step 0 is `up`, for which the line of `Start` stands.
             Fact::Step(step) if *step > 0 => ("", format!("» {}", self.commands.get(*step)?)),
             Fact::Checked(checked) => ("", checked.to_string()),
 
@@ -114,7 +115,7 @@ impl Narrator {
             }
             Fact::Event(line) => (line.event.server.as_str(), self.event(&line.event)?),
 
-            // A load gets no line for each second. Its seconds are collected, and summed up a few at a time.
+            // A load reports its figures every second. `untold` collects them, so that one line sums up several.
             Fact::Load(_) => {
                 self.untold_since_us = entry.at_us;
                 return None;

@@ -12,6 +12,8 @@ fn speed(row: &Measurement) -> Interval {
 fn measurements_with_equal_parameters_are_pooled() {
     let mut measured = Measured::default();
     assert!(measured.table(100).is_empty());
+
+    // Add four samples. Only the first and the last have the same name and number of clients, so they share a row.
     for (name, clients, operations_per_second) in [
         ("log", 8, 90.0),
         ("index", 8, 200.0),
@@ -25,14 +27,13 @@ fn measurements_with_equal_parameters_are_pooled() {
                 ..Load::default()
             },
         };
-        measured.add(
-            measure,
-            Sample {
-                operations_per_second,
-                read_p50_ms: -0.0001,
-                ..Sample::default()
-            },
-        );
+        let sample = Sample {
+            operations_per_second,
+            // The table must round this to 0, and not to -0.
+            read_p50_ms: -0.0001,
+            ..Sample::default()
+        };
+        measured.add(measure, sample);
     }
 
     let rows = measured
@@ -44,18 +45,17 @@ fn measurements_with_equal_parameters_are_pooled() {
         [("log", 8, 2), ("index", 8, 1), ("log", 1, 1)]
     );
 
-    // The standard deviation is √200, and the confidence interval 12.706 · √200 / √2.
+    // The table has two lines of headings and the three rows. The first row pools 90 and 110: their mean is 100, their
+    // standard deviation √200, and half of the confidence interval 12.706 · √200 / √2 = 127 (Student's t at 95 %).
     let table = measured.table(usize::MAX);
     assert!(
         table.len() == 5 && table[2].contains("100 ± 127") && !table[3].contains("-0"),
         "{table:#?}"
     );
-    assert!(
-        measured
-            .table(80)
-            .iter()
-            .all(|line| line.chars().count() <= 80)
-    );
+
+    // The table also fits a narrow terminal.
+    let narrow = measured.table(80);
+    assert!(narrow.iter().all(|line| line.chars().count() <= 80));
 }
 
 #[test]
@@ -81,8 +81,12 @@ fn a_confidence_interval_follows_students_t_distribution() {
 #[test]
 #[ignore = "slow"]
 fn read_modes_cost_what_theory_predicts() {
+    // The scenario measures three read modes under five loads, ten times each. Measured operations stay out of the
+    // history, which has only the scenario's first write and last read.
     let record = crate::run(crate::built_in("reads")).record;
     assert_eq!((record.measured.rows.len(), record.history.len()), (15, 2));
+
+    // Every row has ten plausible samples. Their speeds vary, so the confidence interval has a width.
     for row in &record.measured.rows {
         assert!(
             row.samples.len() == 10 && speed(row).half > Some(0.0),
@@ -95,10 +99,13 @@ fn read_modes_cost_what_theory_predicts() {
             );
             assert_eq!(sample.failed, 0, "{row:?}");
             // With writes in the mix, the rounds of reads cannot be counted separately.
-            assert_eq!(sample.costs.is_some(), row.load.reads.1 == 0, "{row:?}");
+            let (_read_share, write_share) = row.load.reads;
+            assert_eq!(sample.costs.is_some(), write_share == 0, "{row:?}");
         }
     }
 
+    // In theory, a read through the log costs a round of messages and an fsync, ReadIndex only a round, and a lease
+    // nothing. Several clients can share these costs, but a single client pays them in full for each read.
     for clients in [1, 8] {
         let log = mean_costs(&record.measured, "log", clients);
         let index = mean_costs(&record.measured, "index", clients);

@@ -33,35 +33,36 @@ fn log() -> [DiskWrite; 3] {
     [entry(1, 1, "a"), entry(2, 2, "new"), state(2, 2)]
 }
 
-/// Judges a run in which n1 and n2 wrote this. Only one sample shows n2 as the leader.
+/// Judges a made-up run of two servers. `writes` are the disk writes of n1, and then those of n2.
+///
+/// The rest of the run is always the same. It lasts 3 s. After 1 s, n2 is elected in term 2, and after 1.5 s, n1
+/// reports that it has truncated its log from index 2.
 fn report(writes: &[&[DiskWrite]]) -> Report {
     let mut scene = Scene::new(2, 3);
     scene.elect(1000, 2, 2, &[1]);
-    scene.event(
-        1500,
-        1,
-        2,
-        EventKind::Truncated {
-            count: None,
-            from: Some(2),
-        },
-    );
+    let truncation = EventKind::Truncated {
+        count: None,
+        from: Some(2),
+    };
+    scene.event(1500, 1, 2, truncation);
     let mut record = scene.ended();
 
+    // Only one sample shows n2 as the leader. Each term adds one entry, which is committed and applied, so the term of
+    // a sample also serves as each of its indexes.
     let samples = [
         (0, "n1", Role::Follower, 1),
         (0, "n2", Role::Follower, 1),
         (2000, "n2", Role::Leader, 2),
     ];
-    record.monitoring.samples = Vec::from(samples.map(|(at_ms, server, role, number)| Sample {
-        last: Some(number),
-        applied: Some(number),
+    record.monitoring.samples = Vec::from(samples.map(|(at_ms, server, role, term)| Sample {
+        last: Some(term),
+        applied: Some(term),
         voters: Some(record.server_names()),
         peers: Some(vec![PeerSample {
             server: "n1".into(),
             lag: 0,
         }]),
-        ..sample(at_ms, server, role, number, number)
+        ..sample(at_ms, server, role, term, term)
     }));
 
     let logs = record

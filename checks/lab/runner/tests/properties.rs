@@ -21,6 +21,8 @@ fn run_with_faults(seed: u64) -> Run {
     simulate(setup).unwrap()
 }
 
+/// Runs a scenario with crashes, lossy links, snapshots and a membership change, which gives every property an occasion
+/// to be checked. `share` selects the seeds that this part of the long test runs.
 fn correct_servers_pass_and_every_property_is_checked(share: Share) {
     for seed in share.of(1..=12) {
         let run = run_with_faults(seed);
@@ -32,6 +34,7 @@ fn correct_servers_pass_and_every_property_is_checked(share: Share) {
             verdict.summary()
         );
 
+        // The verdict does not show how often each property was checked, so replay the journals for a full report.
         let options = replay::options(&run.record);
         let Journals::Inputs(inputs) = &run.journals else {
             panic!("seed {seed}: the run has no journals")
@@ -43,6 +46,7 @@ fn correct_servers_pass_and_every_property_is_checked(share: Share) {
             "seed {seed}: {:#?}",
             report.findings
         );
+        // `When::Never` marks the properties that no replay can check, such as those of liveness.
         for checked in &report.properties {
             assert!(
                 checked.holds() == Some(true) || matches!(checked.when, When::Never(_)),
@@ -51,6 +55,7 @@ fn correct_servers_pass_and_every_property_is_checked(share: Share) {
             );
         }
 
+        // The run must have been eventful, or passing it would prove little. Each start of a server is an incarnation.
         let totals = report.totals;
         assert!(
             totals.servers == 4 && totals.incarnations > 8 && totals.steps > 3000,

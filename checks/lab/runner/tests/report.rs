@@ -335,14 +335,13 @@ fn the_page_of_half_an_hour_is_small() {
     assert!(page(&report.stream()).len() < BYTES_MAX);
 }
 
+/// The events that a report gives to its web page have fields for these three things, so that the page need not parse
+/// them out of a text.
 #[test]
 fn a_page_gets_kinds_of_entries_sections_and_violating_servers_as_values() {
-    let events = |name| {
-        crate::judge(&crate::run(crate::built_in(name)))
-            .stream()
-            .events
-    };
+    let events = |scenario| judge(&run(built_in(scenario))).stream().events;
 
+    // Each log entry in the servers' states has its kind.
     let replication = events("replication");
     let entries = replication
         .iter()
@@ -359,14 +358,16 @@ fn a_page_gets_kinds_of_entries_sections_and_violating_servers_as_values() {
         assert!(kinds.contains(&kind), "{kind:?}");
     }
 
+    // An election names the section of the Raft paper that explains it.
     let election = replication
         .iter()
         .find(|event| event.mark == Some(Mark::Election))
         .unwrap();
     assert_eq!(Vec::from_iter(&election.sections), ["§5.2"]);
 
-    // A stale read is the fault of the replaced leader alone.
-    for (name, property, blamed) in [
+    // A violation names the servers that are involved, none of them twice. The stale read in `lease` is the fault of
+    // the replaced leader alone, while each violation in `bypassed` is a conflict between two servers.
+    for (name, property, server_count) in [
         ("lease", "linearizability", 1),
         ("bypassed", "Leader Completeness", 2),
         ("bypassed", "State Machine Safety", 2),
@@ -377,7 +378,7 @@ fn a_page_gets_kinds_of_entries_sections_and_violating_servers_as_values() {
             .unwrap()
             .servers;
         assert!(
-            servers.len() == blamed && servers.get(1) != servers.first(),
+            servers.len() == server_count && servers.get(1) != servers.first(),
             "{name}: {servers:?}"
         );
     }

@@ -155,18 +155,21 @@ fn an_unexplained_restart_is_an_error() {
 
 #[test]
 fn only_an_injected_fault_explains_the_failure_of_a_server() {
-    // Changes at 6.1 s, 6.2 s and so on, and whether the last one is explained. `end`, `no-start` and `no-stop` are n3's.
+    // Each case appends changes to a run whose faults are over by 6 s. The last change is a failure of n3: its process
+    // ends by itself (`end`), does not start (`no-start`), or does not stop in order (`no-stop`). The check of the
+    // processes must pass exactly if a fault at n3 that is still in force can cause that kind of failure.
     for (lines, is_explained) in [
         ("end", false),
         ("fail-write n3, end", true),
         ("fail-write n2, end", false),
         ("fail-write n3, heal, end", false),
         ("fail-write n3, start n3, end", false),
+        // A failed write ends only one process.
         ("fail-write n3, end, end", false),
         ("stop n3, no-start", false),
         ("stop n3, rot-disk n3, no-start", true),
         ("stop n3, rot-disk n2, no-start", false),
-        // The samples show that n3 has run since.
+        // `voter` is a harmless change that only lets time pass. The samples then show that n3 has run with the damage.
         ("rot-disk n3, voter, voter, end", false),
         ("no-stop", false),
         ("stall-disk n3, no-stop", true),

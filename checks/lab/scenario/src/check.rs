@@ -149,21 +149,9 @@ impl Roster {
     /// Updates the roster for the servers that a command adds or removes. Fails if the command names a server that does
     /// not exist, or adds one whose name was used before.
     fn follow(&mut self, command: &Command) -> Result<(), String> {
+        // `propose add` is a fault, which may also stand after `try`. `add` and `propose-add` are matched below.
         if let Some(Fault::Propose(Proposal::Add(server))) = command.fault() {
             return self.add_new(*server);
-        }
-        // `edit-cluster` may name unknown servers. Adding them without a membership change is the very fault that it
-        // injects.
-        if let Command::Fault(Fault::EditCluster {
-            server,
-            initial_voters,
-        }) = command
-        {
-            self.add(*server);
-            for voter in initial_voters {
-                self.add(*voter);
-            }
-            return Ok(());
         }
 
         match command {
@@ -172,7 +160,7 @@ impl Roster {
                     self.add(ServerId(number));
                 }
             }
-            // A proposal may name a removed server, to show that the leader refuses it.
+            // `propose-add` may name a removed server, to show that the leader refuses it.
             Command::Member(Member::ProposeAdd { server, .. }) if self.has_left(*server) => {}
             Command::Member(Member::Add(server) | Member::ProposeAdd { server, .. }) => {
                 self.add_new(*server)?;
@@ -186,6 +174,17 @@ impl Roster {
             Command::Member(Member::Remove(Target::Server(server))) => {
                 self.require_present(*server)?;
                 self.present.remove(server);
+            }
+            // `edit-cluster` may name unknown servers. Adding them without a membership change is the very fault that
+            // it injects.
+            Command::Fault(Fault::EditCluster {
+                server,
+                initial_voters,
+            }) => {
+                self.add(*server);
+                for voter in initial_voters {
+                    self.add(*voter);
+                }
             }
             // Any other command leaves the roster as it is, and may name only servers that are present.
             _ => {

@@ -559,7 +559,6 @@ impl fmt::Display for Command {
                 .flat_map(|flag| [" ", flag])
                 .collect::<String>()
         };
-        let named = |name: &str, default: &str| option("as", (name != default).then_some(name));
 
         match self {
             Command::Up { servers, flags } => write!(f, "up {servers}{}", spaced(flags)),
@@ -579,11 +578,9 @@ impl fmt::Display for Command {
             Command::Member(Member::Grow(voters)) => write!(f, "grow {voters}"),
             Command::Member(Member::MoveLeader(server)) => write!(f, "move-leader {server}"),
             Command::Member(Member::ProposeAdd { server, name }) => {
-                write!(
-                    f,
-                    "propose-add {server}{}",
-                    named(name, &server.to_string())
-                )
+                // The name of the request is left out if it is the default: the name of the server.
+                let alias = option("as", (*name != server.to_string()).then_some(name));
+                write!(f, "propose-add {server}{alias}")
             }
             Command::Operate(operate) => operate.fmt(f),
             Command::Expect(expect) => expect.fmt(f),

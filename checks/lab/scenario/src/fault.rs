@@ -706,13 +706,8 @@ impl fmt::Display for Fault {
                 to,
                 is_one_way,
             } => {
-                write!(
-                    f,
-                    "partition {} | {}{}",
-                    list(from),
-                    list(to),
-                    one_way(*is_one_way)
-                )
+                let direction = one_way(*is_one_way);
+                write!(f, "partition {} | {}{direction}", list(from), list(to))
             }
             Fault::Isolate(server) => write!(f, "isolate {server}"),
             Fault::Link {
@@ -724,11 +719,8 @@ impl fmt::Display for Fault {
                 let shares = share("drop", fault.drop) + &share("duplicate", fault.duplicate);
                 let times = time("delay", fault.delay_ms) + &time("jitter", fault.jitter_ms);
                 let mtu = option("mtu", fault.mtu);
-                write!(
-                    f,
-                    "link {from} {to}{shares}{times}{mtu}{}",
-                    one_way(*is_one_way)
-                )
+                let direction = one_way(*is_one_way);
+                write!(f, "link {from} {to}{shares}{times}{mtu}{direction}")
             }
             Fault::Disk {
                 server,

@@ -95,18 +95,20 @@ impl Part {
 }
 
 impl Plan {
-    /// Draws a plan for the simulator, with random settings and latencies.
+    /// Draws a plan for the simulator: the servers' settings, random faults for `duration`, and an ending. In the
+    /// ending, the repaired cluster must withstand one more fault (the [`Check`]), and sometimes the loss of a server's
+    /// data.
     pub fn simulated(seed: u64, duration: Duration) -> Plan {
         let mut random = Random::new(seed);
-        // In some runs the servers end up under a load that needs half of each link and each disk.
+        // A large run ends under a load of large values, which needs half the bandwidth of each link and each disk.
         let is_large = seed.is_multiple_of(LARGE_EVERY);
         let settings = Settings::draw(&mut random, is_large, duration);
         let servers = settings.servers.into();
 
-        // Draw what the cluster must withstand at the end. Only few settings guarantee `OneLink`, so it would rarely be
-        // checked if it were not preferred where they do.
-        let checks = Check::guaranteed(&settings);
-        let prefers_one_link = checks.contains(&Check::OneLink) && random.one_in(2);
+        // Draw the check from those that a correct cluster with these settings must pass. `OneLink` needs five servers,
+        // pre-vote and check-quorum, so it would rarely be drawn if it were not preferred where it is possible.
+        let possible = Check::guaranteed(&settings);
+        let prefers_one_link = possible.contains(&Check::OneLink) && random.one_in(2);
         let check = if is_large {
             // Successive large runs take the large checks in turn.
             let turn = seed / LARGE_EVERY % Check::LARGE.len() as u64;
@@ -114,7 +116,7 @@ impl Plan {
         } else if prefers_one_link {
             Check::OneLink
         } else {
-            random.choose(&checks)
+            random.choose(&possible)
         };
         let loses_data = !is_large && random.one_in(3);
         let loss = loses_data.then(|| random.choose(&LOSSES));
@@ -122,6 +124,7 @@ impl Plan {
         // Vary the pause between faults, so that some runs have few faults and others many.
         let pause_ms = random.between(100, 3000);
         let requests = requests::draw(&mut random, duration, servers, &settings.load);
+        // If the servers read by lease, the faults keep the clocks within the drift that the lease allows for.
         let lease_drift = settings.reads_by_lease().then_some(settings.drift_percent);
         let generator = Faults::new(random, servers, lease_drift);
         let mut faults = generator.draw(duration, pause_ms, Repairs::Sometimes);
@@ -198,8 +201,10 @@ impl Plan {
         properties
     }
 
-    /// Returns the lines of the scenario in parts: first the start with the random faults and requests, then the
-    /// ending.
+    /// Returns the lines of the scenario: first the start with the random faults and requests, then the ending.
+    ///
+    /// The lines are cut into parts, each labelled with the property that is violated if one of its lines fails. Most
+    /// parts only expect the cluster to work, which is the property "liveness".
     fn parts(&self) -> Vec<Part> {
         let Plan {
             seed,
@@ -221,7 +226,8 @@ impl Plan {
                 .collect(),
         };
 
-        // Write the faults in order of time, with the waits and single requests between them.
+        // Write the faults in order of time. `advance_to` writes the waits and single requests between them. `known`
+        // has the servers that a line may name, and grows when a fault adds one.
         let mut known = self.initial_servers();
         let mut parts = Vec::new();
         let mut previous = None;
@@ -236,6 +242,7 @@ impl Plan {
             // A repair is `heal` followed by `start all`. Check the recovery right after each repair, because the next
             // fault could cause an election, which often frees a stuck follower and so hides the bug.
             if previous == Some(&Fault::Heal) && *fault == Fault::Start(None) {
+                // End the current part here, so that the check of the recovery can have a property of its own.
                 parts.push(Part::liveness(mem::take(&mut script.text)));
                 parts.push(if self.is_simulated {
                     // The clients pause, because more entries could also free the follower, by way of a snapshot.
@@ -279,6 +286,7 @@ impl Plan {
             Fault::Propose(Proposal::Demote(server)) => {
                 format!("demote {server}\n{RECOVERS}promote {server}\n")
             }
+            // The two arms above undo their own membership changes. A server with lost data would never return.
             Fault::Propose(
                 Proposal::Promote(_) | Proposal::Remove(_) | Proposal::ForceRemove(_),
             )
@@ -337,17 +345,11 @@ impl Script<'_> {
     }
 
     fn wait_until(&mut self, time: Duration) {
-        self.text += &wait(time.saturating_sub(self.now));
+        if time > self.now {
+            let wait = Command::Wait(time.saturating_sub(self.now));
+            self.text.extend([wait.to_string().as_str(), "\n"]);
+        }
         self.now = time;
-    }
-}
-
-/// Returns the line that waits for this long, or nothing for no time at all.
-fn wait(time: Duration) -> String {
-    if time.is_zero() {
-        String::new()
-    } else {
-        format!("wait {}\n", Time(time))
     }
 }
 

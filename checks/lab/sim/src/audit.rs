@@ -109,8 +109,8 @@ impl Auditor {
         })
     }
 
-    /// Makes the next comparison a whole one.
-    pub fn skip_nothing(&mut self) {
+    /// Makes the audit of the next output compare everything, including the whole store and the whole log.
+    pub fn request_whole_comparison(&mut self) {
         self.steps_to_skip = 0;
     }
 
@@ -196,7 +196,7 @@ impl Auditor {
             // The leader's snapshot has arrived completely. The core has installed it only if the start of the log has
             // moved.
             SnapshotInput::Finished(Input::Stored(Stored::Whole(snapshot)), Some(store)) => {
-                self.skip_nothing();
+                self.request_whole_comparison();
                 machine::check_loaded(&snapshot, &store)?;
                 if replica.raft().log().base() != old_base {
                     self.machine.receive(*store);
@@ -214,8 +214,9 @@ impl Auditor {
                     self.machine.end_snapshot();
                 }
             }
+            // A snapshot from the leader does not match its checksum.
             SnapshotInput::Damaged(_) => self.counted.chunks_ignored += 1,
-            // Damage counts only if it is in the present snapshot.
+            // One of the server's own snapshot files is damaged. That counts only if it holds the present snapshot.
             SnapshotInput::Rotten(last) => self.damage_reports += u64::from(last == old_base),
         }
         Ok(())
@@ -327,13 +328,14 @@ impl Auditor {
             snapshots_damaged,
             chunks_ignored,
             truncated,
-            // The second state machine checks these.
+            // The auditor's own state machine, `self.machine`, checks these.
             applied: _,
             snapshots_installed: _,
         } = replica.counters();
         let counted = &self.counted;
         let core = self.core.notes();
 
+        // A client waits for a write, a read, or the round of replication that precedes a membership change.
         let waiting = replica.proposals() + replica.reads() + replica.rounds();
         equal("waiting clients", self.requests.len(), waiting)?;
         equal(

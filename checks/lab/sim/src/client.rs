@@ -436,9 +436,9 @@ impl Client {
             }
         };
 
-        // An attempt normally times out early, so that another server can be tried. Configuration changes and transfers
-        // are slow, so their attempts may use the whole timeout of the request. The same holds if the client is fixed
-        // to one server and `servers` lists no second one.
+        // An attempt normally times out early, so that the client can try another server, or a scenario can see that
+        // the one it has named is silent. Two kinds of attempt may use the whole timeout of the request: a change of
+        // members or leader, which is slow, and one that is addressed to the only server of a cluster.
         let is_slow = in_progress.request.reconfigures();
         let is_fixed_to_sole_server = self.options.only.is_some() && servers.len() == 1;
         let deadline = self.retry.deadline();

@@ -22,7 +22,7 @@ pub struct Contacts {
     /// Rising values of the leaders' commitIndex that the store may lack, each with the time at which it first arrived.
     unapplied: VecDeque<(Index, Time)>,
     /// Time of the last `AppendEntries` at which the store had every entry that was known to be committed.
-    complete_at: Option<Time>,
+    caught_up_at: Option<Time>,
 }
 
 impl Contacts {
@@ -51,21 +51,25 @@ impl Contacts {
         }
         self.heard.insert(from, (message.term, now));
 
-        // For the check of readiness, note when each higher commitIndex first arrives, and forget the values that the
-        // store has reached.
         if let Body::AppendEntries { commit, .. } = message.body {
-            if self.unapplied.back().is_none_or(|(last, _)| *last < commit) {
-                self.unapplied.push_back((commit, now));
-            }
+            self.note_leader_commit(commit, replica.store().applied().index, now);
+        }
+    }
 
-            let applied = replica.store().applied().index;
-            let done = self
-                .unapplied
-                .partition_point(|(index, _)| *index <= applied);
-            self.unapplied.drain(..done);
-            if self.unapplied.is_empty() {
-                self.complete_at = Some(now);
-            }
+    /// Notes the commitIndex in a leader's message. `applied` is the last index that the store has applied.
+    /// The check of readiness needs to know since when the store has lacked committed entries.
+    fn note_leader_commit(&mut self, commit: Index, applied: Index, now: Time) {
+        if self.unapplied.back().is_none_or(|(last, _)| *last < commit) {
+            self.unapplied.push_back((commit, now));
+        }
+
+        // Forget the values that the store has reached.
+        let reached = self
+            .unapplied
+            .partition_point(|(index, _)| *index <= applied);
+        self.unapplied.drain(..reached);
+        if self.unapplied.is_empty() {
+            self.caught_up_at = Some(now);
         }
     }
 
@@ -101,7 +105,8 @@ impl Contacts {
         })
     }
 
-    /// Checks the readiness that `replica` has `claimed` at the time `now`.
+    /// Checks the readiness that `replica` has `claimed` at the time `now`. A server is *ready* if it has a working
+    /// leader, and its store keeps up with the committed entries.
     ///
     /// # Errors
     ///
@@ -124,20 +129,23 @@ impl Contacts {
             .iter()
             .find(|(index, _)| *index > applied.index);
 
-        // These two are not opposites. A server that is neither stale nor current may call itself ready or behind.
-        let is_stale =
+        // A server is clearly behind if it has lacked a committed entry for an election timeout, and clearly caught up
+        // if it had all of them within that time. A server that is neither may call itself ready or behind.
+        let is_clearly_behind =
             !raft.is_leader() && oldest_missing.is_some_and(|(_, since)| !is_recent(*since));
-        let is_current =
-            !lacks_term && (raft.is_leader() || self.complete_at.is_some_and(is_recent));
+        let is_clearly_caught_up =
+            !lacks_term && (raft.is_leader() || self.caught_up_at.is_some_and(is_recent));
 
         // Look for a fact that contradicts the claim.
         let truth = match claimed {
             Ok(()) if raft.is_removed() => "it was removed",
             Ok(()) if !has_leader => "no leader has been known to work for an election timeout",
             Ok(()) if lacks_term => "it has applied no entry of its term",
-            Ok(()) if is_stale => "it lacks entries that were committed an election timeout ago",
+            Ok(()) if is_clearly_behind => {
+                "it lacks entries that were committed an election timeout ago"
+            }
             Err(Unready::NoLeader) if has_leader => "it has a working leader",
-            Err(Unready::Behind) if is_current => "it has applied the committed entries",
+            Err(Unready::Behind) if is_clearly_caught_up => "it has applied the committed entries",
             _ => return Ok(()),
         };
         Err(match claimed {

@@ -154,6 +154,7 @@ impl Host {
             Some(core_steps.observer(observer())),
         )
         .with_limits(settings.limits);
+        // The first leader logs a random id that tells this cluster from all others. Prepare this server's proposal.
         if let Some(candidate) = settings.founding_id {
             replica = replica.with_founding_id(amnesia.new_founding_id(candidate.0));
         }

@@ -285,7 +285,8 @@ impl Incarnation {
         disk: &DiskCondition<'_>,
         rng: &mut ChaCha8Rng,
     ) -> Outgoing {
-        // Now and then, the thread is held up, which acts as a short pause, or the state machine falls behind.
+        // Draw the rare events that delay a server: its thread is held up, which acts as a short pause, or its state
+        // machine falls behind. A paused server does nothing.
         let buggify = disk.physics.buggify;
         if self.paused_until.is_none() {
             let delay = buggify.draw(LATE_TURN, now, rng);
@@ -298,12 +299,13 @@ impl Incarnation {
             return Outgoing::default();
         }
 
-        // Only a follower may have a small log. A leader would rightly refuse all writes whenever its disk is full.
+        // A server may have started with a small limit on the size of its log. Lift the limit once the server leads.
+        // Otherwise it would rightly refuse all writes whenever its disk is too full for a snapshot.
         if self.host.replica.raft().is_leader() {
             self.host.replica.lift_log_limit();
         }
 
-        // A host that reads the clock before it waits works with the time of its previous turn.
+        // A host with this bug reads the clock before it waits for input, so it works with the time of its last turn.
         let previous_reading = mem::replace(&mut self.last_clock_reading, local);
         let believed_time = if self.bugs.has(Flaw::ReadsClockTooEarly) {
             previous_reading
@@ -366,13 +368,9 @@ impl Incarnation {
         while self.takes_input()
             && let Some(input) = self.inbox.pop_front()
         {
-            self.aim_snapshot(&input, now, disk.physics.buggify, rng);
-            if let Input::Job(job) = input {
-                self.run_job(job, now, disk.physics, rng)?;
-            } else if let Some(event) =
-                self.event_for(input, now, local, || disk.write_time(rng))?
-            {
-                self.step(local, event);
+            self.provoke_snapshot_race(&input, now, disk.physics.buggify, rng);
+            if let Some(input) = self.apply_host_bugs(input, now, || disk.write_time(rng))? {
+                self.handle_input(input, now, local, disk.physics, rng)?;
             }
         }
 
@@ -384,20 +382,14 @@ impl Incarnation {
         }
         self.drain_output(now, local, disk, rng)?;
 
-        if is_awake
-            && self
-                .pending_requests
-                .is_any_overdue(&self.host.replica, local)
-        {
-            let id = self.host.replica.raft().id();
-            let message =
-                format!("{id} lets a client wait for longer than its limit, without a reply");
-            self.out.violations.push(Violation::Reply(message));
+        if is_awake {
+            self.check_no_reply_is_overdue(local);
         }
         self.check_snapshot_is_begun();
 
-        // Save what peers have announced of their writes. The simulator gives this save no duration, so a slow or
-        // stalled disk could not delay it. It is therefore put off until the disk is idle and has no faults.
+        // Peers announce their synced writes, so that a peer that later loses data can be recognized. The simulator
+        // gives the saving of these announcements no duration, so a slow or stalled disk could not delay it. It is
+        // therefore put off until the disk is idle and has no faults.
         if self.writing.is_none() && disk.fault == DiskFault::default() {
             self.host.save_if_due(now)?;
         }
@@ -405,7 +397,13 @@ impl Incarnation {
     }
 
     /// Now and then, begins a snapshot just before an input that could disturb it.
-    fn aim_snapshot(&mut self, input: &Input, now: Time, buggify: Buggify, rng: &mut ChaCha8Rng) {
+    fn provoke_snapshot_race(
+        &mut self,
+        input: &Input,
+        now: Time,
+        buggify: Buggify,
+        rng: &mut ChaCha8Rng,
+    ) {
         if let Input::Replica(ReplicaInput::Core(CoreInput::Receive { message, .. })) = input
             && self.compacts
             && moments::is_disturbing(self.host.replica.raft(), message)
@@ -509,6 +507,17 @@ impl Incarnation {
         });
     }
 
+    /// Checks that no client has waited for longer than the replica may let it wait.
+    fn check_no_reply_is_overdue(&mut self, local: Time) {
+        let replica = &self.host.replica;
+        if self.pending_requests.is_any_overdue(replica, local) {
+            let id = replica.raft().id();
+            let message =
+                format!("{id} lets a client wait for longer than its limit, without a reply");
+            self.out.violations.push(Violation::Reply(message));
+        }
+    }
+
     /// Checks that the replica has begun a snapshot if one is due.
     fn check_snapshot_is_begun(&mut self) {
         let replica = &self.host.replica;
@@ -538,70 +547,83 @@ impl Incarnation {
         }
     }
 
-    /// Converts an input into the event that the replica receives, and applies the host's bugs to it. Returns `None` if a
-    /// host bug postpones it, and an error if it proves that this server has lost data. `write_time` draws the duration
-    /// of a disk write, which is how long those bugs last.
-    fn event_for(
+    /// Handles one input from the inbox. Returns an error if the process must end.
+    fn handle_input(
         &mut self,
         input: Input,
         now: Time,
         local: Time,
-        mut write_time: impl FnMut() -> Span,
-    ) -> Result<Option<ReplicaInput>, Amnesia> {
-        let raft = self.host.replica.raft();
-
-        Ok(match input {
-            Input::Amnesia(proof) => {
-                // Save the refusal before the process ends, so that the server also refuses to run after a restart.
-                if !self.bugs.has(Flaw::ForgetsRefusal) {
-                    self.host.save_refusal();
+        physics: &Durations,
+        rng: &mut ChaCha8Rng,
+    ) -> Result<(), EndError> {
+        match input {
+            Input::Replica(event) => {
+                // The copy of the store is kept only while the server is taking a snapshot of it.
+                if ends_own_snapshot(&event) {
+                    self.snapshotted_store = None;
                 }
-                return Err(proof);
+                self.step(local, event);
             }
-            Input::Replica(ReplicaInput::Core(CoreInput::Receive { from, mut message })) => {
-                self.bugs.corrupt_message(raft, &mut message);
-                if self.bugs.postpones(raft, from, &message) {
-                    self.out
-                        .deferred
-                        .push((write_time(), Input::Deferred(from, message)));
+            Input::Deferred(from, message) => self.step(local, receive(from, message)),
+            Input::Request(client, attempt, ask) => {
+                let replica = &self.host.replica;
+                let operation = operation_name(&ask, replica.raft());
+                self.out.operations.push(operation);
+
+                // Note the server's state before the replica sees the request, so that the reply can be checked later.
+                let id = self
+                    .pending_requests
+                    .open(client, attempt, ask.clone(), replica, local);
+                self.step(local, ReplicaInput::Request(id, ask));
+            }
+            Input::Job(job) => self.run_job(job, now, physics, rng)?,
+            // This server has lost data, so the process ends. Save the refusal to run, so that it outlasts a restart.
+            Input::Amnesia(proof) => {
+                self.host.save_refusal();
+                return Err(proof.into());
+            }
+        }
+        Ok(())
+    }
+
+    /// Lets the host's deliberate bugs act on an input before it is handled. Without bugs, returns the input unchanged.
+    ///
+    /// Returns `None` if a bug postpones the input, and an error if a bug ends the process early. `write_time` draws
+    /// the duration of a disk write, which is how long a postponement or a [`TornWindow`] lasts.
+    fn apply_host_bugs(
+        &mut self,
+        mut input: Input,
+        now: Time,
+        mut write_time: impl FnMut() -> Span,
+    ) -> Result<Option<Input>, Amnesia> {
+        let raft = self.host.replica.raft();
+        match input {
+            Input::Replica(ReplicaInput::Core(CoreInput::Receive {
+                from,
+                ref mut message,
+            })) => {
+                self.bugs.corrupt_message(raft, message);
+                if self.bugs.postpones(raft, from, message) {
+                    let postponed = Input::Deferred(from, message.clone());
+                    self.out.deferred.push((write_time(), postponed));
                     return Ok(None);
                 }
                 // With this bug, a crash between the two writes loses entries. Note which ones, and until when.
                 if self.bugs.has(Flaw::ReplacesEntriesInTwoWrites) {
-                    self.torn_window = replaced_after(raft, &message).map(|kept| TornWindow {
+                    self.torn_window = replaced_after(raft, message).map(|kept| TornWindow {
                         until: now.after(write_time()),
                         kept,
                     });
                 }
-                Some(receive(from, message))
             }
-            Input::Replica(event) => {
-                if ends_own_snapshot(&event) {
-                    self.snapshotted_store = None;
-                }
-                Some(event)
-            }
-            // The caller runs jobs itself.
-            Input::Job(_) => None,
-            // A message that a host bug has postponed above comes back.
-            Input::Deferred(from, mut message) => {
-                self.bugs.skip_check(raft, &mut message);
-                Some(receive(from, message))
-            }
-            Input::Request(client, attempt, mut ask) => {
-                self.bugs.corrupt_request(&mut ask);
-                self.out.operations.push(operation_name(&ask, raft));
-                // Note the server's state before the replica sees the request, so that the reply can be checked later.
-                let id = self.pending_requests.open(
-                    client,
-                    attempt,
-                    ask.clone(),
-                    &self.host.replica,
-                    local,
-                );
-                Some(ReplicaInput::Request(id, ask))
-            }
-        })
+            // A message that was postponed above comes back. The host acts on it without checking it again.
+            Input::Deferred(_, ref mut message) => self.bugs.skip_check(raft, message),
+            Input::Request(_, _, ref mut ask) => self.bugs.corrupt_request(ask),
+            // The process ends before `handle_input` can save the refusal to run.
+            Input::Amnesia(proof) if self.bugs.has(Flaw::ForgetsRefusal) => return Err(proof),
+            _ => {}
+        }
+        Ok(Some(input))
     }
 
     /// Passes an event to the core, and then the messages that a host bug injects.
@@ -702,23 +724,23 @@ impl Incarnation {
         }
 
         // Choose the rare events that can hit this kind of job. The last chunk of a snapshot also loads the store.
-        let is_load = matches!(job, Job::Receive(_, Some(_)));
-        let (slow, no_room) = match received_bytes {
-            Some(_) if is_load => (SLOW_LOAD, NO_ROOM_FOR_CHUNK),
-            Some(_) => (SLOW_CHUNK, NO_ROOM_FOR_CHUNK),
-            None => (SLOW_SNAPSHOT, NO_ROOM_FOR_SNAPSHOT),
+        let (slow_step, full_disk) = match job {
+            Job::Receive(_, Some(_)) => (SLOW_LOAD, NO_ROOM_FOR_CHUNK),
+            Job::Receive(_, None) => (SLOW_CHUNK, NO_ROOM_FOR_CHUNK),
+            _ => (SLOW_SNAPSHOT, NO_ROOM_FOR_SNAPSHOT),
         };
 
         // Now and then, the disk is full for just this step.
         let buggify = physics.buggify;
         self.host
             .disk()
-            .set_full(buggify.happens(no_room, now, rng));
+            .set_full(buggify.happens(full_disk, now, rng));
         let result = self.host.snapshots.step(job);
         self.host.disk().set_full(false);
 
         // A step that ends with nothing or with a message is complete here. Any other leaves an input for later.
         let (mut took, input) = match result? {
+            // Such a job may have removed files. Now and then, test that the server could recover from a power cut now.
             ControlFlow::Break(Done::Nothing) => {
                 if buggify.happens(TEST_CUT_IN_REMOVAL, now, rng) {
                     self.host.test_power_cut(|| coin_flip(rng));
@@ -736,9 +758,9 @@ impl Incarnation {
                 self.check_job_result(&input);
                 (Span(0), Input::Replica(ReplicaInput::Snapshot(input)))
             }
-            ControlFlow::Continue(rest) => (time_before(&rest, physics, rng), Input::Job(rest)),
+            ControlFlow::Continue(rest) => (step_duration(&rest, physics, rng), Input::Job(rest)),
         };
-        if let Some(delay) = buggify.draw(slow, now, rng) {
+        if let Some(delay) = buggify.draw(slow_step, now, rng) {
             took.0 += delay.0;
         }
 
@@ -928,7 +950,7 @@ fn receive(from: ServerId, message: Message) -> ReplicaInput {
 
 /// Draws the duration of the step that a job has just taken, given the `rest` of the job. If only the publication is
 /// left, that step has written the snapshot, and takes longer by the time for its bytes.
-fn time_before(rest: &Job, physics: &Durations, rng: &mut ChaCha8Rng) -> Span {
+fn step_duration(rest: &Job, physics: &Durations, rng: &mut ChaCha8Rng) -> Span {
     let written_bytes = match rest {
         Job::Publish(_, summary) => summary.length,
         _ => 0,

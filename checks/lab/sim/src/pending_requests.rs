@@ -61,13 +61,13 @@ struct Arrival {
     /// True if the server has a reason to refuse this request as busy.
     is_busy: bool,
     /// True if the request is a transfer to a voter.
-    names_voter: bool,
+    is_transfer_to_voter: bool,
     /// Number of snapshots that the state machine had been restored from.
     snapshots_installed: u64,
     /// The only possible reply, if the request just reads the server's own store.
-    local_reply: Option<Reply>,
+    stale_read_reply: Option<Reply>,
     /// The only possible reply, if the server has no space for the request.
-    refusal: Option<Reply>,
+    no_space_reply: Option<Reply>,
 }
 
 /// What a server knows about an entry that it has appended.
@@ -127,7 +127,7 @@ impl PendingRequests {
 
         // Leave out changes that wait for a round: the entry that they append at once is only a probe. Their own entry
         // comes later, and `note_change` notes that.
-        if is_proposal && pending.awaited_standing().is_none() && last != pending.arrival.last {
+        if is_proposal && !pending.waits_for_round() && last != pending.arrival.last {
             pending.entry = Some((last, Fate::of(last, raft)));
         }
     }
@@ -166,7 +166,7 @@ impl PendingRequests {
         } = raft.role()
         {
             for pending in self.open.values_mut() {
-                if pending.awaited_standing().is_some() {
+                if pending.waits_for_round() {
                     pending.successors.insert(*to);
                 }
             }
@@ -197,7 +197,7 @@ impl PendingRequests {
             return false;
         };
         let mut deadline = oldest.arrival.at.after(replica.limits().wait);
-        if oldest.awaited_standing().is_some() {
+        if oldest.waits_for_round() {
             deadline = deadline.after(replica.timing().election());
         }
         deadline <= now
@@ -218,7 +218,7 @@ impl Arrival {
             Role::Leader { transfer, .. } => *transfer,
             _ => None,
         };
-        let local_reply = match request {
+        let stale_read_reply = match request {
             Request::GetStale(key) => Some(Reply::Value(replica.store().get(&key.0))),
             _ => None,
         };
@@ -231,10 +231,10 @@ impl Arrival {
             leader: replica.evidence().leader(now),
             successor,
             is_busy: is_busy(request, replica),
-            names_voter: matches!(request, Request::Transfer(to) if raft.membership().voters().contains(*to)),
+            is_transfer_to_voter: matches!(request, Request::Transfer(to) if raft.membership().voters().contains(*to)),
             snapshots_installed: replica.counters().snapshots_installed,
-            local_reply,
-            refusal: space::refusal(request, replica),
+            stale_read_reply,
+            no_space_reply: space::refusal(request, replica),
         }
     }
 }
@@ -316,10 +316,10 @@ impl PendingRequest {
     fn check_reply(&self, reply: &Reply, replica: &Replica, now: Time) -> Possible {
         // In three cases, the state on arrival allows only one reply: a stale read, a lack of space, and a command or a
         // read at a busy server.
-        if let Some(expected) = &self.arrival.local_reply {
+        if let Some(expected) = &self.arrival.stale_read_reply {
             return require(reply == expected, "its store held something else");
         }
-        if let Some(expected) = &self.arrival.refusal {
+        if let Some(expected) = &self.arrival.no_space_reply {
             let why = match expected {
                 Reply::OverQuota(Exceeded::Log) => "its log was at its limit",
                 Reply::OverQuota(_) => "the value did not fit into its store",
@@ -360,9 +360,10 @@ impl PendingRequest {
             }
             // Every other reply tells the client that its request had no effect.
             refusal => {
-                let has_entry = self.entry.is_some() && !self.is_entry_shared;
+                // If several requests have waited for the same change, the entry may be that of another one.
+                let may_lack_entry = self.entry.is_none() || self.is_entry_shared;
                 require(
-                    !has_entry,
+                    may_lack_entry,
                     "it has appended the entry, which may take effect",
                 )?;
                 self.check_refusal(refusal, replica)
@@ -372,68 +373,30 @@ impl PendingRequest {
 
     /// Checks a reply that says that the request has not appended an entry.
     fn check_refusal(&self, reply: &Reply, replica: &Replica) -> Possible {
-        let Arrival {
-            is_leader,
-            leader,
-            successor,
-            is_busy,
-            names_voter,
-            term,
-            ..
-        } = self.arrival;
-        let raft = replica.raft();
-
-        // Reads and most changes wait at the leader, whose state may change before it answers them.
-        let has_round = self.awaited_standing().is_some();
-        let may_wait = has_round || matches!(self.request, Request::Get(_));
-
+        let arrival = &self.arrival;
         match (reply, &self.request) {
-            (Reply::Busy, _) if has_round => Ok(()),
-            (Reply::Busy, _) => require(is_busy, "it was below its limit of waiting requests"),
-            (Reply::NotLeader(named), _) if !is_leader => {
-                require(*named == leader, "it knew another leader")
-            }
-            // The request reached a leader, which may have stepped down since, or may name the target of its transfer.
-            (Reply::NotLeader(named), _) if may_wait => {
-                let has_stepped_down = !raft.is_leader() || raft.term() > term;
-                let names_successor = successor.is_some() && *named == successor;
-                require(
-                    has_stepped_down || names_successor,
-                    "it still is the leader",
-                )
-            }
-            (Reply::NotLeader(_), _) => Err("it was the leader"),
-            // Only a leader can give any of the remaining replies.
-            _ if !is_leader => Err("it was not the leader"),
-            (Reply::Transferring(to), Request::Transfer(wanted)) => {
-                require(to == wanted, "the client asked for another server")?;
-                require(
-                    names_voter || *to == raft.id(),
-                    "that server is not a voter",
-                )
-            }
-            // The transfer may have begun during the round.
-            (Reply::Transferring(to), _) if has_round && successor.is_none() => require(
-                self.successors.contains(to),
-                "no such transfer was in progress",
+            // A promotion, demotion or removal first waits for a round of replication, so the server may have become
+            // busy after the request arrived.
+            (Reply::Busy, _) if self.waits_for_round() => Ok(()),
+            (Reply::Busy, _) => require(
+                arrival.is_busy,
+                "it was below its limit of waiting requests",
             ),
+            (Reply::NotLeader(named), _) => self.check_not_leader(*named, replica.raft()),
+
+            // Only a leader can give any of the remaining replies.
+            _ if !arrival.is_leader => Err("it was not the leader"),
+            (Reply::Transferring(to), _) => self.check_transferring(*to, replica.raft()),
             (Reply::Silent(server), Request::Change(Change::Promote(learner))) => {
                 require(server == learner, "the client named another server")
             }
-            (
-                Reply::Transferring(to),
-                Request::Execute(_)
-                | Request::Change(_)
-                | Request::ForceRemoval(_)
-                | Request::Add(..),
-            ) => require(successor == Some(*to), "no such transfer was in progress"),
             (Reply::NoMajority(silent), Request::Change(Change::Demote(_) | Change::Remove(_))) => {
                 require(!silent.is_empty(), "it names no voter that was silent")
             }
             // `check_reply` has already handled the requests for which there was no space.
             (Reply::OverQuota(_), _) => Err("it had enough space"),
             (Reply::NoPeer(server), Request::Transfer(wanted)) => require(
-                server == wanted && !names_voter,
+                server == wanted && !arrival.is_transfer_to_voter,
                 "the client named a voter, or another server",
             ),
             (
@@ -448,8 +411,45 @@ impl PendingRequest {
                 Reply::Refused(_),
                 Request::Change(_) | Request::ForceRemoval(_) | Request::Add(..),
             ) => Ok(()),
-            _ => Err("that is no reply to this kind of request"),
+            _ => Err(OTHER_REQUEST),
         }
+    }
+
+    /// Checks the reply that the server is not the leader, and that the client should ask `named` instead.
+    fn check_not_leader(&self, named: Option<ServerId>, raft: &Raft) -> Possible {
+        let arrival = &self.arrival;
+        if !arrival.is_leader {
+            return require(named == arrival.leader, "it knew another leader");
+        }
+
+        // The request reached a leader. Only if it had to wait there can the leader have stepped down before the reply,
+        // or send the client to the target of its leadership transfer.
+        let may_wait = self.waits_for_round() || matches!(self.request, Request::Get(_));
+        require(may_wait, "it was the leader")?;
+        let has_stepped_down = !raft.is_leader() || raft.term() > arrival.term;
+        let names_successor = named.is_some() && named == arrival.successor;
+        require(
+            has_stepped_down || names_successor,
+            "it still is the leader",
+        )
+    }
+
+    /// Checks a leader's reply that it is transferring its leadership to the server `to`.
+    fn check_transferring(&self, to: ServerId, raft: &Raft) -> Possible {
+        let is_in_progress = match self.request {
+            Request::Get(_) | Request::GetStale(_) => return Err(OTHER_REQUEST),
+            Request::Transfer(wanted) => {
+                require(to == wanted, "the client asked for another server")?;
+                let is_valid_target = self.arrival.is_transfer_to_voter || to == raft.id();
+                return require(is_valid_target, "that server is not a voter");
+            }
+            // The transfer may have begun while the request waited.
+            _ if self.waits_for_round() && self.arrival.successor.is_none() => {
+                self.successors.contains(&to)
+            }
+            _ => self.arrival.successor == Some(to),
+        };
+        require(is_in_progress, "no such transfer was in progress")
     }
 
     /// Checks a reply which says that the entry `id` was applied with the outcome `applied`. That must be the request's
@@ -481,6 +481,12 @@ impl PendingRequest {
         }
     }
 
+    /// Returns whether the request is for a promotion, a demotion or a removal. Before such a change, the leader runs a
+    /// *round* of replication, to test that the servers on which the change relies keep up.
+    fn waits_for_round(&self) -> bool {
+        self.awaited_standing().is_some()
+    }
+
     /// Returns the server and its new standing, if this request is for a change that waits for a round.
     fn awaited_standing(&self) -> Option<(ServerId, Standing)> {
         match self.request {
@@ -495,6 +501,9 @@ impl PendingRequest {
         self.arrival.at.after(replica.limits().wait) <= now
     }
 }
+
+/// Objection to a reply that does not fit the kind of request.
+const OTHER_REQUEST: &str = "that is no reply to this kind of request";
 
 /// Objection to an outcome that does not fit the kind of request.
 const OTHER_OUTCOME: &str = "that is the outcome of another kind of entry";

@@ -553,6 +553,7 @@ impl Simulation {
                     .push(until, Scheduled::BackoffEnds { client, attempt });
             }
             ClientAction::Done(answered) => {
+                // The fingerprint is a hash of the whole run, which shows whether two runs are the same.
                 (answered.client, answered.at).hash(&mut self.fingerprint);
                 return Some(answered);
             }
@@ -627,6 +628,7 @@ impl Simulation {
 
     /// Carries out the output of a server's turn.
     fn carry_out(&mut self, id: ServerId, out: Outgoing) {
+        // Add to the totals of the run: requests handled, violations, rare situations reached, and data sent.
         for operation in out.operations {
             *self.operations.entry(operation).or_default() += 1;
         }

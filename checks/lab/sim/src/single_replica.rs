@@ -219,17 +219,20 @@ impl SingleReplica {
         self.step(ReplicaInput::Core(input));
     }
 
-    /// Fills a chunk with the bytes of its snapshot, and passes it to the replica.
+    /// Fills a chunk with the bytes of its snapshot, and passes it to the replica. There is no real leader, so the
+    /// snapshot is built from the entries that the replica has seen, and from made-up ones where those are missing.
     fn receive_chunk(&mut self, arriving: ArrivingChunk) {
         let mut chunk = arriving.header;
         let last = chunk.last;
+
+        // Skip a snapshot that no leader could have.
         if self.contradicts_commits(last) {
             return;
         }
 
         // Build the snapshot that a leader would have at `last`, and cut the chunk out of its bytes.
-        let path = self.path_to(last);
-        let bytes = self.store_of(&path).snapshot();
+        let covered_entries = self.path_to(last);
+        let bytes = self.store_of(&covered_entries).snapshot();
 
         let rest = bytes
             .iter()
@@ -260,7 +263,7 @@ impl SingleReplica {
             .incoming()
             .is_some_and(|incoming| incoming.last == last)
         {
-            self.entries.add(LogId::ZERO, &path);
+            self.entries.add(LogId::ZERO, &covered_entries);
         }
     }
 
@@ -367,7 +370,7 @@ impl SingleReplica {
     /// Audits the replica, checks its replies, and queues its jobs. Its messages go nowhere.
     fn take_output(&mut self, applied_max: usize) {
         if let Some(auditor) = &mut self.host.auditor {
-            auditor.skip_nothing();
+            auditor.request_whole_comparison();
         }
         let output = self.host.output(applied_max);
 

@@ -47,13 +47,15 @@ struct Side {
     report: Report,
 }
 
-/// Runs two scenarios, and prints a table that compares the runs.
+/// Makes two runs with the same seed, and prints a table that compares them. The runs differ in their scenario, or in
+/// their variant (the servers' settings and the disabled rule), or in both.
 pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
-    let first = &args.scenario;
-    let second = args.other.as_ref().unwrap_or(first);
+    let first_scenario = &args.scenario;
+    let second_scenario = args.other.as_ref().unwrap_or(first_scenario);
+    let is_same_scenario = second_scenario == first_scenario;
     let seed = common.seed.unwrap_or(1);
     let second_variant = args.second_variant()?;
-    if second == first && args.variant == second_variant {
+    if is_same_scenario && args.variant == second_variant {
         return Err(Failure::usage(
             "the two runs would be the same: give a second scenario or different settings, as in \
              `raftlab compare rejoin --set pre-vote=off --vs pre-vote=on`",
@@ -61,21 +63,21 @@ pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result
     }
 
     // Prepare both runs first, so that a mistake in the arguments is reported before a directory is created.
-    let first_run = args.variant.named(first, Some(seed))?;
-    let second_run = second_variant.named(second, Some(seed))?;
+    let first_run = args.variant.named(first_scenario, Some(seed))?;
+    let second_run = second_variant.named(second_scenario, Some(seed))?;
     let dir = start::directory(common, "compare")?;
 
     let interrupted = supervise::interrupted();
-    let run = |start: Start, variant: &Variant, name: &str| {
-        let report = start.run_in(&dir.join(name))?;
+    let run = |start: Start, variant: &Variant, subdir: &str| {
+        let report = start.run_in(&dir.join(subdir))?;
         if interrupted.load(Ordering::Relaxed) {
             return Err(Failure {
                 exit: exit::INCOMPLETE,
                 message: "interrupted: there is nothing to compare".into(),
             });
         }
-        start.trim(&dir.join(name), &report);
-        let is_same_scenario = second == first;
+        // To save disk space, delete the long recordings of a large run that is verified.
+        start.trim(&dir.join(subdir), &report);
         Ok(Side::new(report, variant, is_same_scenario))
     };
     let a = run(first_run, &args.variant, "a")?;
@@ -92,7 +94,7 @@ pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result
 
     let title = match args.other {
         Some(_) => format!("{} and {}", a.label, b.label),
-        None => format!("{first}: {} or {}", a.label, b.label),
+        None => format!("{first_scenario}: {} or {}", a.label, b.label),
     };
     let in_figures = Part {
         title: "In figures".into(),

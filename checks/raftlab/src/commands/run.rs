@@ -152,6 +152,7 @@ fn run_one_of_all(
     } else {
         match start.run_in(&dir) {
             Ok(report) => {
+                // To save disk space, delete the long recordings of a large run that is verified.
                 start.trim(&dir, &report);
                 (report.verdict.verdict, report.verdict.summary())
             }
@@ -159,6 +160,7 @@ fn run_one_of_all(
         }
     };
 
+    // A violation that the scenario expects passes too, but its line names the verdict, as that of a failure does.
     let mark = if verdict.exit() == exit::OK {
         '✔'
     } else {

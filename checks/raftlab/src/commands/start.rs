@@ -156,6 +156,8 @@ impl Start {
 
     /// Describes the extensions of the paper's Raft that are enabled at the start of the run. With these extensions,
     /// servers behave differently from what the paper alone predicts.
+    ///
+    /// For example: "Figure 2, extended by a no-op in each term, pre-vote". Figure 2 is the paper's summary of Raft.
     fn extensions(&self) -> Result<String, Failure> {
         if matches!(self.on, BackendKind::Etcd | BackendKind::Hashicorp) {
             return Ok(format!(
@@ -171,13 +173,12 @@ impl Start {
             "--disregard-votes",
             "--read-mode",
         ];
-        let flags = flags::pairs(&self.setup.flags)
+        let feature_flags: Vec<_> = flags::pairs(&self.setup.flags)
             .into_iter()
-            .filter(|(flag, _)| relevant.contains(flag));
-        let flags: Vec<_> = flags
+            .filter(|(flag, _)| relevant.contains(flag))
             .map(|(flag, value)| format!("{flag}={value}"))
             .collect();
-        let features = spec::settings(&flags)?.spec.features;
+        let features = spec::settings(&feature_flags)?.spec.features;
 
         let extensions = [
             ("a no-op in each term", true),
@@ -194,16 +195,18 @@ impl Start {
             .collect();
         let extended = format!("Figure 2, extended by {}", enabled.join(", "));
 
-        let flags = &self.setup.flags;
-        Ok(match flags::last_value(flags, spec::WITHOUT) {
+        // `--without` disables one of Raft's rules, to show what breaks.
+        let disabled_rule = flags::last_value(&self.setup.flags, spec::WITHOUT);
+        Ok(match disabled_rule {
             Some(rule) => format!("{extended}, but WITHOUT the rule {rule}"),
             None => extended,
         })
     }
 
-    /// Carries out the run, and prints its transcript and its verdict. Returns the exit code.
+    /// Carries out the run, and prints its transcript, which has a line for each thing that happens, and its verdict.
+    /// Returns the exit code.
     pub(crate) fn run(self, common: &Common, console: &Console) -> Result<u8, Failure> {
-        // `check` would fail for an unsupported scenario too, but here that case is printed as a verdict.
+        // An unsupported scenario gets a verdict. Test for it first, because `self.check()` would return an error.
         if let Some(why) = self.why_unsupported() {
             return Ok(print_verdict(Verdict::Incomplete, &why, console));
         }
@@ -211,7 +214,9 @@ impl Start {
 
         let scenario = self.setup.scenario.as_ref();
         let dir = directory(common, scenario.map_or("run", |scenario| &scenario.name))?;
-        let print = printer(common);
+
+        // `--quiet` hides the details, and JSON output moves them to stderr. The result goes to `console` instead.
+        let print_detail = printer(common);
         let marks = "» line of the scenario · ✔ as expected · ✗ fault · + other change";
         let about = wrap_paragraphs(scenario.map_or("", |scenario| &scenario.about), 0);
         let heading = format!(
@@ -219,9 +224,11 @@ impl Start {
             dir.display(),
             self.extensions()?
         );
-        print(fit(&heading).trim_start());
+        print_detail(fit(&heading).trim_start());
 
-        let report = self.carry_out(&dir, transcript_printer(print), supervise::playing())?;
+        let report =
+            self.carry_out(&dir, transcript_printer(print_detail), supervise::playing())?;
+        // To save disk space, delete the long recordings of a large run that is verified.
         self.trim(&dir, &report);
 
         if common.write_out == WriteOut::Json {
@@ -229,16 +236,17 @@ impl Start {
             return Ok(report.verdict.verdict.exit());
         }
 
-        // After the transcript, print the measurements, the checks that did not pass, and then the verdict.
+        // After the transcript, print the results of the clients' load, the other measurements, the checks that did
+        // not pass, and then the verdict.
         for line in report.load(text_width()) {
-            print(&line);
+            print_detail(&line);
         }
         for line in report.record.measured.table(text_width()) {
-            print(&line);
+            print_detail(&line);
         }
         for check in &report.verdict.checks {
             if !check.is_good() {
-                print(&fit(&format!("  {check}")));
+                print_detail(&fit(&format!("  {check}")));
             }
         }
         console.print(&format!("report  {}\n", dir.join(PAGE).display()));

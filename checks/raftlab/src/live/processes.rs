@@ -118,10 +118,10 @@ pub struct ManagedServer {
     /// Directory of the log, if it was moved.
     wal_dir: Option<PathBuf>,
     /// Servers that are named in its flag `--initial-cluster`.
-    knows: Vec<ServerId>,
+    initial_cluster: Vec<ServerId>,
     is_initial_voter: bool,
     /// True if the fault `edit-cluster` gave this server wrong initial voters.
-    is_edited: bool,
+    has_edited_voters: bool,
     /// Latest process, running or ended. `None` before the first start.
     incarnation: Option<Arc<Incarnation>>,
     /// Lock that is held while a sample is taken, so that samples stay in order.
@@ -378,7 +378,7 @@ impl<S: System> Lifecycle for Processes<S> {
         // The servers of other systems listen behind a proxy, which injects the faults of their links.
         let listens = if self.is_foreign() { take()? } else { peer };
 
-        let (knows, is_initial_voter) = match join {
+        let (initial_cluster, is_initial_voter) = match join {
             JoinMode::InitialVoters(voters) => (voters, true),
             JoinMode::Joining => {
                 let mut others = self.run.servers();
@@ -393,9 +393,9 @@ impl<S: System> Lifecycle for Processes<S> {
             http,
             data_dir,
             wal_dir: None,
-            knows,
+            initial_cluster,
             is_initial_voter,
-            is_edited: false,
+            has_edited_voters: false,
             incarnation: None,
             sampling: Arc::default(),
         };
@@ -409,14 +409,14 @@ impl<S: System> Lifecycle for Processes<S> {
 
     fn set_initial_voters(&self, server: ServerId, voters: Vec<ServerId>) {
         self.update(server, |server| {
-            server.is_edited = true;
+            server.has_edited_voters = true;
             if self.is_foreign() {
                 // Other systems read their initial voters only if they have no data, so use a new, empty directory.
                 server.data_dir.push("edited");
                 server.wal_dir = None;
             }
             server.is_initial_voter = true;
-            server.knows = voters;
+            server.initial_cluster = voters;
         });
     }
 

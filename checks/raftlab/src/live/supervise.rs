@@ -86,7 +86,8 @@ pub fn run(
             .map_err(|error| Failure::at(&control_file, &error))?;
         let file = RecordFile::create(dir)?;
 
-        // A person can also take over without a command, by killing a server.
+        // The script of `raftlab demo` (its story) stops when a person takes over. A person who kills a server from
+        // outside sends no command, so watch the record for that case.
         let is_taken_over = watch::Sender::new(false);
         let announcer = is_taken_over.clone();
         let listener = Box::new(move |entry: &Entry| {
@@ -97,7 +98,8 @@ pub fn run(
         });
         let cluster = Arc::new(launcher.launch(dir, setup, saving(&file, listener))?);
 
-        // Regular pulses let the recording notice when this process stalls, because a timeout proves nothing then.
+        // A pulse tells the recording that this process is running. A gap between two pulses reveals a stall, during
+        // which a timeout proves nothing.
         cluster.run.pulse();
         tokio::spawn(keep_pulse(Arc::clone(&cluster.run)));
 
@@ -153,6 +155,7 @@ async fn operate(
     let work = async {
         let began_us = cluster.run.now();
         let started = cluster.bootstrap().await;
+        // If this process stalled during the start, a failure proves nothing, and only makes the run incomplete.
         started.map_err(|failure| cluster.run.doubted(began_us, failure))?;
         drive(context).await;
         Ok::<_, Failure>(())
@@ -175,11 +178,12 @@ async fn operate(
         std::process::exit(INTERRUPTED);
     });
 
-    // If no limit has cut the run short, a person has. In both cases, an unfinished scenario makes the run incomplete.
+    // If no limit has cut the run short, a person has. `take_over` records that, if a demo's script was playing.
     let limit = cluster.run.record().limit.clone();
     if finished.is_none() && limit.is_none() {
         cluster.run.take_over();
     }
+    // Whatever has cut the run short, an unfinished scenario makes the run incomplete.
     if finished.is_none() && has_scenario {
         let message = limit.unwrap_or_else(|| "the scenario was interrupted".into());
         cluster.run.add(Fact::Stopped(Failure {
@@ -187,6 +191,8 @@ async fn operate(
             message,
         }));
     }
+    // A person can end the run right after an election. Let monitoring see the new leader, or the run would seem to end
+    // in an outage.
     if !has_scenario {
         await_recent_evidence(&cluster.run).await;
     }

@@ -54,43 +54,21 @@ pub fn check_with(seed: u64, apply: fn(&mut Store, &Entry) -> Applied) -> Result
     })
 }
 
-/// Applies the log of a seed to a store and to the model. Compares their responses after every entry, and their states
-/// from time to time.
+/// Applies the random log of a seed to a store and to the model, and compares their responses after every entry. From
+/// time to time, also compares their states, and replaces the store with one that is restored from its snapshot.
 fn play(seed: u64, apply: fn(&mut Store, &Entry) -> Applied) -> Result<(), Mismatch> {
     let mut load = Load::new(seed);
     let mut store = Store::new(load.sessions_max, Peers::default());
     let mut model = Model::new(load.sessions_max.get());
+    // Clones share memory with the store, so keep one to check that later entries do not change it.
     let mut older_store = store.clone();
     let mut older_model = model.clone();
 
     while let Some(contents) = load.next(&model) {
-        let entry = Entry {
-            id: next_id(model.applied),
-            payload: contents.payload(),
-        };
-        let index = entry.id.index;
+        apply_to_both(&mut store, &mut model, &contents, apply)?;
 
-        // Ask whether the request is a retry before applying the entry, which would change the answer.
-        if let EntryContents::Command(Command::Execute {
-            request: Some(request),
-            ..
-        }) = contents
-        {
-            let question = || format!("whether entry {index}, {contents}, is a retry");
-            compare(
-                "wrong state",
-                &store.has_executed(request),
-                &model.has_executed(request),
-                question,
-            )?;
-        }
-        let response = apply(&mut store, &entry);
-        let expected = model.apply(entry.id, &contents);
-        compare("wrong response", &response, &expected, || {
-            format!("entry {index}, {contents}")
-        })?;
-
-        // During a pause, the log has only no-ops. The model needs just the last one, to advance its index.
+        // Now and then the clients pause, so that their sessions grow old during a long series of no-ops. The model
+        // needs just the last no-op, to advance its index.
         if let Some(length) = load.pause() {
             for _ in 0..length {
                 let noop = Entry {
@@ -104,7 +82,6 @@ fn play(seed: u64, apply: fn(&mut Store, &Entry) -> Applied) -> Result<(), Misma
 
         if load.one_in(ENTRIES_PER_SNAPSHOT) {
             compare_state("wrong state", &store, &model, &load)?;
-            // A clone shares memory with the store, but must not change with it.
             compare_state(
                 "a clone of the store has changed",
                 &older_store,
@@ -112,8 +89,8 @@ fn play(seed: u64, apply: fn(&mut Store, &Entry) -> Applied) -> Result<(), Misma
                 &load,
             )?;
 
-            // Continue with a store that is restored from a snapshot. It shares the memory of equal values with
-            // `similar`, so try both an empty store and an earlier state of this one.
+            // Continue with a store that is restored from a snapshot. Restoring reuses the memory of equal values in a
+            // `similar` store, which must not affect the result. So try both an empty store and the older clone.
             let similar = if load.one_in(3) {
                 &Store::default()
             } else {
@@ -131,6 +108,40 @@ fn play(seed: u64, apply: fn(&mut Store, &Entry) -> Applied) -> Result<(), Misma
     compare_state("wrong state", &store, &model, &load)?;
     round_trip(&store, &older_store, &model, &load)?;
     Ok(())
+}
+
+/// Applies the next entry to the store and to the model, and compares their responses.
+fn apply_to_both(
+    store: &mut Store,
+    model: &mut Model,
+    contents: &EntryContents,
+    apply: fn(&mut Store, &Entry) -> Applied,
+) -> Result<(), Mismatch> {
+    let entry = Entry {
+        id: next_id(model.applied),
+        payload: contents.payload(),
+    };
+    let index = entry.id.index;
+
+    // Ask whether the request is a retry before applying the entry, which would change the answer.
+    if let EntryContents::Command(Command::Execute {
+        request: Some(request),
+        ..
+    }) = *contents
+    {
+        let question = || format!("whether entry {index}, {contents}, is a retry");
+        compare(
+            "wrong state",
+            &store.has_executed(request),
+            &model.has_executed(request),
+            question,
+        )?;
+    }
+    let response = apply(store, &entry);
+    let expected = model.apply(entry.id, contents);
+    compare("wrong response", &response, &expected, || {
+        format!("entry {index}, {contents}")
+    })
 }
 
 fn next_id(last: LogId) -> LogId {

@@ -57,7 +57,8 @@ pub struct Trial {
 }
 
 impl Trial {
-    /// Plays a plan, and judges the run. If `is_repeated`, plays it a second time to check that the record is the same.
+    /// Plays a plan, which is a random scenario, in the simulator. Returns the run's first problem, and counts of what
+    /// it has exercised. If `is_repeated`, plays the plan a second time to check that the record is the same.
     pub fn of(plan: &Plan, is_repeated: bool) -> Trial {
         let setup = Setup {
             samples: Samples::None,
@@ -65,8 +66,11 @@ impl Trial {
         };
         let run = match simulate(setup.clone()) {
             Ok(run) => run,
+            // With valid flags, a simulation fails only if no leader is elected at its start.
             Err(failure) => return Trial::failed(violation(LIVENESS, failure.message)),
         };
+        // `requests` counts what the servers have handled, by kind. The clients' operations are in `record.history`.
+        // `moments` lists rare coincidences, such as a truncation while a snapshot is being written.
         let Run {
             record,
             journals,
@@ -82,26 +86,28 @@ impl Trial {
             .iter()
             .filter(|change| change.failure() == Some(ServerFailure::Ended));
         faults.insert("exit".into(), exits.count() as u64);
-        let passed_us = record.end_us;
-        let operations = record.history.len() as u64;
 
         // Each step of the plan tests a property. If the run stopped early, count only the steps that it completed and
         // the step at which it stopped.
-        let mut played = plan.properties();
-        played.truncate(record.steps.len() + usize::from(record.stopped.is_some()));
-        let last_property = played.last().unwrap_or(&LIVENESS);
+        let mut tested = plan.properties();
+        tested.truncate(record.steps.len() + usize::from(record.stopped.is_some()));
+        let last_property = tested.last().unwrap_or(&LIVENESS);
 
         let is_deterministic =
             !is_repeated || simulate(setup).is_ok_and(|again| again.record == record);
+
+        // Check the clients' history. `first_problem` consumes the result and the record, so copy what is needed later.
         let history = replay::history(&record, None);
         let writes = history.writes;
+        let passed_us = record.end_us;
+        let operations = record.history.len() as u64;
         let panic = record.panics.first().cloned();
-        let mut problem = problem(record, &journals, history, last_property);
+        let mut problem = first_problem(record, &journals, history, last_property);
         if let Some(problem) = &mut problem
             && let Some(panic) = panic
             && problem.property == NO_PANIC
         {
-            // The replay repeats a panic of the core, but does not say where it happened.
+            // The judge finds a panic by replaying the server, but only the recorded message says where it happened.
             problem.message = brief(&panic);
         }
 
@@ -121,7 +127,7 @@ impl Trial {
             faults,
             requests,
             moments: moments.iter().map(ToString::to_string).collect(),
-            properties: played.into_iter().collect(),
+            properties: tested.into_iter().collect(),
         }
     }
 
@@ -176,13 +182,15 @@ fn violation(property: &str, message: impl Into<String>) -> Problem {
 /// Judges a run, and returns its first problem. If a line of the scenario has failed, that counts as a violation of
 /// `last_property`, the property that the last played step tests.
 ///
-/// A vacuous check is no problem: in a single run, a random fault may come too late to have an effect.
-fn problem(
+/// A vacuous check, one that had nothing to test, is no problem: in a single run, a random fault may come too late to
+/// have an effect.
+fn first_problem(
     record: Record,
     journals: &Journals,
     history: HistoryReport,
     last_property: &str,
 ) -> Option<Problem> {
+    // A journal has all inputs of one server. Replaying the journals checks Raft's properties after every step.
     let options = Options {
         is_verdict_only: true,
         ..replay::options(&record)
@@ -222,6 +230,7 @@ fn problem(
         message,
     } = checks.find(|result| !result.is_good() && result.verdict != Verdict::Vacuous)?;
 
+    // The first three checks have names that are no properties, so name the property that their failure violates.
     Some(match check {
         Check::Scenario => violation(last_property, message),
         Check::Panics => violation(NO_PANIC, message),

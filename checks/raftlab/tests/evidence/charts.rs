@@ -35,7 +35,7 @@ pub fn of(recording: &str, report: &Report) -> Vec<(String, String)> {
 /// Returns the chart of fsync time, term and throughput during the phases of a run.
 fn disk_chart(report: &Report) -> String {
     let record = &report.record;
-    let of_servers = |value: fn(&Sample) -> Option<f64>| {
+    let line_per_server = |value: fn(&Sample) -> Option<f64>| {
         let mut lines: BTreeMap<String, Line> = BTreeMap::new();
         for sample in &record.monitoring.samples {
             let line = lines.entry(sample.server.clone()).or_default();
@@ -43,8 +43,8 @@ fn disk_chart(report: &Report) -> String {
         }
         lines
     };
-    let fsyncs = of_servers(|sample| Some(float(sample.fsync_slowest_us?) / 1e6));
-    let terms = of_servers(|sample| sample.term.map(float));
+    let fsyncs = line_per_server(|sample| Some(float(sample.fsync_slowest_us?) / 1e6));
+    let terms = line_per_server(|sample| sample.term.map(float));
 
     let phases = &report.analysis.phases;
     let span = Span::new(
@@ -52,7 +52,8 @@ fn disk_chart(report: &Report) -> String {
         phases[phases.len() - 1].span.until_us,
     );
 
-    // The count of a second belongs to the time before its end. The last one, after the phases, is not a whole second.
+    // Each count is recorded at the end of its second, so draw it from one second earlier. Leave out the count after
+    // the phases, which covers less than a second.
     let mut done = Line::default();
     for second in record
         .monitoring

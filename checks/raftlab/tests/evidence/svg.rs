@@ -11,7 +11,7 @@ use raftlab_viewer::escape;
 const COLOURS: [&str; 5] = ["#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00"];
 
 /// Colour of a panel's main line.
-const INK: &str = "#1b1f24";
+const MAIN_COLOUR: &str = "#1b1f24";
 
 const STYLE: &str = "<style>
 svg { font: 12px sans-serif; fill: #57606a; }
@@ -34,6 +34,9 @@ const CHARACTER: f64 = 7.0;
 
 /// Distance between the lines of two servers that have the same value.
 const LINE_DISTANCE: f64 = 2.5;
+
+/// Minimum distance between two horizontal grid lines.
+const GRID_DISTANCE_MIN: f64 = 22.0;
 
 /// A chart. All times are in seconds.
 pub struct Chart {
@@ -93,7 +96,7 @@ impl Panel {
 
     /// Adds a black line.
     pub fn with_main_line(mut self, name: &str, line: Line) -> Panel {
-        self.lines.push((name.into(), INK, line));
+        self.lines.push((name.into(), MAIN_COLOUR, line));
         self
     }
 
@@ -238,12 +241,16 @@ impl Chart {
         svg
     }
 
+    /// Draws a panel whose plot begins at the vertical position `top`: its grid, its lines, and above them its title
+    /// with a legend.
     fn panel(&self, panel: &Panel, top: f64) -> String {
+        // In SVG, y grows downwards: the highest value is at `top`, and zero at the bottom of the plot.
         let highest = panel.highest();
         let y = |value: f64| top + panel.height * (1.0 - value / highest);
 
         let mut svg = String::new();
-        for value in ticks(0.0..highest, panel.height / 22.0, 1.0) {
+        // Draw a grid line at round, whole values, with the value to its left.
+        for value in ticks(0.0..highest, panel.height / GRID_DISTANCE_MIN, 1.0) {
             let _ = writeln!(
                 svg,
                 "<path class='grid' d='M{LEFT} {:.1}H{RIGHT}'/><text text-anchor='end' x='{}' y='{:.0}'>{value}</text>",
@@ -255,12 +262,12 @@ impl Chart {
 
         // Servers mostly agree, so shift their lines a little, to keep all of them visible.
         let middle = float(panel.lines.len() as u64 - 1) / 2.0;
-        let mut key = String::new();
+        let mut legend = String::new();
         for (number, (name, colour, line)) in (0..).zip(&panel.lines) {
             let shift = LINE_DISTANCE * (float(number) - middle);
             let path = self.path(line, |value| y(value) + shift);
-            // Through a dashed main line, the lines of the servers stay visible.
-            let is_dashed = *colour == INK && panel.lines.len() > 1;
+            // The main line is drawn last. Dash it if it could hide the servers' lines.
+            let is_dashed = *colour == MAIN_COLOUR && panel.lines.len() > 1;
             let dashes = if is_dashed { "5 4" } else { "none" };
             let _ = writeln!(
                 svg,
@@ -268,7 +275,7 @@ impl Chart {
             );
             if !name.is_empty() {
                 let _ = write!(
-                    key,
+                    legend,
                     "<tspan fill='{colour}' dx='12'>━ {}</tspan>",
                     escape(name)
                 );
@@ -277,7 +284,7 @@ impl Chart {
 
         let title = format!("<tspan class='title'>{}</tspan>", escape(&panel.title));
         svg + &format!(
-            "<text class='label' x='{LEFT}' y='{:.0}'>{title}{key}</text>\n",
+            "<text class='label' x='{LEFT}' y='{:.0}'>{title}{legend}</text>\n",
             top - 12.0
         )
     }

@@ -74,44 +74,43 @@ fn etcd_starts_while_it_is_cut_off() {
 #[test]
 #[ignore = "needs etcd and strace"]
 fn etcd_ends_when_its_supervisor_is_killed() {
+    // The supervisor is `raftlab run`. Its servers must end with it even if they are traced (for the slow disk of n1)
+    // or paused (n2).
     let home = fresh_dir("etcd-killed");
+    let script = "up 3\nslow-disk n1 10ms\npause n2 60s\nwait 60s\n";
     fs::create_dir_all(&home).expect("a directory");
-    fs::write(
-        home.join("long.scenario"),
-        "up 3\nslow-disk n1 10ms\npause n2 60s\nwait 60s\n",
-    )
-    .expect("a file");
-    let run = lab(
-        &home,
-        &["run", "long.scenario", "--on", "etcd", "--dir", "run"],
-    )
-    .stdout(Stdio::null())
-    .spawn();
-    let mut run = run.expect("raftlab run starts");
+    fs::write(home.join("long.scenario"), script).expect("a file");
+    let arguments = ["run", "long.scenario", "--on", "etcd", "--dir", "run"];
+    let mut supervisor = lab(&home, &arguments)
+        .stdout(Stdio::null())
+        .spawn()
+        .expect("raftlab run starts");
 
-    let pids = || {
+    // Wait until all three servers are running and both faults are recorded.
+    let pids_when_ready = || {
         let output = run_lab(&home, &["-w", "json", "--dir", "run", "status"]);
         let status: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
         let servers = status["status"]["servers"]
             .as_array()
             .cloned()
             .unwrap_or_default();
-        let is_paused = changes(&home.join("run")) == 2;
+        let has_both_faults = changes(&home.join("run")) == 2;
         let pids: Vec<_> = servers
             .iter()
             .filter_map(|server| server["pid"].as_u64()?.try_into().ok())
             .collect();
-        (is_paused && pids.len() == 3).then_some(pids)
+        (has_both_faults && pids.len() == 3).then_some(pids)
     };
 
     assert!(
-        wait_until(Duration::from_secs(30), || pids().is_some()),
+        wait_until(Duration::from_secs(30), || pids_when_ready().is_some()),
         "the cluster does not start"
     );
-    let pids = pids().expect("three servers");
+    let pids = pids_when_ready().expect("three servers");
 
-    run.kill().expect("kill -9");
-    run.wait().expect("raftlab run ends");
+    // SIGKILL leaves the supervisor no chance to stop the servers itself.
+    supervisor.kill().expect("kill -9");
+    supervisor.wait().expect("raftlab run ends");
     assert!(
         wait_until(EXIT_TIMEOUT, || pids.iter().all(|pid| !is_running(*pid))),
         "etcd is still running after its supervisor was killed"

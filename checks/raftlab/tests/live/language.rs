@@ -18,7 +18,25 @@ fn runs_on_processes(scenario: &Scenario) -> bool {
         .is_none()
 }
 
-/// `.ci/all` runs the built-in scenarios on real processes, and the next test runs the other one.
+/// Returns whether a condition has the form that `usage` describes. For example, `first done within 2s` has the form
+/// `NAME done`.
+///
+/// A word of `usage` with a digit or a capital letter is a placeholder for any word. Optional words, from the first `[`
+/// on, are ignored, and so is a plural `s`.
+fn has_form(condition: &str, usage: &str) -> bool {
+    let is_placeholder =
+        |word: &str| word.contains(|c: char| c.is_ascii_digit() || c.is_ascii_uppercase());
+    let mut required = usage.split(' ').take_while(|word| !word.starts_with('['));
+    let mut words = condition.split(' ');
+    required.all(|pattern| {
+        words.next().is_some_and(|word| {
+            is_placeholder(pattern) || pattern.trim_end_matches('s') == word.trim_end_matches('s')
+        })
+    })
+}
+
+/// Each form of the scenario language must occur in a scenario that is run on real processes. `.ci/all` runs the
+/// built-in scenarios there, and `every_verb_works_on_real_processes` runs `every-line.scenario`.
 #[test]
 fn every_verb_and_condition_is_in_a_scenario_for_real_processes() {
     let parse = |text: &str| Scenario::parse("test", text).expect("a valid scenario");
@@ -33,6 +51,7 @@ fn every_verb_and_condition_is_in_a_scenario_for_real_processes() {
         .collect();
     let lines: Vec<_> = steps.iter().map(|step| step.command.to_string()).collect();
 
+    // `syntax` has a usage line for each form. A command or fault is recognized by its verb, which is its first word.
     let [(_, commands), (_, faults), (_, conditions)] = syntax();
     for (usage, _) in commands.into_iter().chain(faults) {
         let is_used = lines
@@ -42,18 +61,10 @@ fn every_verb_and_condition_is_in_a_scenario_for_real_processes() {
     }
 
     for (usage, _) in conditions {
-        let is_value =
-            |word: &str| word.contains(|c: char| c.is_ascii_digit() || c.is_ascii_uppercase());
-        let required = || usage.split(' ').take_while(|word| !word.starts_with('['));
-        let singular = |word: &str| word.trim_end_matches('s').to_string();
         let is_used = lines
             .iter()
             .filter_map(|line| line.strip_prefix("expect "))
-            .any(|line| {
-                required()
-                    .zip(line.split(' '))
-                    .all(|(pattern, word)| is_value(pattern) || singular(pattern) == singular(word))
-            });
+            .any(|condition| has_form(condition, usage));
         assert!(
             is_used,
             "add a line with `expect {usage}` to every-line.scenario"
@@ -112,10 +123,7 @@ fn paste(cluster: &Lab, commands: &str) -> String {
         .args(["-c", &script])
         .env("LAB", env!("CARGO_BIN_EXE_raftlab"))
         .env("no_proxy", "*");
-    let output = shell
-        .current_dir(cluster.dir.parent().expect("a parent directory"))
-        .output()
-        .expect("sh runs");
+    let output = shell.current_dir(cluster.home()).output().expect("sh runs");
     assert!(
         output.status.success(),
         "{commands}\n{}",

@@ -32,15 +32,12 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 #[test]
 fn a_cluster_recovers_from_faults_and_leaves_a_complete_run() {
     let mut cluster = Lab::up("whole");
-    let before = cluster.pids();
-    assert_eq!(before.len(), 3);
-    let home = cluster
-        .dir
-        .parent()
-        .expect("a parent directory")
-        .to_path_buf();
+    let first_pids = cluster.pids();
+    assert_eq!(first_pids.len(), 3);
+
+    // Clients keep sending requests in the background during the faults.
     let load = ["do", "load 4 clients for 5s rate 300"];
-    let mut clients = lab(&home, &load)
+    let mut clients = lab(cluster.home(), &load)
         .stdout(Stdio::piped())
         .spawn()
         .expect("raftlab load starts");
@@ -51,6 +48,8 @@ fn a_cluster_recovers_from_faults_and_leaves_a_complete_run() {
         cluster.run_ok(&["client", "get", "greeting"]).trim(),
         "hello"
     );
+
+    // First fault: kill the leader. The other two elect a new one. An expectation that cannot come true exits with 20.
     let killed = cluster.run_ok(&["kill", "leader"]);
     assert!(
         killed.starts_with("killed n") && killed.ends_with(" (the leader)\n"),
@@ -66,6 +65,8 @@ fn a_cluster_recovers_from_faults_and_leaves_a_complete_run() {
         Some(20)
     );
     assert_eq!(cluster.pids().len(), 2);
+
+    // Restart the server, and inject the other two faults: a partition that outlasts the election timeout, and a pause.
     cluster.run_ok(&["start", "all"]);
     cluster.run_ok(&["isolate", "leader"]);
     std::thread::sleep(Duration::from_millis(600));
@@ -73,11 +74,12 @@ fn a_cluster_recovers_from_faults_and_leaves_a_complete_run() {
     cluster.run_ok(&["pause", "follower", "100ms"]);
     assert!(clients.wait().expect("raftlab load ends").success());
 
-    let pids = cluster.pids();
+    // `down` verifies the run, and ends `raftlab up` and every server that it ever started.
+    let last_pids = cluster.pids();
     let down = cluster.run(&["down"]);
-    let code = cluster.child.wait().expect("raftlab up ends").code();
+    let up_code = cluster.child.wait().expect("raftlab up ends").code();
     assert_eq!(
-        (down.status.code(), code),
+        (down.status.code(), up_code),
         (Some(0), Some(0)),
         "{}\n{}",
         all_output(&down),
@@ -89,7 +91,10 @@ fn a_cluster_recovers_from_faults_and_leaves_a_complete_run() {
         all_output(&down)
     );
     assert!(
-        [before, pids].concat().iter().all(|pid| !is_running(*pid)),
+        [first_pids, last_pids]
+            .concat()
+            .iter()
+            .all(|pid| !is_running(*pid)),
         "a server is still running after `raftlab down`"
     );
     assert!(!cluster.dir.join("control.json").exists());
@@ -101,26 +106,27 @@ fn a_cluster_recovers_from_faults_and_leaves_a_complete_run() {
         );
     }
 
-    let record = directory::load(&cluster.dir).expect("a record");
-    let windows = fault_windows(&record);
+    check_record_of_faults(&directory::load(&cluster.dir).expect("a record"));
+}
+
+/// Checks the record of a run under load in which a server was killed, then one was isolated, and then one was paused.
+fn check_record_of_faults(record: &Record) {
+    // A window is the time during which one fault was in force. The kill hit the server's first process.
+    let windows = fault_windows(record);
     let kinds: Vec<_> = windows.iter().map(|window| window.kind).collect();
     assert_eq!(kinds, [FaultKind::Down, FaultKind::Link, FaultKind::Pause]);
     assert_eq!(windows[0].change.crashed, Some(1));
     assert_eq!(windows[2].span.us(), 100_000);
 
+    // The changes are the three faults, `start` and `heal`. The seed is the one that `Lab::start` passes.
     assert_eq!(record.changes.len(), 5);
     assert_eq!(record.setup.seed, 7);
     assert!(record.history.len() > 100);
     assert!(!record.monitoring.load.is_empty());
-    assert_eq!(
-        record
-            .fired
-            .iter()
-            .flatten()
-            .filter(|count| count.fired > 0)
-            .count(),
-        3
-    );
+
+    // Each of the three faults has taken effect.
+    let counts = record.fired.iter().flatten();
+    assert_eq!(counts.filter(|count| count.fired > 0).count(), 3);
 }
 
 #[test]
@@ -147,8 +153,7 @@ fn servers_end_when_their_supervisor_is_killed() {
 #[test]
 fn a_load_ends_with_a_message_and_a_verdict_before_the_disk_is_full() {
     let mut cluster = Lab::up("limit");
-    let home = cluster.dir.parent().expect("a parent directory");
-    let mut load = lab(home, &["do", "load 2 clients rate 100"]);
+    let mut load = lab(cluster.home(), &["do", "load 2 clients rate 100"]);
     let load = load
         .stdout(Stdio::piped())
         .spawn()
@@ -192,12 +197,15 @@ fn a_large_run_that_passed_keeps_its_report_but_not_its_journals() {
 fn servers_join_and_leave_a_running_cluster() {
     let mut cluster = Lab::up("members");
     cluster.run_ok(&["load", "2", "clients", "for", "500ms"]);
-    let second = all_output(&cluster.run(&["up"]));
+
+    // A second cluster is refused while this one is running.
+    let second_up = all_output(&cluster.run(&["up"]));
     assert!(
-        second.contains("latest: stop it with `raftlab down`"),
-        "{second}"
+        second_up.contains("latest: stop it with `raftlab down`"),
+        "{second_up}"
     );
 
+    // Adding a server starts its process. Adding it again fails, and the error suggests a free name.
     cluster.run_ok(&["add", "n4"]);
     assert_eq!(cluster.pids().len(), 4);
     let again = cluster.run(&["add", "n4"]);
@@ -208,10 +216,12 @@ fn servers_join_and_leave_a_running_cluster() {
         all_output(&again)
     );
 
+    // The new server can lead, and can move its log to another directory.
     cluster.run_ok(&["move-leader", "n4"]);
     cluster.run_ok(&["move-log", "n4"]);
     assert!(cluster.dir.join("n4/log-2").is_dir());
 
+    // Removing a server ends its process, and commands no longer accept its name.
     cluster.run_ok(&["remove", "n1"]);
     assert_eq!(cluster.pids().len(), 3);
     let gone = cluster.run(&["kill", "n1"]);
@@ -221,6 +231,7 @@ fn servers_join_and_leave_a_running_cluster() {
         all_output(&gone)
     );
 
+    // `down` checks the whole run, and exits with 0 if nothing was violated.
     let down = cluster.run(&["down"]);
     assert_eq!(
         down.status.code(),

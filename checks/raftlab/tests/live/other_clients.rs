@@ -50,6 +50,8 @@ fn post(endpoints: &[String], path: &str, body: &str) {
     );
 }
 
+/// A run's history has only the lab's own operations, such as `raftlab get` and those of a load. If another client
+/// writes, these read values that nothing in the history explains. That must not be reported as a violation.
 #[test]
 #[ignore = "slow"]
 fn no_writer_makes_a_correct_cluster_violated() {
@@ -57,48 +59,55 @@ fn no_writer_makes_a_correct_cluster_violated() {
         "writers",
         &[&FAST[..], &["--set", "snapshot-count=100"]].concat(),
     );
-    let all = endpoints(&cluster.dir);
-    let client = |line: &str| {
+    let addresses = endpoints(&cluster.dir);
+    let other_client = |line: &str| {
         cluster.run_ok(&[&["client"], &line.split(' ').collect::<Vec<_>>()[..]].concat())
     };
-    let elsewhere = format!("--endpoints {} put a 1", all.join(","));
+    let put_with_endpoints = format!("--endpoints {} put a 1", addresses.join(","));
 
+    // Write with `raftlab client` in several ways, and let the lab read each result.
     for (line, value) in [
         ("put a 1", "1"),
         ("cas a 2 --expected 1", "2"),
         ("put a 3 --no-session", "3"),
-        (&elsewhere, "1"),
+        (&put_with_endpoints, "1"),
     ] {
-        client(line);
+        other_client(line);
         assert_eq!(cluster.run_ok(&["get", "a"]).trim(), value);
     }
 
-    client("del a");
+    other_client("del a");
     cluster.run_ok(&["get", "a"]);
 
-    let home = cluster.dir.parent().expect("a parent directory");
+    // During a load, overwrite one of its two keys over plain HTTP, always with the same value, and delete the other.
     let load = ["do", "load 4 clients for 2s keys 2 rate 300"];
-    let mut clients = lab(home, &load)
+    let mut load_process = lab(cluster.home(), &load)
         .stdout(Stdio::null())
         .spawn()
         .expect("raftlab load starts");
-    while clients.try_wait().expect("a process").is_none() {
+    while load_process.try_wait().expect("a process").is_none() {
         post(
-            &all,
+            &addresses,
             "/v1/kv",
             r#"{"op":"put","key":"load/0","value":"same"}"#,
         );
-        client("del load/1");
+        other_client("del load/1");
     }
 
+    // After a restart, write a value that the key has had before.
     cluster.run_ok(&["kill", "leader"]);
     cluster.run_ok(&["start", "all"]);
-    post(&all, "/v1/kv", r#"{"op":"put","key":"a","value":"3"}"#);
+    post(
+        &addresses,
+        "/v1/kv",
+        r#"{"op":"put","key":"a","value":"3"}"#,
+    );
     assert_eq!(cluster.run_ok(&["get", "a"]).trim(), "3");
 
+    // `down` succeeds only if its checks pass. The events for the viewer must not show a violation either.
     cluster.run_ok(&["down"]);
-    let page = directory::judge(&cluster.dir).expect("a run").stream();
-    assert!(page.events.iter().all(|event| event.violation.is_none()));
+    let stream = directory::judge(&cluster.dir).expect("a run").stream();
+    assert!(stream.events.iter().all(|event| event.violation.is_none()));
 }
 
 #[test]
@@ -150,8 +159,10 @@ fn a_stale_read_is_found_whoever_wrote_the_newer_value() {
     }
 }
 
-/// Runs a scenario on another system that reads a, b and c after `writes` have made them 2, nothing and 3. Then forges a
-/// stale read of a, and one of b.
+/// Checks that on the system `on`, writes of other clients cause no false violation, and hide no stale read.
+///
+/// The scenario sets a and b to 1. Then `writes`, HTTP requests as a path and a body, must set a to 2, delete b, and
+/// set c to 3, in that order. The scenario waits for c, and reads all three keys.
 fn check_system(on: &str, writes: [(&str, &str); 3]) {
     let home = fresh_dir(&format!("writers-{on}"));
     let script = "up 3\nput a 1 as a\nput b 1 as b\nexpect a done within 30s\nexpect b done within 30s\nwait 2s\n\
@@ -164,6 +175,7 @@ fn check_system(on: &str, writes: [(&str, &str); 3]) {
     let arguments = ["run", "own.scenario", "--on", on, "--dir", "run"];
     let output = std::thread::scope(|scope| {
         scope.spawn(|| {
+            // The scenario's `pause` is only a signal: it is the first change in the record, after a and b are set.
             let is_ready = || changes(&run) > 0;
             assert!(wait_until(PATIENCE, is_ready));
             for (path, body) in writes {
@@ -179,6 +191,7 @@ fn check_system(on: &str, writes: [(&str, &str); 3]) {
         all_output(&output)
     );
 
+    // Forge the read of a, and then that of b, to return the overwritten value 1. Each must be a violation.
     for read in [Outcome::Read(Some("2".into())), Outcome::Read(None)] {
         let mut record = directory::load(&run).expect("a record");
         let forged = record

@@ -304,6 +304,8 @@ fn a_refused_server_stays_refused_while_its_witness_is_down() {
 #[ignore = "slow"]
 fn machines_of_an_earlier_cluster_do_not_disturb_a_new_one() {
     let mut shell = Shell::new("strangers");
+    // The earlier cluster grows to five servers, writes data, and stops. Its directories stay. The founding id tells it
+    // from a later cluster with the same flags.
     let old = Cluster {
         initial: 3,
         dir: "old",
@@ -316,14 +318,16 @@ fn machines_of_an_earlier_cluster_do_not_disturb_a_new_one() {
     let old_id = old.machines[0].status().unwrap()["founding_id"].clone();
     shell.kill_all();
 
-    // The new cluster has the same flags and the same key. One old machine runs before its first start, which looks
-    // exactly like the start of two wiped servers beside a survivor.
+    // The new cluster has the same flags and the same key, but empty directories.
     let new = Cluster {
         machines: old.machines[..3].to_vec(),
         initial: 3,
         dir: "new",
         ..old
     };
+
+    // The old n5 is already running when the new n1 and n2 start. To them, that looks as if they had lost their data
+    // and n5 had survived, so they must warn and hold no election.
     old.start(&mut shell, &[5]);
     wait_for("the old n5", || old.machines[4].status());
     new.start(&mut shell, &[1, 2]);
@@ -333,11 +337,14 @@ fn machines_of_an_earlier_cluster_do_not_disturb_a_new_one() {
     );
     wait_for_ten_election_timeouts(new.machines[0]);
     assert_eq!(new.machines[0].status().unwrap()["term"], 0);
+
+    // Once n5 is gone, they found a cluster of their own.
     shell.kill("old-n5");
     new.fill("new", &[1, 2]);
     assert_ne!(new.machines[0].status().unwrap()["founding_id"], old_id);
 
-    // Three boot, two of them with the names and addresses of members that have yet to start.
+    // The new cluster adds a learner n4 at the old n4's address. So the old n3 and n4 match members that have not
+    // started yet. When the old n3, n4 and n5 start, the new cluster must ignore all three, and they must keep running.
     shell.run(&new.client(&format!(
         "member add n4 --learner --peer 127.0.0.1:{}",
         old.machines[3].peer
@@ -351,6 +358,8 @@ fn machines_of_an_earlier_cluster_do_not_disturb_a_new_one() {
             .iter()
             .all(|name| shell.is_running(name))
     );
+
+    // The real n3 can still take its place.
     shell.kill("old-n3");
     new.start(&mut shell, &[3]);
     new.fill("still healthy", &[1, 2, 3]);
@@ -416,7 +425,8 @@ fn a_new_cluster_gives_out_no_session_id_of_an_earlier_one() {
 #[ignore = "slow"]
 fn a_whole_cluster_moves_to_other_addresses() {
     let mut shell = Shell::new("move");
-    // With snapshots, a server knows the old addresses from its start on.
+    // Get the old addresses into the stored state of all five servers. With frequent snapshots, a restarted server
+    // knows these addresses at once, before it learns which entries are committed.
     let before = Cluster {
         initial: 3,
         flags: "--snapshot-count 10",
@@ -425,18 +435,20 @@ fn a_whole_cluster_moves_to_other_addresses() {
     before.start(&mut shell, &[1, 2, 3]);
     before.add(&mut shell, 4);
     before.add(&mut shell, 5);
-    // A leader puts its address into the log.
+    // Adding n4 and n5 has put their addresses into the log. n1 to n3 each put their own there when they lead.
     for number in 1..=3 {
         before.make_leader(&shell, number);
     }
     let data = before.fill("before", &[1, 2, 3, 4, 5]);
     shell.kill_all();
 
+    // Restart all servers with the same data directories, but on other ports. They must still have their data.
     let after = Cluster {
         machines: machines(5),
         ..before
     };
-    // No flag tells n4 and n5 of each other. n5 starts elections first, so it must find n4 without the log's help.
+    // `--initial-cluster` lists only n1 to n3, so no flag tells n4 and n5 of each other. n1 to n4 get a longer timeout,
+    // so that n5 starts elections first, and must find n4 while the log still has the old address.
     for number in 1..=4 {
         shell.start(
             &after.job(number),
@@ -447,7 +459,7 @@ fn a_whole_cluster_moves_to_other_addresses() {
     after.expect_data(&data);
     after.fill("after", &[1, 2, 3, 4, 5]);
 
-    // Both are needed for a majority now.
+    // Without n1 and n2, a majority needs both n4 and n5, so a write shows that they have found each other.
     shell.kill("data-n1");
     shell.kill("data-n2");
     after.make_leader(&shell, 4);

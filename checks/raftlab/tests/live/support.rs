@@ -104,7 +104,8 @@ pub fn run_script(home: &Path, name: &str, script: &str, on: &str) -> Report {
     directory::judge(&home.join(name)).expect("a run")
 }
 
-/// Runs `truncated` on another system: a partition, a crash, and what the logs and disks show about them.
+/// Runs the scenario `truncated` on the system `on`, and checks that the report shows what happened. In that scenario,
+/// the isolated leader n1 appends the write `x=lost` and crashes. After its restart, n1 must truncate that entry.
 pub fn check_truncated(home: &Path, on: &str) {
     let report = run_patiently(home, "truncated", on);
     for check in [
@@ -119,13 +120,15 @@ pub fn check_truncated(home: &Path, on: &str) {
         );
     }
 
+    // The entry must be in n1's log just before the truncation, and gone at the end. An event does not have the state
+    // of every server, so look for the last one with a state of n1.
     let events = report.stream().events;
-    let truncated = events
+    let truncation = events
         .iter()
         .position(|event| event.kind == Kind::Truncate)
         .expect("a truncation");
-    let has_lost = |until: usize| {
-        let state = events[..until]
+    let n1_has_entry_before = |position: usize| {
+        let state = events[..position]
             .iter()
             .rev()
             .find_map(|event| event.after.get("n1"));
@@ -136,7 +139,7 @@ pub fn check_truncated(home: &Path, on: &str) {
             .any(|entry| entry.value == "x=lost")
     };
     assert!(
-        has_lost(truncated) && !has_lost(events.len()),
+        n1_has_entry_before(truncation) && !n1_has_entry_before(events.len()),
         "{}",
         report.text()
     );
@@ -181,9 +184,14 @@ impl Lab {
         text
     }
 
+    /// Returns the working directory in which other `raftlab` commands find this cluster.
+    pub fn home(&self) -> &Path {
+        self.dir.parent().expect("a parent directory")
+    }
+
     /// Runs another `raftlab` command for this cluster.
     pub fn run(&self, args: &[&str]) -> Output {
-        run_lab(self.dir.parent().expect("a parent directory"), args)
+        run_lab(self.home(), args)
     }
 
     /// Runs another `raftlab` command, which must succeed, and returns its stdout.

@@ -79,14 +79,18 @@ impl Drop for Router {
     }
 }
 
-/// Forwards packets until the other end of `stopped` is closed.
+/// Forwards IP packets between the servers until the other end of `stop_pipe` is closed.
+///
+/// Server `i` has the virtual network interface `devices[i]`: the router reads the server's outgoing packets there, and
+/// writes its incoming ones. `sent_bytes[i]` counts the outgoing bytes, including those that are then lost.
 fn forward(
     devices: &[SyncDevice],
     links: Links,
-    sent: &[AtomicU64],
-    stopped: &PipeReader,
+    sent_bytes: &[AtomicU64],
+    stop_pipe: &PipeReader,
 ) -> Result<()> {
-    let files = devices.iter().map(AsFd::as_fd).chain([stopped.as_fd()]);
+    // Poll the devices, and the pipe after them. Closing the other end makes the pipe ready.
+    let files = devices.iter().map(AsFd::as_fd).chain([stop_pipe.as_fd()]);
     let mut files: Vec<_> = files
         .map(|file| PollFd::new(file, PollFlags::POLLIN))
         .collect();
@@ -118,7 +122,7 @@ fn forward(
                     continue;
                 };
 
-                sent[from].fetch_add(packet.len() as u64, Ordering::Relaxed);
+                sent_bytes[from].fetch_add(packet.len() as u64, Ordering::Relaxed);
                 let is_lost = links == Links::Lossy && rng.u8(..100) == 0;
                 if links == Links::Distant {
                     delayed.push_back(Delayed {

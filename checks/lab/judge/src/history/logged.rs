@@ -56,6 +56,10 @@ impl History {
     /// Adds the writes in `log` that the history cannot account for, and returns them. `log` must have every committed
     /// write to the history's keys.
     ///
+    /// A log does not name clients, so writes are matched by their *signature*: key, value and kind. For example, if
+    /// the log has `x=1` twice and the history once, another client wrote one of them. Both are added, because the log
+    /// does not show which one.
+    ///
     /// `is_unique` says whether an operation writes a value that no other client would write. If such an operation
     /// failed and is in the log nevertheless, it is not added, so a read of its value remains a violation.
     pub fn complete(
@@ -79,7 +83,8 @@ impl History {
         }
         surplus.retain(|_, count| *count > 0);
 
-        // Attribute these writes to a new client, except for those that are known to have had no effect.
+        // Attribute all logged writes with these signatures to a new client, unless they are known to have had no
+        // effect.
         let clients = self.operations.iter().map(|operation| operation.client);
         let new_client = clients.max().map_or(0, |last| last.saturating_add(1));
         let added: Vec<_> = log

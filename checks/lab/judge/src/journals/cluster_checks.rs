@@ -69,11 +69,14 @@ impl Run {
             if index != server.applied.next() || index > next_of_cluster {
                 misapplied.get_or_insert_with(|| entry.clone());
             }
-            // This server is the first to apply the index, so its entry becomes the reference for all others.
+            // This server is the first to apply the index, so its entry becomes the reference for all others. A write
+            // in the entry counts as taking effect now.
             if index == next_of_cluster {
                 self.applied_log.push(entry, term, id);
                 self.writes.apply(entry, self.now_us);
             }
+            // The surviving log sees the entries of every server, because there an entry of a later term replaces the
+            // first one at its index. That shows which writes a faulty cluster has lost.
             if let Some(surviving) = &mut self.surviving {
                 surviving.apply(entry);
             }
@@ -149,7 +152,8 @@ impl Run {
         }
     }
 
-    /// Checks the properties that a step could violate.
+    /// Checks the properties that a step could violate. Checking the whole cluster after each step would be too slow,
+    /// so each check runs only if the step has changed what it depends on.
     pub(super) fn check_step(&mut self, id: ServerId, input: &Input, result: &StepResult) {
         let Some(server) = self.servers.get_mut(&id) else {
             return;
@@ -169,18 +173,23 @@ impl Run {
         // committed as leader.
         let acts_as_leader = is.is_leader() || (was.is_leader() && was.term() == is.term());
         // A follower's commit needs a check only if it goes beyond the commitIndex of every server so far.
-        let commits =
+        let is_commit_to_check =
             is.commit() > was.commit() && (acts_as_leader || is.commit() > self.highest_commit);
-        let committed_after = commits.then_some(was.commit());
         self.highest_commit = self.highest_commit.max(is.commit());
 
-        // Check the properties that depend on these changes. The core has not panicked, or the replay would have ended.
+        // Committed entries must be on enough disks. That check starts at the first entry that this step has committed
+        // or has removed from the disk.
+        let committed_after = is_commit_to_check.then_some(was.commit());
+        let changed_after = [committed_after, result.truncated_after];
+
+        // Record that the core has not panicked in this step: a panic would have ended the replay.
         self.checks.record(When::Replay, &Ok(()));
+
+        // Check the properties that depend on what the step has changed.
         let restarted = false;
         self.checks
             .check_step(server, result.unchanged_to, restarted, &self.applied_log);
-        let affected = [committed_after, result.truncated_after];
-        if let Some(after) = affected.into_iter().flatten().min() {
+        if let Some(after) = changed_after.into_iter().flatten().min() {
             self.check_committed(after);
         }
         if may_change_match_index {
@@ -260,8 +269,9 @@ impl Run {
             .collect()
     }
 
-    /// Checks the properties of a leader on the entries after `after`. This is needed when it has just been elected,
-    /// and when an entry that was committed in an earlier term is first applied during its leadership.
+    /// Checks the properties of a leader on the entries after `after`, such as that it has every committed entry
+    /// (Leader Completeness). This is needed when it has just been elected, and when an entry that was committed in an
+    /// earlier term is first applied during its leadership.
     fn check_leader(&mut self, id: ServerId, after: Index) {
         let leader = &self.servers[&id];
         let log = &self.applied_log;
@@ -279,15 +289,15 @@ impl Run {
             .values()
             .max_by_key(|server| server.highest_applied)
             .unwrap_or(leader);
+
+        // The properties read a server's applied entries from its ghost variables: history that exists only for checks.
+        // A replay keeps these entries in one shared list instead, so give the furthest server a copy.
         let (applied, committed_in) = log.window(after, furthest.highest_applied);
         let ghosts_of_furthest = Ghosts {
             applied,
             committed_in,
             ..furthest.ghosts.clone()
         };
-
-        // A replay keeps the applied entries in one shared list, but the properties read them from a server's ghost
-        // variables. Only the furthest server gets a copy.
         let all = self.servers.values().map(|server| {
             let ghosts = if server.raft().id() == furthest.raft().id() {
                 &ghosts_of_furthest
@@ -299,6 +309,7 @@ impl Run {
                 ..server.observed(after, log)
             }
         });
+
         // The leader comes first, because `check_servers` pairs the first server with each of the others.
         let servers: Vec<_> = once(leader.observed(after, log)).chain(all).collect();
         self.checks.check_servers(When::Leader, &servers);

@@ -97,7 +97,7 @@ pub struct Events {
     /// Last state shown for each server, in two forms: the model's, for fast comparison, and the viewer's.
     states: BTreeMap<ServerId, (model::Server, ServerState)>,
     /// Servers whose latest steps are not in `list`.
-    changed: BTreeSet<ServerId>,
+    unshown: BTreeSet<ServerId>,
     /// Time at which each server last started its election timer.
     timers: BTreeMap<ServerId, u64>,
     periods: Periods,
@@ -106,7 +106,7 @@ pub struct Events {
     /// Number of steps kept so far to show named writes: those not from a load generator.
     named: usize,
     /// Highest commitIndex of any server so far.
-    commit: Index,
+    highest_commit: Index,
     /// Last commit, if it was left out of `list`.
     last_commit: Option<UnseenCommit>,
     /// True if the next commit is kept although it is no key step: it is the first one after a key step or a fault.
@@ -151,6 +151,10 @@ impl Events {
     }
 
     /// Records a step of server `id` at the time `at`, in microseconds. `servers` are all servers after the step.
+    ///
+    /// Normally, each step becomes an event, unless it is a periodic check that sends nothing. A long run has too many
+    /// steps for that. So while `is_brief`, the list keeps only *key* steps, such as elections and truncations, and the
+    /// first commit after each key step or fault. One event then summarizes the steps that were left out in between.
     pub fn record(
         &mut self,
         at: u64,
@@ -163,39 +167,41 @@ impl Events {
             return;
         };
 
-        // Answers, timers and the commitIndex are tracked in every step, even if the step does not become an event.
+        // Track answers to membership changes, election timers and the commitIndex, even if the step is left out.
         self.now = at;
         self.note_answer(cause, done);
         let timeout = self.note_timer(id, cause, done);
-        let is_commit = server.raft().commit() > self.commit;
-        self.commit = self.commit.max(server.raft().commit());
+        let is_commit = server.raft().commit() > self.highest_commit;
+        self.highest_commit = self.highest_commit.max(server.raft().commit());
 
         // A restart has replaced the server's state, so the steps that were left out before its crash cannot be shown.
         if matches!(cause, Cause::Start) {
-            self.changed.remove(&id);
+            self.unshown.remove(&id);
         }
 
-        // Before a key step, the first step after a fault, or the end of the brief period, add an event that shows what
-        // the omitted steps have changed.
+        // Two more kinds of step count as key steps. A *named* step proposes or replicates a write that is not from a
+        // load generator. And with the option `keeps_changes`, every step that concerns a log counts.
         let is_key = is_key(cause, server, done)
             || self.is_named_step(cause)
             || (self.keeps_changes && self.is_brief && concerns_log(cause, server, done));
+
+        // Summarize the steps that were left out, so that their changes do not seem to be caused by what follows.
         let is_after_fault = self.pass_faults();
         let ends_brief_period = self.end_brief_period();
         if is_key || is_after_fault || ends_brief_period {
-            let before = self.changed_states(servers, Some(id));
-            self.catch_up(id, before);
+            let states_before_step = self.changed_states(servers, Some(id));
+            self.summarize_left_out(id, states_before_step);
         }
 
         let delivered = match cause {
             Cause::Input(Input::Receive { from, message }) => self.arrive(*from, id, message),
             _ => None,
         };
-        self.changed.insert(id);
+        // The step counts as unshown until an event or a summary shows the server's new state.
+        self.unshown.insert(id);
         self.periods.note(at, cause, server, done);
 
-        // A key step is always kept. In the brief period, the only other steps that are kept are the first commits
-        // after a key step or a fault. A commit that is left out is remembered, so that `catch_up` can show it.
+        // Decide whether the step becomes an event. A commit that is left out is remembered for the next summary.
         let is_wanted = !self.is_brief || (is_commit && self.is_commit_due);
         let is_kept = is_key || (is_wanted && !is_idle(cause, done));
         if !is_kept {
@@ -209,9 +215,27 @@ impl Events {
             }
             return;
         }
-        self.is_commit_due = is_key;
 
-        // Turn the step into an event.
+        // After a key step, the next commit is kept, too.
+        self.is_commit_due = is_key;
+        let event = self.show_step(id, cause, servers, done, is_commit);
+        self.list.push(Event {
+            delivered,
+            timeout,
+            ..event
+        });
+    }
+
+    /// Returns the event for the step that server `id` has just taken, and notes its messages and states as shown.
+    fn show_step(
+        &mut self,
+        id: ServerId,
+        cause: Cause<'_>,
+        servers: &BTreeMap<ServerId, ReplayedServer>,
+        done: &StepResult,
+        is_commit: bool,
+    ) -> Event {
+        let server = &servers[&id];
         let sent = self.send(id, &done.sent);
         let after = self.changed_states(servers, None);
         let mark = if server.raft().is_leader() && !server.before.is_leader() {
@@ -219,21 +243,20 @@ impl Events {
         } else {
             is_commit.then_some(Mark::Commit)
         };
+
         let (in_model, _) = &self.states[&id];
-        let mut event = describe(at, id, cause, server, in_model, done);
+        let mut event = describe(self.now, id, cause, server, in_model.raft(), done);
         // A change of role replaces the kind of the event, except for a truncation or a restart.
         if has_new_role(server) && !matches!(event.kind, Kind::Truncate | Kind::Restart) {
             event.kind = Kind::Role;
         }
-        self.list.push(Event {
+        Event {
             sent,
-            delivered,
-            timeout,
-            periods: self.periods.take(at),
+            periods: self.periods.take(self.now),
             after,
             mark,
             ..event
-        });
+        }
     }
 
     /// Notes the answer, if the step was a request to change the configuration.
@@ -287,10 +310,10 @@ impl Events {
     /// Takes the events so far, which end with the present states of `servers`.
     pub(super) fn take(&mut self, servers: &BTreeMap<ServerId, ReplayedServer>) -> Vec<Event> {
         if self.is_brief
-            && let Some(&id) = self.changed.first()
+            && let Some(&id) = self.unshown.first()
         {
             let after = self.changed_states(servers, None);
-            self.catch_up(id, after);
+            self.summarize_left_out(id, after);
         }
         mem::take(&mut self.list)
     }
@@ -326,7 +349,7 @@ impl Events {
 
     /// Adds one event that stands for the steps that were left out, and shows the server states `after` them. Without
     /// it, the next event would seem to have caused all their changes. Server `id` took the last step.
-    fn catch_up(&mut self, id: ServerId, after: BTreeMap<String, ServerState>) {
+    fn summarize_left_out(&mut self, id: ServerId, after: BTreeMap<String, ServerState>) {
         let event = match self.last_commit.take() {
             Some(UnseenCommit { at, leader, index }) => {
                 let label = format!("{leader} commits index {index}");
@@ -354,7 +377,7 @@ impl Events {
     /// step, so they have no event of their own.
     pub fn release(&mut self, id: ServerId, done: &StepResult) {
         // If the server's latest step was left out, its messages do not belong to the last event, and are left out too.
-        if done.sent.is_empty() || self.changed.contains(&id) {
+        if done.sent.is_empty() || self.unshown.contains(&id) {
             return;
         }
         let sent = self.send(id, &done.sent);
@@ -370,10 +393,10 @@ impl Events {
         violated: &Violated,
         servers: &BTreeMap<ServerId, ReplayedServer>,
     ) {
-        if self.changed.contains(&id) {
+        if self.unshown.contains(&id) {
             // The violating step is not in `list`: add an event that shows its result.
             let after = self.changed_states(servers, None);
-            self.catch_up(id, after);
+            self.summarize_left_out(id, after);
         }
         if let Some(last) = self.list.last_mut() {
             let involved = violated.pair.map_or(vec![id], Vec::from);
@@ -394,7 +417,7 @@ impl Events {
         before: Option<ServerId>,
     ) -> BTreeMap<String, ServerState> {
         let mut states = BTreeMap::new();
-        for id in mem::take(&mut self.changed) {
+        for id in mem::take(&mut self.unshown) {
             let Some(server) = servers.get(&id) else {
                 continue;
             };
@@ -582,13 +605,13 @@ pub fn is_generated(key: &[u8]) -> bool {
     GENERATED.iter().any(|start| key.starts_with(start))
 }
 
-/// Describes a step and its reasons. The parameter `is` holds the server after the step, in the form of the model.
+/// Describes a step and its reasons. `is` is the server's core after the step.
 fn describe(
     at: u64,
     id: ServerId,
     cause: Cause<'_>,
     server: &ReplayedServer,
-    is: &model::Server,
+    is: &Raft,
     done: &StepResult,
 ) -> Event {
     // The model has no events for a start, nor for the answers to an operator, so these are described directly.
@@ -617,33 +640,29 @@ fn describe(
 
     // Every other step is explained in the same way as a step of the model.
     let input = model::Event::from(input);
-
     let was = &server.before;
-    let because = explain::explain(was, &input, is.raft(), &done.sent);
-    let (kind, label) = explain::describe(id, &input);
+    let because = explain::explain(was, &input, is, &done.sent);
 
-    // A truncation is more important than the input that caused it, so it replaces the kind and the label.
+    // A truncation is more important than the input that caused it, so the event is named after the truncation.
     let removed = match done.unchanged_to {
         Some(index) => was.log().after(index, usize::MAX),
         None => &[],
     };
-    let truncation = match removed {
-        [only] => format!("{id} deletes an uncommitted entry{}", entry_text(only)),
-        [first, rest @ ..] => {
-            format!(
-                "{id} deletes uncommitted entries{}, and {} more",
-                entry_text(first),
-                rest.len()
-            )
-        }
-        [] => {
-            return Event {
-                is_explained: true,
-                ..event(at, id, kind, label, &because)
-            };
-        }
-    };
-    event(at, id, Kind::Truncate, truncation, &because)
+    if let [first, rest @ ..] = removed {
+        let entry = entry_text(first);
+        let label = match rest.len() {
+            0 => format!("{id} deletes an uncommitted entry{entry}"),
+            more => format!("{id} deletes uncommitted entries{entry}, and {more} more"),
+        };
+        return event(at, id, Kind::Truncate, label, &because);
+    }
+
+    // `is_explained` keeps the viewer from inferring further reasons from the states before and after the step.
+    let (kind, label) = explain::describe(id, &input);
+    Event {
+        is_explained: true,
+        ..event(at, id, kind, label, &because)
+    }
 }
 
 /// Explains why the leader `id` proposes a command that no client has sent. Returns `None` for a client's command.

@@ -26,26 +26,56 @@ pub struct Periods {
 }
 
 impl Periods {
-    /// Notes a step that `server` has taken at the time `at`.
+    /// Notes the periods that a step of `server` at the time `at` has begun, renewed or ended.
     pub fn note(&mut self, at: u64, cause: Cause<'_>, server: &ReplayedServer, done: &StepResult) {
+        self.note_write(at, cause, server);
+
         let raft = server.raft();
-        let id = raft.id();
-        let period = |kind, lasted, left| Period {
-            server: id.to_string(),
+        let period_from_now = |kind, left| Period {
+            server: raft.id().to_string(),
             kind,
             ago: 0,
-            lasted,
+            lasted: 0,
             left,
         };
 
-        // A write ends when the disk confirms it, and is shown only if it was slow. After a restart, a write that the
-        // crash interrupted is forgotten.
-        let is_synced = matches!(cause, Cause::Input(Input::Persisted(_)));
-        if is_synced || matches!(cause, Cause::Start) {
-            let took = at.saturating_sub(self.writes.remove(&id).unwrap_or(at));
-            if is_synced && took >= SLOW_FSYNC_US {
-                self.add(at, period(PeriodKind::Fsync, took, 0));
+        // Note a lease that this step has begun or changed. Its end is on the server's own clock, so the remaining time
+        // is measured from `done.now` and not from `at`.
+        let lease = |raft: &Raft| raft.reads().map(|reads| reads.lease);
+        if let Some(LeaseState::Until(end)) = lease(raft)
+            && lease(raft) != lease(&server.before)
+        {
+            let left = end.0.saturating_sub(done.now.0);
+            self.add(at, period_from_now(PeriodKind::Lease, left));
+        }
+
+        // Each contact with the leader renews the server's promise to elect no other leader for a while.
+        if done.hears_leader && raft.promise().0 > 0 {
+            self.add(at, period_from_now(PeriodKind::Promise, raft.promise().0));
+        }
+    }
+
+    /// Times the disk writes of `server`, and adds a period for each slow one.
+    fn note_write(&mut self, at: u64, cause: Cause<'_>, server: &ReplayedServer) {
+        let id = server.raft().id();
+        match cause {
+            // A write ends when the disk confirms it.
+            Cause::Input(Input::Persisted(_)) => {
+                let lasted = at.saturating_sub(self.writes.remove(&id).unwrap_or(at));
+                if lasted >= SLOW_FSYNC_US {
+                    let slow_write = Period {
+                        server: id.to_string(),
+                        kind: PeriodKind::Fsync,
+                        ago: 0,
+                        lasted,
+                        left: 0,
+                    };
+                    self.add(at, slow_write);
+                }
             }
+            // Forget a write that a crash has interrupted.
+            Cause::Start => _ = self.writes.remove(&id),
+            Cause::Input(_) => {}
         }
 
         // Start timing the next write, unless one is being timed already.
@@ -55,23 +85,6 @@ impl Periods {
             .any(|effects| !effects.writes().is_empty())
         {
             self.writes.entry(id).or_insert(at);
-        }
-
-        // Note a lease that this step has begun or changed. Its end is on the server's own clock, so the remaining time
-        // is measured from `done.now` and not from `at`.
-        let lease = |raft: &Raft| raft.reads().map(|reads| reads.lease);
-        if let Some(LeaseState::Until(end)) = lease(raft)
-            && lease(raft) != lease(&server.before)
-        {
-            self.add(
-                at,
-                period(PeriodKind::Lease, 0, end.0.saturating_sub(done.now.0)),
-            );
-        }
-
-        // Each contact with the leader renews the server's promise to elect no other leader for a while.
-        if done.hears_leader && raft.promise().0 > 0 {
-            self.add(at, period(PeriodKind::Promise, 0, raft.promise().0));
         }
     }
 

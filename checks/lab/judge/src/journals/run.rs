@@ -214,7 +214,8 @@ impl Run {
         let mut model_servers = Vec::new();
         for (id, server) in &self.servers {
             // The model keeps the applied entries in each server, but a replay keeps one list for all servers. Copy the
-            // part of the list that this server has applied.
+            // part of the list that this server has applied. Each entry counts as committed in the highest term so far,
+            // so Leader Completeness never demands the entry of a leader that was elected before the real commit.
             let last_applied = self.applied_log.end().min(server.highest_applied);
             let entries: Vec<_> = (1..=last_applied.0)
                 .filter_map(|index| self.applied_log.entry(Index(index)))
@@ -249,9 +250,11 @@ impl Run {
 
     /// Returns the report. `stopped` is the reason if the replay stopped early.
     pub fn report(mut self, stopped: Option<ReplayFinding>) -> Report {
-        // If the replay stopped early, the lists of writes are incomplete, so they are left out.
-        let writes = stopped.is_none().then_some(self.writes.list);
-        let surviving = self.surviving.filter(|_| stopped.is_none());
+        // The report has two lists of writes: those to the keys in the options, and all that no later leader has
+        // replaced. Both are left out if the replay stopped early, because they are incomplete then.
+        let is_complete = stopped.is_none();
+        let writes = is_complete.then_some(self.writes.list);
+        let surviving = self.surviving.filter(|_| is_complete);
         self.findings.extend(stopped);
 
         let leaders = self
@@ -342,7 +345,7 @@ impl Run {
         }
     }
 
-    /// Takes the next record of a server, and replays it unless it is held back.
+    /// Takes the next record of a server, and replays it, unless the server's records are held back for now.
     fn take(&mut self, journal: &mut ServerJournals) -> Replayed {
         let position = journal.position;
         let id = position.id;
@@ -350,25 +353,7 @@ impl Run {
         let Some(record) = journal.advance()? else {
             return Ok(());
         };
-
-        // A server with a replaced disk is held back from its start until it takes part in the cluster: until it
-        // receives a message, or another server receives one from it.
-        if let Record::CoreStart(start) = &record {
-            if self.has_lost_data_on_purpose(id, start) {
-                self.held_back.insert(id, Vec::new());
-            } else {
-                self.held_back.remove(&id);
-            }
-        } else if let Record::Step(step, _) = &record
-            && let Input::Receive { from, message } = &step.input
-            && !self.held_back.is_empty()
-        {
-            // If the message is not known as sent, it may be among the sender's records that are held back.
-            if !self.sent.has(*from, id, message) {
-                self.replay_held_back(*from)?;
-            }
-            self.replay_held_back(id)?;
-        }
+        self.update_held_back(id, &record)?;
 
         // An output record that directly follows a step or a start is replayed together with it.
         let has_output = matches!(record, Record::Step(..) | Record::CoreStart(_))
@@ -386,6 +371,31 @@ impl Run {
             return self.replay_record(pending);
         };
         held_back.push(pending);
+        Ok(())
+    }
+
+    /// Begins or ends the holding back of records, given the next `record` of server `id`.
+    ///
+    /// A start from a deliberately replaced disk looks like a loss of confirmed writes, but is harmless as long as the
+    /// server exchanges no message with the others. So its records are replayed only once it receives a message, or
+    /// another server receives one from it. If it restarts before that, they are dropped.
+    fn update_held_back(&mut self, id: ServerId, record: &Record) -> Replayed {
+        if let Record::CoreStart(start) = record {
+            if self.has_lost_data_on_purpose(id, start) {
+                self.held_back.insert(id, Vec::new());
+            } else {
+                self.held_back.remove(&id);
+            }
+        } else if let Record::Step(step, _) = record
+            && let Input::Receive { from, message } = &step.input
+            && !self.held_back.is_empty()
+        {
+            // If the message is not known as sent, it may be among the sender's records that are held back.
+            if !self.sent.has(*from, id, message) {
+                self.replay_held_back(*from)?;
+            }
+            self.replay_held_back(id)?;
+        }
         Ok(())
     }
 
@@ -439,7 +449,7 @@ impl Run {
         }
     }
 
-    /// Replays the start of a process.
+    /// Replays the start of a process, and checks it. With `has_output`, the host took an output right after the start.
     fn start(&mut self, at: Position, start: &CoreStart, has_output: bool) -> Replayed {
         let id = at.id;
         let config = self.config(at, start)?;
@@ -451,24 +461,18 @@ impl Run {
             )));
         }
 
-        // Compare the disk with what the previous incarnation left, before the recovery replaces that.
+        // The recovery replaces the state of the previous incarnation, so first compare that state with the disk. A
+        // deliberate host bug may change the disk, and then the run is meant to show the consequences instead.
         let lost_writes = if self.options.has_host_bugs {
             None
         } else {
             self.check_disk(at, start)
         };
         let previous = self.servers.get(&id);
-        let last_found = start.durable.log.last().index;
-        let is_truncated = previous.is_some_and(|server| last_found < server.disk.log.last().index);
-
-        // Keep the core as it was at the crash, to check the restart against the proof obligations. They do not apply
-        // if a bug was planted, or if the server restarts with another initial configuration.
-        let crashed = previous
-            .filter(|_| self.has_no_planted_bug())
-            .filter(|server| {
-                server.raft().config().initial_membership() == config.initial_membership()
-            })
-            .map(|server| server.at_crash(&start.durable));
+        let last_on_disk = start.durable.log.last().index;
+        let is_log_shorter =
+            previous.is_some_and(|server| last_on_disk < server.disk.log.last().index);
+        let core_at_crash = self.core_at_crash(id, &config, &start.durable);
 
         // Repeat the recovery, which must have the recorded outcome.
         let diverged =
@@ -480,15 +484,8 @@ impl Run {
 
         // Record the start first, so that the viewer shows a loss of writes as a violation at this event.
         self.record_event(id, start.real_time, Cause::Start, &result);
-        if let Some(why) = lost_writes
-            && let Some(shown) = &mut self.shown
-        {
-            let violated = Violated {
-                property: "confirmed writes survive a restart",
-                why,
-                pair: None,
-            };
-            shown.events.violate(id, &violated, &self.servers);
+        if let Some(why) = lost_writes {
+            self.show_lost_writes(id, why);
         }
 
         // Check the properties that a start can violate.
@@ -502,12 +499,13 @@ impl Run {
                 &self.applied_log,
             );
         }
-        if let Some(crashed) = crashed {
+        if let Some(crashed) = core_at_crash {
             self.checks
                 .check_restart(&crashed, self.servers[&id].raft());
         }
-        if is_truncated {
-            self.check_committed(last_found);
+        if is_log_shorter {
+            // The entries that this disk has lost may have been committed.
+            self.check_committed(last_on_disk);
         }
         self.check_cluster(Some(id));
         self.report_violations(at, || "on start".into());
@@ -517,6 +515,28 @@ impl Run {
             server.before = server.raft().clone();
         }
         Ok(())
+    }
+
+    /// Returns the core of server `id` at its crash, which the proof obligations for a restart compare with the
+    /// recovered core. Returns `None` if they do not apply: at the first start, with a planted bug, or if the server
+    /// restarts with another initial configuration.
+    fn core_at_crash(&self, id: ServerId, config: &Config, found: &Durable) -> Option<Raft> {
+        let server = self.servers.get(&id)?;
+        let is_same_cluster =
+            server.raft().config().initial_membership() == config.initial_membership();
+        (self.has_no_planted_bug() && is_same_cluster).then(|| server.at_crash(found))
+    }
+
+    /// Marks the last event, the start of server `id`, as a violation: its disk has lost confirmed writes.
+    fn show_lost_writes(&mut self, id: ServerId, why: String) {
+        if let Some(shown) = &mut self.shown {
+            let violated = Violated {
+                property: "confirmed writes survive a restart",
+                why,
+                pair: None,
+            };
+            shown.events.violate(id, &violated, &self.servers);
+        }
     }
 
     fn has_no_planted_bug(&self) -> bool {
@@ -613,7 +633,7 @@ impl Run {
             self.check_was_sent(at, *from, message)?;
         }
 
-        // A planted bug breaks the contract of the core on purpose, so that contract is not checked then.
+        // A planted bug (a disabled rule or a host bug) breaks the core's contract on purpose, so skip that check then.
         let checks = self.has_no_planted_bug().then_some(&mut self.checks);
         let Some(server) = self.servers.get_mut(&id) else {
             return Ok(());

@@ -273,7 +273,8 @@ impl ReplayedServer {
             self.finish_write(&step.input, &mut result)?;
         }
 
-        // The driver shows the effects of the core to the observer, before it holds any of them back.
+        // The journal records the effects as the core produced them, but the driver holds some of them back until the
+        // disk has synced. So they are checked in a callback, which the driver calls before it does that.
         let mut compared = Ok(());
         let observer = |raft: &Raft, effects: &Effects| {
             result.record(effects);
@@ -284,7 +285,8 @@ impl ReplayedServer {
                 };
                 checks.check_core_step(&core_step);
 
-                // Remember these messages, so that `take_output` can check that the driver sends no others.
+                // Remember these messages, so that `take_output` can check that the driver sends no others. Leave out
+                // `AppendEntries`, because the driver may join several of them into one.
                 self.produced
                     .get_or_insert_default()
                     .extend(core_step.sent.into_iter().filter(is_never_joined));

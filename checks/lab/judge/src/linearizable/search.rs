@@ -139,19 +139,19 @@ struct Search<'a> {
     /// Value of the register after the operations that are taken.
     value: Value,
     /// Zobrist hash of the required operations that are taken.
-    key: u128,
+    taken_hash: u128,
     /// Random numbers for the hash: one for each operation, and one for each value.
-    op_keys: Vec<u128>,
-    value_keys: Vec<u128>,
-    /// Operations with an unknown outcome, as indexes into `ops`. The n-th one has bit n of `used`.
+    op_hashes: Vec<u128>,
+    value_hashes: Vec<u128>,
+    /// Operations with an unknown outcome, as indexes into `ops`. The n-th one has bit n of `used_optional`.
     optional: Vec<usize>,
-    used: Used,
+    used_optional: Used,
     dead_ends: DeadEnds,
     /// Operations taken so far, in order.
     taken: Vec<usize>,
-    /// Visited marks of `examine_block`: for each value, the `block_number` of the last call that visited it.
-    last_block: Vec<u64>,
-    block_number: u64,
+    /// Visited marks of `examine_block`: for each value, the `call_number` of the last call that visited it.
+    visited_in: Vec<u64>,
+    call_number: u64,
 }
 
 /// A state to which the search can go back.
@@ -159,23 +159,29 @@ struct State {
     /// Number of operations that were taken in this state.
     taken: usize,
     value: Value,
-    key: u128,
-    used: Used,
+    /// Zobrist hash of the required operations that were taken, and of the value.
+    hash: u128,
+    used_optional: Used,
     /// Operations to try next. The last one comes first.
     choices: Vec<usize>,
 }
 
-/// Facts about a block: a write and all operations that observe its value, continued through any cas among them.
-struct Block {
-    /// True if nothing else writes the values of the block, and all operations that observe them took effect.
-    is_complete: bool,
-    /// False if the block certainly cannot come next.
-    is_possible: bool,
+/// The result of examining a block: a write and all operations that observe its value, continued through any cas among
+/// them.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Block {
+    /// The block certainly cannot come next.
+    Impossible,
+    /// The block can come next. Nothing else writes its values, and all operations that observe them took effect.
+    Complete,
+    /// The block may be able to come next, but it is not certain which operations belong to it.
+    Incomplete,
 }
 
 impl<'a> Search<'a> {
-    /// Creates a search. `ops` are sorted by start.
+    /// Creates a search in which no operation is taken yet. `ops` are sorted by start.
     fn new(ops: &'a [Op]) -> Search<'a> {
+        // An operation with an unknown outcome is optional, and has no end. Only the required ones are listed by end.
         let (mut by_end, optional): (Vec<usize>, Vec<usize>) =
             (0..ops.len()).partition(|&index| ops[index].is_required);
         by_end.sort_by_key(|&index| ops[index].end);
@@ -187,10 +193,10 @@ impl<'a> Search<'a> {
             }
         }
 
-        // The seed depends on the number of operations, so that a shrunk history gets other random hash keys: see
-        // "Memory" above.
+        // The hash of a state is the exclusive or of random numbers for its operations and its value. The seed depends
+        // on the number of operations, so that a hash collision does not repeat when a failing history is shrunk.
         let mut rng = ChaCha8Rng::seed_from_u64(ops.len() as u64);
-        let mut random_key = || u128::from(rng.next_u64()) << 64 | u128::from(rng.next_u64());
+        let mut random_hash = || u128::from(rng.next_u64()) << 64 | u128::from(rng.next_u64());
 
         let mut search = Search {
             ops,
@@ -201,15 +207,15 @@ impl<'a> Search<'a> {
             is_taken: vec![false; ops.len()],
             observers,
             value: ABSENT,
-            key: 0,
-            op_keys: ops.iter().map(|_| random_key()).collect(),
-            value_keys: (0..values(ops)).map(|_| random_key()).collect(),
-            used: vec![0; optional.len().div_ceil(64)].into(),
+            taken_hash: 0,
+            op_hashes: ops.iter().map(|_| random_hash()).collect(),
+            value_hashes: (0..values(ops)).map(|_| random_hash()).collect(),
+            used_optional: vec![0; optional.len().div_ceil(64)].into(),
             optional,
             dead_ends: DeadEnds::default(),
             taken: Vec::new(),
-            last_block: vec![0; values(ops)],
-            block_number: 0,
+            visited_in: vec![0; values(ops)],
+            call_number: 0,
         };
         for op in ops {
             search.count(op, CountUpdate::Add);
@@ -218,6 +224,9 @@ impl<'a> Search<'a> {
     }
 
     /// Searches depth first, until all required operations are in the order, no choice is left, or the budget is used.
+    ///
+    /// Each round stores the present state on `path` with its choices, and then *takes* one choice: it appends that
+    /// operation to the order. A state whose choices have all failed is a *dead end*, and is not explored again.
     fn run(mut self, budget: Budget) -> Decision {
         let mut path: Vec<State> = Vec::new();
         let mut step = 0;
@@ -241,8 +250,8 @@ impl<'a> Search<'a> {
             }
 
             // A known dead end gets no choices, so the search goes back at once.
-            let key = self.key ^ self.value_keys[self.value.index()];
-            let choices = if self.dead_ends.contains(key, &self.used) {
+            let hash = self.taken_hash ^ self.value_hashes[self.value.index()];
+            let choices = if self.dead_ends.contains(hash, &self.used_optional) {
                 Vec::new()
             } else {
                 self.choices()
@@ -250,8 +259,8 @@ impl<'a> Search<'a> {
             path.push(State {
                 taken: self.taken.len(),
                 value: self.value,
-                key,
-                used: self.used.clone(),
+                hash,
+                used_optional: self.used_optional.clone(),
                 choices,
             });
 
@@ -271,7 +280,7 @@ impl<'a> Search<'a> {
                 self.take(choice);
                 return true;
             }
-            self.dead_ends.insert(state.key, state.used);
+            self.dead_ends.insert(state.hash, state.used_optional);
         }
         false
     }
@@ -334,9 +343,9 @@ impl<'a> Search<'a> {
     fn toggle(&mut self, index: usize) {
         self.is_taken[index] = !self.is_taken[index];
         if self.ops[index].is_required {
-            self.key ^= self.op_keys[index];
+            self.taken_hash ^= self.op_hashes[index];
         } else if let Ok(bit) = self.optional.binary_search(&index) {
-            self.used[bit / 64] ^= 1 << (bit % 64);
+            self.used_optional[bit / 64] ^= 1 << (bit % 64);
         }
     }
 
@@ -367,12 +376,15 @@ impl<'a> Search<'a> {
     }
 
     /// Returns the operations to try next. The last one is tried first. All possible reads of the current value are
-    /// already taken.
+    /// already taken, so only writes are left to choose from.
+    ///
+    /// The *candidates* are the operations whose times allow them to come next. A candidate is left out if that cannot
+    /// change the result of the search.
     fn choices(&mut self) -> Vec<usize> {
         let current = self.value;
         let replaces_current = |op: &Op| op.replaced_value() == Some(current);
         let candidates: Vec<(usize, &Op)> = self.candidates().collect();
-        let is_swap_possible = candidates.iter().any(|(_, op)| replaces_current(op));
+        let is_cas_possible = candidates.iter().any(|(_, op)| replaces_current(op));
 
         // If the current value cannot come back, only the last operation that must observe it may replace it.
         let remaining = self.remaining[current.index()];
@@ -384,7 +396,8 @@ impl<'a> Search<'a> {
         for &(index, op) in &candidates {
             // A candidate must be an unconditional write, or a cas that expects the current value.
             let can_write = !op.is_read() && (op.observes.is_none() || replaces_current(op));
-            if !can_write || (is_still_needed && !is_last_observer(op)) {
+            let destroys_needed_value = is_still_needed && !is_last_observer(op);
+            if !can_write || destroys_needed_value {
                 continue;
             }
 
@@ -396,12 +409,14 @@ impl<'a> Search<'a> {
                 continue;
             }
 
+            // Look ahead at the write's block: the operations that must follow it because they observe its value.
             let block = self.examine_block(index);
-            if !block.is_possible {
+            if block == Block::Impossible {
                 continue;
             }
-            // Such a block can move to the front as a whole, so it is the only choice: see the top of this file.
-            if block.is_complete && op.is_required && !is_swap_possible {
+            // In any valid order, a complete block can move to the front as a whole, so no other choice is needed. The
+            // exception is a cas that could come next: the block would replace the value that it expects.
+            if block == Block::Complete && op.is_required && !is_cas_possible {
                 return vec![index];
             }
 
@@ -413,7 +428,8 @@ impl<'a> Search<'a> {
             add(&mut choices, self.ops, choice);
         }
 
-        // Sort in descending order: the search takes choices from the end, and must try the smallest one first.
+        // Try required operations first, and among them the one with the earliest deadline. The search takes choices
+        // from the end, so sort in descending order.
         choices.sort_unstable_by(|a, b| b.cmp(a));
         choices.into_iter().map(|choice| choice.index).collect()
     }
@@ -433,36 +449,37 @@ impl<'a> Search<'a> {
     }
 
     /// Checks whether the write `first` and the operations that observe its value (its block) can come next.
+    ///
+    /// For example, the block of `put 1` has all reads of 1. If there is a cas from 1 to 2, it also has that cas and
+    /// all reads of 2, and so on.
     fn examine_block(&mut self, first: usize) -> Block {
-        // A new number invalidates the visited marks of earlier calls, so `last_block` never has to be cleared.
-        self.block_number += 1;
+        // A new number invalidates the visited marks of earlier calls, so `visited_in` never has to be cleared.
+        self.call_number += 1;
 
         // Follow the values of the block, from one cas to the next. The block is complete if the chain ends in a value
         // that no operation replaces. It is incomplete if a value has another writer, comes up twice, or may be
         // replaced by an optional cas.
-        let mut last = first;
+        let mut writer = first;
         let mut latest_start = self.ops[first].start;
-        let is_complete = loop {
-            let Some(value) = self.ops[last].writes else {
-                break true;
+        let block = loop {
+            let Some(value) = self.ops[writer].writes else {
+                break Block::Complete;
             };
             let remaining = self.remaining_without(first, value);
             if remaining.observers == 0 && remaining.optional_swaps == 0 {
-                break true;
+                break Block::Complete;
             }
-            if remaining.writers > 1 || self.last_block[value.index()] == self.block_number {
-                break false;
+            if remaining.writers > 1 || self.visited_in[value.index()] == self.call_number {
+                break Block::Incomplete;
             }
             // Two operations cannot both replace a value that is written only once.
             if remaining.swaps > 1 {
-                return Block {
-                    is_complete: true,
-                    is_possible: false,
-                };
+                return Block::Impossible;
             }
-            self.last_block[value.index()] = self.block_number;
+            self.visited_in[value.index()] = self.call_number;
 
-            // The observers are sorted by start, so the first one in reverse order starts last.
+            // Track the latest start in the block. The observers are sorted by start, so in reverse order the first one
+            // starts last.
             let observers = self.observers[value.index()].iter().rev().copied();
             let mut required = observers.filter(|&index| {
                 !self.is_taken[index] && index != first && self.ops[index].is_required
@@ -472,24 +489,24 @@ impl<'a> Search<'a> {
             }
 
             if remaining.optional_swaps > 0 {
-                break false;
+                break Block::Incomplete;
             }
             // If one of the observers replaces the value, the block continues with the value that this cas writes.
             match required.find(|&index| !self.ops[index].is_read()) {
-                Some(swap) => last = swap,
-                None => break true,
+                Some(swap) => writer = swap,
+                None => break Block::Complete,
             }
         };
 
         // The block cannot come next if an operation outside it ends before one inside it starts.
-        let is_visited = |value: Value| self.last_block[value.index()] == self.block_number;
+        let is_visited = |value: Value| self.visited_in[value.index()] == self.call_number;
         let belongs =
             |index: usize| index == first || self.ops[index].observes.is_some_and(is_visited);
         let first_outside = self.by_end.iter().find(|&index| !belongs(index));
-        Block {
-            is_complete,
-            is_possible: first_outside.is_none_or(|index| self.ops[index].end >= latest_start),
+        if first_outside.is_some_and(|index| self.ops[index].end < latest_start) {
+            return Block::Impossible;
         }
+        block
     }
 }
 

@@ -176,8 +176,8 @@ pub fn resolve(ops: &mut Vec<Op>) -> Result<(), usize> {
 fn split_values(ops: &mut Vec<Op>) {
     let sources = Sources::new(ops);
 
-    // Join all possible sources of each observer into one group. The position after all operations stands for the
-    // initial state.
+    // The sources of an observer are the writes that it can have seen. Join them into one group, for which the first
+    // source stands. The position after all operations stands for the initial state.
     let initial = ops.len();
     let mut groups = UnionFind::new(initial + 1);
     let mut first_source: Vec<Option<usize>> = vec![None; ops.len()];
@@ -205,23 +205,27 @@ fn split_values(ops: &mut Vec<Op>) {
         })
     };
 
-    for (index, op) in ops.iter_mut().enumerate() {
-        if op.writes.is_some() {
-            op.writes = Some(number_of(index));
-        }
+    // An operation now writes the value of its own group, and observes the value of its sources' group.
+    let mut renumbered = Vec::with_capacity(ops.len());
+    for (index, op) in ops.iter().enumerate() {
+        let writes = op.writes.map(|_| number_of(index));
+        let observes = first_source[index].map(&mut number_of);
 
-        // A cas with an unknown outcome did not take effect if it cannot have seen its expected value. Every other
-        // optional operation ends at `NEVER`, so an end of 0 marks this one for the `retain` below.
-        if op.observes.is_some() && first_source[index].is_none() {
+        // Drop a cas with an unknown outcome that cannot have seen its expected value: it did not take effect.
+        if op.observes.is_some() && observes.is_none() {
             debug_assert!(
                 !op.is_required,
                 "a required operation has a possible source"
             );
-            op.end = 0;
+            continue;
         }
-        op.observes = first_source[index].map(&mut number_of);
+        renumbered.push(Op {
+            observes,
+            writes,
+            ..*op
+        });
     }
-    ops.retain(|op| op.is_required || op.end == NEVER);
+    *ops = renumbered;
 }
 
 /// Groups of numbers that can be joined: union-find.

@@ -37,27 +37,36 @@ pub async fn inject(
     fault: &Fault,
     insistence: Insistence,
 ) -> Result<(), Failure> {
-    // Hold the turn until this function returns, so that no other fault is injected or repaired in between.
+    // The turn is a lock. Hold it until this function returns, so that faults are injected one at a time.
     let _turn = cluster.backend.take_turn().await;
 
     // Replace roles such as `leader` by the servers that have them now.
-    let within = match insistence {
+    let leader_timeout = match insistence {
         Insistence::Required => LEADS_WITHIN,
         Insistence::BestEffort => Duration::ZERO,
     };
     let mut fault = fault.clone();
     for target in fault.targets_mut() {
-        *target = Target::Server(resolve(cluster, *target, within).await?);
+        *target = Target::Server(resolve(cluster, *target, leader_timeout).await?);
     }
-    check(cluster, &mut fault)?;
+    // A side of a partition may now have a server twice, such as `leader,n1` while n1 leads.
+    if let Fault::Partition { from, to, .. } = &mut fault {
+        for side in [from, to] {
+            side.sort();
+            side.dedup();
+        }
+    }
+    require_possible(cluster, &fault)?;
 
-    // Starting, stopping and adding servers is the cluster's work. The backend does the rest.
     match &fault {
+        // The cluster starts and stops servers itself, and records that, so there is nothing to inject.
         Fault::Stop(Target::Server(server)) => {
             return cluster.stop(*server, StopMode::HandOver).await;
         }
         Fault::Start(Some(server)) => return start(cluster, *server).await,
         Fault::Start(None) => return start_all(cluster).await,
+
+        // A log can be moved only while its server is stopped.
         Fault::MoveLog {
             server: Target::Server(server),
             ..
@@ -68,6 +77,8 @@ pub async fn inject(
             start(cluster, *server).await?;
             return moved;
         }
+
+        // These two name servers that may be new, so the cluster must register them before the fault is carried out.
         Fault::EditCluster {
             server,
             initial_voters,
@@ -121,14 +132,10 @@ pub async fn resolve(
     }
 }
 
-/// Returns an error if a fault is not possible now. Removes duplicate servers from each side of a partition.
-fn check(cluster: &Cluster, fault: &mut Fault) -> Result<(), Failure> {
+/// Returns an error if a fault contradicts itself, or if its server is running but must be stopped, or the reverse.
+fn require_possible(cluster: &Cluster, fault: &Fault) -> Result<(), Failure> {
     match fault {
         Fault::Partition { from, to, .. } => {
-            for side in [&mut *from, &mut *to] {
-                side.sort();
-                side.dedup();
-            }
             if let Some(both) = from.iter().find(|server| to.contains(server)) {
                 return Err(Failure::data(format!("{both} is on both sides")));
             }
@@ -161,6 +168,7 @@ fn check(cluster: &Cluster, fault: &mut Fault) -> Result<(), Failure> {
                 cluster.require_running(server)?;
             }
         }
+        // These are always possible, or the code that carries them out reports why they are not.
         Fault::Stop(_)
         | Fault::Start(_)
         | Fault::CutPower(_)
@@ -174,6 +182,10 @@ fn check(cluster: &Cluster, fault: &mut Fault) -> Result<(), Failure> {
 }
 
 /// Injects a fault and records it. Targets such as `leader` must already be replaced by names of servers.
+///
+/// An injected fault need not have any effect: a lossy link loses nothing while nothing is sent. So servers count how
+/// often each kind of fault has *fired*, that is, taken effect. This function declares which counter has to increase,
+/// and the run checks that at its end.
 async fn carry_out(
     cluster: &Cluster,
     fault: &Fault,
@@ -186,9 +198,9 @@ async fn carry_out(
     } else {
         fault.servers()
     };
-    // Find the servers whose counters can show the fault. The links of an isolated server are cut at both ends, so
-    // every server can count the datagrams that are lost.
-    let witnesses = if matches!(fault, Fault::Isolate(_)) {
+    // The observers are the servers whose counters can show the fault, usually its targets. But the links of an
+    // isolated server are cut at both ends, so every server can count the datagrams that are lost.
+    let observers = if matches!(fault, Fault::Isolate(_)) {
         &all
     } else {
         &targets
@@ -197,20 +209,21 @@ async fn carry_out(
     // Only what fires from now on counts for this fault, so bring the counts up to date first.
     let evidence = Evidence::of(fault);
     if evidence != Evidence::None {
-        for server in witnesses {
+        for server in observers {
             backend.read_metrics(*server).await;
         }
     }
     let counts_before = run.fault_counts().clone();
-    expect_to_fire(cluster, fault, witnesses, insistence);
+    expect_to_fire(cluster, fault, observers, insistence);
 
-    // Note which processes the fault will end, while they are still running.
+    // The record gets one change for each process that the fault ends. Find the processes while they still run.
     let mut crashed = Vec::new();
     if matches!(fault, Fault::Kill(_) | Fault::CutPower(_)) {
         crashed.extend(targets.iter().filter(|server| backend.is_up(**server)));
     }
 
-    // One fault may consist of several injections, such as one for each link of a partition.
+    // One fault may consist of several injections, such as one for each link of a partition. An injection may
+    // return details, such as the byte that it has damaged. The first details are recorded.
     let at_us = run.now();
     let mut details = None;
     for injection in fault.injections(&all) {
@@ -224,17 +237,16 @@ async fn carry_out(
             }
         }
     }
+
+    // A server that is down cannot count its own crash or the damage to its disk, so count such a fault for the server.
     if let Evidence::CountedByRun(counter) = evidence {
         for server in &targets {
             run.fault_counts().count(*server, counter);
         }
     }
 
-    record(
-        cluster,
-        Change::injected(at_us, fault.clone(), details),
-        &crashed,
-    );
+    let change = Change::injected(at_us, fault.clone(), details);
+    record(cluster, change, &crashed);
     Ok(())
 }
 

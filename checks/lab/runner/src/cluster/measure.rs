@@ -30,11 +30,11 @@ const WARM_UP_PARTS: u32 = 10;
 /// Interval at which the end of a window's last requests is polled.
 const POLL: Duration = Duration::from_millis(1);
 
-/// Measures throughput and latency, and records the sample.
+/// Runs a load for a fixed time, called a window, and records its throughput and latency as one sample.
 ///
-/// The cost of reads is only counted in windows without writes, because the rounds and syncs of writes cannot be told
-/// apart. Idle servers work, too: they send heartbeats and renew leases. So the leader's work is first counted in an idle
-/// window of the same length, and subtracted.
+/// If the load only reads, the sample also has the cost of a read: the leader's *work* (AppendEntries messages and
+/// fsyncs) per read. With writes in the load, their work could not be told from that of the reads. An idle leader
+/// works, too: it sends heartbeats and renews leases. So its work in an idle window of the same length is subtracted.
 ///
 /// # Errors
 ///
@@ -58,19 +58,19 @@ pub async fn measure(cluster: &Cluster, measure: &Measure) -> Result<(), Failure
     // Count the leader's work in an idle window, and then under the load. If the work cannot be counted, for example
     // because the load writes, the idle window is skipped.
     let leader = cluster.look().await.leader();
-    let (_, writes) = load.reads;
+    let (_read_share, write_share) = load.reads;
     let leader_work = || match leader {
-        Some(leader) if writes == 0 => backend.work(leader),
+        Some(leader) if write_share == 0 => backend.work(leader),
         _ => None,
     };
     let before_idle = leader_work();
     if before_idle.is_some() {
         backend.sleep(load.duration.unwrap_or_default()).await;
     }
-    let idle = work_between(before_idle, leader_work());
-    let (report, busy) = window(cluster, load, leader_work).await?;
+    let idle_work = work_between(before_idle, leader_work());
+    let (report, busy_work) = window(cluster, load, leader_work).await?;
 
-    // A time in which the lab itself did not run would distort the figures.
+    // A gap is a time in which this process was suspended or got no processor. It would distort the figures.
     if let Some(gap) = run.gap_since(began_us) {
         run.add(Fact::Note(format!("skipped: {}", describe_gap(gap))));
         return Ok(());
@@ -89,10 +89,11 @@ pub async fn measure(cluster: &Cluster, measure: &Measure) -> Result<(), Failure
         });
     }
 
+    // A round is one message to each follower, so the number of followers converts messages into rounds.
     let leader_status = view.of_leader();
     let followers = leader_status.map_or(0, |status| status.members.members.len() as u64 - 1);
     // The work was counted at one server, so the cost of a read is known only if that server is still the leader.
-    let costs = match (busy, idle) {
+    let costs = match (busy_work, idle_work) {
         (Some(busy), Some(idle)) if view.leader() == leader => {
             Some(costs(busy, idle, reads, followers))
         }

@@ -158,7 +158,7 @@ impl Watch {
     }
 
     /// Returns the time from a moment until the servers were last asked.
-    fn until_looked(&self, at_us: u64) -> Duration {
+    fn age_at_last_look(&self, at_us: u64) -> Duration {
         Duration::from_micros(self.looked_us.saturating_sub(at_us))
     }
 
@@ -183,55 +183,42 @@ pub async fn check(cluster: &Cluster, expect: &Expect) -> Checked {
     check_since(cluster, expect, cluster.run.now()).await
 }
 
-/// Does the same as [`check`], with a timeout that counts from `began_us`.
+/// Polls the servers' status until an expectation is decided or its timeout, counted from `began_us`, has passed.
+/// Returns whether the expectation was met, and if not, whether there is a reason why that proves nothing.
 pub(super) async fn check_since(cluster: &Cluster, expect: &Expect, began_us: u64) -> Checked {
-    let Cluster { run, backend, .. } = cluster;
+    let run = &cluster.run;
     let mut view = cluster.look().await;
     let mut watch = Watch::new(cluster, &view, began_us);
 
     // A lasting condition, such as `same leader`, must be true all the time, so it is decided as soon as it is false.
     // Any other condition is decided as soon as it is true.
     let is_lasting = expect.what.is_lasting();
-    let (holds, waited) = loop {
+    let (was_true, waited) = loop {
         watch.see(run, &view);
-        let holds = is_true(cluster, &view, &expect.what, &watch).await;
+        let is_met = is_true(cluster, &view, &expect.what, &watch).await;
         let waited = run.since(began_us);
-        let is_decided = if is_lasting { !holds } else { holds };
+        let is_decided = if is_lasting { !is_met } else { is_met };
         // `a request succeeds every …` must not pass without a single success. So if the timeout is shorter than the
-        // allowed pause, keep waiting beyond the timeout for the first success.
+        // allowed pause, keep waiting for the first success. Without one, the condition turns false after that pause.
         let lacks_success = matches!(expect.what, Expected::RequestsSucceedEvery(_))
             && watch.done == watch.first_done;
         if is_decided || (waited >= expect.within && !lacks_success) {
-            break (holds, waited);
+            break (is_met, waited);
         }
-
-        // Sleep until the next poll, but wake up at the deadline if that comes first.
-        let mut interval = poll_interval(&expect.what);
-        if waited < expect.within {
-            interval = interval.min(expect.within.saturating_sub(waited));
-        }
-        backend.sleep(interval).await;
-        watch.looked_us = run.now();
-
-        // For a lasting condition, let the servers answer even after the deadline. If the poll timed out there, no
-        // leader would be seen, and `same leader` would wrongly fail.
-        let timeout = if is_lasting {
-            expect.within
-        } else {
-            expect.within.saturating_sub(run.since(began_us))
-        };
-        view = cluster.look_within(timeout.max(ANSWERS_WITHIN)).await;
+        view = poll_again(cluster, expect, waited, &mut watch).await;
     };
 
-    // If the deadline has passed in a gap, the lab does not know whether the condition was true in time.
+    // A gap is a time in which this process was suspended or got no processor. If the deadline has passed in a gap, the
+    // condition may have become true too late, so the expectation does not count as met.
     let gap = run.gap_since(began_us);
     let deadline_us = began_us.saturating_add(micros(expect.within));
-    let holds = holds && !gap.is_some_and(|gap| gap.covers(deadline_us));
+    let missed_deadline = gap.is_some_and(|gap| gap.covers(deadline_us));
+    let holds = was_true && !missed_deadline;
 
     let details = details(cluster, &view, &expect.what, holds);
 
-    // A failure proves nothing if the lab did not run, if a server could not be observed, or if the system is known to
-    // behave differently. Look for such a reason.
+    // An unmet expectation proves nothing after a gap, if a server could not be observed, or if the system under test,
+    // such as etcd, is known to behave differently. `differs` is that reason, if there is one.
     let differs = if holds {
         None
     } else if let Some(gap) = gap {
@@ -248,6 +235,33 @@ pub(super) async fn check_since(cluster: &Cluster, expect: &Expect, began_us: u6
         differs,
         details,
     }
+}
+
+/// Sleeps until the next poll is due, and returns the servers' status then. `waited` is the part of the expectation's
+/// timeout that has passed.
+async fn poll_again(
+    cluster: &Cluster,
+    expect: &Expect,
+    waited: Duration,
+    watch: &mut Watch,
+) -> View {
+    // Wake up at the deadline if that comes before the next poll.
+    let mut interval = poll_interval(&expect.what);
+    if waited < expect.within {
+        interval = interval.min(expect.within.saturating_sub(waited));
+    }
+    cluster.backend.sleep(interval).await;
+    watch.looked_us = cluster.run.now();
+
+    // For a lasting condition, let the servers answer even after the deadline. If the poll timed out there, no leader
+    // would be seen, and `same leader` would wrongly fail.
+    let timeout = if expect.what.is_lasting() {
+        expect.within
+    } else {
+        let elapsed = cluster.run.since(watch.began_us);
+        expect.within.saturating_sub(elapsed)
+    };
+    cluster.look_within(timeout.max(ANSWERS_WITHIN)).await
 }
 
 /// Returns the time between two looks at the cluster. Looks can be rarer if a violation of the condition is still
@@ -320,11 +334,12 @@ async fn explain(cluster: &Cluster, expect: &Expect, watch: &mut Watch) -> Optio
     Some(format!("`{}` took {ms} ms: {why}", expect.what))
 }
 
-/// Returns whether a condition is true now.
+/// Returns whether a condition is true now. `view` has the servers' latest status. `watch` has what was seen since the
+/// waiting began, and its fields named `first_…` have the values at that beginning.
 async fn is_true(cluster: &Cluster, view: &View, what: &Expected, watch: &Watch) -> bool {
     let Cluster { run, backend, .. } = cluster;
-    // A leader that was cut off does not count: it must have heard its voters since the waiting began.
-    let leader = view.leader_heard_within(watch.until_looked(watch.began_us));
+    // A leader that was cut off does not count: it must have heard from a majority since the waiting began.
+    let leader = view.leader_heard_within(watch.age_at_last_look(watch.began_us));
     let status_of = |server| view.0.get(server).and_then(Option::as_ref);
 
     match what {
@@ -334,6 +349,7 @@ async fn is_true(cluster: &Cluster, view: &View, what: &Expected, watch: &Watch)
             leader.is_some_and(|leader| leader.server == server.to_string())
         }
         Expected::NoLeader => !view.may_have_leader(),
+        // `SameLeader` also forbids a higher term at any other server, which `StaysLeader` allows.
         Expected::SameLeader => {
             let Some(first) = &watch.first_leader else {
                 return false;
@@ -351,10 +367,11 @@ async fn is_true(cluster: &Cluster, view: &View, what: &Expected, watch: &Watch)
             };
             // Count only contact since both servers have called themselves leaders. Shortly before that, a leader that
             // is now deposed also heard from its majority.
-            view.leaders_heard_within(watch.until_looked(since_us)) >= 2
+            view.leaders_heard_within(watch.age_at_last_look(since_us)) >= 2
         }
 
-        // The whole cluster.
+        // The whole cluster. The log up to `required_index` contains the entry with the leader's configuration, and
+        // every entry that was committed when the waiting began.
         Expected::AllCaughtUp | Expected::MembersCaughtUp => {
             leader.is_some_and(|leader| are_caught_up(view, leader, what, watch.required_index()))
         }
@@ -365,9 +382,10 @@ async fn is_true(cluster: &Cluster, view: &View, what: &Expected, watch: &Watch)
 
         // Clients and their data.
         Expected::RequestSucceeds => {
-            // The request must have started after the last change. A response that was already on its way says nothing
-            // about the cluster after the fault.
-            run.done() > watch.first_done && Some(run.last_done_start_us()) >= run.last_change_us()
+            let has_new_success = run.done() > watch.first_done;
+            // The request must have started after the last fault or other change, if there was one. A response that was
+            // already on its way says nothing about the cluster after the fault.
+            has_new_success && Some(run.last_done_start_us()) >= run.last_change_us()
         }
         Expected::RequestsSucceedEvery(pause) => run.since(watch.progress_us) <= *pause,
         Expected::Outcome { name, outcome } => run
@@ -379,6 +397,7 @@ async fn is_true(cluster: &Cluster, view: &View, what: &Expected, watch: &Watch)
         Expected::KeepsUp(server, entries) => {
             status_of(server).is_some_and(|status| status.applied + entries >= highest_commit(view))
         }
+        // A server is silent if its count of sent messages has not grown.
         Expected::Silent(server) => status_of(server)
             .is_some_and(|status| watch.first_sent.get(&status.server) == Some(&status.sent)),
         Expected::FewSnapshots(server, count) => {

@@ -101,7 +101,7 @@ async fn promote(cluster: &Cluster, server: ServerId) -> Result<(), Failure> {
         } else if lag(leader, &name).is_some_and(|lag| lag <= lag_max) {
             Next::Request(Proposal::Promote(server))
         } else {
-            Next::Wait
+            Next::AwaitCatchUp
         }
     };
     repeat_until_done(cluster, &format!("promoting {server}"), next).await?;
@@ -112,7 +112,7 @@ async fn promote(cluster: &Cluster, server: ServerId) -> Result<(), Failure> {
 async fn demote(cluster: &Cluster, server: ServerId) -> Result<(), Failure> {
     let name = server.to_string();
     let next = |leader: &StatusDocument| match standing(leader, &name) {
-        Some(Standing::Learner) => Next::Commit,
+        Some(Standing::Learner) => Next::AwaitCommit,
         _ => Next::Request(Proposal::Demote(server)),
     };
     repeat_until_done(cluster, &format!("demoting {server}"), next).await?;
@@ -125,7 +125,7 @@ async fn remove(cluster: &Cluster, server: ServerId) -> Result<(), Failure> {
     let next = |leader: &StatusDocument| match standing(leader, &name) {
         Some(_) => Next::Request(Proposal::Remove(server)),
         // Until the removal is committed, the cluster may still need the server.
-        None => Next::Commit,
+        None => Next::AwaitCommit,
     };
     repeat_until_done(cluster, &format!("removing {server}"), next).await?;
     record(cluster, server, ChangeKind::Removed);
@@ -177,14 +177,14 @@ enum Next {
     /// The leader must be asked, perhaps once more.
     Request(Proposal),
     /// The server has yet to catch up.
-    Wait,
+    AwaitCatchUp,
     /// The leader shows the change, which is done once it is committed.
-    Commit,
+    AwaitCommit,
     Done,
 }
 
-/// Drives a change to its end: shows the leader's status to `next` again and again, and takes the step that `next`
-/// returns. `what` names the change in the error message if it takes too long.
+/// Drives a membership change or a leadership transfer to its end. Polls the leader's status, asks `next` what that
+/// status calls for, and does it. `what` names the change in the error message if it takes too long.
 async fn repeat_until_done(
     cluster: &Cluster,
     what: &str,
@@ -193,27 +193,28 @@ async fn repeat_until_done(
     let began = cluster.run.now();
     // The latest reason why the change is not complete, for the error message.
     let mut obstacle = "there is no leader".to_string();
+    // A successful response proves that the change is committed. But the response may be lost, so there is a second
+    // proof: when a leader first shows the change in its status, the change's entry is at or before its last index. The
+    // change is committed once commitIndex reaches that index. A leader of another term needs a new index.
     let mut has_request_succeeded = false;
-    // The leader's term and last index when the leader first showed the change. The change's entry is at or before that
-    // index, so the change is committed once commitIndex reaches the index. A leader of another term needs a new index.
-    let mut shown: Option<(u64, u64)> = None;
+    let mut shown_in_term = None;
+    let mut required_index = 0;
 
     loop {
         if let Some(leader) = cluster.look().await.of_leader() {
             match next(leader) {
                 Next::Done => return Ok(()),
-                Next::Commit => {
-                    let index = match shown {
-                        Some((term, index)) if term == leader.term => index,
-                        _ => leader.last,
-                    };
-                    if has_request_succeeded || leader.commit >= index {
+                Next::AwaitCommit => {
+                    if shown_in_term != Some(leader.term) {
+                        shown_in_term = Some(leader.term);
+                        required_index = leader.last;
+                    }
+                    if has_request_succeeded || leader.commit >= required_index {
                         return Ok(());
                     }
-                    shown = Some((leader.term, index));
                     obstacle = "the change is not committed".into();
                 }
-                Next::Wait => obstacle = "the server has not caught up".into(),
+                Next::AwaitCatchUp => obstacle = "the server has not caught up".into(),
                 Next::Request(proposal) => match cluster.backend.change(proposal).await {
                     Ok(()) => {
                         has_request_succeeded = true;
@@ -256,10 +257,5 @@ fn lag(leader: &StatusDocument, server: &str) -> Option<u64> {
 
 /// Returns the number of voters in a server's configuration.
 pub(crate) fn voters_of(status: &StatusDocument) -> u64 {
-    status
-        .members
-        .members
-        .iter()
-        .filter(|member| member.standing == Standing::Voter)
-        .count() as u64
+    status.members.voters().count() as u64
 }

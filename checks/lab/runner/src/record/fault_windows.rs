@@ -38,11 +38,12 @@ pub struct FaultWindow {
 }
 
 impl Change {
-    /// Returns the part of a server that a fault affects. `None` for changes that open no fault window: repairs such as
-    /// `start` and `heal`, and changes such as `edit-cluster`.
+    /// Returns the part of a server that this change impairs for a period of time, its [fault window](FaultWindow).
+    /// `None` for repairs such as `start` and `heal`, and for single events such as `drop` and `edit-cluster`.
     pub(crate) fn fault_kind(&self) -> Option<FaultKind> {
         let fault = match &self.kind {
             ChangeKind::Injected(fault, _) => fault,
+            // Nothing was injected, but the process has ended: it was removed, it failed, or it had to be killed.
             ChangeKind::Left
             | ChangeKind::Failed(ServerFailure::Ended | ServerFailure::NoStop, _) => {
                 return Some(FaultKind::Down);
@@ -50,7 +51,7 @@ impl Change {
             _ => return None,
         };
 
-        // A fault with the default values sets a link, a disk or a clock right again.
+        // The guards exclude repairs: the default values, or a rate of 100 %, restore a link, a disk or a clock.
         match fault {
             Fault::Kill(_) | Fault::Stop(_) | Fault::CutPower(_) => Some(FaultKind::Down),
             Fault::Pause { .. } => Some(FaultKind::Pause),
@@ -83,10 +84,11 @@ impl Change {
     }
 }
 
-/// Returns all fault windows, ordered by start.
+/// Returns the period in which each fault was in force, ordered by start. For example, `kill n1` opens a window, and
+/// `start n1` ends it.
 pub fn fault_windows(record: &Record) -> Vec<FaultWindow> {
     let mut windows: Vec<FaultWindow> = Vec::new();
-    // Positions of the windows that a later change may end.
+    // Positions in `windows` of the windows that a later change may end.
     let mut open: Vec<usize> = Vec::new();
 
     for (index, change) in record.changes.iter().enumerate() {
@@ -121,6 +123,7 @@ pub fn fault_windows(record: &Record) -> Vec<FaultWindow> {
         });
     }
 
+    // A fault at the very end of the run was never in force.
     windows.retain(|window| window.span.from_us < record.end_us);
     windows
 }

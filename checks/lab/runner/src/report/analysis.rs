@@ -94,7 +94,7 @@ pub struct Clients {
 }
 
 impl Analysis {
-    /// Derives everything from a record.
+    /// Derives from the facts of a run what its report shows: who led when, why leaders changed, and all figures.
     pub fn of(record: &Record) -> Analysis {
         let names = record.server_names();
         let timelines: Vec<_> = names
@@ -112,6 +112,8 @@ impl Analysis {
         let election_timeout_us = record.election_timeout_us(record.start_us);
         let failovers = failovers(record, &leaderships, &fault_windows, &configurations);
 
+        // A scenario's expectations refer to its single requests, so all are kept. Of a run that a person controls,
+        // only the first ones are shown.
         let mut requests = record.requests();
         if record.setup.scenario.is_none() {
             requests.truncate(REQUESTS_MAX);

@@ -66,6 +66,7 @@ impl Report {
             return sentences;
         }
 
+        // A story is a script with captions, which the viewer may interrupt to control the cluster by hand.
         if record.story == Some(Story::TakenOver) {
             sentences.push("You took over before the story had ended.".into());
         }
@@ -77,6 +78,7 @@ impl Report {
         ));
 
         sentences.push(self.about_writes());
+        // The run is verified, so the check has passed if it was run at all.
         if verdict.of_check(&Check::Linearizability).is_some() {
             sentences.push(
                 "The history is linearizable: clients saw what one server could have shown.".into(),

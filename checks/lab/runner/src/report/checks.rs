@@ -65,51 +65,63 @@ fn linearizability(history: Option<&HistoryReport>) -> CheckResult {
     }
 }
 
-/// Looks for each confirmed write in the committed log at the end of the run. Returns `None` if there is no such write.
+/// Checks that each write that was confirmed to a client is in the committed log at the end of the run. Returns `None`
+/// if the check does not apply, for example because no write was confirmed.
 fn confirmed_writes(record: &Record, replay: Option<&Replay>) -> Option<CheckResult> {
     let check = Check::ConfirmedWrites;
-    let mut confirmed = record.history.iter().filter_map(confirmed_write).peekable();
-    confirmed.peek()?;
+    let confirmed: Vec<_> = record.history.iter().filter_map(confirmed_write).collect();
+    if confirmed.is_empty() {
+        return None;
+    }
     let Some(surviving) = replay.and_then(|replay| replay.surviving_writes.as_ref()) else {
-        // The summary of a run without a scenario says that no write was lost, which needs this check. A scenario
-        // promises only its expectations.
+        // The summary of a run without a scenario says that no write was lost, so such a run is incomplete without this
+        // check. A scenario promises only its expectations, and can do without.
         let unknown = check.result(Verdict::Incomplete, "the committed log is not known");
         return record.setup.scenario.is_none().then_some(unknown);
     };
 
-    // Equal writes cannot be told apart, so each entry of the log may account for only one confirmed write. A confirmed
-    // write for which no entry is left is lost.
-    let mut unclaimed: BTreeMap<u64, u64> = BTreeMap::new();
-    for write in surviving {
-        *unclaimed.entry(*write).or_default() += 1;
+    let lost_keys = keys_of_lost_writes(&confirmed, surviving);
+    let counts = format!(
+        "{} confirmed, {} lost",
+        grouped(confirmed.len() as u64),
+        grouped(lost_keys.len() as u64)
+    );
+    match lost_keys.first() {
+        // After a violation, such as the loss of all disks, the servers' logs may contradict each other. That no write
+        // is missing then proves nothing.
+        None if replay.is_some_and(Replay::is_violated) => None,
+        None => Some(check.passed(counts)),
+        // Without an orderly shutdown, a write may be missing only from the servers' journals, and not from their logs.
+        Some(_) if !record.is_ended() => {
+            Some(check.result(Verdict::Incomplete, "the journals may lack the last ones"))
+        }
+        Some(key) => {
+            let message = format!("{counts}; the first is to the key `{key}`");
+            Some(check.result(Verdict::Violated, message))
+        }
     }
-    let mut count = 0;
+}
+
+/// Returns the key of each `confirmed` write (a key and its new value) that is missing from the committed log.
+/// `surviving` has the fingerprint of each write in that log.
+fn keys_of_lost_writes<'a>(
+    confirmed: &[(&'a str, Option<&str>)],
+    surviving: &[u64],
+) -> Vec<&'a str> {
+    // Equal writes have the same fingerprint, so count them: each entry may account for only one confirmed write.
+    let mut unclaimed: BTreeMap<u64, u64> = BTreeMap::new();
+    for fingerprint in surviving {
+        *unclaimed.entry(*fingerprint).or_default() += 1;
+    }
+
     let mut lost_keys = Vec::new();
-    for (key, value) in confirmed {
-        count += 1;
+    for &(key, value) in confirmed {
         match unclaimed.get_mut(&write_fingerprint(key, value)) {
             Some(entries @ 1..) => *entries -= 1,
             _ => lost_keys.push(key),
         }
     }
-
-    let counts = format!(
-        "{} confirmed, {} lost",
-        grouped(count),
-        grouped(lost_keys.len() as u64)
-    );
-    Some(match lost_keys.first() {
-        // After a violation, such as the loss of all disks, the servers' logs may contradict each other.
-        None if replay.is_some_and(Replay::is_violated) => return None,
-        None => check.passed(counts),
-        Some(_) if !record.is_ended() => {
-            check.result(Verdict::Incomplete, "the journals may lack the last ones")
-        }
-        Some(key) => check.result(
-            Verdict::Violated,
-            format!("{counts}; the first is to the key `{key}`"),
-        ),
-    })
+    lost_keys
 }
 
 /// Returns the key and the new value, if the operation is a write that was confirmed.

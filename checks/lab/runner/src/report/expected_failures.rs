@@ -1,6 +1,6 @@
 //! Expected failures under injected faults. Any other failure of a server is an error.
 
-use raftlab_monitoring::{EventLine, Monitoring, Sample};
+use raftlab_monitoring::{EventLine, Sample};
 use raftlab_replica::storage::wal::Damage;
 use raftlab_replica::telemetry::event::EventKind;
 use raftlab_scenario::{DataFault, Fault};
@@ -99,8 +99,13 @@ fn has_failed_write(before: &[Change], failure: &Change, is_simulated: bool) -> 
     false
 }
 
-/// Returns whether a fault in the server's data explains its failure. That is the case if its log was damaged and the
-/// server has not run since, or if its disk was replaced and it has not followed a leader since.
+/// Returns whether a fault in the server's data explains its `failure`. `before` are the changes that precede it.
+///
+/// There are two such faults, and each explains a failure only until the server has shown that it works:
+///
+/// - Its files were damaged (`rot-disk`). A server finds that by itself, so any answer shows that it works.
+/// - Its disk was emptied, or replaced by an old copy. Only its peers can tell it so, and it answers until they do. So
+///   it has to know a leader to show that it works.
 fn has_damaged_log(record: &Record, before: &[Change], failure: &Change) -> bool {
     let is_rot =
         |change: &Change| matches!(change.fault(), Some(Fault::Data(_, DataFault::Rot(_))));
@@ -126,19 +131,18 @@ fn has_damaged_log(record: &Record, before: &[Change], failure: &Change) -> bool
         damage.at_us
     };
 
-    // The damage does not explain the failure if the server has worked between that time and the failure. Look in the
-    // events too, because a run may have no samples.
-    let is_since = |at_us| noticeable_from_us < at_us && at_us < failure.at_us;
-    let shows_recovery = |sample: &Sample| {
+    // Look for a sign that the server has worked between that time and the failure. Look in the events too, because a
+    // run may have no samples.
+    let is_between = |at_us| noticeable_from_us < at_us && at_us < failure.at_us;
+    let sample_shows_work = |sample: &Sample| {
         let has_answered =
-            is_since(sample.at_us) && sample.reachable && failure.is_at(&sample.server);
+            is_between(sample.at_us) && sample.reachable && failure.is_at(&sample.server);
         has_answered && (is_rot(damage) || sample.leader.is_some())
     };
-    let shows_leader = |line: &EventLine| {
-        is_since(line.at_us) && failure.is_at(&line.event.server) && line.leader().is_some()
+    let event_shows_work = |line: &EventLine| {
+        is_between(line.at_us) && failure.is_at(&line.event.server) && line.leader().is_some()
     };
-    let Monitoring {
-        samples, events, ..
-    } = &record.monitoring;
-    !samples.iter().any(shows_recovery) && !events.iter().any(shows_leader)
+    let has_worked = record.monitoring.samples.iter().any(sample_shows_work)
+        || record.monitoring.events.iter().any(event_shows_work);
+    !has_worked
 }

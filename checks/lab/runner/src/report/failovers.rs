@@ -124,20 +124,22 @@ struct Election<'a> {
     timeout_us: u64,
 }
 
-/// Reason why a fault kept the candidate from hearing the leader. The order matters: an earlier variant is preferred.
+/// Way in which a fault kept the candidate from hearing the leader. The order matters: an earlier variant is preferred.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Explains {
+enum Effect {
     /// A majority heard nothing from the leader.
-    Silence,
+    LeaderSilent,
     /// The leader's messages were late.
-    Delay,
+    LeaderLate,
     /// Only the candidate did not hear from the leader in time.
-    Candidate,
+    OnlyCandidate,
 }
 
 impl<'a> Election<'a> {
-    /// Finds in the servers' events how the leadership `leader` ended, and which election ended it. `next` is the
-    /// following leadership.
+    /// Finds in the servers' events which election ended the leadership `leader`. `next` is the following leadership.
+    ///
+    /// That need not be the election that `next` won. For example, n3 stands in term 5, which deposes n1, but loses,
+    /// and n2 wins term 6. The election of n3 is then the one that needs an explanation.
     fn new(record: &'a Record, leader: &'a Leadership, next: &'a Leadership) -> Election<'a> {
         let elected_us = next.span.from_us;
         // The old leader's first change of role after its own election is its resignation.
@@ -146,19 +148,22 @@ impl<'a> Election<'a> {
         });
         let reason = resignation.and_then(|line| line.event.role_reason());
 
-        // A newer term ends a leadership, even if its candidate does not win. So the election that counts is the one in
-        // the term that the old leader adopted. hashicorp/raft steps down first, and adopts that term afterwards.
-        let mut adoption = resignation;
-        if reason == Some(RoleReason::FollowerHasNewerTerm) {
+        // The election that counts is the one in the newer term that the old leader adopted. A leader usually adopts
+        // that term as it resigns, but one of hashicorp/raft resigns first, and adopts the term in a later event.
+        let adoption = if reason == Some(RoleReason::FollowerHasNewerTerm) {
             let mut events = record.events_of(&leader.server);
-            adoption = events.find(|line| line.event.term > leader.term);
-        }
+            events.find(|line| line.event.term > leader.term)
+        } else {
+            resignation
+        };
         let term = match adoption {
             Some(line) if line.event.term > leader.term => line.event.term,
+            // No newer term deposed the old leader: it crashed, for example, or resigned within its own term.
             _ => next.term,
         };
 
-        // Find the first candidate of that term. If `next` won the term, only its own candidacy counts.
+        // Find the first candidate of that term. If `next` won the term, only its own candidacy counts. Without such an
+        // event, the election of `next` takes its place.
         let candidacy = record.monitoring.events.iter().find(|line| {
             line.event.term == term
                 && (term != next.term || line.event.server == next.server)
@@ -176,8 +181,9 @@ impl<'a> Election<'a> {
         }
     }
 
-    /// Returns the failover that this election stands for. Its cause is the fault that explains it best, or else the
-    /// reason that the servers gave.
+    /// Describes this election as a change of leader with a cause. Unless the change was planned, the cause is the
+    /// first of these that exists: a crash of the leader, a `timeout` fault that fired the candidate's timer, another
+    /// fault that kept the candidate from hearing the leader, or the reason that the servers gave.
     fn failover(
         &self,
         next: &Leadership,
@@ -204,41 +210,39 @@ impl<'a> Election<'a> {
             return failover;
         }
 
-        // If the scenario has fired the candidate's timer, no silence was needed, and no fault has to explain one.
-        let forced = self.forced_timeout();
-        let explanation = match forced {
+        let crash = crash_of(self.leader, windows).filter(|crash| crash.span.from_us <= self.at_us);
+        let forced_timeout = self.forced_timeout();
+        // A candidate whose timer was fired by a fault need not have missed any message, so no other fault is to blame.
+        let other_fault = match forced_timeout {
             Some(_) => None,
             None => self.best_explanation(windows, configurations),
         };
-        let crash = crash_of(self.leader, windows).filter(|crash| crash.span.from_us <= self.at_us);
 
-        // A crash of the leader takes precedence over any other fault, and over a forced timeout.
-        match (crash, explanation, forced) {
-            // The leader had lost its followers before it crashed.
-            (Some(crash), Some((Explains::Silence, window)), _) if window.index < crash.index => {
-                self.blame(&mut failover, Explains::Silence, window);
-                failover.cause = format!(
-                    "{}, then {}",
-                    failover.cause,
-                    quoted(self.record, &crash.change)
-                );
+        if let Some(crash) = crash {
+            if let Some((Effect::LeaderSilent, window)) = other_fault
+                && window.index < crash.index
+            {
+                // The leader had lost its followers before it crashed. Blame that earlier fault, but name both.
+                self.blame(&mut failover, Effect::LeaderSilent, window);
+                let crash = quoted(self.record, &crash.change);
+                failover.cause = format!("{}, then {crash}", failover.cause);
+            } else {
+                self.blame(&mut failover, Effect::LeaderSilent, crash);
             }
-            (Some(crash), ..) => self.blame(&mut failover, Explains::Silence, crash),
-            (None, Some((how, window)), _) => self.blame(&mut failover, how, window),
-            (None, None, Some(index)) => {
-                failover.fault = Some(index);
-                failover.cause = quoted(self.record, &self.record.changes[index]);
-            }
-            (None, None, None) => {}
+        } else if let Some(index) = forced_timeout {
+            failover.fault = Some(index);
+            failover.cause = quoted(self.record, &self.record.changes[index]);
+        } else if let Some((effect, window)) = other_fault {
+            self.blame(&mut failover, effect, window);
         }
         failover
     }
 
     /// Names a fault as the cause of a failover.
-    fn blame(&self, failover: &mut Failover, how: Explains, window: &FaultWindow) {
+    fn blame(&self, failover: &mut Failover, effect: Effect, window: &FaultWindow) {
         let fault = quoted(self.record, &window.change);
         failover.fault = Some(window.index);
-        if how == Explains::Candidate {
+        if effect == Effect::OnlyCandidate {
             failover.cause = format!("{}, after {fault}", failover.cause);
             return;
         }
@@ -246,8 +250,8 @@ impl<'a> Election<'a> {
         failover.is_direct = true;
         failover.cause = fault;
         // A cut that is older than the leadership cannot tell when the leader lost its followers.
-        if how == Explains::Delay || window.span.from_us >= self.leader.span.from_us {
-            failover.at_us = self.lost_us(how, window).max(self.leader.span.from_us);
+        if effect == Effect::LeaderLate || window.span.from_us >= self.leader.span.from_us {
+            failover.at_us = self.lost_us(effect, window).max(self.leader.span.from_us);
         }
     }
 
@@ -270,21 +274,21 @@ impl<'a> Election<'a> {
         &self,
         windows: &'w [FaultWindow],
         configurations: &[Configuration],
-    ) -> Option<(Explains, &'w FaultWindow)> {
+    ) -> Option<(Effect, &'w FaultWindow)> {
         windows
             .iter()
             .filter(|window| self.is_in_time(window))
             .filter_map(|window| Some((self.explain(window, configurations)?, window)))
-            .min_by_key(|(how, window)| {
+            .min_by_key(|(effect, window)| {
                 let is_from_earlier_leadership = window.span.from_us < self.leader.span.from_us;
-                (*how, is_from_earlier_leadership, window.span.from_us)
+                (*effect, is_from_earlier_leadership, window.span.from_us)
             })
     }
 
     /// Returns when the old leader lost its followers because of a fault.
-    fn lost_us(&self, how: Explains, window: &FaultWindow) -> u64 {
+    fn lost_us(&self, effect: Effect, window: &FaultWindow) -> u64 {
         match self.resigned {
-            _ if how == Explains::Silence => window.span.from_us,
+            _ if effect == Effect::LeaderSilent => window.span.from_us,
             // A leader with a slow disk can go on leading for a long time, so take the moment at which it resigned.
             Some(_) => self.ended_us,
             None => window.span.from_us.max(self.silent_since_us()),
@@ -337,24 +341,31 @@ impl<'a> Election<'a> {
     }
 
     /// Returns how a fault kept the candidate from hearing the leader, if it did.
-    fn explain(&self, window: &FaultWindow, configurations: &[Configuration]) -> Option<Explains> {
+    fn explain(&self, window: &FaultWindow, configurations: &[Configuration]) -> Option<Effect> {
         let change = &window.change;
-        let leader = &self.leader.server;
-
-        // A server that is down or paused explains the election only if it is the leader, or if it is the candidate and
-        // was paused.
         match window.kind {
-            FaultKind::Down | FaultKind::Pause if change.is_at(leader) => {
-                return Some(Explains::Silence);
+            FaultKind::Down | FaultKind::Pause if change.is_at(&self.leader.server) => {
+                Some(Effect::LeaderSilent)
             }
-            FaultKind::Pause if change.is_at(self.candidate) => return Some(Explains::Candidate),
-            FaultKind::Down | FaultKind::Pause => return None,
-            FaultKind::Link | FaultKind::Disk | FaultKind::Clock => {}
+            // A paused server misses heartbeats, and may time out when it resumes.
+            FaultKind::Pause if change.is_at(self.candidate) => Some(Effect::OnlyCandidate),
+            FaultKind::Down | FaultKind::Pause => None,
+            FaultKind::Link => self
+                .effect_of_cut(window, configurations)
+                .or_else(|| self.effect_of_delay(change)),
+            FaultKind::Disk if !self.may_have_stalled(change) => None,
+            FaultKind::Disk | FaultKind::Clock => self.effect_of_delay(change),
         }
-        let fault = change.fault()?;
+    }
 
-        // Cut links explain the election if the leader has lost more links than its majority can spare, or has lost the
-        // link to the candidate.
+    /// Returns the effect of the links that a fault has cut, if the leader has lost more links than its majority can
+    /// spare, or has lost the link to the candidate.
+    fn effect_of_cut(
+        &self,
+        window: &FaultWindow,
+        configurations: &[Configuration],
+    ) -> Option<Effect> {
+        let leader = &self.leader.server;
         let cut = window.cut_links(self.record);
         let cut_from_leader = cut.iter().filter(|(from, _)| from == leader).count();
         let cut_to_leader = cut.iter().filter(|(_, to)| to == leader).count();
@@ -363,32 +374,32 @@ impl<'a> Election<'a> {
             .rfind(|configuration| configuration.at_us <= window.span.from_us);
         let tolerated = configuration.map_or(0, |configuration| configuration.members.tolerates());
         if cut_from_leader.max(cut_to_leader) > tolerated {
-            return Some(Explains::Silence);
-        }
-        if cut
-            .iter()
-            .any(|(from, to)| from == leader && to == self.candidate)
-        {
-            return Some(Explains::Candidate);
+            return Some(Effect::LeaderSilent);
         }
 
-        // Any other fault can only delay messages. Two late heartbeats in a row can be enough for an election, so a
-        // delay counts from half an election timeout on.
+        cut.iter()
+            .any(|(from, to)| from == leader && to == self.candidate)
+            .then_some(Effect::OnlyCandidate)
+    }
+
+    /// Returns the effect of a fault that delays messages, if the delay is long enough, and affects the leader, the
+    /// candidate, or the link between the two.
+    fn effect_of_delay(&self, change: &Change) -> Option<Effect> {
+        let fault = change.fault()?;
+        // Two late heartbeats in a row can be enough for an election, so a delay counts from half a timeout on.
         if 2.0 * self.delay_us(fault) < float(self.timeout_us) {
             return None;
         }
-        if window.kind == FaultKind::Disk && !self.may_have_stalled(change) {
-            return None;
-        }
 
-        // The delay must affect the leader, the candidate, or the link between the two.
+        let leader = &self.leader.server;
         if matches!(fault, Fault::Link { .. }) {
             let is_their_link = change.names(leader) && change.names(self.candidate);
-            is_their_link.then_some(Explains::Candidate)
+            is_their_link.then_some(Effect::OnlyCandidate)
         } else if change.is_at(leader) {
-            Some(Explains::Delay)
+            Some(Effect::LeaderLate)
         } else {
-            change.is_at(self.candidate).then_some(Explains::Candidate)
+            let is_at_candidate = change.is_at(self.candidate);
+            is_at_candidate.then_some(Effect::OnlyCandidate)
         }
     }
 

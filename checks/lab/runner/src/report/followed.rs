@@ -21,8 +21,10 @@ const MEMBERS_WITHIN_US: u64 = 5_000_000;
 /// Returns the most important results of a run, as at most two sentences without a full stop. What the scenario expected
 /// comes first, because that is its subject.
 pub fn results(record: &Record, analysis: &Analysis, replay: Option<&Replay>) -> Vec<String> {
-    // Only the first two results are kept, so the order below is their priority. A truncation and a steady leader rank
-    // higher if they are the subject of the scenario, so each has two possible places.
+    // Each helper below returns a sentence if it applies to this run. Only the first two sentences are kept, so the
+    // order is their priority. `truncation` and `steady` each appear twice, because their priority varies. A log
+    // truncation ranks high if the scenario expects one. A time with one steady leader ranks high if it follows a
+    // remedy: the scenario's last intervention, such as moving a log off a slow disk.
     let truncation = replay.and_then(first_truncation);
     let expects_truncation =
         expected(record).any(|(_, expect)| matches!(expect.what, Expected::Truncated(_)));
@@ -32,12 +34,12 @@ pub fn results(record: &Record, analysis: &Analysis, replay: Option<&Replay>) ->
     let mut results = Vec::new();
     results.extend(read_latencies(record));
     results.extend(read_rates(record));
-    results.extend(failed(record, analysis));
-    results.extend(halted(record, analysis));
+    results.extend(failed_request(record, analysis));
+    results.extend(blocked_write(record, analysis));
     if expects_truncation {
         results.extend(truncation.clone());
     }
-    results.extend(value(record, analysis));
+    results.extend(expected_value(record, analysis));
     if let Some(steady) = &steady
         && steady.is_remedy
     {
@@ -52,7 +54,7 @@ pub fn results(record: &Record, analysis: &Analysis, replay: Option<&Replay>) ->
     results.extend(last_installed_snapshot(record));
     results.extend(change_of_members(analysis));
 
-    // What can be said of almost any run.
+    // What can be said of almost any run: what followed its first fault, and that the servers agree.
     if results.is_empty()
         && let Some(window) = analysis.fault_windows.first()
     {
@@ -64,7 +66,7 @@ pub fn results(record: &Record, analysis: &Analysis, replay: Option<&Replay>) ->
     {
         results.push(steady.text);
     }
-    results.extend(replay.and_then(applied));
+    results.extend(replay.and_then(same_entries_applied));
 
     results.truncate(2);
     results
@@ -179,7 +181,7 @@ fn expected(record: &Record) -> impl Iterator<Item = (usize, &Expect)> {
 }
 
 /// Names a request that the scenario expected to fail.
-fn failed(record: &Record, analysis: &Analysis) -> Option<String> {
+fn failed_request(record: &Record, analysis: &Analysis) -> Option<String> {
     expected(record).find_map(|(_, expect)| {
         let Expected::Outcome {
             name,
@@ -199,7 +201,7 @@ fn failed(record: &Record, analysis: &Analysis) -> Option<String> {
 }
 
 /// Names a write that the scenario expected to get no answer because of a partition, and not because of a crash.
-fn halted(record: &Record, analysis: &Analysis) -> Option<String> {
+fn blocked_write(record: &Record, analysis: &Analysis) -> Option<String> {
     let is_partition = |window: &FaultWindow| {
         matches!(
             window.change.fault(),
@@ -233,7 +235,7 @@ fn halted(record: &Record, analysis: &Analysis) -> Option<String> {
 /// Describes the last value that the scenario expected, on all servers or as the result of a read. If a leader crashed
 /// after the write of that value was confirmed, the text says that the value survived the crash. Otherwise there is a
 /// text only for a value that was expected on all servers.
-fn value(record: &Record, analysis: &Analysis) -> Option<String> {
+fn expected_value(record: &Record, analysis: &Analysis) -> Option<String> {
     // Each item is a key, its value, and whether the value was expected on all servers.
     let values = expected(record).filter_map(|(_, expect)| match &expect.what {
         Expected::Value {
@@ -301,7 +303,7 @@ fn steady_leader(record: &Record) -> Option<SteadyLeader> {
 }
 
 /// Describes how many servers have applied the same entries.
-fn applied(replay: &Replay) -> Option<String> {
+fn same_entries_applied(replay: &Replay) -> Option<String> {
     let servers = || replay.figures.servers.values();
     let longest = servers().max_by_key(|server| server.applied)?;
     let same = servers()
@@ -342,13 +344,14 @@ fn is_transfer(change: &Change) -> bool {
         )
 }
 
-/// Describes what a fault did to the leader.
+/// Describes what a fault did to the server that was leader then. `fault` is at `index` in [`Record::changes`].
 fn after_fault(record: &Record, analysis: &Analysis, index: usize, fault: &Change) -> String {
     let Some(leader) = leader_at(&analysis.leaderships, fault.at_us) else {
         return "no leader then".into();
     };
 
-    // If this fault has deposed the leader, say how long the cluster took to elect a successor.
+    // If this fault has deposed the leader, say how long the cluster took to elect a successor. The fault must be the
+    // direct cause: it took the leader's followers away, and did not only make one candidate time out.
     let is_caused = |failover: &&Failover| {
         failover.fault == Some(index) && failover.is_direct && failover.term == leader.term
     };
@@ -369,7 +372,9 @@ fn after_fault(record: &Record, analysis: &Analysis, index: usize, fault: &Chang
         .iter()
         .find(|window| window.index == index);
     let healed_us = window.map_or(record.end_us, |window| window.span.until_us);
-    let outlasts_fault = leader.span.until_us > fault.at_us && leader.span.until_us >= healed_us;
+    // A window can have length zero, so the first comparison does not follow from the second.
+    let keeps_role = leader.span.until_us > fault.at_us && leader.span.until_us >= healed_us;
+    // A leader that is cut off can keep its role although another server was elected.
     let is_replaced = analysis
         .leaderships
         .iter()
@@ -380,7 +385,8 @@ fn after_fault(record: &Record, analysis: &Analysis, index: usize, fault: &Chang
         .any(|outage| outage.from_us < healed_us && outage.until_us > fault.at_us);
 
     let Leadership { server, term, .. } = leader;
-    if !outlasts_fault || is_replaced {
+    if is_replaced || !keeps_role {
+        // The leadership ended for another reason, so say only who led when the fault was injected.
         format!("{server} was leader in term {term}")
     } else if has_outage {
         format!("{server} kept its role in term {term}, but there was an outage")

@@ -25,9 +25,12 @@ use crate::record::disk_log::{DiskWrite, Logs};
 /// The log of each server at the end of the run.
 type FinalLogs<'a> = BTreeMap<&'a String, Log<'a>>;
 
-/// Checks the logs of all servers, and derives the figures and events of the report. The result also lists the writes
-/// to `keys`, which other clients may have written, for the check of the history.
-pub fn check(record: &Record, logs: &Logs, keys: &BTreeSet<String>) -> Replay {
+/// Checks a run of another system, such as etcd. Its servers record no journals that could be replayed, so the result
+/// is built from `logs`: the writes of each server to its disk, in order.
+///
+/// `shared_keys` are the keys that clients outside the recorded history may have written. The result lists the writes
+/// to these keys, so that the check of the history can account for values that no recorded client wrote.
+pub fn check(record: &Record, logs: &Logs, shared_keys: &BTreeSet<String>) -> Replay {
     let final_logs: FinalLogs<'_> = logs
         .iter()
         .map(|(server, writes)| (server, Log::replay(writes)))
@@ -35,6 +38,7 @@ pub fn check(record: &Record, logs: &Logs, keys: &BTreeSet<String>) -> Replay {
     let figures = figures(record, logs, &final_logs);
     let properties = properties(logs, &figures);
 
+    // A `Key` only says what an entry means for the key-value store, so it is not counted as a write.
     let is_on_disk = |write: &&DiskWrite| !matches!(write, DiskWrite::Key(_));
     let write_count = logs.values().flatten().filter(is_on_disk).count() as u64;
     let system = record.setup.system.as_deref().unwrap_or_default();
@@ -47,17 +51,18 @@ pub fn check(record: &Record, logs: &Logs, keys: &BTreeSet<String>) -> Replay {
     };
     let mut checks = vec![overall];
 
-    // A list of writes from incomplete logs would mislead the check of the history.
-    let mut writes = None;
+    // List the committed writes to the keys, unless a log is incomplete: the list would then mislead the checks.
+    let mut key_writes = None;
     match incomplete_log(record, &final_logs) {
         Some(why) => checks.push(Check::Journals.result(Verdict::Error, why)),
-        None => writes = Some(writes::writes(record, logs, keys)),
+        None => key_writes = Some(writes::writes(record, logs, shared_keys)),
     }
     checks.extend(properties);
 
-    // The check of confirmed writes looks for each write among these fingerprints.
+    // The check that no confirmed write was lost needs the same list, but only as fingerprints. The list is complete
+    // enough for that: on real servers, every key of the history is among `shared_keys`.
     let fingerprint = |write: &LoggedWrite| write_fingerprint(&write.key, write.value.as_deref());
-    let surviving_writes = writes
+    let surviving_writes = key_writes
         .as_ref()
         .map(|writes| writes.iter().map(fingerprint).collect());
 
@@ -66,7 +71,7 @@ pub fn check(record: &Record, logs: &Logs, keys: &BTreeSet<String>) -> Replay {
         details: vec![summary],
         events: events::events(record, logs, &figures),
         figures,
-        writes,
+        writes: key_writes,
         surviving_writes,
     }
 }
@@ -239,11 +244,12 @@ fn unfounded_commit(figures: &Figures) -> Option<String> {
 /// Returns the terms and committed entries of each server, and the advances of commitIndex that the samples show.
 /// `logs` has every write of each server to its disk, and `final_logs` the log that these writes leave at the end.
 fn figures(record: &Record, logs: &Logs, final_logs: &FinalLogs<'_>) -> Figures {
+    // A run has too many advances to list them all. Those around each fault or other change are among the listed ones.
     let change_times = record.changes.iter().map(|change| change.at_us).collect();
     let mut figures = Figures::new(change_times);
 
-    // The figures of each server come from its disk. Entries that a server got only as a snapshot are taken from the
-    // logs of the other servers.
+    // The figures of each server come from its disk. Its digest is a hash of all its committed entries, for comparison
+    // with other servers. Entries that it got only as a snapshot are taken from the logs of the other servers.
     let committed_anywhere = final_logs.values().flat_map(Log::committed);
     let committed_by_index: BTreeMap<_, _> = committed_anywhere
         .map(|entry| (entry.id.index, entry))

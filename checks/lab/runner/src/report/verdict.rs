@@ -186,7 +186,8 @@ impl fmt::Display for CheckResult {
 }
 
 impl RunVerdict {
-    /// Runs all checks on a run.
+    /// Runs all checks on a run, takes the worst of their verdicts, and writes the headline for it. `replay` and
+    /// `history` are the results of checking the servers' journals and the clients' history, if that was done.
     pub(super) fn of(
         record: &Record,
         analysis: &Analysis,
@@ -197,6 +198,7 @@ impl RunVerdict {
         if let Some(played) = &record.setup.scenario {
             add_scenario(record, &played.violations(), &mut checks);
         } else {
+            // A person has controlled this run, and need not have given every check something to test.
             by_hand::adapt(record, &mut checks);
         }
 
@@ -214,33 +216,21 @@ impl RunVerdict {
         // The headline comes from the checks that decide the verdict.
         let mut deciding = checks.iter().filter(|result| result.verdict == verdict);
         let mut also_failed = Vec::new();
-        let mut headline = if verdict == Verdict::ViolatedAsExpected {
-            // Name the violated properties, but not the checks that only sum up all properties.
-            let specific = deciding.filter(|result| !result.check.is_of_all_properties());
-            let names: Vec<_> = specific.map(name).collect();
-            names.join(", ")
-        } else if verdict != Verdict::Verified
-            && let Some(first) = deciding.next()
-        {
-            also_failed.extend(deciding.map(name));
-            first.headline()
-        } else if record.setup.scenario.is_none() {
-            by_hand::headline(record, analysis, &checks)
-        } else {
-            match &results(record, analysis, replay)[..] {
-                [] => "every check passed".into(),
-                sentences => sentences.join(". "),
+        let headline = match verdict {
+            Verdict::Verified => verified_headline(record, analysis, replay, &checks),
+            Verdict::ViolatedAsExpected => {
+                // Name the violated properties, but not the checks that only sum up all properties.
+                let specific = deciding.filter(|result| !result.check.is_of_all_properties());
+                let names: Vec<_> = specific.map(name).collect();
+                names.join(", ")
+            }
+            // The run has failed. The first check with that verdict gives the headline, and the others are only named.
+            _ => {
+                let first = deciding.next();
+                also_failed.extend(deciding.map(name));
+                first.map(CheckResult::headline).unwrap_or_default()
             }
         };
-
-        // A verdict says nothing about the time in which the lab did not run.
-        let unobserved_us: u64 = record.gaps.iter().map(|gap| gap.us()).sum();
-        if verdict == Verdict::Verified && unobserved_us > 0 {
-            let unobserved = duration(unobserved_us);
-            headline = format!(
-                "{headline}. For {unobserved}, the lab itself did not run, and saw nothing"
-            );
-        }
 
         RunVerdict {
             verdict,
@@ -264,6 +254,31 @@ impl RunVerdict {
     }
 }
 
+/// Returns the headline of a run that has passed all its `checks`: its most important results.
+fn verified_headline(
+    record: &Record,
+    analysis: &Analysis,
+    replay: Option<&Replay>,
+    checks: &[CheckResult],
+) -> String {
+    let headline = if record.setup.scenario.is_none() {
+        by_hand::headline(record, analysis, checks)
+    } else {
+        match &results(record, analysis, replay)[..] {
+            [] => "every check passed".into(),
+            sentences => sentences.join(". "),
+        }
+    };
+
+    // The verdict says nothing about gaps: times in which this process was suspended or got no processor.
+    let unobserved_us: u64 = record.gaps.iter().map(|gap| gap.us()).sum();
+    if unobserved_us == 0 {
+        return headline;
+    }
+    let unobserved = duration(unobserved_us);
+    format!("{headline}. For {unobserved}, the lab itself did not run, and saw nothing")
+}
+
 /// Adds the check of the scenario to the others, and marks the violations that the scenario has declared as `expected`.
 fn add_scenario(record: &Record, expected: &[Violation], checks: &mut Vec<CheckResult>) {
     let result = scenario(record, expected, checks).unless_disrupted(record);
@@ -284,8 +299,9 @@ fn add_scenario(record: &Record, expected: &[Violation], checks: &mut Vec<CheckR
     }
 }
 
-/// Checks that the scenario was carried out, and that its expectations were met.
-fn scenario(record: &Record, expected: &[Violation], checks: &[CheckResult]) -> CheckResult {
+/// Checks that the scenario was carried out, that its `expect` lines were met, and that the other `checks` have found
+/// the violations that it has `declared` in its `violates` lines.
+fn scenario(record: &Record, declared: &[Violation], checks: &[CheckResult]) -> CheckResult {
     let check = Check::Scenario;
     if let Some(failure) = &record.stopped {
         let verdict = if failure.exit == exit::INCOMPLETE {
@@ -296,6 +312,7 @@ fn scenario(record: &Record, expected: &[Violation], checks: &[CheckResult]) -> 
         return check.result(verdict, format!("stopped: {failure}"));
     }
 
+    // `differs` is a reason why an unmet expectation proves nothing, such as a server that could not be observed.
     let all = &record.expectations;
     let is_failed = |checked: &&Checked| !checked.holds && checked.differs.is_none();
     if let Some(failed) = all.iter().find(is_failed) {
@@ -313,16 +330,11 @@ fn scenario(record: &Record, expected: &[Violation], checks: &[CheckResult]) -> 
         return check.result(Verdict::Unexpected, message);
     }
 
-    // A failed expectation with a known reason (`differs`) proves nothing, so the run is only incomplete.
-    for Checked {
-        expect, differs, ..
-    } in all
-    {
-        if let Some(why) = differs {
-            return check.result(
-                Verdict::Incomplete,
-                format!("`{expect}` was not observed: {why}"),
-            );
+    // An unmet expectation that proves nothing makes the run only incomplete.
+    for checked in all {
+        if let Some(why) = &checked.differs {
+            let message = format!("`{}` was not observed: {why}", checked.expect);
+            return check.result(Verdict::Incomplete, message);
         }
     }
     if !is_played_to_its_end(record) {
@@ -330,7 +342,7 @@ fn scenario(record: &Record, expected: &[Violation], checks: &[CheckResult]) -> 
     }
 
     // Each violation that the scenario declares must have been found by one of the other checks.
-    for violation in expected {
+    for violation in declared {
         if !checks.iter().any(|result| result.shows(*violation)) {
             let name = violation.name();
             let message = format!("expected a violation of {name}, but found none");

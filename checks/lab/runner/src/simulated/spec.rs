@@ -198,6 +198,7 @@ impl FlagValues {
             "pin-clients" => self.pins_clients = parse(value, BOOL)?,
             "max-inputs" => self.inputs_max = NonZero::get(parse(value, NUMBER)?),
 
+            // The remaining flags are settings of the protocol, such as `election-timeout`.
             _ if FLAGS.iter().any(|(known, ..)| *known == name) => {
                 self.protocol.set(name, value)?;
             }

@@ -36,43 +36,48 @@ struct Connected {
 }
 
 impl Workers {
-    /// Starts the clients of a load, as `plan` says. If `only` is not empty, each client uses one of these servers and
-    /// no other, and either writes or reads: a client that waits for a write at a deposed leader would send that leader
-    /// no reads. Only the last client looks for the leader, which may be a server that joins later.
+    /// Starts the clients of a load, as `plan` says. There are two special kinds of load:
     ///
-    /// Otherwise, with `--buggify`, some clients have unusual options or values.
+    /// - With `--pin-clients`, `pinned_servers` is not empty. Each client then uses only one of these servers, so that
+    ///   a deposed leader still gets requests. A client either writes or reads, because one that waits for a write at a
+    ///   deposed leader would send it no reads. The last client is not pinned, in case a server that joins later
+    ///   becomes leader.
+    /// - Otherwise, with `--buggify`, which injects rare events, some clients have unusual options or values.
     pub fn add(
         &mut self,
         simulation: &mut Simulation,
         load: &Load,
         plan: &Plan,
-        only: &[ServerId],
+        pinned_servers: &[ServerId],
     ) {
         let now = simulation.now().0;
-        let mut workers: Vec<_> = if only.is_empty() {
+        let mut workers: Vec<_> = if pinned_servers.is_empty() {
             plan.workers(now).collect()
         } else {
             writers_and_readers(plan, now)
         };
 
-        let is_buggified = only.is_empty() && simulation.physics().buggify.until.0 > 0;
+        let is_buggified = pinned_servers.is_empty() && simulation.physics().buggify.until.0 > 0;
         if is_buggified {
             for (worker, bytes) in workers.iter_mut().zip(UNUSUAL_VALUE_BYTES) {
                 worker.set_value_bytes(bytes);
             }
         }
 
-        // Pin all clients but the last to the servers in `only`, in turn. If `only` is empty, no client is pinned.
+        // Assign the pinned servers, if there are any, in turn to all clients but the last.
         let pinned_count = plan.clients.clone().count().saturating_sub(1);
-        let mut servers = only.iter().copied().cycle().take(pinned_count);
+        let mut assignments = pinned_servers.iter().copied().cycle().take(pinned_count);
         for (index, worker) in workers.into_iter().enumerate() {
-            let pinned_to = servers.next();
+            let pinned_to = assignments.next();
 
-            // With `--buggify`, one of every four clients is patient, and another swaps its commands.
+            // With `--buggify`, one of every four clients is patient: it waits for an answer longer than most faults
+            // last. The commands of another one arrive out of order, as 2, 1, 4, 3.
             let is_patient = is_buggified && index % 4 == 3;
             let swaps_commands = is_buggified && index % 4 == 2;
 
-            let own_timeout = if pinned_to.is_some() {
+            // An ordinary client has a session, and retries within its request timeout. A pinned or patient client has
+            // no session, and one timeout for both an attempt and the whole request.
+            let single_timeout = if pinned_to.is_some() {
                 Some(PINNED_TIMEOUT)
             } else {
                 is_patient.then_some(PATIENT_TIMEOUT)
@@ -81,14 +86,14 @@ impl Workers {
                 only: pinned_to,
                 // During a backoff, a pinned client would miss the moment in which its server leads.
                 never_retries: pinned_to.is_some(),
-                attempt_timeout: own_timeout.or(Some(Span(micros(load.attempt_timeout())))),
+                attempt_timeout: single_timeout.or(Some(Span(micros(load.attempt_timeout())))),
                 swaps_commands,
             };
             self.0.push(Connected {
                 worker,
                 client: simulation.client_with(options),
-                timeout: own_timeout.unwrap_or(Span(micros(load.request_timeout()))),
-                has_session: own_timeout.is_none(),
+                timeout: single_timeout.unwrap_or(Span(micros(load.request_timeout()))),
+                has_session: single_timeout.is_none(),
             });
         }
     }

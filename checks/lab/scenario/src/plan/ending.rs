@@ -143,7 +143,7 @@ impl LargeCheck {
                 "snapshots do not pause writes",
                 format!("{LARGE_LOAD}expect a request succeeds every 200ms for 4s\n"),
             ),
-            // The log grows by 1.2 MB. With three snapshots of 2 MB, the disk writes six times as much.
+            // In 10 s, the light load adds 1.2 MB to the log. Three snapshots of 2 MB are five times as much already.
             LargeCheck::FewWrites => (
                 "a large store is not rewritten for a few writes",
                 format!(
@@ -165,6 +165,8 @@ impl LargeCheck {
                     keeps_up(follower)
                 ),
             ),
+            // Many of the 1000 clients fail to swap the one large value. If their sessions kept copies of that value,
+            // the snapshot would be too large to reach the new server in a second.
             LargeCheck::ManySessions => (
                 "a small store is sent quickly",
                 format!(
@@ -179,7 +181,11 @@ impl LargeCheck {
 }
 
 impl Plan {
-    /// Returns the parts after the random faults. `known` are the initial servers, and those that may have joined.
+    /// Returns the parts after the random faults: the repair of the cluster, and then the plan's check and loss of
+    /// data. `known` are the initial servers, and those that may have joined.
+    ///
+    /// The text is written before the run, when it is open which random membership changes will take effect. So the
+    /// lines force a known membership: they remove every server that is in doubt, and promote any that may be demoted.
     pub(super) fn ending(&self, known: &[ServerId]) -> Vec<Part> {
         // Sort the servers into those that may have `joined`, initial ones that may be `gone` because of a removal or a
         // lost log, and the initial `members` that certainly remain.
@@ -194,7 +200,8 @@ impl Plan {
         // Wait a while, because earlier requests may still change the leader or the membership.
         let settle = format!("wait {}\nwait 1s\n{RECOVERS}", self.timeouts(4));
         let mut parts = vec![Part::liveness(repair + &settle)];
-        // Check for leaked work now, because the next change of leader would reset the leader's counts.
+        // Check that no server is left with pending work, such as a request that is never answered. Do that now,
+        // because the next change of leader would reset the leader's counts.
         parts.extend(become_idle());
         parts.push(Part::liveness(write("recovered")));
         // The remaining checks need a leader and two followers.
@@ -202,7 +209,8 @@ impl Plan {
             return parts;
         }
 
-        // Make `members` the voters again, so that the checks can name them.
+        // Make `members` the voters again, so that the checks can name them. Restart the load, which `become_idle` has
+        // stopped.
         let mut demoted = members.clone();
         demoted.retain(|server| {
             faults().any(|fault| *fault == Fault::Propose(Proposal::Demote(*server)))
@@ -329,7 +337,8 @@ impl Plan {
                      expect leader {other} within 250ms\n"
                 ),
             ),
-            // Stop the load first: with a window of one entry, a new server might never catch up with it.
+            // Stop the load first: some settings allow only one entry in flight, so a new server might never catch up.
+            // `propose remove` leaves the server's process running, and the final `remove` stops it.
             Check::RemovedServer => Part::new(
                 "a removed server falls silent",
                 format!(
@@ -398,7 +407,8 @@ impl Plan {
         // write.
         let (informed, behind) = members[2..].split_at(members.len() / 2 - 1);
 
-        // Copy the victim's disk, let a bare majority commit a write, and then lose the victim's data.
+        // Copy the victim's disk, in case the loss is the return to an old copy, and write once so that the copy is out
+        // of date. Then let a bare majority commit the write `kept`, and lose the victim's data in a power cut.
         let prepare = format!(
             "\n# {victim} loses data that a commit depends on, and is replaced.\nstop-load\nwait {pause}\n\
              expect all caught up within 20s\ncopy-disk {victim}\n{write_after_copy}wait {pause}\n",

@@ -191,6 +191,7 @@ impl Faults {
 
         // In most cases, something else goes wrong first.
         match self.random.below(6) {
+            // Followers restart, and so might forget their promise to elect no other leader during the lease.
             0 => self.forget_promises(slow),
             // The leader transfers leadership, and is cut off before it learns the result.
             1 => {
@@ -246,19 +247,24 @@ impl Faults {
         self.wait(0, 50);
     }
 
-    /// Kills or stops servers, or cuts the power of their machines, one after another or all at once.
+    /// Ends the processes of some servers, one after another or all at once, and later starts them again.
     ///
-    /// In a third of the cases the processes end by a kill or a failed write, restart, and then lose power together.
-    /// What they read from the page cache and acknowledged has to survive that.
+    /// In a third of the cases, the servers restart early, and then all lose power together. A restarted process may
+    /// read entries from the page cache that were never synced, and acknowledge them. Those must survive the power cut.
     fn crash(&mut self) {
-        let is_outage = self.random.one_in(3);
+        let ends_in_power_cut = self.random.one_in(3);
         for _ in 0..self.random.between(1, self.initial_voters) {
             let target = self.target();
-            let fault = match (is_outage, self.random.one_in(2)) {
-                (true, true) => Fault::FailWrite(target),
-                (false, true) => Fault::CutPower(Some(target)),
-                (_, false) if self.random.one_in(4) => Fault::Stop(target),
-                (_, false) => Fault::Kill(target),
+            let involves_disk = self.random.one_in(2);
+            let fault = if involves_disk && ends_in_power_cut {
+                // A failed write ends the process, but unlike a power cut it leaves the page cache as it is.
+                Fault::FailWrite(target)
+            } else if involves_disk {
+                Fault::CutPower(Some(target))
+            } else if self.random.one_in(4) {
+                Fault::Stop(target)
+            } else {
+                Fault::Kill(target)
             };
             self.add(fault);
             if self.random.one_in(2) {
@@ -266,13 +272,14 @@ impl Faults {
             }
         }
 
-        if is_outage {
+        if ends_in_power_cut {
             self.add(Fault::Start(None));
             self.wait(0, 300);
             self.add(Fault::CutPower(None));
         }
 
-        // Now and then, a log is damaged before its server returns.
+        // Now and then, damage a log. Its server never runs again, so do that only once in a run, and only if the
+        // cluster can spare that voter. `give_up` decides that, and sets `has_rotted`.
         let victim = self.server();
         if !self.has_rotted && self.random.one_in(8) && self.give_up(victim, Loss::Damage) {
             let victim = Target::Server(victim);

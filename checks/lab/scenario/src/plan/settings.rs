@@ -34,14 +34,14 @@ impl Settings {
     /// Draws the settings of a run whose faults last for `duration`. A run that `is_large` ends under a heavy load.
     pub fn draw(random: &mut Random, is_large: bool, duration: Duration) -> Settings {
         // Here and below, a value that is listed several times is drawn that much more often.
-        let sizes: &[u32] = if is_large {
+        let server_counts: &[u32] = if is_large {
             &[3, 3, 5]
         } else {
             &[1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 5]
         };
         // The fields are drawn in this order. The last four are set below.
         let mut settings = Settings {
-            servers: random.choose(sizes),
+            servers: random.choose(server_counts),
             pre_vote: !random.one_in(3),
             check_quorum: !random.one_in(4),
             disregard_votes: random.one_in(3),
@@ -63,14 +63,16 @@ impl Settings {
             segment_bytes: 0,
         };
 
+        // There are three kinds of run. A large one has low latencies and limited bandwidth. The second is tuned to
+        // expose a wrong lease. All others get small sizes (of messages and snapshot chunks, for example) and small
+        // limits (at which a server refuses or defers requests), so that a short run reaches both.
         if is_large {
             settings.link_max_us = 500;
             settings.sync_max_us = 500;
             settings.size_flags = LARGE_FLAGS.to_string();
         } else if settings.servers >= 3 && settings.reads_by_lease() && random.one_in(2) {
             settings.stress_leases(random);
-            // Do not draw small limits here. A leader at its limit refuses reads, and a short lease ends early, and
-            // both would hide a wrong lease.
+            // Do not draw small limits here. A leader at its limit refuses reads, which would hide a wrong lease.
             settings.size_flags = small_sizes(random, duration);
         } else {
             let limits = small_limits(random);
@@ -135,8 +137,12 @@ impl Settings {
     }
 }
 
-/// Draws the flags for messages, snapshots and rare events in a run with small values.
+/// Draws the flags for the sizes of messages and snapshots, for disk I/O and for rare events (`--buggify`).
+///
+/// Most sizes are tiny, so that even a short run with small values compacts its log, sends snapshots in several chunks,
+/// and fills its windows. `duration` is the time for which the run injects faults.
 fn small_sizes(random: &mut Random, duration: Duration) -> String {
+    // This completes the flag `--snapshot-count` or `--snapshot-bytes`, which says when a server takes a snapshot.
     let compaction = random.choose(&[
         "count 0",
         "count 20",
@@ -147,8 +153,9 @@ fn small_sizes(random: &mut Random, duration: Duration) -> String {
     ]);
     let message_entries = random.choose(&[1, 4, 1024]);
 
-    // Keep the window small if messages are small. If a thousand messages were in flight and overtook each other, a
-    // window that cannot shrink would be sent again and again.
+    // The window is the number of bytes that may be in flight to one follower. It adapts between a minimum and a
+    // maximum, and is fixed if the two are equal. Keep it small if messages have few entries: if a thousand messages
+    // were in flight and overtook each other, a fixed window would be sent again and again.
     let large_window = 64_000.min(2000 * message_entries);
     let (window_min, window_max) = random.choose(&[
         (1, 1),

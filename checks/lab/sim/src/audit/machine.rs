@@ -20,7 +20,7 @@ pub struct Machine {
     /// Stores of the snapshots that the core has installed, by their last entries.
     received: BTreeMap<LogId, Store>,
     /// Reads with the values that they have got in the present output, until the store has had these values.
-    answers: VecDeque<(Read, Option<Pair>)>,
+    unmatched_reads: VecDeque<(Read, Option<Pair>)>,
     /// Last entry of the snapshot that is being taken.
     taking: Option<Index>,
     /// The replica's counters after the previous output.
@@ -40,6 +40,7 @@ pub struct Read {
 struct Work {
     snapshots: u64,
     entries: u64,
+    /// Number of entries after the last snapshot. The replica must apply these, but may skip the earlier ones.
     entries_after_snapshots: u64,
 }
 
@@ -48,7 +49,7 @@ impl Machine {
         Machine {
             store,
             received: BTreeMap::new(),
-            answers: VecDeque::new(),
+            unmatched_reads: VecDeque::new(),
             taking: None,
             counters: Counters::default(),
         }
@@ -70,7 +71,7 @@ impl Machine {
 
     /// Notes the value that a read has got in the present output.
     pub fn note_answer(&mut self, read: Read, value: Option<Pair>) {
-        self.answers.push_back((read, value));
+        self.unmatched_reads.push_back((read, value));
     }
 
     /// Applies the `committed` entries and snapshots until this store has caught up with the replica's. Each outcome of
@@ -88,6 +89,8 @@ impl Machine {
             _ => None,
         });
         let mut outcomes = outcomes.peekable();
+
+        // Count what is applied here, to compare it with the replica's counters at the end.
         let mut work = Work::default();
 
         // The replica may have answered a read or begun a snapshot between any two entries. So check the state before
@@ -99,6 +102,7 @@ impl Machine {
             match next {
                 Committed::Entry(entry) => {
                     let expected = self.store.apply(&entry);
+                    // An entry has an outcome only if a client has waited for it at this server.
                     if let Some((_, outcome)) = outcomes.next_if(|(id, _)| *id == entry.id) {
                         equal("the outcome of a command", &expected, outcome)?;
                     }
@@ -119,8 +123,10 @@ impl Machine {
 
         equal("the last applied entry", self.store.applied(), applied)?;
         equal("an outcome without an applied entry", None, outcomes.next())?;
-        // A read that is still left has matched none of the states. One of these two comparisons fails, and says why.
-        if let Some((read, value)) = self.answers.pop_front() {
+
+        // `check_present_state` has removed each read whose value matched a state. If a read is left, one of these two
+        // comparisons fails, and says why.
+        if let Some((read, value)) = self.unmatched_reads.pop_front() {
             within(
                 "the last entry that a read sees",
                 read.commit..,
@@ -134,11 +140,11 @@ impl Machine {
     /// Ticks off the reads that the store explains as it is now, and checks a snapshot that begins here.
     fn check_present_state(&mut self, jobs: &[Job]) -> AuditResult {
         let applied = self.store.applied().index;
-        while let Some((read, value)) = self.answers.front()
+        while let Some((read, value)) = self.unmatched_reads.front()
             && read.commit <= applied
             && self.store.get(&read.key.0) == *value
         {
-            self.answers.pop_front();
+            self.unmatched_reads.pop_front();
         }
 
         for job in jobs {

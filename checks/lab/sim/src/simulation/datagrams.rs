@@ -29,8 +29,8 @@ pub struct InFlight {
     to: ServerId,
     /// True if it is the first datagram of a message.
     begins_message: bool,
-    /// True if faults count when they hit it. One that only stops greetings has not tested Raft.
-    counts: bool,
+    /// True if a fault that hits it counts as fired. A fault that only stops greetings has not tested Raft.
+    counts_faults: bool,
     /// True if it has passed the faults of the receiver's link.
     has_passed_link: bool,
     datagram: Arrived,
@@ -43,7 +43,7 @@ impl InFlight {
         let peer = if goes_out { self.to } else { self.from };
         let bytes = self.datagram.bytes.len();
         let uncounted = FaultCounters::default();
-        let fired = if self.counts {
+        let fired = if self.counts_faults {
             &server.fired
         } else {
             &uncounted
@@ -75,12 +75,16 @@ impl Simulation {
         let to = datagram.to;
         let bytes = Arc::new(running.codec.encode(to, datagram.header, &datagram.content));
         let length = bytes.len();
+
+        // A greeting carries no Raft message: it only tells the receiver about the sender, such as its address. So a
+        // fault that hits only greetings has not tested Raft, and is not counted.
         let is_greeting = matches!(datagram.content, Content::Greeting(_));
         let in_flight = InFlight {
             from,
             to,
+            // Only the first datagram of a message has a kind.
             begins_message: datagram.kind.is_some(),
-            counts: !is_greeting,
+            counts_faults: !is_greeting,
             has_passed_link: false,
             datagram: Arrived { source, bytes },
         };
@@ -101,7 +105,8 @@ impl Simulation {
                 continue;
             }
 
-            // A greeting takes the shortest latency, and does not wait for the wire.
+            // A greeting takes the shortest latency. Any other datagram queues for the wire between the two servers,
+            // and is lost if that queue is full.
             let arrival = if is_greeting {
                 Some(self.now.after(self.physics.link.min))
             } else {

@@ -94,7 +94,8 @@ impl fmt::Display for Amount {
     }
 }
 
-/// Returns the figures of a run, the most important ones first.
+/// Returns the figures of a run, the most important ones first. Every run has the same figures in the same order, so
+/// that two runs can be compared row by row. A figure that does not apply to a run is `Missing`.
 pub fn figures(report: &Report) -> Vec<Figure> {
     let Report {
         record, analysis, ..
@@ -112,7 +113,11 @@ pub fn figures(report: &Report) -> Vec<Figure> {
             Amount::Missing
         }
     };
+
+    // Here, an outage is a time in which no operation of any client succeeds, even if the cluster has a leader. What
+    // `analysis` calls an outage is a time without a working leader, which is a figure of its own.
     let outage = clients.longest_pause_us.filter(|_| has_load);
+    let leaderless = Amount::Time(analysis.longest_outage_us());
 
     let truncations = record.monitoring.events.iter().filter_map(truncation);
     let fsyncs = analysis
@@ -160,11 +165,7 @@ pub fn figures(report: &Report) -> Vec<Figure> {
         figure("p50", "", time(clients.p50_us)),
         figure("last term", "", last_term(report)),
         figure("had a leader", "", share_with_leader(report)),
-        figure(
-            "longest without a leader",
-            "",
-            Amount::Time(analysis.longest_outage_us()),
-        ),
+        figure("longest without a leader", "", leaderless),
         figure("slowest fsync", "", time(fsyncs.max())),
         figure("responses", "", responses(record)),
     ]
@@ -250,29 +251,36 @@ fn response(operation: &Operation) -> String {
 
 /// Summarizes how the figures of two runs differ, in a few sentences. `places` has a phrase that refers to each run,
 /// such as `with pre-vote=on`.
+///
+/// For example: "Only with pre-vote=off, uncommitted entries are truncated (1 at n1). With pre-vote=on, the p99 latency
+/// is 4 ms instead of 9 ms. The rest is alike."
 pub fn conclusion(runs: &[Vec<Figure>; 2], places: [&str; 2]) -> String {
     let mut sentences = Vec::new();
     let mut clauses = Vec::new();
-    let mut is_complete = true;
+    let mut has_unmentioned = false;
     for (first, second) in runs[0].iter().zip(&runs[1]) {
         if !first.value.differs(&second.value) {
             continue;
         }
 
-        // A list of facts gets a sentence of its own if only one run has such facts. Each number becomes a clause of
-        // one shared sentence. Any other difference is left to the table.
-        let can_be_named = !first.clause.is_empty()
-            && first.value != Amount::Missing
-            && second.value != Amount::Missing;
-        let are_facts = matches!(first.value, Amount::Facts(_));
-        if can_be_named && are_facts && second.value.is_nothing() {
-            sentences.push(format!("Only {}, {}.", places[0], first.phrase()));
-        } else if can_be_named && are_facts && first.value.is_nothing() {
-            sentences.push(format!("Only {}, {}.", places[1], second.phrase()));
-        } else if can_be_named && !are_facts && clauses.len() < NAMED_MAX {
+        let is_missing = first.value == Amount::Missing || second.value == Amount::Missing;
+        if is_missing || first.clause.is_empty() {
+            // The summary needs two values and a wording for them.
+            has_unmentioned = true;
+        } else if matches!(first.value, Amount::Facts(_)) {
+            // A list of facts gets a sentence of its own, but only if the other run has no such facts.
+            if second.value.is_nothing() {
+                sentences.push(format!("Only {}, {}.", places[0], first.phrase()));
+            } else if first.value.is_nothing() {
+                sentences.push(format!("Only {}, {}.", places[1], second.phrase()));
+            } else {
+                has_unmentioned = true;
+            }
+        } else if clauses.len() < NAMED_MAX {
+            // The first few numbers become clauses of one shared sentence.
             clauses.push(format!("{} instead of {}", second.phrase(), first.value));
         } else {
-            is_complete = false;
+            has_unmentioned = true;
         }
     }
 
@@ -287,7 +295,7 @@ pub fn conclusion(runs: &[Vec<Figure>; 2], places: [&str; 2]) -> String {
     }
 
     // The last sentence says whether the table has differences that were not mentioned.
-    let closing = if !is_complete {
+    let closing = if has_unmentioned {
         "The table marks other differences."
     } else if sentences.is_empty() {
         "The runs are alike."

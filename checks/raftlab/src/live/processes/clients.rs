@@ -94,20 +94,17 @@ pub fn client<S: System>(
     S::client(&endpoints, options)
 }
 
-/// Sends a request from a new client, and records the outcome when it is known.
+/// Sends a request from a new client, and records the outcome under `name` when it is known. A scenario refers to the
+/// request by that name, as in `put x 1 as first` and `expect first done`.
 pub fn submit<S: System>(
     processes: &Processes<S>,
     name: &str,
     request: Request,
 ) -> Result<(), Failure> {
-    let to = match &request {
-        Request::Operation { to, .. } => *to,
-        Request::Change(_) => None,
-    };
-    // Only a `get` counts as a read. Membership changes are treated like writes.
-    let is_write = match &request {
-        Request::Operation { action, .. } => !matches!(action, Action::Get),
-        Request::Change(_) => true,
+    // `to` is the only server to ask. Without one, the client looks for the leader.
+    let (to, is_write) = match &request {
+        Request::Operation { to, action, .. } => (*to, !matches!(action, Action::Get)),
+        Request::Change(_) => (None, true),
     };
     // A session lets the client retry a write that may already have been executed. A request that is addressed to one
     // particular server is not to be retried, so it gets no session.
@@ -131,6 +128,7 @@ pub fn submit<S: System>(
                 };
                 load::outcome(result)
             }
+            // Each system sends a membership change in its own way, without `client`.
             Request::Change(proposal) => S::change(&processes, *proposal).await,
         };
         let run = &processes.run;
@@ -139,14 +137,16 @@ pub fn submit<S: System>(
     Ok(())
 }
 
-/// Starts the clients of a load.
+/// Starts a load: clients that send requests in the background until its duration is over or they are stopped. Each
+/// operation goes into the run's history, and into the counts of the second in which it ends.
 pub fn start<S: System>(processes: &Processes<S>, load: &Load) -> Result<(), Failure> {
+    // The flag is still set if an earlier load was stopped, and would stop the new clients at once.
     processes.stops_clients.send_replace(false);
     let plan = processes.run.plan(load);
     let tally = Arc::<Mutex<Tally>>::default();
 
     let in_session = true;
-    let connect = |id| {
+    let new_client = |id| {
         let options = Options {
             timeout: load.request_timeout(),
             attempt_timeout: load.attempt_timeout(),
@@ -155,13 +155,15 @@ pub fn start<S: System>(processes: &Processes<S>, load: &Load) -> Result<(), Fai
         };
         S::client(&processes.endpoints(), options)
     };
+
+    // The clients add to the tally, and `supervise` empties it once a second.
     let run = Arc::clone(&processes.run);
-    let counted = Arc::clone(&tally);
-    let record = move |operation: &Operation| {
+    let clients_tally = Arc::clone(&tally);
+    let on_operation = move |operation: &Operation| {
         // If the lab's own process stalled during the operation, a long latency or a timeout says nothing about the
         // cluster. Such an operation is left out of the counts, but still belongs to the history.
         if run.gap_since(operation.start_us).is_none() {
-            counted.lock().count(operation);
+            clients_tally.lock().count(operation);
         }
         run.add_operation(operation.clone());
     };
@@ -169,7 +171,7 @@ pub fn start<S: System>(processes: &Processes<S>, load: &Load) -> Result<(), Fai
         duration: load.duration,
         ..Limits::default()
     };
-    let running = load::start(&plan, limits, connect, record)?;
+    let running = load::start(&plan, limits, new_client, on_operation)?;
 
     let supervised = tokio::spawn(supervise(processes.clone(), running, tally));
     let run = Arc::clone(&processes.run);

@@ -218,15 +218,17 @@ impl System for Etcd {
         (matches!(expected, Expected::LeaderChanges(_)) && are_all_slow).then(|| why.into())
     }
 
+    /// Writes the configuration file of the server `name`, and returns the arguments that start etcd with it.
     fn arguments(
         processes: &Processes<Etcd>,
         name: ServerId,
         server: &ManagedServer,
     ) -> Result<Vec<String>, Failure> {
+        // etcd needs a server in its own `initial-cluster`, even if it joins later.
         let servers = processes.servers().clone();
         let members = servers
             .iter()
-            .filter(|(other, _)| server.knows.contains(other) || **other == name);
+            .filter(|(other, _)| server.initial_cluster.contains(other) || **other == name);
         let members: Vec<_> = members
             .map(|(name, server)| format!("{name}={}", url(server.peer)))
             .collect();
@@ -235,6 +237,7 @@ impl System for Etcd {
             "name": name.to_string(),
             "data-dir": server.data_dir,
             "wal-dir": server.wal_dir,
+            // The advertised address is that of a proxy, which injects link faults and forwards to `listens`.
             "listen-peer-urls": url(server.listens),
             "initial-advertise-peer-urls": url(server.peer),
             "listen-client-urls": url(server.http),
@@ -258,6 +261,7 @@ impl System for Etcd {
         // JSON is valid YAML, so etcd can read the settings as they are printed here.
         let path = processes.dir.join(format!("{name}.yaml"));
         fs::write(&path, format!("{:#}\n", Value::Object(config)))?;
+        // Start etcd through a wrapper that makes it end when this process does.
         let mut arguments = parent_death::arguments(&processes.system.program);
         arguments.extend(["--config-file".into(), path.display().to_string()]);
         Ok(arguments)
@@ -294,6 +298,8 @@ impl System for Etcd {
         status.success() || os::fatal_signal(status) == Some(sigterm)
     }
 
+    /// Asks an etcd server for its Raft state and its members, and returns them in the format of raftlab's own servers.
+    /// Also records an event if the members have changed. Returns `None` if the server gives no usable answer.
     async fn status(
         processes: &Processes<Etcd>,
         name: ServerId,
@@ -314,12 +320,13 @@ impl System for Etcd {
         // server has given.
         let request = HttpRequest::post("/v3/cluster/member/list", &json!({}));
         let answer = connection.request(&request).await.ok();
-        let names = processes.system.names.lock().clone();
+        let names_by_id = processes.system.names.lock().clone();
         let members = match answer {
             Some(answer) => {
                 let list: MemberList = serde_json::from_slice(&answer).ok()?;
                 let members = members_of(processes, &list.members);
                 report_members(processes, name, raft.term, now, &members);
+                // Keep the list for the learners.
                 processes.system.members.lock().clone_from(&members);
                 members
             }
@@ -328,12 +335,13 @@ impl System for Etcd {
 
         // etcd reports only finished fsyncs, but the lab knows of the one that it is delaying.
         let syncs = processes.system.syncs.lock().get(&name).cloned();
-        let finished_us = syncs.map_or(0, |syncs| syncs.slowest_us);
-        let in_progress_us = micros(nemesis::disk_delayed_for(processes, name));
+        let finished_fsync_us = syncs.map_or(0, |syncs| syncs.slowest_us);
+        let delayed_fsync_us = micros(nemesis::disk_delayed_for(processes, name));
+
         let started_us = processes
             .process_of(name)
             .map_or(now.at_us, |process| process.started_us);
-        // The fields that are 0 or `None` here are not read from etcd.
+        // The fields that are 0, `false` or `None` here are not read from etcd.
         Some(StatusDocument {
             is_full: false,
             founding_id: None,
@@ -344,7 +352,7 @@ impl System for Etcd {
             uptime_ms: now.at_us.saturating_sub(started_us) / 1000,
             role: raft.role(),
             term: raft.term,
-            leader: names.get(&raft.lead).map(ToString::to_string),
+            leader: names_by_id.get(&raft.lead).map(ToString::to_string),
             commit: raft.commit,
             applied: raft.applied,
             last: raft.last_index(),
@@ -356,8 +364,8 @@ impl System for Etcd {
             read_mode: "index".into(),
             fsync_p50_us: 0,
             fsync_p99_us: 0,
-            fsync_slowest_us: finished_us.max(in_progress_us),
-            peers: peers_of(processes, name, &raft, &names),
+            fsync_slowest_us: finished_fsync_us.max(delayed_fsync_us),
+            peers: peers_of(processes, name, &raft, &names_by_id),
         })
     }
 

@@ -70,7 +70,8 @@ pub async fn read_log<S: System>(
     }
 }
 
-/// Waits until a process ends. If the supervisor did not end it, records how it ended. The process is not restarted.
+/// Waits until a server's process ends. If the lab did not end it, records one of three causes: the server has left the
+/// cluster, a person has ended it from outside, or it has failed. The process is not restarted.
 pub async fn report_end<S: System>(
     processes: Processes<S>,
     name: ServerId,
@@ -85,7 +86,8 @@ pub async fn report_end<S: System>(
     let run = &processes.run;
     let at_us = run.now();
 
-    // An etcd server exits successfully by itself when it is removed from the cluster.
+    // An etcd server exits successfully by itself when it is removed from the cluster. `ADDS_BEFORE_START` holds only
+    // for etcd.
     if S::ADDS_BEFORE_START && status.success() && is_removed(&processes, name).await {
         run.add_change(at_us, name, ChangeKind::Left);
         return;
@@ -96,19 +98,24 @@ pub async fn report_end<S: System>(
     let is_killed = os::was_killed(status);
     let is_stopped = status.success() && !processes.is_foreign();
     if run.setup.scenario.is_none() && (is_killed || is_stopped) {
-        let fault = if is_killed { Fault::Kill } else { Fault::Stop }(Target::Server(name));
-        // The kill has already happened, so register the fault and count it as fired in one go.
-        if is_killed {
+        let fault = if is_killed {
+            // The report checks that each expected fault took effect. This kill already has, so count it at once.
+            let kill = Fault::Kill(Target::Server(name));
             run.fault_counts()
-                .expect(&fault.to_string(), vec![name], "kill");
+                .expect(&kill.to_string(), vec![name], "kill");
             run.fault_counts().count(name, "kill");
-        }
+            kill
+        } else {
+            Fault::Stop(Target::Server(name))
+        };
 
+        // `raftlab demo` also counts as a run without a scenario. If it is playing its script, that script now ends.
         run.take_over();
         run.add(Fact::Change(Change {
             crashed: is_killed.then_some(process.number()),
             ..Change::injected(at_us, fault, Some("from outside".into()))
         }));
+        // As after any kill, end what was acting on the process, such as a stalled disk.
         S::release(&processes, name).await;
         return;
     }

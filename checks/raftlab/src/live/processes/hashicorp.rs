@@ -92,7 +92,7 @@ impl System for Hashicorp {
         let servers = processes.servers();
         let voters = servers
             .iter()
-            .filter(|(other, _)| server.is_initial_voter && server.knows.contains(other));
+            .filter(|(other, _)| server.is_initial_voter && server.initial_cluster.contains(other));
         let voters: Vec<_> = voters
             .map(|(name, server)| format!("{name}={}", server.peer))
             .collect();
@@ -186,7 +186,8 @@ fn translate(flags: &[String]) -> Result<Translation, Failure> {
         };
 
         match (flag, value) {
-            // The first two flags are handled elsewhere, and the others ask for what the Go server does anyway.
+            // `PROGRAM` only chooses the executable, and `why_flag_unsupported` checks `--pre-vote`. The other three
+            // ask for what the Go server does anyway.
             (PROGRAM | "--pre-vote", _)
             | ("--check-quorum", "true")
             | ("--read-mode", "index")

@@ -201,7 +201,8 @@ pub(super) fn check_tracer(fault: &str) -> Result<(), Failure> {
     disk::check().map_err(|missing| Failure::data(format!("{fault} {missing}")))
 }
 
-/// Injects a fault, or removes all faults.
+/// Injects a fault from outside a server's process, or removes all faults. A pause uses signals, and the proxy between
+/// the servers applies the faults of links. For a disk fault, a tracer (`strace`) delays or fails the system calls.
 ///
 /// # Errors
 ///
@@ -213,6 +214,7 @@ pub async fn inject<S: System>(
     let nemesis = &processes.nemesis;
     match injection {
         Injection::Pause(server, duration) => {
+            // `signal` returns false if the process has ended.
             let process = processes.process_of(server);
             let Some(process) = process.filter(|process| process.signal(Signal::Stop)) else {
                 return Err(Failure::data(format!("{server} is not running")));
@@ -225,14 +227,14 @@ pub async fn inject<S: System>(
         }
         Injection::Link(from, to, fault) => nemesis.of(from).links.set(to, Direction::Out, fault),
         Injection::Disk(server, fault) => {
+            // Store the fault, so that it can be applied again after a restart.
             *nemesis.of(server).disk.lock() = fault;
-            // As after a restart, `repeat` attaches a tracer for the fault that was just stored.
-            repeat(processes, server).await?;
+            apply_disk_fault(processes, server).await?;
         }
         Injection::FailWrite(server) => {
             // A process has only one tracer, so this fault replaces a slow disk.
             nemesis.heal_disk(server);
-            release(processes, server).await;
+            detach_tracer(processes, server).await;
             let tracer = disk::fail(processes, server).await?;
             *nemesis.of(server).tracer.lock().await = Some(tracer);
         }
@@ -240,10 +242,11 @@ pub async fn inject<S: System>(
             nemesis.heal_links();
             for server in processes.run.servers() {
                 nemesis.heal_disk(server);
-                release(processes, server).await;
+                detach_tracer(processes, server).await;
             }
         }
 
+        // The caller handles some of these itself, and the others cannot be injected from outside.
         Injection::Kill(_)
         | Injection::CutPower(_)
         | Injection::ClockRate(..)
@@ -263,13 +266,16 @@ pub async fn inject<S: System>(
     Ok(())
 }
 
-/// Injects the fault of a server's disk again after its restart.
+/// Applies the stored fault of a server's disk, if there is one, to its current process. A restart needs this again.
 ///
 /// # Errors
 ///
 /// If `strace` cannot attach to the server.
-pub async fn repeat<S: System>(processes: &Processes<S>, server: ServerId) -> Result<(), Failure> {
-    release(processes, server).await;
+pub async fn apply_disk_fault<S: System>(
+    processes: &Processes<S>,
+    server: ServerId,
+) -> Result<(), Failure> {
+    detach_tracer(processes, server).await;
     let injector = processes.nemesis.of(server);
     let fault = *injector.disk.lock();
     if fault != DiskFault::default() {
@@ -279,8 +285,8 @@ pub async fn repeat<S: System>(processes: &Processes<S>, server: ServerId) -> Re
     Ok(())
 }
 
-/// Lets all writes of a server's disk finish, and counts those that were delayed.
-pub async fn release<S: System>(processes: &Processes<S>, server: ServerId) {
+/// Detaches `strace` from a server, which lets all writes of its disk finish, and counts those that were delayed.
+pub async fn detach_tracer<S: System>(processes: &Processes<S>, server: ServerId) {
     if let Some(tracer) = processes.nemesis.of(server).tracer.lock().await.take() {
         tracer.stop().await;
     }
@@ -289,7 +295,7 @@ pub async fn release<S: System>(processes: &Processes<S>, server: ServerId) {
 
 /// Removes what would keep a server from stopping: the fault of its disk, and at the end of the run those of all links.
 pub(crate) async fn release_all<S: System>(processes: &Processes<S>, server: ServerId) {
-    release(processes, server).await;
+    detach_tracer(processes, server).await;
     if *processes.stops_monitoring.borrow() {
         processes.nemesis.heal_links();
     }

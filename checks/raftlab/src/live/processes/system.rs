@@ -172,7 +172,7 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
         processes: &Processes<Self>,
         name: ServerId,
     ) -> impl Future<Output = Result<(), Failure>> + Send {
-        nemesis::repeat(processes, name)
+        nemesis::apply_disk_fault(processes, name)
     }
 
     /// Removes anything that would keep a server from stopping, such as a stalled disk. Also called after a kill.

@@ -75,15 +75,15 @@ impl System for Udp {
         ))
     }
 
+    /// Returns the arguments with which this program runs as the server `name`.
     fn arguments(
         processes: &Processes<Udp>,
         name: ServerId,
         server: &ManagedServer,
     ) -> Result<Vec<String>, Failure> {
-        let run = &processes.run;
         let mut peers = Peers::default();
         for (other_name, other) in processes.servers().iter() {
-            if server.knows.contains(other_name) {
+            if server.initial_cluster.contains(other_name) {
                 let address = Address {
                     peer: other.peer.into(),
                     http: Some(other.http.into()),
@@ -97,13 +97,15 @@ impl System for Udp {
             "existing"
         };
 
+        // `--chaos` lets the lab ask the server to inject faults. `--until-stdin-closes` ends the server when this
+        // process ends, even if it is killed.
         let mut arguments = vec![
             "server".to_string(),
             "--chaos".into(),
             "--until-stdin-closes".into(),
         ];
-        if server.is_edited {
-            // Without this flag, the server refuses to start with the edited initial voters.
+        if server.has_edited_voters {
+            // The fault `edit-cluster` has given this server wrong initial voters, which it refuses without this flag.
             arguments.push("--unsafe-initial-cluster".into());
         }
 
@@ -121,7 +123,7 @@ impl System for Udp {
         if let Some(dir) = &server.wal_dir {
             flag("wal-dir", &dir.display());
         }
-        if run.setup.is_recorded {
+        if processes.run.setup.is_recorded {
             flag("record", &processes.dir.join(JOURNALS).display());
         }
 
@@ -394,7 +396,7 @@ async fn heal(processes: &Processes<Udp>) -> Result<(), Failure> {
     processes.system.links.lock().heal();
     processes.system.clocks.lock().clear();
     for server in processes.run.servers() {
-        nemesis::release(processes, server).await;
+        nemesis::detach_tracer(processes, server).await;
         let is_up = processes.is_up(server);
         let healed = if is_up {
             tell(processes, server, &ChaosRequest::Heal).await

@@ -174,8 +174,11 @@ fn entries_before_writes(state: &ServerState) -> u64 {
     others.count() as u64
 }
 
-/// Returns the line of a server, with as many of its newest writes as fit into `width` columns. A mark stands for older
-/// entries that are not shown. The first `before_writes` entries of the log precede all writes, and need no mark.
+/// Returns the line of a server: its name, role, term and commit index, and as many of its newest writes as fit into
+/// `width` columns.
+///
+/// If older writes may be missing from the line, the mark "(older entries)" stands for them. The first `before_writes`
+/// entries of the log are known to be no writes (a leader's no-op, for example), so leaving them out needs no mark.
 pub fn row(name: &str, state: &ServerState, before_writes: u64, width: usize) -> String {
     let role = match (state.status, state.role) {
         (Status::Down, _) => "down",
@@ -193,12 +196,13 @@ pub fn row(name: &str, state: &ServerState, before_writes: u64, width: usize) ->
     };
     let mut writes: Vec<_> = state.log.iter().filter_map(label).collect();
 
-    // The state itself may have only the newest entries, or none after a snapshot.
+    // Writes can be missing even if there is room: `state.log` may have only the newest entries, or none after a
+    // snapshot. An empty log continues after the commit index.
     let first_index = state
         .log
         .first()
         .map_or(state.commit + 1, |entry| entry.index);
-    let mut older = if first_index > before_writes + 1 {
+    let mut older_mark = if first_index > before_writes + 1 {
         OLDER_ENTRIES
     } else {
         ""
@@ -206,14 +210,14 @@ pub fn row(name: &str, state: &ServerState, before_writes: u64, width: usize) ->
 
     // Drop the oldest writes until the rest fits, together with the mark.
     let room = width.saturating_sub(STATE_WIDTH);
-    while !writes.is_empty() && older.len() + writes.join(" ").len() > room {
+    while !writes.is_empty() && older_mark.len() + writes.join(" ").len() > room {
         writes.remove(0);
-        older = OLDER_ENTRIES;
+        older_mark = OLDER_ENTRIES;
     }
 
     let ServerState { term, commit, .. } = state;
     format!(
-        "{name:3} {role:10} {term:4} {commit:6}  {older}{}",
+        "{name:3} {role:10} {term:4} {commit:6}  {older_mark}{}",
         writes.join(" ")
     )
 }

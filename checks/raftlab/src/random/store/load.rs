@@ -41,8 +41,8 @@ pub struct Load {
 
 struct Client {
     session: SessionId,
-    /// Number of the first operation.
-    first: u64,
+    /// Sequence number of the first operation.
+    first_sequence: u64,
     /// Operations in the order of their numbers. Some have not reached the log yet.
     operations: Vec<Operation>,
     /// Number of operations whose responses the client has acknowledged.
@@ -153,11 +153,12 @@ impl Load {
     }
 
     fn add_client(&mut self, session: SessionId) {
-        let first = self.pick(&[0, 1, 1, (1 << 16) - 20, (1 << 32) - 20, u64::MAX - 10_000]);
+        let first_sequence =
+            self.pick(&[0, 1, 1, (1 << 16) - 20, (1 << 32) - 20, u64::MAX - 10_000]);
         let window = self.pick(&[1, 2, 8, 40, 150, 1_000, 1_000]);
         self.clients.push(Client {
             session,
-            first,
+            first_sequence,
             operations: Vec::new(),
             acknowledged: 0,
             window,
@@ -165,8 +166,11 @@ impl Load {
     }
 
     /// Returns a command of a random client: a new one, or a retry. The client's session may have expired.
+    ///
+    /// Operations are counted by their position in the client's list. Only the request has sequence numbers.
     fn in_session(&mut self, model: &Model) -> Command {
-        // Prefer the latest clients, so that they fill their windows.
+        // Choose among the latest 1 or 3 clients, and only sometimes among all. So a client gets enough commands to
+        // fill its window, which is the number of responses that it may leave unacknowledged.
         let count = self.clients.len();
         let recent = self.pick(&[1, 1, 3, count]).min(count);
         let chosen = count - 1 - self.below(recent);
@@ -181,44 +185,50 @@ impl Load {
             }
         }
 
-        let Client {
-            session,
-            first,
-            acknowledged,
-            window,
-            ..
-        } = self.clients[chosen];
         let sent = self.clients[chosen].operations.len();
-        // The client acknowledges enough responses to stay within its window, and now and then some more.
-        let mut acknowledged = acknowledged.max(sent.saturating_sub(window));
-        if self.one_in(4 * window) {
-            acknowledged += self.below(sent - acknowledged);
-        }
-        self.clients[chosen].acknowledged = acknowledged;
+        // The last operation is never acknowledged, so `acknowledged < sent`.
+        let acknowledged = self.acknowledge(chosen);
 
-        // A retry usually repeats an unacknowledged command, but it may also repeat an acknowledged one.
+        // A new command is the last operation. A retry repeats the oldest unacknowledged operation, or any operation
+        // at all, or most often any unacknowledged one.
         let position = match self.below(8) {
             _ if is_new => sent - 1,
             0 => acknowledged,
             1 => self.below(sent),
             _ => acknowledged + self.below(sent - acknowledged),
         };
-        // Sometimes the request carries an outdated acknowledgment, as it would after a delay in the network.
+        // A request acknowledges responses by naming the first operation that still awaits one. Sometimes that is
+        // outdated, as it would be after a delay in the network.
         let unanswered = if self.one_in(8) {
             self.below(acknowledged + 1)
         } else {
             acknowledged
         };
 
+        let client = &self.clients[chosen];
         let request = Request {
-            session,
-            sequence: Sequence(first + position as u64),
-            unanswered: Sequence(first + unanswered as u64),
+            session: client.session,
+            sequence: Sequence(client.first_sequence + position as u64),
+            unanswered: Sequence(client.first_sequence + unanswered as u64),
         };
         Command::Execute {
             request: Some(request),
-            operation: self.clients[chosen].operations[position].clone(),
+            operation: client.operations[position].clone(),
         }
+    }
+
+    /// Lets the client with index `chosen` acknowledge enough responses to stay within its window, and now and then
+    /// some more, but never the last. Returns how many it has acknowledged in all.
+    fn acknowledge(&mut self, chosen: usize) -> usize {
+        let client = &self.clients[chosen];
+        let sent = client.operations.len();
+        let window = client.window;
+        let mut acknowledged = client.acknowledged.max(sent.saturating_sub(window));
+        if self.one_in(4 * window) {
+            acknowledged += self.below(sent - acknowledged);
+        }
+        self.clients[chosen].acknowledged = acknowledged;
+        acknowledged
     }
 
     fn operation(&mut self, model: &Model) -> Operation {

@@ -154,44 +154,43 @@ impl Model {
             return Applied::Expired;
         }
 
-        // The session becomes the most recently used one.
+        // An open session is in `unused` until its first command, and then in `used`. The order of these lists decides
+        // which session is evicted, so move this one to the end of `used`.
         self.unused.retain(|other| *other != session);
         self.used.retain(|other| *other != session);
         self.used.push(session);
 
         // `unanswered` is the lowest sequence number for which the client still awaits a response, so the request
         // acknowledges all responses below it. But a request can never acknowledge its own response.
-        let earlier_limit = self.sessions[&session];
-        let limit_of_request = unanswered.min(sequence);
-        let acknowledged_below = earlier_limit.max(limit_of_request);
+        let acknowledged_earlier = self.sessions[&session];
+        let acknowledged_by_request = unanswered.min(sequence);
+        let acknowledged_below = acknowledged_earlier.max(acknowledged_by_request);
         self.sessions.insert(session, acknowledged_below);
+        // The client has already acknowledged the response, so this is a late duplicate.
         if sequence < acknowledged_below {
             return Applied::Discarded;
         }
 
-        // A retry gets the earlier response. The real store does not keep a long value of a failed cas in the session,
-        // so the model must omit that value too.
-        match self.responses.get(&(session, sequence)) {
-            Some(Response::Mismatch { value: Some(value) })
-                if value.0.len() > REPEATED_BYTES_MAX =>
-            {
-                Applied::Done {
-                    response: Response::MismatchValueOmitted,
-                    is_repeated: true,
-                }
+        let Some(earlier) = self.responses.get(&(session, sequence)) else {
+            let response = self.execute(operation);
+            self.responses.insert((session, sequence), response.clone());
+            return Applied::Done {
+                response,
+                is_repeated: false,
+            };
+        };
+
+        // A retry gets the earlier response. A failed compare-and-swap returns the key's value, but the real store does
+        // not keep a long one in the session, so the model must omit it too.
+        let response = match earlier {
+            Response::Mismatch { value: Some(value) } if value.0.len() > REPEATED_BYTES_MAX => {
+                Response::MismatchValueOmitted
             }
-            Some(response) => Applied::Done {
-                response: response.clone(),
-                is_repeated: true,
-            },
-            None => {
-                let response = self.execute(operation);
-                self.responses.insert((session, sequence), response.clone());
-                Applied::Done {
-                    response,
-                    is_repeated: false,
-                }
-            }
+            other => other.clone(),
+        };
+        Applied::Done {
+            response,
+            is_repeated: true,
         }
     }
 

@@ -58,6 +58,8 @@ pub fn events(record: &Record, logs: &Logs, figures: &Figures) -> Events {
         cursor.add_states(&mut list);
     }
 
+    // `is_brief` tells the page that the list has only the main steps, such as elections, and not every message. The
+    // times of the faults only select the steps that a replay of journals keeps, so none are needed here.
     let is_brief = true;
     let fault_times = BTreeSet::new();
     let mut events = Events::new(is_brief, fault_times);
@@ -264,9 +266,11 @@ impl Cursor<'_> {
         counts
     }
 
-    /// Returns the server's state at the time `at_us`, or `None` if it has not answered yet. `write_counts` bounds the
-    /// number of disk writes that it had made by then. The cursor only moves forward, so `at_us` must not decrease from
-    /// call to call.
+    /// Reconstructs the server's state at the time `at_us` for the viewer. Returns `None` if it has not answered yet.
+    ///
+    /// Role, term and leader come from the server's samples and events. Log and vote come from its disk writes, which
+    /// have no times: `write_counts` is the least and the greatest number of them that it can have made by then. The
+    /// cursor only moves forward through these writes, so `at_us` must not decrease from call to call.
     fn state(&mut self, at_us: u64, write_counts: &RangeInclusive<usize>) -> Option<ServerState> {
         // Start from the server's last answer up to that time.
         let samples = &self.record.monitoring.samples;
@@ -296,6 +300,7 @@ impl Cursor<'_> {
         Some(ServerState {
             role: shown_role(role),
             term,
+            // A vote on disk that belongs to another term is not the server's current vote.
             vote: log.vote.filter(|_| log.term == term).cloned(),
             leader,
             progress: if role == Role::Leader {

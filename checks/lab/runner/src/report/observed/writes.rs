@@ -9,32 +9,37 @@ use crate::record::disk_log::{DiskWrite, KeyWrite, Logs};
 use crate::recording::SAMPLES_EVERY_US;
 
 /// Returns the writes to `keys` that are or may be committed, in the order of the log.
+///
+/// The check of linearizability needs to know when each write took effect, but the logs have no times. So each write
+/// gets the earliest and the latest time that the samples of the servers' status allow.
 pub fn writes(record: &Record, logs: &Logs, keys: &BTreeSet<String>) -> Vec<LoggedWrite> {
-    let leaders_last = last_indexes_of_leaders(record);
-    let applied = applied(record);
+    // `log_end_times` maps (term, index) to a time at which the leader of that term had no entry after that index.
+    // `apply_times` maps an index to the first time at which a server had applied it.
+    let log_end_times = last_indexes_of_leaders(record);
+    let apply_times = applied(record);
 
     let mut list = Vec::new();
-    let mut from_us = record.start_us;
+    let mut earliest_us = record.start_us;
     for write in surviving_writes(logs) {
         // The write came after the previous one, and after any moment at which its leader still had a shorter log.
-        let mut shorter_logs = leaders_last.range((write.term, 0)..(write.term, write.index));
+        let mut shorter_logs = log_end_times.range((write.term, 0)..(write.term, write.index));
         if let Some((_, at_us)) = shorter_logs.next_back() {
-            from_us = from_us.max(*at_us);
+            earliest_us = earliest_us.max(*at_us);
         }
 
         // The write had taken effect when a server first reported it as applied. Allow one more sampling interval,
         // because a server may report that while its state machine is still working on the entry.
-        let first_applied = applied.range(write.index..).next();
+        let first_applied = apply_times.range(write.index..).next();
         let applied_us = first_applied.map(|(_, at_us)| at_us + SAMPLES_EVERY_US);
-        let until_us = applied_us.unwrap_or(record.end_us).max(from_us);
+        let latest_us = applied_us.unwrap_or(record.end_us).max(earliest_us);
 
-        // If no server was seen to apply the write, it may never have been committed.
+        // `None` stands for an unknown effect. A write that no server was seen to apply may never have been committed.
         let has_effect = match write.has_effect {
             Some(true) if applied_us.is_none() => None,
             has_effect => has_effect,
         };
 
-        // A write may cover a range of keys. List it once for each of `keys` in that range.
+        // A write may cover a range of keys, as a deletion in etcd can. List it once for each of `keys` in that range.
         let candidates = keys.range::<String, _>(&write.key..);
         for key in candidates.take_while(|key| covers(write, key)) {
             list.push(LoggedWrite {
@@ -42,7 +47,7 @@ pub fn writes(record: &Record, logs: &Logs, keys: &BTreeSet<String>) -> Vec<Logg
                 value: write.value.clone(),
                 is_conditional: write.is_conditional,
                 has_effect,
-                between_us: (from_us, until_us),
+                between_us: (earliest_us, latest_us),
             });
         }
     }

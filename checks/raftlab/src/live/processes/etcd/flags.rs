@@ -89,8 +89,9 @@ pub fn translate(flags: &[String]) -> Translation {
                     "with {tripled}, a new server can still find its entries in the log"
                 ));
                 set(name, &tripled);
-                for name in CATCH_UP {
-                    set(name, value);
+                // The name of the second setting depends on etcd's version, so set all of its names.
+                for catch_up_name in CATCH_UP {
+                    set(catch_up_name, value);
                 }
             }
             ("fsync", _) => set("unsafe-no-fsync", "true"),

@@ -64,7 +64,8 @@ impl LogReader {
             };
         }
 
-        // etcd never answers a request to add a server that it refuses, so `Etcd::change` waits for this note instead.
+        // If etcd refuses to add a server, it only logs that, and never answers the request. So `Etcd::change` also
+        // waits for the server to appear in `system.refused`.
         let kind = if let Some(refused) = refused(&line.message, processes) {
             system.refused.lock().insert(refused);
             EventKind::Refused {
@@ -89,11 +90,11 @@ impl LogReader {
         })
     }
 
-    /// Returns the event that a log message describes, if any. `name` looks up the server that has a given member id.
+    /// Returns the event that a log message describes, if any. `name_of` finds the server with a given member id.
     fn event(
         &mut self,
         message: &str,
-        name: &dyn Fn(&str) -> Option<ServerId>,
+        name_of: &dyn Fn(&str) -> Option<ServerId>,
     ) -> Option<EventKind> {
         // These messages are plain text without fields, so they are recognized by their words.
         let words: Vec<&str> = message.split_whitespace().collect();
@@ -104,13 +105,14 @@ impl LogReader {
         };
 
         match &words[..] {
+            // For example, "8e9e05c52164694d became leader at term 2". The first word is the server's own member id.
             [_, "became", role, "at", "term", term] => {
                 return self.change(role.parse().ok()?, number(term)?);
             }
             ["raft.node:", _, "elected", "leader", leader, ..]
             | ["raft.node:", _, "changed", "leader", _, _, "to", leader, ..] => {
                 return Some(EventKind::Leader {
-                    leader: name(leader)?.to_string(),
+                    leader: name_of(leader)?.to_string(),
                 });
             }
             ["found", "conflict", "at", "index", index, "[existing", ..] => {
@@ -119,6 +121,7 @@ impl LogReader {
                     from: number(index),
                 });
             }
+            // etcd logs each restored snapshot twice, and only one of the two messages has "lastindex".
             [.., "restored", "snapshot", "[index:", index, "term:", _]
                 if message.contains("lastindex") =>
             {
@@ -135,11 +138,11 @@ impl LogReader {
                 self.reason = Some(RoleReason::NoMajority);
             }
             _ if message.contains("received MsgTimeoutNow from") => {
-                let old_leader = name(word_after("from")?);
+                let old_leader = name_of(word_after("from")?);
                 self.reason = Some(RoleReason::Transfer(old_leader));
             }
             [.., "with", "higher", "term", "from", from, "[term:", term] => {
-                let sender = name(from)?;
+                let sender = name_of(from)?;
                 let term = Term(number(term)?);
                 self.reason = Some(RoleReason::NewerTerm(Some(sender), term));
             }

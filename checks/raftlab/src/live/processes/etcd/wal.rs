@@ -165,6 +165,7 @@ fn key_writes(operation: &Operation, template: &KeyWrite) -> Vec<KeyWrite> {
             write.has_effect = None;
             writes.push(write.clone());
         }
+        // With `ignore_value`, the key keeps its current value.
         if !put.ignore_value {
             write.value = Some(text(&put.value));
             writes.push(write);

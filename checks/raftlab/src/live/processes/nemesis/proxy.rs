@@ -84,44 +84,45 @@ fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
     TcpListener::from_std(listener)
 }
 
-/// Forwards a connection from the address `from` to the server `name`, which listens on `to`, until it ends.
+/// Forwards a connection to `server` until it ends, with the faults of the link in each direction. The dialer is the
+/// server that has opened `stream`. It has reached the proxy, because that is the address that `server` advertises.
 async fn forward<S: System>(
     processes: Processes<S>,
     stream: TcpStream,
-    from: SocketAddr,
-    name: ServerId,
-    to: SocketAddr,
+    dialer_address: SocketAddr,
+    server: ServerId,
+    server_address: SocketAddr,
 ) {
     // Peers dial a stopped server many times a second. Reset these connections at once, which is cheapest.
-    if processes.running_process_of(name).is_none() {
+    if processes.running_process_of(server).is_none() {
         let _ = stream.set_zero_linger();
         return;
     }
-    let Some(dialer) = identify(&processes, &stream, from).await else {
+    let Some(dialer) = identify(&processes, &stream, dialer_address).await else {
         return;
     };
 
-    // Wait until the dialer's link lets a segment through. If the dialer has given up by then, drop the connection: on
-    // a real network, it would never have reached the server.
+    // While an injected fault cuts the dialer's link, `pass` waits, as TCP's handshake would. If the dialer has given
+    // up by then, drop the connection: on a real network, it would never have reached the server.
     let nemesis = &processes.nemesis;
     let began = Instant::now();
-    nemesis.of(dialer).pass(name).await;
+    nemesis.of(dialer).pass(server).await;
     if began.elapsed() > GIVES_UP_AFTER && has_closed(&stream).await {
         return;
     }
 
-    let Ok(target) = TcpStream::connect(to).await else {
+    let Ok(onward) = TcpStream::connect(server_address).await else {
         return;
     };
     // Disable Nagle's algorithm, which could hold messages back until earlier ones are acknowledged.
     let _ = stream.set_nodelay(true);
-    let _ = target.set_nodelay(true);
+    let _ = onward.set_nodelay(true);
 
     let (from_dialer, to_dialer) = stream.into_split();
-    let (from_target, to_target) = target.into_split();
+    let (from_server, to_server) = onward.into_split();
     tokio::join!(
-        pump(nemesis, dialer, name, from_dialer, to_target),
-        pump(nemesis, name, dialer, from_target, to_dialer)
+        pump(nemesis, dialer, server, from_dialer, to_server),
+        pump(nemesis, server, dialer, from_server, to_dialer)
     );
 }
 
@@ -224,8 +225,8 @@ async fn pump(
                 return;
             }
 
-            // Record the time at which the bytes were sent, not when they arrived. Otherwise, bytes that were on their
-            // way when a link was cut would count as a contact after the cut.
+            // Record the receiver's last contact with the sender. Use the time of sending: otherwise, bytes that were
+            // on their way when a link was cut would count as a contact after the cut.
             let mut heard = receiver.heard.lock();
             let last = heard.entry(from).or_insert(segment.sent);
             *last = segment.sent.max(*last);

@@ -71,7 +71,8 @@ struct Status {
     max_depth: u32,
     properties: Vec<properties::Row>,
     /// Text that the page shows as the progress.
-    recent_path: String,
+    #[serde(rename = "recent_path")]
+    progress_text: String,
     is_searching: bool,
 }
 
@@ -81,7 +82,7 @@ impl Status {
         Status {
             model: world.setup.bounds.to_string(),
             properties: properties::rows(world, None),
-            recent_path: "not searched yet".into(),
+            progress_text: "not searched yet".into(),
             ..Status::default()
         }
     }
@@ -142,60 +143,28 @@ impl Explorer {
             })
             .collect();
 
+        // The threads below capture these by `move`, so they get references, which they can copy.
         let tabs = &tabs[..];
-        let (visit, visits) = mpsc::channel();
-        let visit = &visit;
+        let (notify_watchdog, notifications) = mpsc::channel();
+        let notify_watchdog = &notify_watchdog;
 
         thread::scope(|scope| {
             // A watchdog ends all searches once no request has come for a while, because the page is then closed.
             scope.spawn(move || {
                 loop {
-                    if visits.recv_timeout(ABSENCE) == Err(RecvTimeoutError::Timeout) {
+                    if notifications.recv_timeout(ABSENCE) == Err(RecvTimeoutError::Timeout) {
                         tabs.iter().for_each(Tab::abandon);
                     }
                 }
             });
 
             let answer = move |request: &Request| {
+                // Other web sites that are open in the same browser must not be able to use this server.
                 if self.is_foreign(request) {
                     return Response::Foreign;
                 }
-                let _ = visit.send(());
-
-                let (tab, file) = route(tabs, &request.path);
-                let plan = |timeout| Plan {
-                    timeout,
-                    max_memory: Some(bytes_max),
-                    interrupt: Some(Arc::clone(&tab.is_abandoned)),
-                    ..Plan::default()
-                };
-
-                if request.method == "POST" {
-                    return match file.split_once('?').unwrap_or((file, "")) {
-                        ("/.runtocompletion", _) => {
-                            self.start_search(tab, tabs, plan(None), scope);
-                            Response::Content(String::new())
-                        }
-                        // The search for an answer may use all the memory that is allowed, so the other searches must
-                        // end.
-                        ("/.ask", query) => {
-                            tabs.iter().for_each(Tab::abandon);
-                            Response::Content(self.ask(tab.world, query, plan(None)))
-                        }
-                        ("/.cancel", _) => {
-                            self.cancel_question();
-                            Response::Content(String::new())
-                        }
-                        _ => Response::NotFound,
-                    };
-                }
-
-                // Opening the page of a world that has not been searched yet starts a short search.
-                if file == "/" && tab.status.lock().state_count == 0 {
-                    self.start_search(tab, tabs, plan(Some(FIRST_SEARCH_TIME)), scope);
-                }
-                self.content(worlds, tab, file)
-                    .map_or(Response::NotFound, Response::Content)
+                let _ = notify_watchdog.send(());
+                self.respond(request, worlds, tabs, bytes_max, scope)
             };
 
             // Each connection has a thread of its own, so whatever goes wrong with it affects no other.
@@ -204,11 +173,57 @@ impl Explorer {
                     thread::Builder::new()
                         .spawn_scoped(scope, move || http::converse(&stream, answer))
                 });
+                // Too many connections may be open. Pause instead of retrying in a busy loop.
                 if started.is_err() {
                     thread::sleep(ACCEPT_PAUSE);
                 }
             }
         });
+    }
+
+    /// Answers a request of the page. A search that the request starts runs on a new thread of `scope`.
+    fn respond<'s>(
+        &self,
+        request: &Request,
+        worlds: &[World],
+        tabs: &'s [Tab<'_>],
+        bytes_max: u64,
+        scope: &'s Scope<'s, '_>,
+    ) -> Response {
+        let (tab, file) = route(tabs, &request.path);
+        let plan = |timeout| Plan {
+            timeout,
+            max_memory: Some(bytes_max),
+            interrupt: Some(Arc::clone(&tab.is_abandoned)),
+            ..Plan::default()
+        };
+
+        // The buttons of the page send POST requests.
+        if request.method == "POST" {
+            return match file.split_once('?').unwrap_or((file, "")) {
+                ("/.runtocompletion", _) => {
+                    self.start_search(tab, tabs, plan(None), scope);
+                    Response::Content(String::new())
+                }
+                // The search for an answer may use all the memory that is allowed, so the other searches must end.
+                ("/.ask", query) => {
+                    tabs.iter().for_each(Tab::abandon);
+                    Response::Content(self.ask(tab.world, query, plan(None)))
+                }
+                ("/.cancel", _) => {
+                    self.cancel_question();
+                    Response::Content(String::new())
+                }
+                _ => Response::NotFound,
+            };
+        }
+
+        // Opening the page of a world that has not been searched yet starts a short search.
+        if file == "/" && tab.status.lock().state_count == 0 {
+            self.start_search(tab, tabs, plan(Some(FIRST_SEARCH_TIME)), scope);
+        }
+        self.content(worlds, tab, file)
+            .map_or(Response::NotFound, Response::Content)
     }
 
     /// Starts the search of a tab, unless it is running. The searches of the other `tabs` end, because each may use all the
@@ -282,14 +297,16 @@ fn route<'t, 'u>(tabs: &'t [Tab<'t>], url: &'u str) -> (&'t Tab<'t>, &'u str) {
     (&tabs[0], url)
 }
 
-/// Returns the steps that are possible after a [path](browse::path), or `None` if the path is not possible, or too long.
+/// Returns the steps that are possible after a [path](browse::path), each with the state to which it leads, in the JSON
+/// format of stateright's page. Returns `None` if the path is not possible, or too long.
 fn steps(model: &RaftModel, path: &str) -> Option<Value> {
     if path.matches('/').count() > PATH_STEPS_MAX {
         return None;
     }
     let execution = browse::follow(model, path)?;
 
-    // Describes the last state of an execution, as the page expects it.
+    // Describes the last state of an execution, as the page expects it. `index` is the position of its last step
+    // among the possible ones, which the page appends to the path when the user takes that step.
     let describe = |index: usize, execution: Execution| {
         let mut safety = Property::all().filter(|property| !property.is_liveness());
         let violated = safety.find(|property| execution.violation(property).is_some());
@@ -328,7 +345,7 @@ fn search(tab: &Tab<'_>, plan: &Plan) {
         status.state_count = progress.generated;
         status.unique_state_count = progress.states;
         status.max_depth = progress.depth;
-        status.recent_path = "searching".into();
+        status.progress_text = "searching".into();
     };
     let result = search::search(
         &world.name,
@@ -347,14 +364,14 @@ fn search(tab: &Tab<'_>, plan: &Plan) {
     let result = match result {
         Ok(result) => result,
         Err(failure) => {
-            status.recent_path = failure.message;
+            status.progress_text = failure.message;
             return;
         }
     };
 
     status.properties = properties::rows(world, Some(&result));
     status.done = result.is_complete();
-    status.recent_path = match result.report.limit {
+    status.progress_text = match result.report.limit {
         Some(Limit::Time) => "incomplete: press “Run to completion”",
         Some(Limit::Interrupt) => "incomplete: the page was closed, or another search began",
         _ => result.ending(),

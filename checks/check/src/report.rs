@@ -201,7 +201,8 @@ impl Suite<'_> {
         format!("{states} in {:.1} s", self.seconds)
     }
 
-    /// Returns the page: the result of all checks, the part about the `damage`, and a part about each check.
+    /// Returns the HTML report: the overall verdict, followed by a part about each kind of check. `damage` is present
+    /// if an internal invariant is broken, and says whether clients would notice.
     pub fn page(&self, damage: Option<Part>) -> String {
         let verdict = self.verdict();
         let about = "A world is a small cluster with limits, such as 3 servers, 2 terms and 1 crash. Each suite explores \
@@ -218,6 +219,7 @@ impl Suite<'_> {
         }];
         parts.extend(damage);
 
+        // Only a run of all suites has results for the main properties, and a violation may have cut them short.
         if !self.main.is_empty() && verdict != Verdict::Violated {
             let rows = self
                 .main
@@ -480,7 +482,7 @@ pub(crate) fn hints_json(hints: &[Hint]) -> Value {
         .collect()
 }
 
-/// Returns the lines about a search that did not fail: how it was done, what it found, and what it has not covered.
+/// Returns the lines about a search: how it was done and, unless it has found a violation, what it has covered.
 fn search_lines(
     result: &SearchResult,
     search: &Search,
@@ -489,20 +491,16 @@ fn search_lines(
 ) -> Vec<String> {
     let plan = &search.plan;
     let mut lines = vec![listed("search", &effort(result, plan))];
+
+    // A line with an empty label continues the one above it. Random walks have no engine or reductions to describe.
     if detail == Detail::Verbose && result.walks.is_none() {
-        let settings = [engine(result, plan), reductions(result, plan)];
-        lines.extend(
-            settings
-                .into_iter()
-                .chain([figures(&result.report)])
-                .map(|line| listed("", &[line])),
-        );
+        lines.push(listed("", &[engine(result, plan)]));
+        lines.push(listed("", &[reductions(result, plan)]));
+        lines.push(listed("", &[figures(&result.report)]));
     }
-    lines.extend(
-        resources(&result.report)
-            .into_iter()
-            .map(|line| listed("", &[line])),
-    );
+    for line in resources(&result.report) {
+        lines.push(listed("", &[line]));
+    }
 
     // After a violation, it no longer matters how much the search has covered.
     if result.violation.is_some() {
@@ -514,6 +512,8 @@ fn search_lines(
         detail,
         console,
     ));
+
+    // A vacuous search has missed a situation that it should reach. The actions that it took help to see why.
     if detail == Detail::Verbose || result.verdict() == Verdict::Vacuous {
         lines.push(format!(
             "actions {}",
@@ -562,7 +562,7 @@ fn is_exact(plan: &Plan) -> bool {
     plan.engine == Engine::Raftlab && plan.mode == Mode::Exact
 }
 
-/// Returns the JSON fields about a search that did not fail.
+/// Returns the JSON fields about a search: its method, its counts and its coverage.
 fn counts(result: &SearchResult, plan: &Plan) -> Value {
     let report = &result.report;
     let levels: Value = report.levels.iter().map(level_json).collect();

@@ -71,6 +71,24 @@ pub struct World {
     pub is_sampled: bool,
 }
 
+impl World {
+    fn from_catalogue(place: Place) -> World {
+        World {
+            place: Some(place),
+            setup: place.scope().setup(),
+            is_sampled: false,
+        }
+    }
+
+    fn from_bounds(bounds: Bounds) -> World {
+        World {
+            place: None,
+            setup: Setup::new(bounds),
+            is_sampled: false,
+        }
+    }
+}
+
 /// The reason why a command line describes no search.
 enum Refusal {
     Invalid(Failure),
@@ -111,7 +129,8 @@ impl Search {
 
     /// Returns the search that `line` describes. A refusal of an ineffective flag names the flag that would remedy it.
     fn resolve(mut line: CommandLine, seed: u64) -> Result<Search, Refusal> {
-        // Bring the arguments of all four commands into the form of those of `check run`.
+        // Bring the arguments of all four commands into the three groups of `check run`: `start` chooses the starting
+        // worlds and the disabled rule, `subject` has the properties and bounds, and `method` says how to search.
         let mut question = None;
         let (mut start, mut subject, method) = match line.parse()?.command {
             Some(Command::Run(args)) => (args.start, args.subject, args.method),
@@ -138,7 +157,7 @@ impl Search {
             _ => return Err(Failure::internal(format!("`{line}` is no search")).into()),
         };
 
-        // A property in the place of a suite is short for `--property`.
+        // `check run election-safety` is short for `check run --property election-safety`.
         if let Some(property) = start
             .name
             .take_if(|name| !properties_named(name).is_empty())
@@ -157,21 +176,17 @@ impl Search {
             without,
             plan: method.plan(seed)?,
             tier: start.tier.unwrap_or_default(),
-            given: subject.bounds.clone(),
+            given: subject.bounds,
             line,
         };
         for world in search.starting_worlds(&start)? {
-            search.add(&world, &subject.bounds, method.unreduced)?;
+            search.add(&world, method.unreduced)?;
         }
 
-        // `weaken` searches its world twice.
-        let searches = search.worlds.len()
-            * if search.line.command == "weaken" {
-                2
-            } else {
-                1
-            };
-        method.check(&search.line, searches)?;
+        // `weaken` searches its world twice: with the rule, and without it.
+        let is_weaken = search.line.command == "weaken";
+        let searches_per_world = if is_weaken { 2 } else { 1 };
+        method.check(&search.line, search.worlds.len() * searches_per_world)?;
         search.adapt_plan(&method);
         Ok(search)
     }
@@ -208,89 +223,92 @@ impl Search {
 
     /// Returns the worlds that the given bounds are applied to.
     fn starting_worlds(&self, start: &StartArgs) -> Result<Vec<World>, Failure> {
-        let from_catalogue = |place: Place| World {
-            place: Some(place),
-            setup: place.scope().setup(),
-            is_sampled: false,
-        };
-        let from_bounds = |bounds: Bounds| World {
-            place: None,
-            setup: Setup::new(bounds),
-            is_sampled: false,
-        };
-
-        // A question is searched in the world of the disabled rule first, and then in its own series of worlds.
         if let Some(question) = self.question {
-            let from_stage = |Stage { setup, is_sampled }| World {
+            return Ok(self.worlds_of_question(question));
+        }
+        if let Some(suite) = &start.name {
+            let places = places_of_suite(suite, self.tier, start.world)?;
+            return Ok(places.into_iter().map(World::from_catalogue).collect());
+        }
+        let worlds = self.worlds_without_suite();
+
+        // `--tier` needs worlds from the catalogue, and `--world` needs a suite. Otherwise they would have no effect.
+        let is_from_catalogue = worlds[0].place.is_some();
+        let option = if start.tier.is_some() && !is_from_catalogue {
+            "--tier"
+        } else if start.world.is_some() {
+            "--world"
+        } else {
+            return Ok(worlds);
+        };
+        Err(Failure::usage(format!(
+            "{option} chooses among the worlds of a suite: name one (see `check list`), or remove {option}"
+        )))
+    }
+
+    /// Returns the worlds for `check ask`: that of the disabled rule, if there is one, and then the question's own.
+    fn worlds_of_question(&self, question: Question) -> Vec<World> {
+        let mut worlds = Vec::new();
+        if let Some(rule) = self.without {
+            worlds.push(World::from_bounds(rule.bounds.clone()));
+        }
+        for Stage { setup, is_sampled } in question.stages() {
+            worlds.push(World {
                 place: None,
                 setup,
                 is_sampled,
-            };
-            let of_rule = self.without.map(|rule| from_bounds(rule.bounds.clone()));
-            let series = question.stages().into_iter().map(from_stage);
-            return Ok(of_rule.into_iter().chain(series).collect());
+            });
         }
-
-        if let Some(name) = &start.name {
-            let places = places_of_suite(name, self.tier, start.world)?;
-            return Ok(places.into_iter().map(from_catalogue).collect());
-        }
-
-        // Without a suite, the worlds come from the first of these that has any: `--walks`, the disabled rule, the
-        // properties, the defaults.
-        let of_properties = self
-            .properties
-            .iter()
-            .filter_map(|property| Place::of_property(property, self.tier));
-        let mut worlds: Vec<_> = match self.without {
-            _ if self.plan.walks.is_some() => vec![World {
-                place: None,
-                setup: Setup {
-                    situations: WALKED.witnesses.to_vec(),
-                    ..Setup::new(WALKED.bounds())
-                },
-                is_sampled: true,
-            }],
-            Some(rule) => vec![from_bounds(rule.bounds.clone())],
-            None => of_properties.map(from_catalogue).collect(),
-        };
-        if worlds.is_empty() {
-            worlds.push(from_bounds(DEFAULT.bounds()));
-        }
-
-        // `--world` needs a suite, and `--tier` needs worlds from the catalogue. Otherwise they would have no effect.
-        let has_no_tier = start.tier.is_some() && worlds[0].place.is_none();
-        if start.world.is_some() || has_no_tier {
-            let option = if has_no_tier { "--tier" } else { "--world" };
-            return Err(Failure::usage(format!(
-                "{option} chooses among the worlds of a suite: name one (see `check list`), or remove {option}"
-            )));
-        }
-        Ok(worlds)
+        worlds
     }
 
-    /// Adds a starting `world`, with the given `bounds`, and with the rule and the properties of this search.
-    fn add(&mut self, world: &World, bounds: &BoundsArgs, unreduced: bool) -> Result<(), Refusal> {
+    /// Returns the starting worlds if the user has named no suite. There is at least one.
+    fn worlds_without_suite(&self) -> Vec<World> {
+        // Random walks have a large world of their own. They may miss its witnesses, so these are only looked for.
+        if self.plan.walks.is_some() {
+            let mut world = World::from_bounds(WALKED.bounds());
+            world.setup.situations = WALKED.witnesses.to_vec();
+            world.is_sampled = true;
+            return vec![world];
+        }
+        if let Some(rule) = self.without {
+            return vec![World::from_bounds(rule.bounds.clone())];
+        }
+
+        let mut worlds: Vec<_> = self
+            .properties
+            .iter()
+            .filter_map(|property| Place::of_property(property, self.tier))
+            .map(World::from_catalogue)
+            .collect();
+        if worlds.is_empty() {
+            worlds.push(World::from_bounds(DEFAULT.bounds()));
+        }
+        worlds
+    }
+
+    /// Adds a starting `world` to the search, after applying the user's bounds, disabled rule and properties to it.
+    fn add(&mut self, world: &World, unreduced: bool) -> Result<(), Refusal> {
         let mut setup = world.setup.clone();
         setup.unreduced |= unreduced;
-
-        // The witnesses of a suite's world were chosen for exactly that search, so a changed search need not reach
-        // them.
-        let own_bounds = bounds.over(&setup.bounds)?;
-        if own_bounds != setup.bounds || self.without.is_some() || !self.properties.is_empty() {
-            setup.witnesses.clear();
-        }
-        if let Some(ineffective) = bounds.ineffective(&own_bounds) {
+        setup.bounds = self.given.over(&world.setup.bounds)?;
+        if let Some(ineffective) = self.given.ineffective(&setup.bounds) {
             return Err(Refusal::Ineffective(ineffective));
         }
-        setup.bounds = own_bounds;
+
+        // Witnesses are situations that a search must reach to count. Those of a suite's world were chosen for exactly
+        // that search, so a changed search need not reach them.
+        let has_other_bounds = setup.bounds != world.setup.bounds;
+        if has_other_bounds || self.without.is_some() || !self.properties.is_empty() {
+            setup.witnesses.clear();
+        }
 
         if let Some(question) = self.question
             && question.servers() > setup.bounds.servers
         {
             // If the user has not chosen the number of servers, skip the world: the world of a rule, for example, may
             // be too small for the question, but that is not the user's mistake.
-            let Some(servers) = bounds.servers else {
+            let Some(servers) = self.given.servers else {
                 return Ok(());
             };
             let named = question.servers();
@@ -301,45 +319,44 @@ impl Search {
         }
 
         if let Some(rule) = self.without {
-            setup.weakening = Some(rule.weakening);
-            setup.bounds = rule.within(setup.bounds).bounds;
-
-            // No safety property would notice a rule that only progress needs.
-            let is_listed = setup
-                .liveness
-                .iter()
-                .any(|property| property.name == rule.property);
-            if rule.property().is_liveness() && !is_listed {
-                setup.liveness.push(rule.property());
-            }
+            disable(rule, &mut setup);
         }
+        setup.focus = self.focus();
 
-        // Always check for panics, too. A server that panics takes no further step, so every other property would hold
-        // there.
-        setup.focus.clone_from(&self.properties);
-        if !setup.focus.is_empty() && setup.focus.iter().all(|property| property.name != NO_PANIC) {
-            setup.focus.extend(Property::named(NO_PANIC));
-        }
-
-        // Skip a duplicate: several properties can have the same world, and several worlds can get the same bounds.
-        let is_same = |other: &World| {
-            let names = |setup: &Setup| {
-                setup
-                    .judged()
-                    .map(|property| property.name)
-                    .collect::<Vec<_>>()
-            };
-            other.setup.bounds == setup.bounds && names(&other.setup) == names(&setup)
-        };
-        if setup.witnesses.is_empty() && self.worlds.iter().any(is_same) {
+        // Several properties can have the same world, and several worlds can get the same bounds. Skip such a
+        // duplicate, unless it has witnesses of its own to reach.
+        if setup.witnesses.is_empty() && self.has_world_like(&setup) {
             return Ok(());
         }
 
+        // `with_situations` makes the search also report other situations that it reaches, without requiring them.
         self.worlds.push(World {
             setup: setup.with_situations(),
             ..*world
         });
         Ok(())
+    }
+
+    /// Returns the only properties to check. The list is empty if the user has named none, so that each world checks
+    /// its usual ones.
+    fn focus(&self) -> Vec<&'static Property> {
+        let mut focus = self.properties.clone();
+
+        // Always check for panics, too. A server that panics takes no further step, so every other property would hold
+        // there.
+        if !focus.is_empty() && focus.iter().all(|property| property.name != NO_PANIC) {
+            focus.extend(Property::named(NO_PANIC));
+        }
+        focus
+    }
+
+    /// Returns whether the search already has a world with the bounds and the checked properties of `setup`.
+    fn has_world_like(&self, setup: &Setup) -> bool {
+        let checked = |setup: &Setup| -> Vec<&'static str> {
+            setup.judged().map(|property| property.name).collect()
+        };
+        let mut others = self.worlds.iter().map(|world| &world.setup);
+        others.any(|other| other.bounds == setup.bounds && checked(other) == checked(setup))
     }
 
     /// Sets the defaults of the method that depend on what is searched.
@@ -350,12 +367,29 @@ impl Search {
         if self.tier == Tier::Deep && !method.exhaustive.exact && plan.mode == Mode::Exact {
             plan.mode = Mode::Fingerprints { seed: 0 };
         }
-        // A disabled rule may break what a reduction assumes, so no test of that is skipped.
+        // A disabled rule may break what a reduction assumes, so test that on every skipped step, not on a sample.
         plan.reductions.all_premises |= self.without.is_some();
 
         if plan.walks.is_some() || plan.engine == Engine::StaterightSimulation {
             self.line = self.line.clone().with("seed", plan.seed);
         }
+    }
+}
+
+/// Disables a `rule` of Raft in all servers of a world.
+fn disable(rule: &Counterexample, setup: &mut Setup) {
+    setup.weakening = Some(rule.weakening);
+
+    // The absence of some rules shows only after a fault such as a failed write, which the bounds must then allow.
+    setup.bounds = rule.within(setup.bounds.clone()).bounds;
+
+    // No safety property would notice a rule that only progress needs, so check the rule's liveness property, too.
+    let is_listed = setup
+        .liveness
+        .iter()
+        .any(|property| property.name == rule.property);
+    if rule.property().is_liveness() && !is_listed {
+        setup.liveness.push(rule.property());
     }
 }
 

@@ -112,20 +112,23 @@ fn description(search: &Value) -> Value {
     ])
 }
 
-/// Runs a random command, and each command that it prints. Returns the number of those.
+/// Runs the random command with this `number`, and then each command that its output suggests. Asserts that the "rerun"
+/// command repeats the same search, and that no hint is refused. Returns the number of hints.
 fn try_command(number: u64) -> usize {
     let command = random_command(&mut Rng::for_walk(0, number));
     let dir = format!("random-flags/{number}");
     let output = run(&command, &dir);
     let first = report(&output);
 
+    // If a flag has no effect, `check` refuses the command, and suggests one with the missing bounds.
     let message = stderr(&output);
-    let completed = message
+    let corrected = message
         .lines()
         .filter_map(|line| line.strip_prefix("try     "));
-    let mut hints: Vec<_> = completed.collect();
+    let mut hints: Vec<_> = corrected.collect();
 
-    // A suite has many worlds, so only the last one that has started is repeated.
+    // Repeat the search. A suite has many worlds, so only the last one that has started is repeated. A report of
+    // `weaken` has its rerun command only at the top level.
     if let Some(search) = searches(&first).pop() {
         let rerun = search["rerun"]
             .as_str()
@@ -136,12 +139,14 @@ fn try_command(number: u64) -> usize {
         let descriptions: Vec<_> = searches(&again).into_iter().map(description).collect();
         assert_eq!(descriptions, [description(search)], "{command}\n{rerun}");
 
+        // An unfinished search suggests further commands, such as one for a smaller world.
         let suggested = search["hints"].as_object().into_iter().flatten();
         hints.extend(suggested.filter_map(|(_, hint)| hint.as_str()));
     }
 
+    // No hint may end with exit code 2, which is a usage error.
     for hint in &hints {
-        // One hint leads to the rule's usual search, which has no time limit.
+        // Most hints keep the time limit of the command, but `weaken` may suggest a command without any options.
         let limited = if hint.contains("--for") {
             (*hint).to_string()
         } else {

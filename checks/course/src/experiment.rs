@@ -129,9 +129,10 @@ impl Experiment {
         })
     }
 
+    /// Simulates the scenario for one setting (a column and a row), and measures each quantity in that run.
     fn measure(&self, setting: Setting, seed: u64, cancel: &Cancel) -> Result<Trial, Refused> {
-        let (_, column) = self.columns.positions[setting.column];
-        let (_, row) = self.rows.positions[setting.row];
+        let (_label, column) = self.columns.positions[setting.column];
+        let (_label, row) = self.rows.positions[setting.row];
 
         // The seed becomes the second line, because a scenario must begin with `up`.
         let scenario = (self.script)(column, row).replacen('\n', &format!("\nseed {seed}\n"), 1);

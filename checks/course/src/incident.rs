@@ -127,35 +127,40 @@ fn draw(seed: u64, purpose: &str) -> usize {
     seed::from_text(&format!("{seed}{purpose}")) as usize
 }
 
+/// Chooses one of the templates of a cause, and fills it in. `servers` take the places of `$a`, `$b` and `$c`.
+fn draw_scenario(cause: &Cause, seed: usize, servers: [&str; 3]) -> String {
+    // The templates are separated by blank lines. A checkout on Windows may have added carriage returns.
+    let templates = cause.templates.replace('\r', "");
+    let templates: Vec<_> = templates.split("\n\n").collect();
+
+    // At 250 ms each, 16 writes take the four seconds that `$writes` stands for. They are inserted before `fill`
+    // replaces ranges such as `{1..9}` by random numbers, so that each write gets a key of its own.
+    let template = templates[seed % templates.len()].replace("$writes\n", &WRITE.repeat(16));
+    fill(&template, seed as u64)
+        .replace(EVIDENCE_BEGINS, &format!("seed {seed}\n{EVIDENCE_BEGINS}"))
+        .replace("$load", LOAD)
+        .replace("$a", servers[0])
+        .replace("$b", servers[1])
+        .replace("$c", servers[2])
+}
+
 impl Incident {
     /// Simulates the incident with this number, for the learner with this seed.
+    ///
+    /// An incident is a run with a hidden fault. From its charts, the learner must name the cause and the server, point
+    /// to the time of the evidence, and then choose a remedy.
     ///
     /// # Errors
     ///
     /// If the call is cancelled.
     pub fn new(seed: u64, number: usize, cancel: &Cancel) -> Result<Incident, Refused> {
         let cause = cause_of(seed, number);
-        let details = draw(seed, &format!("incident{number}"));
+        let incident_seed = draw(seed, &format!("incident{number}"));
 
-        // The templates of a cause are separated by blank lines. A checkout on Windows may have added carriage returns.
-        let templates = CAUSES[cause].templates.replace('\r', "");
-        let templates: Vec<_> = templates.split("\n\n").collect();
-
-        // Shuffle the servers, so that the culprit `$a` can be any of them.
+        // Shuffle the servers, so that any of them can come first. The first is the one that the learner must name.
         let mut servers = ["n1", "n2", "n3"];
-        servers.sort_by_key(|server| draw(details as u64, server));
-
-        // Turn one template into a scenario. At 250 ms each, 16 writes take the four seconds that `$writes` stands for.
-        let template = templates[details % templates.len()].replace("$writes\n", &WRITE.repeat(16));
-        let scenario = fill(&template, details as u64)
-            .replace(
-                EVIDENCE_BEGINS,
-                &format!("seed {details}\n{EVIDENCE_BEGINS}"),
-            )
-            .replace("$load", LOAD)
-            .replace("$a", servers[0])
-            .replace("$b", servers[1])
-            .replace("$c", servers[2]);
+        servers.sort_by_key(|server| draw(incident_seed as u64, server));
+        let scenario = draw_scenario(&CAUSES[cause], incident_seed, servers);
 
         // Simulate only up to the place of the remedy, which is the moment at which the learner is called.
         let (past, _) = scenario.split_once(REMEDY).unwrap_or_default();
@@ -164,6 +169,7 @@ impl Incident {
             cluster.finish()
         })?;
 
+        // Two comments in the scenario enclose the period in which the charts show the evidence.
         let record = run.record;
         let begins = time_after(EVIDENCE_BEGINS, &scenario, &record)?;
         let ends = time_after(EVIDENCE_ENDS, &scenario, &record)?;

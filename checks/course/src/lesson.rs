@@ -139,17 +139,28 @@ impl Lesson {
             ..Lesson::default()
         };
 
+        lesson.add_lines(text)?;
+        lesson.validate()?;
+        introductions::accumulate(source, &mut lesson.slides);
+        Ok(lesson)
+    }
+
+    /// Adds all lines of a lesson's text, and gives each slide the scenario that it plays.
+    ///
+    /// A caption, such as `say TEXT`, opens a slide. The slide's scenario has all commands up to the next caption,
+    /// including those of earlier slides. To show two endings of one story, a lesson uses `rewind`, which takes back
+    /// the commands since the last `mark` for all later slides.
+    fn add_lines(&mut self, text: &str) -> Result<(), Refused> {
         let mut commands = Vec::new();
         let mut commands_at_mark = 0;
-        // A `rewind` takes back the commands since the last `mark`, but only for later slides. So it closes the current
-        // slide, whose scenario then no longer follows `commands`.
-        let mut is_slide_closed = true;
+        // True while the last slide collects commands. A `rewind` ends that, so the slide keeps what is taken back.
+        let mut is_slide_open = false;
         for (number, line) in (1..).zip(text.lines()) {
             match Line::parse(line) {
                 Some((Line::Mark, _)) => commands_at_mark = commands.len(),
                 Some((Line::Rewind, _)) => {
                     commands.truncate(commands_at_mark);
-                    is_slide_closed = true;
+                    is_slide_open = false;
                 }
                 Some((kind, rest)) => {
                     // The task starts with a fresh cluster, whatever the slides have done to theirs.
@@ -157,16 +168,16 @@ impl Lesson {
                         commands = new_cluster(&commands);
                     }
 
-                    // Only a caption adds a slide. The new slide is open, so it collects the commands that follow.
-                    let slides_before = lesson.slides.len();
-                    lesson
-                        .add(kind, rest, number, commands.len())
+                    // If the line is a caption, `add` appends a slide, which collects the commands that follow.
+                    let slides_before = self.slides.len();
+                    self.add(kind, rest, number, commands.len())
                         .map_err(|why| Refused::at(number, &why))?;
-                    if let Some(new_slide) = lesson.slides.get_mut(slides_before) {
-                        new_slide.continues = !is_slide_closed;
-                        is_slide_closed = false;
+                    if let Some(new_slide) = self.slides.get_mut(slides_before) {
+                        new_slide.continues = is_slide_open;
+                        is_slide_open = true;
                     }
                 }
+                // Every other line belongs to the scenario: it is a command, a comment, or blank.
                 None => match Command::parse_line(line) {
                     // The cluster must keep running for the learner, so `down` is left out like a comment.
                     Ok(None | Some(Command::Down)) => continue,
@@ -175,19 +186,19 @@ impl Lesson {
             }
 
             // The scenario of the open slide consists of all commands so far.
-            if !is_slide_closed && let Some(slide) = lesson.slides.last_mut() {
+            if is_slide_open && let Some(slide) = self.slides.last_mut() {
                 slide.scenario = commands.join("\n");
                 slide.commands.end = commands.len();
             }
         }
-
-        lesson.validate()?;
-        introductions::accumulate(source, &mut lesson.slides);
-        Ok(lesson)
+        Ok(())
     }
 
-    /// Adds a line that is not a command, such as a caption or a goal. `kind` is its first word and `text` the rest.
-    /// `line` is its line number, and `earlier` the number of commands that precede it.
+    /// Adds a line that is not a command. `kind` is its first word and `text` the rest. `line` is its line number, and
+    /// `earlier` the number of commands that precede it.
+    ///
+    /// A caption (`say`, `ask`, `conclude` or `task`) begins a new slide. Every other line adds a detail to the last
+    /// slide. The task must be the last slide, and is the only one with goals and hints.
     fn add(&mut self, kind: Line, text: &str, line: usize, earlier: usize) -> Result<(), String> {
         if text.is_empty() {
             return Err("the text after this word is missing".into());
@@ -237,7 +248,7 @@ impl Lesson {
                 .introduces
                 .extend(introductions::parse(text)?),
 
-            // All remaining kinds add or end a slide, or add an answer, and none of that may follow the task.
+            // The remaining kinds of lines are allowed only above the task.
             _ if is_in_task => return Err("the task ends a lesson: move this line above it".into()),
             Line::Say => self.slides.push(slide(SlideKind::Say)),
             Line::Ask => self.slides.push(slide(SlideKind::Ask)),

@@ -208,7 +208,8 @@ pub fn page() -> String {
     viewer::fill(include_str!("page/index.html"), &parts)
 }
 
-/// Carries out a call, and returns its result as JSON.
+/// Carries out a call of the page, and returns its result as JSON. `question` has the arguments of all kinds of calls,
+/// and those that this call does not need are empty.
 ///
 /// # Errors
 ///
@@ -254,6 +255,8 @@ pub fn answer(
         }
         Call::Play => {
             let mut session = session::play(scenario, cancel)?;
+            // Within a lesson, add the goals that are reached, the hints that fit, and the events that each slide
+            // plays.
             if !lesson.is_empty() {
                 let lesson = lesson::Lesson::open(lesson)?;
                 session.reached = lesson.reached(&session);
@@ -265,13 +268,14 @@ pub fn answer(
         Call::Page => serde_json::to_string(&viewer::page(&session::report(scenario, cancel)?)),
         Call::Counterexample => serde_json::to_string(&search::counterexample(rule)?),
         Call::Break => serde_json::to_string(&search::violation(scenario, rule, cancel, progress)?),
-        // With a picture of logs, the steps start from the servers of that picture instead of those of a scenario.
+        // `picture` has the logs that the user has typed on the screen "Can these logs occur?". If there are any, the
+        // model's steps start from servers with these logs, instead of from the end of a scenario.
         Call::Follow if *picture != logs::Query::default() => {
             serde_json::to_string(&search::follow_servers(picture.servers()?, steps)?)
         }
+        Call::Follow => serde_json::to_string(&search::follow(scenario, rule, steps, cancel)?),
         Call::Logs => serde_json::to_string(&picture.answers()?),
         Call::History => serde_json::to_string(&picture.stream()?),
-        Call::Follow => serde_json::to_string(&search::follow(scenario, rule, steps, cancel)?),
         Call::Level => serde_json::to_string(&Game::new(level, steps)?.show()),
         Call::Hint => serde_json::to_string(&Game::new(level, steps)?.hint(cancel)?),
     };

@@ -119,7 +119,8 @@ fn of_fault(fault: &Fault, running: &BTreeSet<ServerId>) -> String {
 /// the session ends. A server refuses a little later than it is asked, and only the journals show that.
 pub fn of_refused_change(actions: &[&PlayedLine], report: &Report) -> Option<String> {
     let (last, earlier) = actions.split_last()?;
-    let (server, verb) = match proposal(last)? {
+    let request = proposal(last)?;
+    let (server, verb) = match request {
         Proposal::Add(server) => (server, "added"),
         Proposal::Promote(server) => (server, "promoted"),
         Proposal::Demote(server) => (server, "demoted"),
@@ -134,8 +135,9 @@ pub fn of_refused_change(actions: &[&PlayedLine], report: &Report) -> Option<Str
         .filter(|replay| !replay.is_cut_short())?;
     let answers = &replay.events.answers;
 
-    // There is only one operator, who abandons an open request when the next one comes. The abandoned request would
-    // leave a server behind that is neither in nor out of the cluster, so the new request is refused.
+    // The simulated operator has one request at a time, and abandons an open one for the next. That could leave a
+    // server half added or half removed. So if an earlier request is recent and still undecided, the new one gets a
+    // notice even if a leader has accepted it. The notice makes the page take back the click.
     let asked_at = last.span.from_us;
     let is_previous_open = earlier.iter().any(|line| {
         let is_recent = line.span.from_us + REQUEST_US > asked_at;
@@ -143,7 +145,6 @@ pub fn of_refused_change(actions: &[&PlayedLine], report: &Report) -> Option<Str
         is_recent && proposal(line).is_some() && is_open()
     });
 
-    // If no core has answered the request, infer the reason from its kind, and from whether there was a leader.
     let mut leaderships = report.analysis.leaderships.iter();
     let has_leader = leaderships.any(|led| led.span.covers(asked_at));
     let why_and_advice = match decision(last, answers).map(|decided| decided.answer) {
@@ -151,30 +152,40 @@ pub fn of_refused_change(actions: &[&PlayedLine], report: &Report) -> Option<Str
             "the previous membership change is still under way. Let the cluster run for a moment, and try again.".into()
         }
         Some(Answer::Refused(refusal)) => of_refusal(refusal),
+        // The leader has accepted the change.
         Some(_) => return None,
-        // A leader does not even ask its core to promote a learner that is silent.
-        None if has_leader && matches!(proposal(last), Some(Proposal::Promote(_))) => {
-            "it does not answer the leader in time. Make sure that it runs, heal its links and its disk, and try again."
-                .into()
-        }
-        None if has_leader && matches!(proposal(last), Some(Proposal::Remove(_))) => {
-            "no majority of the remaining voters answers the leader in time, so the cluster would stop. To see that \
-             happen, choose “Remove by force”."
-                .into()
-        }
-        None if has_leader => {
-            "the request has not reached the leader in time. Wait until no server is paused, heal the disks, and try \
-             again."
-                .into()
-        }
-        None => format!(
-            "no leader answers, and only a leader can change the members. Wait for an election, and try again. If no \
-             server wins, {RESTORE_MAJORITY}."
-        ),
+        None => of_unanswered(request, has_leader),
     };
     Some(format!(
         "{server} cannot be {verb}, because {why_and_advice}"
     ))
+}
+
+/// Says why no Raft core has answered a request for a change, and what helps. The reason is inferred from the kind of
+/// the request, and from whether there was a leader. The text continues the words "n4 cannot be added, because".
+fn of_unanswered(request: Proposal, has_leader: bool) -> String {
+    if !has_leader {
+        return format!(
+            "no leader answers, and only a leader can change the members. Wait for an election, and try again. If no \
+             server wins, {RESTORE_MAJORITY}."
+        );
+    }
+
+    // A leader refuses a promotion or a removal without asking its core, if the servers that it needs are silent.
+    let why_and_advice = match request {
+        Proposal::Promote(_) => {
+            "it does not answer the leader in time. Make sure that it runs, heal its links and its disk, and try again."
+        }
+        Proposal::Remove(_) => {
+            "no majority of the remaining voters answers the leader in time, so the cluster would stop. To see that \
+             happen, choose “Remove by force”."
+        }
+        _ => {
+            "the request has not reached the leader in time. Wait until no server is paused, heal the disks, and try \
+             again."
+        }
+    };
+    why_and_advice.into()
 }
 
 fn proposal(line: &PlayedLine) -> Option<Proposal> {

@@ -122,7 +122,7 @@ pub fn violation(
     progress: Progress,
 ) -> Result<Searched, Refused> {
     let entry = gallery::find(rule)?;
-    let setup = on_stage(scenario, entry.setup(), cancel)?;
+    let setup = start_after(scenario, entry.setup(), cancel)?;
     let plan = plan(&setup, cancel);
     let result = search(entry.name, setup.clone(), &plan, &|so_far| {
         progress(so_far.states);
@@ -208,7 +208,7 @@ fn model(scenario: &str, rule: &str, cancel: &Cancel) -> Result<RaftModel, Refus
     } else {
         gallery::find(rule)?.setup()
     };
-    Ok(browse::model(on_stage(scenario, setup, cancel)?))
+    Ok(browse::model(start_after(scenario, setup, cancel)?))
 }
 
 /// Returns the settings of a search in the lab.
@@ -332,9 +332,9 @@ fn delivered_id(action: &Action, so_far: &[StreamEvent]) -> Option<u64> {
     Some(newest.id)
 }
 
-/// Plays a scenario, and returns a copy of `setup` whose initial state has the servers as they are at its end. If the
-/// scenario is empty, `setup` is returned unchanged.
-fn on_stage(scenario: &str, setup: Setup, cancel: &Cancel) -> Result<Setup, Refused> {
+/// Returns `setup`, changed so that the model checker starts from the servers as they are at the end of a scenario.
+/// This lets a learner search from the cluster on the page. If the scenario is empty, `setup` is returned unchanged.
+fn start_after(scenario: &str, setup: Setup, cancel: &Cancel) -> Result<Setup, Refused> {
     if scenario.is_empty() {
         return Ok(setup);
     }
@@ -348,11 +348,11 @@ fn on_stage(scenario: &str, setup: Setup, cancel: &Cancel) -> Result<Setup, Refu
         cluster.finish()
     })?;
 
+    // The model cannot copy a simulated server, but it can replay the server's journal: the recorded inputs of its
+    // core. Without journals, the search keeps its usual start.
     let Journals::Inputs(inputs) = run.journals else {
         return Ok(setup);
     };
-
-    // Replaying the journals in the model gives its servers the states of the simulated ones.
     let options = replay::options(&run.record);
     let mut servers = journals::last_servers(&inputs, &options, &running).map_err(Refused::bug)?;
     if longest_history(&servers) > ENTRIES_MAX {

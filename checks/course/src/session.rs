@@ -77,7 +77,7 @@ pub struct PlayedLine {
     pub span: Span,
 }
 
-/// Plays a scenario, and returns its events for the stage.
+/// Simulates a scenario from its start, and returns the events that the page animates.
 ///
 /// # Errors
 ///
@@ -90,7 +90,8 @@ pub fn play(text: &str, cancel: &Cancel) -> Result<Session, Refused> {
         .iter()
         .any(|statement| statement.command == Command::Down);
 
-    // Metrics take most of the time of a simulation, and only the checks of a report need them.
+    // Sample as little as possible, because metrics take most of the time of a simulation. With a load of clients, the
+    // servers' status is sampled for the curves.
     let samples = if has_load {
         Samples::Status
     } else {
@@ -113,19 +114,22 @@ pub fn play(text: &str, cancel: &Cancel) -> Result<Session, Refused> {
         .map(|(statement, &span)| PlayedLine { statement, span })
         .collect();
 
-    // Routine events such as heartbeats are included only near the end of the session, and never under load. The start
-    // of that period is rounded down so that it changes rarely, because each change makes the page draw all events
-    // again.
+    // The page cannot animate every step of a long session, so the replay shows all steps only from some time on. That
+    // time advances in jumps of `RECENT_US`, because the page has to draw all events again whenever it moves. A load
+    // causes so many steps that the time never comes.
     let all_events_from = if has_load {
         NEVER_US
     } else {
         (end / RECENT_US).saturating_sub(1) * RECENT_US
     };
+    // Before that time, only the heartbeats are left out. Under load, the writes are left out too.
     let options = Options {
         all_events_from: Some(all_events_from),
         keeps_changes: !has_load,
         ..replay::options(record)
     };
+
+    // Replay and check the run, and keep the part of the result that the page shows.
     let report = Report::with(run.record, &run.journals, &options);
     let refusal = refused_change(&lines, &report);
     let mut stream = stream_for_stage(&report);

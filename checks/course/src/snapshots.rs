@@ -13,8 +13,11 @@ use raftlab_core::{Command, Names, ServerId, Snapshot};
 /// Highest term in which a search can start. A snapshot has one byte for each term, and the search needs some more terms.
 const TERM_MAX: u64 = 240;
 
-/// Returns the servers with short names for their commands, such as `#1`, and with snapshots in the model's format.
-/// Returns `None` if a term is too high for that.
+/// Converts simulated servers, so that the model can work with their snapshots. Returns `None` if a term is too high
+/// for that.
+///
+/// A real snapshot contains the key-value store, whereas the model's lists the applied entries, with one byte for a
+/// term and four for a command. So each command gets a short name, such as `#1`, and each snapshot is built anew.
 pub fn in_model_format(servers: &[Server]) -> Option<Vec<Server>> {
     if servers
         .iter()
@@ -23,13 +26,15 @@ pub fn in_model_format(servers: &[Server]) -> Option<Vec<Server>> {
         return None;
     }
 
-    // Every snapshot covers a prefix of the longest history of applied entries. So rename the commands of that history
-    // once, and build each server's snapshot from a prefix of it.
-    let numbers = RefCell::default();
+    // All translations share the number of each command, so that a command gets the same name on every server.
+    let command_numbers = RefCell::default();
     let commands_only = Translation {
-        numbers: &numbers,
+        numbers: &command_numbers,
         snapshot: None,
     };
+
+    // The model remembers every entry that a server has applied, even a compacted one. Every snapshot covers a prefix
+    // of the longest of these histories, so its commands are renamed only once.
     let longest_history = servers
         .iter()
         .map(|server| &server.ghosts.applied)
@@ -40,7 +45,7 @@ pub fn in_model_format(servers: &[Server]) -> Option<Vec<Server>> {
         .map(|entry| entry.renamed(&commands_only))
         .collect();
 
-    // All translations share `numbers`, so that a command gets the same name on every server.
+    // Rename the commands of each server, and replace its snapshot by the prefix of `applied` that the snapshot covers.
     let mut translated = Vec::new();
     for server in servers {
         let snapshot = server.raft().snapshot().map(|real| {
@@ -52,7 +57,7 @@ pub fn in_model_format(servers: &[Server]) -> Option<Vec<Server>> {
         });
         let config = Arc::new(server.raft().config().clone());
         let translation = Translation {
-            numbers: &numbers,
+            numbers: &command_numbers,
             snapshot,
         };
         translated.push(server.renamed(config, &translation));

@@ -151,6 +151,8 @@ fn the_core_agrees_with_figure_2() {
     }
 }
 
+/// Checks that no learner with a misconception can pass an exercise by luck. An `Idea` answers like Figure 2 except for
+/// one mistake, so the cases that each seed generates must include one that exposes the mistake.
 #[test]
 fn each_wrong_idea_fails_on_every_seed() {
     let check = |id, ideas: &[Idea]| {

@@ -60,13 +60,16 @@ impl Charts<'_> {
         index(second + 1) > index(second)
     }
 
-    /// Returns each cause whose evidence shows at a time, with its server.
+    /// Diagnoses one second of the charts as a learner would. Returns each cause whose evidence shows then, with the
+    /// server that the learner would name.
     fn evidence(&self, second: u64) -> Vec<(&'static str, &str)> {
         let mut found = Vec::new();
         let terms = self.at("Term", second);
         let mut leaders = self.leaders(second);
         leaders.sort_by(|a, b| terms[a].total_cmp(&terms[b]));
 
+        // A leader that does not answer monitoring for three seconds was paused if it is back in the end, and has
+        // crashed otherwise.
         for leader in self.leaders(second - 1) {
             let is_silent = (second..second + 3).all(|later| !self.answers(leader, later));
             if is_silent {
@@ -75,7 +78,10 @@ impl Charts<'_> {
             }
         }
 
+        // A single leader may have a slow disk. Or it goes on committing while the term of another server climbs: that
+        // server is cut off, and will depose the leader when it returns.
         if let [leader] = leaders[..] {
+            // Each point of the disk chart covers the second before it.
             if self.is_slow(leader, second + 1) {
                 found.push((SLOW_DISK, leader));
             }
@@ -85,6 +91,9 @@ impl Charts<'_> {
                 }
             }
         }
+
+        // Two servers claim to lead for three seconds, and no slow disk explains that. If both commit, each has a
+        // majority of its own, so the membership was bypassed. Otherwise the older leader is cut off.
         if let [older, newer] = leaders[..]
             && self.leaders(second + 3).len() == 2
             && self.commits(newer, second + 1)
@@ -164,6 +173,8 @@ fn flaws(incident: &Incident) -> Vec<String> {
     let cause = CAUSES[incident.cause].name;
     let charts = Charts(&incident.curves);
     let mut flaws = Vec::new();
+
+    // The charts show that something is wrong. No fault begins before second 4, so until then the clients are served.
     if !charts.has_symptom(cause) {
         flaws.push("no symptom".into());
     }
@@ -171,7 +182,7 @@ fn flaws(incident: &Incident) -> Vec<String> {
         flaws.push("no requests before the fault".into());
     }
 
-    // The charts have the evidence of this cause and of no other, and a click counts only near its beginning.
+    // The charts have the evidence of this cause and of no other. `evidence` looks three seconds ahead, so stop early.
     let mut seconds = 4..charts.end() - 2;
     let found: BTreeSet<_> = seconds
         .clone()
@@ -180,17 +191,22 @@ fn flaws(incident: &Incident) -> Vec<String> {
     if found != BTreeSet::from([(cause, incident.server.as_str())]) {
         flaws.push(format!("evidence of {found:?}"));
     }
+
+    // The learner's click on a chart is accepted where the evidence first shows, but neither nine seconds later, nor
+    // before any fault.
     let first = seconds
         .find(|second| !charts.evidence(*second).is_empty())
         .unwrap_or(0);
-    let counts = |second: u64| incident.evidence.contains(&(second * SECOND_US));
-    if !counts(first) || counts(first + 9) || counts(3) {
+    let is_accepted = |second: u64| incident.evidence.contains(&(second * SECOND_US));
+    if !is_accepted(first) || is_accepted(first + 9) || is_accepted(3) {
         flaws.push(format!(
             "evidence at {first} s, but a click counts in {:?}",
             incident.evidence
         ));
     }
 
+    // The right remedy heals the cluster, and leaves the earlier part of the charts as it was. Confirmed writes are
+    // lost only after a bypassed membership, whose remedy discards one of the two leaders.
     let aftermath = incident
         .apply(right_remedy(incident), &Cancel::default())
         .expect("a run");

@@ -70,43 +70,55 @@ fn every_lesson_asks_concludes_and_sets_a_task() {
     }
 }
 
+/// A slide plays a range of events, its scene, and then rests on the last one while the learner reads the caption. The
+/// slide's `until` line says what must be true on that event.
 #[test]
 fn every_slide_rests_on_the_event_that_its_caption_names() {
     for ((_, text), (name, lesson)) in COURSE.iter().zip(course()) {
-        // A slide has a scene only if its `until` is true where that scene ends.
-        let explanations = lesson.slides.len() - 1;
-        assert_eq!(text.matches("\nuntil ").count(), explanations, "{name}");
+        // Every slide but the task has an `until`. `play_slide` panics if that condition never becomes true.
+        let slides_before_task = lesson.slides.len() - 1;
+        assert_eq!(
+            text.matches("\nuntil ").count(),
+            slides_before_task,
+            "{name}"
+        );
 
-        for (index, slide) in lesson.slides[..explanations].iter().enumerate() {
+        for (index, slide) in lesson.slides[..slides_before_task].iter().enumerate() {
             let caption = &slide.text;
             let (session, Scene { from, to }) = play_slide(&lesson, index);
+
+            // A slide may show a violation on purpose, but nothing else may go wrong.
             if let Some(verdict) = verdict(&session) {
                 assert_eq!(verdict, Verdict::ViolatedAsExpected, "{caption}");
             }
 
-            // Something moves exactly if the caption tells of something new.
+            // A `say` plays at least one event. A question or a conclusion plays none.
             assert_eq!(from < to, slide.kind == SlideKind::Say, "{caption}");
             let events = &session.observed.stream.events;
-            let Some((rest, before_rest)) = events[from..to].split_last() else {
+            let Some((last, earlier)) = events[from..to].split_last() else {
                 continue;
             };
 
-            // Playback would stop at a violation, and the event line skips events that change nothing.
-            let stops_early = before_rest.iter().any(|event| event.violation.is_some());
+            // Playback stops at a violation, so only the last event may have one.
+            let stops_early = earlier.iter().any(|event| event.violation.is_some());
             assert!(!stops_early, "{caption}");
+
+            // The page hides the line that describes the current event until the course introduces it as "reasons".
+            // From then on, the last event must be one that this line describes.
             assert!(
-                !has_met(slide, "reasons") || is_described(rest),
+                !has_met(slide, "reasons") || is_described(last),
                 "{caption}: {}",
-                rest.label
+                last.label
             );
 
-            // The slide shows all of its actions, so a learner who acts now does not replace any.
+            // Every fault and operator action has begun by the last event. A learner who acts at that point would
+            // discard any later ones.
             for line in &session.lines {
                 let is_action = matches!(
                     line.statement.command,
                     Command::Fault(_) | Command::Operate(_)
                 );
-                assert!(!is_action || line.span.from_us <= rest.at, "{caption}");
+                assert!(!is_action || line.span.from_us <= last.at, "{caption}");
             }
         }
     }

@@ -203,43 +203,44 @@ pub struct Ineffective {
 }
 
 impl BoundsArgs {
-    /// Returns `bounds` with the given flags applied. Fails if the result makes no sense.
-    pub fn over(&self, bounds: &Bounds) -> Result<Bounds, Failure> {
-        // A smaller cluster cannot keep all initial voters of the starting world.
-        let servers = self.servers.unwrap_or(bounds.servers);
-        let initial_voters = bounds.initial_voters.filter(|voters| *voters < servers);
+    /// Returns the bounds of the world `start`, with each bound replaced for which the user has given a flag. Fails if
+    /// the result makes no sense.
+    pub fn over(&self, start: &Bounds) -> Result<Bounds, Failure> {
+        // If the cluster shrinks to the inherited number of initial voters or below, all its servers vote (`None`).
+        let servers = self.servers.unwrap_or(start.servers);
+        let inherited_voters = start.initial_voters.filter(|voters| *voters < servers);
 
         let mut bounds = Bounds {
             servers,
-            initial_voters: self.initial_voters.or(initial_voters),
-            max_term: self.max_term.unwrap_or(bounds.max_term),
+            initial_voters: self.initial_voters.or(inherited_voters),
+            max_term: self.max_term.unwrap_or(start.max_term),
             max_timeouts: self
                 .max_timeouts
-                .map_or(bounds.max_timeouts, |Timeouts(limit)| limit),
-            max_proposals: self.max_commands.unwrap_or(bounds.max_proposals),
-            max_resends: self.max_resends.unwrap_or(bounds.max_resends),
-            max_heartbeats: self.max_heartbeats.unwrap_or(bounds.max_heartbeats),
-            max_retries: self.max_retries.unwrap_or(bounds.max_retries),
-            max_crashes: self.max_crashes.unwrap_or(bounds.max_crashes),
-            max_transfers: self.max_transfers.unwrap_or(bounds.max_transfers),
-            max_config_changes: self.max_changes.unwrap_or(bounds.max_config_changes),
-            max_compactions: self.max_compactions.unwrap_or(bounds.max_compactions),
-            max_chunk: self.max_chunk.unwrap_or(bounds.max_chunk),
-            max_entries: self.max_entries.unwrap_or(bounds.max_entries),
-            max_announcements: self.max_announcements.unwrap_or(bounds.max_announcements),
-            max_groups: self.max_groups.unwrap_or(bounds.max_groups),
-            max_window: self.max_window.unwrap_or(bounds.max_window),
-            max_kept: self.max_kept.unwrap_or(bounds.max_kept),
-            disk: self.disk.unwrap_or(bounds.disk),
-            network: self.network.unwrap_or(bounds.network),
-            has_stable_leader: self.stable_leader.unwrap_or(bounds.has_stable_leader),
-            only_adds: self.only_add.unwrap_or(bounds.only_adds),
-            single_retries: self.single_retries.unwrap_or(bounds.single_retries),
-            returning_servers: self.returning_servers.unwrap_or(bounds.returning_servers),
-            max_reads: self.reads.max_reads.unwrap_or(bounds.max_reads),
-            max_ticks: self.reads.max_ticks.unwrap_or(bounds.max_ticks),
-            max_skew: self.reads.max_skew.unwrap_or(bounds.max_skew),
-            ..bounds.clone()
+                .map_or(start.max_timeouts, |Timeouts(limit)| limit),
+            max_proposals: self.max_commands.unwrap_or(start.max_proposals),
+            max_resends: self.max_resends.unwrap_or(start.max_resends),
+            max_heartbeats: self.max_heartbeats.unwrap_or(start.max_heartbeats),
+            max_retries: self.max_retries.unwrap_or(start.max_retries),
+            max_crashes: self.max_crashes.unwrap_or(start.max_crashes),
+            max_transfers: self.max_transfers.unwrap_or(start.max_transfers),
+            max_config_changes: self.max_changes.unwrap_or(start.max_config_changes),
+            max_compactions: self.max_compactions.unwrap_or(start.max_compactions),
+            max_chunk: self.max_chunk.unwrap_or(start.max_chunk),
+            max_entries: self.max_entries.unwrap_or(start.max_entries),
+            max_announcements: self.max_announcements.unwrap_or(start.max_announcements),
+            max_groups: self.max_groups.unwrap_or(start.max_groups),
+            max_window: self.max_window.unwrap_or(start.max_window),
+            max_kept: self.max_kept.unwrap_or(start.max_kept),
+            disk: self.disk.unwrap_or(start.disk),
+            network: self.network.unwrap_or(start.network),
+            has_stable_leader: self.stable_leader.unwrap_or(start.has_stable_leader),
+            only_adds: self.only_add.unwrap_or(start.only_adds),
+            single_retries: self.single_retries.unwrap_or(start.single_retries),
+            returning_servers: self.returning_servers.unwrap_or(start.returning_servers),
+            max_reads: self.reads.max_reads.unwrap_or(start.max_reads),
+            max_ticks: self.reads.max_ticks.unwrap_or(start.max_ticks),
+            max_skew: self.reads.max_skew.unwrap_or(start.max_skew),
+            ..start.clone()
         };
 
         let given = self.features;
@@ -258,14 +259,15 @@ impl BoundsArgs {
     }
 
     /// Returns a flag that cannot take effect in `world`, which is the result of [`over`](BoundsArgs::over). A verdict
-    /// would then seem to cover more than it does.
+    /// would then seem to cover more than it does. For example, `--max-chunk` does nothing in a world without
+    /// snapshots, and the remedy is `--max-compactions 1`.
     pub fn ineffective(&self, world: &Bounds) -> Option<Ineffective> {
         // `None` compares as less than any `Some`, so a flag that was not given is not positive.
         let is_positive = |bound: Option<u32>| bound > Some(0);
         let has_spare_server = world.voters().len() < world.servers;
-        let fewer_voters = world.servers.max(2) - 1;
+        let all_but_one = world.servers.max(2) - 1;
 
-        // Each row has a flag, whether it asks for something that is missing, the reason, and the remedy.
+        // Each row is (flag, whether it was given in vain, reason, flag and value that would let it take effect).
         #[rustfmt::skip]
         let rows = [
             ("initial-voters", self.initial_voters.is_some() && has_spare_server && world.max_config_changes == 0,
@@ -281,7 +283,7 @@ impl BoundsArgs {
             ("only-add", self.only_add == Some(true) && world.max_config_changes == 0,
                 "the membership never changes", ("max-changes", 2)),
             ("max-changes", is_positive(self.max_changes) && world.only_adds && !has_spare_server,
-                "no server is left to add", ("initial-voters", fewer_voters)),
+                "no server is left to add", ("initial-voters", all_but_one)),
             ("max-chunk", self.max_chunk.is_some() && world.max_compactions == 0,
                 "there is no snapshot", ("max-compactions", 1)),
             ("max-kept", is_positive(self.max_kept) && world.max_compactions == 0,
@@ -289,13 +291,13 @@ impl BoundsArgs {
             ("read-mode", self.reads.reads.is_some() && world.max_reads == 0,
                 "no client reads", ("max-reads", 1)),
         ];
-        let row = rows.into_iter().find(|(_, is_missing, ..)| *is_missing);
-        let of_row = row.map(|(flag, _, why, (option, value))| Ineffective {
-            flag,
-            why,
-            remedy: (option, value.to_string()),
-        });
-        of_row.or_else(|| self.reads.ineffective(world))
+        for (flag, is_in_vain, why, (option, value)) in rows {
+            if is_in_vain {
+                let remedy = (option, value.to_string());
+                return Some(Ineffective { flag, why, remedy });
+            }
+        }
+        self.reads.ineffective(world)
     }
 }
 

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use clap::parser::ValueSource;
-use clap::{ArgMatches, CommandFactory, Parser};
+use clap::{Arg, ArgMatches, CommandFactory, Parser};
 use raftlab_common::Failure;
 use raftlab_common::os::quoted;
 
@@ -26,6 +26,29 @@ struct Flag {
     /// Long name, without dashes.
     name: String,
     words: Vec<String>,
+}
+
+impl Flag {
+    /// Returns the words that give the option `argument`, whose long name is `name`, this `value`.
+    fn new(argument: &Arg, name: &str, value: &str) -> Flag {
+        // A switch is on if it stands alone, as in `--pre-vote`, and takes a value only as in `--pre-vote=off`.
+        let is_switch = argument.is_require_equals_set();
+        let stands_alone = !argument.get_action().takes_values() || (is_switch && value == "on");
+        // Without the `=`, a value that starts with a dash would be parsed as an option.
+        let needs_equals = is_switch || value.starts_with('-');
+
+        let words = if stands_alone {
+            vec![format!("--{name}")]
+        } else if needs_equals {
+            vec![format!("--{name}={value}")]
+        } else {
+            vec![format!("--{name}"), value.into()]
+        };
+        Flag {
+            name: name.into(),
+            words,
+        }
+    }
 }
 
 impl CommandLine {
@@ -54,28 +77,11 @@ impl CommandLine {
 
             for value in matches.get_raw(id).into_iter().flatten() {
                 let value = value.to_string_lossy();
-
-                // An argument without a long name is the positional one, such as the name of a suite.
-                let Some(name) = argument.get_long() else {
-                    line.name = Some(value.into());
-                    continue;
-                };
-
-                // A switch such as `--pre-vote` takes a value only after `=`, and needs none to be on. A value that
-                // starts with a dash needs the `=` too, or it would be parsed as an option.
-                let is_switch = argument.is_require_equals_set();
-                let words = if !argument.get_action().takes_values() || (is_switch && value == "on")
-                {
-                    vec![format!("--{name}")]
-                } else if is_switch || value.starts_with('-') {
-                    vec![format!("--{name}={value}")]
-                } else {
-                    vec![format!("--{name}"), value.into()]
-                };
-                line.flags.push(Flag {
-                    name: name.into(),
-                    words,
-                });
+                match argument.get_long() {
+                    Some(name) => line.flags.push(Flag::new(argument, name, &value)),
+                    // An argument without a long name is the positional one, such as the name of a suite.
+                    None => line.name = Some(value.into()),
+                }
             }
         }
         line

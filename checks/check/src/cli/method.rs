@@ -59,7 +59,7 @@ const REDUCTIONS: Choices<Reductions> = &[
 ];
 
 /// Options that only our own engine supports.
-const OF_OWN_ENGINE: [&str; 12] = [
+const OWN_ENGINE_ONLY: [&str; 12] = [
     "symmetry",
     "reduce",
     "exact",
@@ -75,7 +75,7 @@ const OF_OWN_ENGINE: [&str; 12] = [
 ];
 
 /// Options that belong to the search of a single world.
-const OF_ONE_WORLD: [&str; 3] = ["checkpoint", "resume", "hosts"];
+const SINGLE_SEARCH_ONLY: [&str; 3] = ["checkpoint", "resume", "hosts"];
 
 /// The method of a search.
 #[derive(Clone, Debug, Default, Args)]
@@ -196,9 +196,12 @@ impl MethodArgs {
         names.any(|name| name == option)
     }
 
-    /// Returns the plan of a search. `seed` is used by the methods that search at random.
+    /// Returns the plan of a search: these flags, with a default for each one that is missing. `seed` is used by the
+    /// methods that search at random. It does not affect fingerprints, which have a seed of their own.
     pub fn plan(&self, seed: u64) -> Result<Plan, Failure> {
         let args = &self.exhaustive;
+
+        // This cluster consists of the processes that share the search, not of Raft servers.
         let cluster = match (&args.hosts, args.process) {
             (Some(file), Some(process)) => Some(cluster(file, process)?),
             _ => None,
@@ -210,11 +213,13 @@ impl MethodArgs {
             .map_or(1, |cluster| cluster.hosts.len() as u64);
         let default_memory = memory::sensible_limit().map(|bytes| bytes / processes);
 
-        let needs_fingerprints =
+        // Processes exchange only fingerprints of states, and only fingerprints can spill to disk.
+        let implies_fingerprints =
             cluster.is_some() || args.spill.is_some() || args.fingerprint_seed.is_some();
-        let mode = if args.fingerprints || needs_fingerprints {
-            let seed = args.fingerprint_seed.unwrap_or(0);
-            Mode::Fingerprints { seed }
+        let mode = if args.fingerprints || implies_fingerprints {
+            Mode::Fingerprints {
+                seed: args.fingerprint_seed.unwrap_or(0),
+            }
         } else {
             Mode::Exact
         };
@@ -233,6 +238,8 @@ impl MethodArgs {
             None if args.max_depth.is_some() => Reductions::NONE,
             None => Reductions::ALL,
         };
+
+        // The random walks are numbered, so that `--shard` can select a part of them.
         let walks = self.walks.map(|count| Walks {
             numbers: self.shard.unwrap_or(Shard::WHOLE).below(count),
             max_steps: self.max_steps,
@@ -259,46 +266,59 @@ impl MethodArgs {
         })
     }
 
-    /// Fails if an option of the `line` cannot take effect in a search of this many `worlds`. Ignoring the option would make
-    /// the result misleading.
-    pub fn check(&self, line: &CommandLine, worlds: usize) -> Result<(), Failure> {
+    /// Fails at the first option of the `line` that cannot take effect in a command that makes this many `searches`.
+    /// Ignoring the option would make the result misleading.
+    pub fn check(&self, line: &CommandLine, searches: usize) -> Result<(), Failure> {
         let args = &self.exhaustive;
-        let first_of = |options: &[&str]| line.options().find(|option| options.contains(option));
+        let given_among = |options: &[&str]| line.options().find(|option| options.contains(option));
+        let refuse = |reason: String| Err(Failure::usage(reason));
 
-        // Only the first problem is reported. All are usage errors, except for a missing directory.
-        let refusal = if self.walks.is_some()
+        if self.walks.is_some()
             && let Some(option) = line
                 .options()
                 .find(|option| MethodArgs::is_exhaustive_only(option))
         {
-            format!("--{option} has no effect with --walks: remove one of them")
-        } else if args.engine != Engine::Raftlab
-            && let Some(option) = first_of(&OF_OWN_ENGINE)
+            return refuse(format!(
+                "--{option} has no effect with --walks: remove one of them"
+            ));
+        }
+        if args.engine != Engine::Raftlab
+            && let Some(option) = given_among(&OWN_ENGINE_ONLY)
         {
             let engine = engine_name(args.engine);
-            format!("--engine {engine} does not support --{option}: remove one of them")
-        } else if args.engine == Engine::StaterightSimulation
-            && first_of(&["for", "max-states"]).is_none()
+            return refuse(format!(
+                "--engine {engine} does not support --{option}: remove one of them"
+            ));
+        }
+
+        let has_limit = line.has("for") || line.has("max-states");
+        if args.engine == Engine::StaterightSimulation && !has_limit {
+            return refuse(
+                "--engine stateright-simulation never ends by itself: add --for 10s".into(),
+            );
+        }
+        if self.unreduced && args.symmetry == Some(true) {
+            return refuse(
+                "--unreduced turns off symmetry reduction: remove it, or --symmetry on".into(),
+            );
+        }
+
+        // A checkpoint or a group of processes belongs to one search.
+        if searches > 1
+            && let Some(option) = given_among(&SINGLE_SEARCH_ONLY)
         {
-            "--engine stateright-simulation never ends by itself: add --for 10s".into()
-        } else if self.unreduced && args.symmetry == Some(true) {
-            "--unreduced turns off symmetry reduction: remove it, or --symmetry on".into()
-        } else if worlds > 1
-            && let Some(option) = first_of(&OF_ONE_WORLD)
-        {
-            format!(
-                "--{option} works with one search, but this command makes {worlds}: use `check run`, and choose one world of a suite with --world"
-            )
-        } else if let Some(dir) = args.resume.as_ref().filter(|dir| !dir.is_dir()) {
+            return refuse(format!(
+                "--{option} works with one search, but this command makes {searches}: use `check run`, and choose one world of a suite with --world"
+            ));
+        }
+        if let Some(dir) = args.resume.as_ref().filter(|dir| !dir.is_dir()) {
             let advice = "--resume needs a directory that --checkpoint has written";
             return Err(Failure::io(format!(
                 "{}: directory not found; {advice}",
                 dir.display()
             )));
-        } else {
-            return Ok(());
-        };
-        Err(Failure::usage(refusal))
+        }
+        Ok(())
     }
 }
 

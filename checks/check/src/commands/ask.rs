@@ -137,9 +137,12 @@ fn print_example(
         ),
     };
 
+    // The text ends with a table of the values that the question reads in the last state.
     let steps = draw::text(&execution.stream("", None), text_width());
-    let values = explanation.values.iter();
-    let rows = values.map(|(name, value)| vec![format!("  {name}"), value.to_string()]);
+    let value_rows = explanation
+        .values
+        .iter()
+        .map(|(name, value)| vec![format!("  {name}"), value.to_string()]);
     let text = [
         format!("{steps}\n"),
         labeled("needs", &needs(example, &search.given)),
@@ -148,7 +151,7 @@ fn print_example(
             "\n{painted}  {}\n",
             wrap_words(&answer::ending(question, example), headline.len() + 2)
         ),
-        columns(rows).trim_start_matches('\n').to_string(),
+        columns(value_rows).trim_start_matches('\n').to_string(),
     ];
 
     // The JSON report also says which servers the names `a`, `b` and `c` stand for.
@@ -156,7 +159,7 @@ fn print_example(
         .servers
         .iter()
         .map(|(name, id)| (name.to_string(), id.to_string().into()));
-    let values = explanation
+    let json_values = explanation
         .values
         .iter()
         .map(|(name, value)| (name.clone(), json!(value)));
@@ -165,7 +168,7 @@ fn print_example(
         "shortest": example.is_shortest,
         "bounds": example.bounds,
         "servers": servers.collect::<Map<_, _>>(),
-        "values": values.collect::<Map<_, _>>(),
+        "values": json_values.collect::<Map<_, _>>(),
         "error": explanation.error,
         "trace": path,
     });
@@ -177,17 +180,59 @@ fn print_example(
     })
 }
 
-/// Says what an example needs, such as "3 servers, 2 terms and 1 crash".
+/// Says what an example needs, such as "3 servers, 2 terms and 1 crash", and whether a simpler example may exist.
+///
+/// The text is made from the printed bounds, such as `3 servers · terms <= 2 · pre-vote`. Each of their parts is either
+/// a limit, which has a `<=`, or a setting.
 fn needs(example: &Example, given: &BoundsArgs) -> String {
-    // A limit on timeouts only keeps a search small.
-    let bounds = Bounds {
+    // No example needs a limit on timeouts, which only keeps a search small.
+    let shown = Bounds {
         max_timeouts: None,
         ..example.bounds.clone()
     };
 
-    // Bounds are displayed as a list of parts: limits such as `crashes <= 1`, and settings. This puts one part into
-    // words.
-    let in_words = |part: &str| match part.split_once(" <= ") {
+    // The search has lowered the bounds as far as it could, but has not touched a setting that the user has chosen. The
+    // example may not need such a setting, so it is listed separately.
+    let chosen_settings = chosen_settings(given);
+    let mut chosen = Vec::new();
+    let mut needed = Vec::new();
+    for part in shown.to_string().split(" · ") {
+        if chosen_settings.iter().any(|setting| setting == part) {
+            chosen.push(in_words(part));
+        } else {
+            needed.push(in_words(part));
+        }
+    }
+    let besides = if chosen.is_empty() {
+        String::new()
+    } else {
+        format!(", besides your choice of {}", enumerated(chosen))
+    };
+
+    // If the search had a limit on timeouts, a shorter example with more timeouts may exist within the shown bounds.
+    let claim = if example.is_shortest && example.bounds == shown {
+        "With these, no example is shorter"
+    } else {
+        "There may be a simpler example"
+    };
+    format!("{}{besides}. {claim}.", enumerated(needed))
+}
+
+/// Returns the settings that the user has `given`, as bounds print them, such as `5 servers` and `pre-vote`.
+fn chosen_settings(given: &BoundsArgs) -> Vec<String> {
+    // Bounds always print a number of servers. Start from one that no example has, so that only a given one can match.
+    let unset = Bounds {
+        servers: SERVERS_UNSET,
+        ..Bounds::default()
+    };
+    let text = given.over(&unset).unwrap_or(unset).to_string();
+    let settings = text.split(" · ").filter(|part| !part.contains(" <= "));
+    settings.map(String::from).collect()
+}
+
+/// Puts one part of printed bounds into words. For example, `crashes <= 1` becomes "1 crash".
+fn in_words(part: &str) -> String {
+    match part.split_once(" <= ") {
         Some(("crashes", "1")) => "1 crash".into(),
         Some(("retries", "1")) => "1 retry".into(),
         Some(("changes", count)) => counted(count, "membership change"),
@@ -199,36 +244,7 @@ fn needs(example: &Example, given: &BoundsArgs) -> String {
         Some((things, count)) => format!("{count} {things}"),
         None if part.ends_with("disk") || part.ends_with("network") => format!("the {part}"),
         None => part.into(),
-    };
-
-    // A setting that the user has chosen was never lowered, so the example may not need it.
-    let unset = Bounds {
-        servers: SERVERS_UNSET,
-        ..Bounds::default()
-    };
-    let settings = given.over(&unset).unwrap_or(unset).to_string();
-    let is_chosen = |part: &&str| {
-        !part.contains(" <= ") && settings.split(" · ").any(|setting| setting == *part)
-    };
-    let all = bounds.to_string();
-    let (chosen, needed): (Vec<_>, Vec<_>) = all.split(" · ").partition(is_chosen);
-    let [chosen, needed] =
-        [chosen, needed].map(|parts| enumerated(parts.into_iter().map(in_words).collect()));
-
-    let besides = if chosen.is_empty() {
-        chosen
-    } else {
-        format!(", besides your choice of {chosen}")
-    };
-
-    // The example is known to be the shortest only within its own bounds, so the claim needs those to be the printed
-    // ones.
-    let claim = if example.is_shortest && example.bounds == bounds {
-        "With these, no example is shorter"
-    } else {
-        "There may be a simpler example"
-    };
-    format!("{needed}{besides}. {claim}.")
+    }
 }
 
 /// Describes what was searched in vain, for at most this `time`.

@@ -1,8 +1,10 @@
 //! `check logs`: answers the three questions about a picture of logs, and saves the traces that prove the answers.
 
+use std::path::PathBuf;
+
 use raftlab_common::os::quoted;
 use raftlab_common::{Failure, exit};
-use raftlab_logs::words::{self, Claim, name};
+use raftlab_logs::words::{self, Claim, Section, name};
 use raftlab_logs::{
     Inquiry, Loss, Obstacle, Occurrence, Outlook, Picture, Round, Server, entries, replay,
 };
@@ -18,21 +20,60 @@ use crate::cli::LogsArgs;
 /// Maximum number of conflicts in one call of the SAT solver, which takes several seconds.
 const CONFLICTS: u64 = 50_000;
 
+/// Answers three questions about the logs that the user has described (the *picture*): whether they can occur, which
+/// servers can win the next election, and which entries can still be lost (the *outlook*).
 pub(super) fn logs(args: &LogsArgs, context: &Context) -> Result<u8, Failure> {
     let picture = Picture::parse(&args.logs, &args.down, args.leader.as_deref())?;
     let dir = RunDir::create(context.common.dir.as_deref(), "logs")?;
     context.print(WriteOut::Table, &grid(&picture));
 
-    // The order of these calls is fixed: the outlook continues the history that `occurrence` has found.
+    // `CONFLICTS` limits the effort of each call of the SAT solver. `occurrence` must come first, because `outlook`
+    // continues the history that it has found.
     let mut inquiry = Inquiry::new(&picture, CONFLICTS);
     let occurrence = inquiry.occurrence();
     let outlook = inquiry.outlook();
     let sections = words::sections(&picture, &occurrence, outlook.as_ref());
+    let traces = print_sections(&sections, &picture, &dir, context)?;
 
-    // Print the answer to each question. If our core can replay the history behind a claim, save it as a trace.
+    let assumptions = words::assumptions(&picture);
+    let assumptions = format!("\nAssumptions\n  {}\n", wrap_words(&assumptions, 2));
+    context.print(WriteOut::Table, &assumptions);
+
+    let is_impossible = matches!(occurrence, Occurrence::Impossible(_));
+    let report = json!({
+        "schema": "raftlab-logs/2",
+        "occurrence": occurrence_json(&occurrence),
+        "election": (!is_impossible).then(|| election_json(&picture)),
+        "entries": outlook.as_ref().map(outlook_json),
+        "traces": traces,
+    });
+    dir.write("report.json", &format!("{report:#}\n"))?;
+    context.print(WriteOut::Json, &format!("{report:#}\n"));
+
+    // The exit code says whether the answers are final: either the logs are impossible, or each entry is known to be
+    // safe or to be at risk. An entry in `not_lost` is neither: no loss was found, but there is no proof of safety.
+    let is_decided = match outlook {
+        Some(outlook) => outlook.not_lost.is_empty() && outlook.undecided.is_empty(),
+        None => is_impossible,
+    };
+    Ok(if is_decided {
+        exit::OK
+    } else {
+        exit::INCOMPLETE
+    })
+}
+
+/// Prints each question with the claims that answer it. If our core can replay the history behind a claim, saves that
+/// history as a trace. Returns the paths of these traces.
+fn print_sections(
+    sections: &[Section],
+    picture: &Picture,
+    dir: &RunDir,
+    context: &Context,
+) -> Result<Vec<PathBuf>, Failure> {
     let print = |line: String| context.print(WriteOut::Table, &(line + "\n"));
     let mut traces = Vec::new();
-    for section in &sections {
+    for section in sections {
         print(format!("\n{}", section.question));
         for claim in &section.claims {
             context.print(
@@ -45,11 +86,12 @@ pub(super) fn logs(args: &LogsArgs, context: &Context) -> Result<u8, Failure> {
             }
 
             if claim.can_replay {
+                // The first history leads to the given logs, and each later one goes on to lose entries.
                 let file = match traces.len() {
                     0 => "history.trace".into(),
                     number => format!("loss-{number}.trace"),
                 };
-                let path = dir.write(&file, &trace(&picture, claim)?.to_string())?;
+                let path = dir.write(&file, &trace(picture, claim)?.to_string())?;
                 print(format!(
                     "    check replay {}",
                     quoted(&path.to_string_lossy())
@@ -58,30 +100,7 @@ pub(super) fn logs(args: &LogsArgs, context: &Context) -> Result<u8, Failure> {
             }
         }
     }
-
-    let assumptions = words::assumptions(&picture);
-    print(format!("\nAssumptions\n  {}", wrap_words(&assumptions, 2)));
-    let report = json!({
-        "schema": "raftlab-logs/2",
-        "occurrence": occurrence_json(&occurrence),
-        "election": (!matches!(occurrence, Occurrence::Impossible(_))).then(|| election_json(&picture)),
-        "entries": outlook.as_ref().map(outlook_json),
-        "traces": traces,
-    });
-    dir.write("report.json", &format!("{report:#}\n"))?;
-    context.print(WriteOut::Json, &format!("{report:#}\n"));
-
-    // The exit code says whether the answers are final: either the logs are impossible, or each entry is known to be
-    // safe or to be at risk.
-    let is_decided = match outlook {
-        Some(outlook) => outlook.not_lost.is_empty() && outlook.undecided.is_empty(),
-        None => matches!(occurrence, Occurrence::Impossible(_)),
-    };
-    Ok(if is_decided {
-        exit::OK
-    } else {
-        exit::INCOMPLETE
-    })
+    Ok(traces)
 }
 
 fn occurrence_json(occurrence: &Occurrence) -> Value {

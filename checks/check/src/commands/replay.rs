@@ -19,7 +19,8 @@ use super::{Context, invalid};
 use crate::cli::{FormatArgs, ReplayArgs};
 use crate::report::labeled;
 
-/// Replays a trace and draws it.
+/// Replays a trace, and draws it as text or in the format that a flag such as `--svg` selects. `--write-out` matters
+/// only without such a flag.
 pub(super) fn replay(args: &ReplayArgs, context: &Context) -> Result<u8, Failure> {
     let Context {
         common, console, ..
@@ -27,8 +28,8 @@ pub(super) fn replay(args: &ReplayArgs, context: &Context) -> Result<u8, Failure
     let replayed = parse_and_replay(&super::read_trace(&args.file)?);
 
     // A JSON report is printed even if the replay has failed, so this comes before the error is returned.
-    let is_text = args.format == FormatArgs::default();
-    if is_text && common.write_out == WriteOut::Json {
+    let has_default_format = args.format == FormatArgs::default();
+    if has_default_format && common.write_out == WriteOut::Json {
         return Ok(report_json(replayed.map(|(trace, _)| trace), context));
     }
 
@@ -45,8 +46,8 @@ pub(super) fn replay(args: &ReplayArgs, context: &Context) -> Result<u8, Failure
     let mut stream = trace.stream(&execution);
     select(&mut stream, args)?;
 
-    // Only pictures and pages have an extension, which makes `output` choose a file in place of a terminal.
-    let (drawn, extension) = match args.format {
+    // SVG and HTML are unreadable in a terminal, so they have an extension for the file that `output` then chooses.
+    let (drawn, file_extension) = match args.format {
         FormatArgs { svg: true, .. } => (draw::svg(&stream), Some("svg")),
         FormatArgs { html: true, .. } => (page_within(stream, BYTES_MAX), Some("html")),
         FormatArgs { mermaid: true, .. } => (draw::mermaid(&stream), None),
@@ -56,7 +57,7 @@ pub(super) fn replay(args: &ReplayArgs, context: &Context) -> Result<u8, Failure
             None,
         ),
     };
-    match output(args, extension) {
+    match output(args, file_extension) {
         Some(path) => {
             super::write(&path, &drawn)?;
             console.print(&format!("{}\n", path.display()));
@@ -64,7 +65,7 @@ pub(super) fn replay(args: &ReplayArgs, context: &Context) -> Result<u8, Failure
         None => console.print(&drawn),
     }
 
-    if is_text && common.write_out == WriteOut::Table {
+    if has_default_format && common.write_out == WriteOut::Table {
         let reproduced = console.green("reproduced");
         console.note(&format!("{reproduced}: all {steps} steps match the trace"));
 

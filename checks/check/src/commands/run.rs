@@ -67,7 +67,7 @@ enum Done {
 trait Outcome {
     fn verdict(&self) -> Verdict;
 
-    /// Returns whether a field has grown without end.
+    /// Returns whether the search was stopped because a field of the state keeps growing, so that it would never end.
     fn is_endless(&self) -> bool {
         false
     }
@@ -124,27 +124,21 @@ fn search_worlds(
     skips_damage: bool,
     context: &Context,
 ) -> Result<u8, Failure> {
-    // The jobs that belong to no world have bounds and properties of their own, so they join only a run of everything.
-    let uses_own_engine = search.plan.engine == Engine::Raftlab && search.plan.walks.is_none();
-    let is_unchanged =
-        !search.has_own_bounds() && search.without.is_none() && search.properties.is_empty();
-    let is_whole = search.line.name.as_deref() == Some(ALL) && is_unchanged && uses_own_engine;
+    // An unmodified run of all suites has extra jobs: the tests of one server, and searches that compare our engine
+    // with stateright's. Their bounds and properties are fixed, so they would ignore the user's changes.
+    let is_whole = search.line.name.as_deref() == Some(ALL) && is_standard(&search);
     let jobs = jobs(&search, is_whole)?;
 
-    // Small worlds keep only one thread busy, so several are searched at once. So are all worlds of stateright's engines.
-    // A large world gets all threads, and all memory.
-    let has_resources = ["threads", "max-memory", "unreduced"]
+    // The extra jobs always run in parallel. If the worlds do so too, our engine gets one thread per world.
+    let are_worlds_parallel = should_search_in_parallel(&search);
+    let (parallel, sequential): (Vec<_>, Vec<_>) = jobs
         .iter()
-        .any(|option| search.line.has(option));
-    let are_small = uses_own_engine && search.tier == Tier::Quick && is_unchanged && !has_resources;
-    let worlds_overlap =
-        search.worlds.len() > 1 && (are_small || search.plan.engine != Engine::Raftlab);
-    let (together, alone): (Vec<_>, Vec<_>) = jobs
-        .iter()
-        .partition(|job| worlds_overlap || !matches!(job, Job::World(..)));
-    if worlds_overlap && uses_own_engine {
+        .partition(|job| are_worlds_parallel || !matches!(job, Job::World(..)));
+    if are_worlds_parallel && search.plan.engine == Engine::Raftlab {
         search.plan.threads = 1;
     }
+
+    // Some properties need a separate search with fewer reductions. Limit its size, or most worlds would take minutes.
     if search.worlds.len() > 1 {
         search.plan.separate_states_max = Some(SEPARATE_STATES_MAX);
     }
@@ -160,14 +154,15 @@ fn search_worlds(
     };
     let start = Instant::now();
 
-    // Run the jobs that may overlap first, and then the remaining worlds one at a time.
-    let mut done = run_until_decided(&together, true, |job| run.carry_out(*job))?;
-    done.extend(run_until_decided(&alone, false, |job| run.carry_out(*job))?);
+    let mut done = run_until_decided(&parallel, true, |job| run.carry_out(*job))?;
+    done.extend(run_until_decided(&sequential, false, |job| {
+        run.carry_out(*job)
+    })?);
 
     let suite = run.collect(done, start);
     run.print_results(&suite);
 
-    // If only an internal invariant is broken, a second search looks for a violation that clients would notice.
+    // If only an internal invariant is broken, a second search looks for damage: a violation that clients would notice.
     let settings = damage::Settings {
         context,
         dir: &run.dir,
@@ -184,6 +179,25 @@ fn search_worlds(
     let mut json = suite.json();
     json["damage"] = damage.map(|damage| damage.json).into();
     context.finish_allowing(&run.dir, json, suite.verdict(), allows_incomplete)
+}
+
+/// Returns whether our own engine searches exhaustively, with the usual bounds, rules and properties of each world.
+fn is_standard(search: &Search) -> bool {
+    let uses_own_engine = search.plan.engine == Engine::Raftlab && search.plan.walks.is_none();
+    let is_unchanged =
+        !search.has_own_bounds() && search.without.is_none() && search.properties.is_empty();
+    uses_own_engine && is_unchanged
+}
+
+/// Returns whether to search several worlds at once. That pays for small worlds, which keep only one thread busy, and
+/// with stateright's engines, which use one thread by default. A large world needs all threads and all memory.
+fn should_search_in_parallel(search: &Search) -> bool {
+    // With one of these options, the user expects a search that needs more resources.
+    let expects_large = ["threads", "max-memory", "unreduced"]
+        .iter()
+        .any(|option| search.line.has(option));
+    let are_small = is_standard(search) && search.tier == Tier::Quick && !expects_large;
+    search.worlds.len() > 1 && (are_small || search.plan.engine != Engine::Raftlab)
 }
 
 /// Returns the jobs of a run, in the order in which they start.
@@ -218,8 +232,9 @@ fn jobs(search: &Search, is_whole: bool) -> Result<Vec<Job>, Failure> {
 
 /// Runs the jobs, in parallel if they may overlap, and returns their results in the order of the jobs.
 ///
-/// The first violation, or field without a bound, stops all other jobs. Only its own result and those of the jobs that had
-/// ended are returned. After Ctrl-C, the jobs that have not started are left out.
+/// A job decides the run if it finds a violation, or if its search [would never end](Outcome::is_endless). The other
+/// jobs are then stopped, and their unfinished results are dropped. After Ctrl-C, the jobs that have not started are
+/// left out.
 fn run_until_decided<J: Sync, R: Outcome + Send>(
     jobs: &[J],
     may_overlap: bool,
@@ -233,14 +248,14 @@ fn run_until_decided<J: Sync, R: Outcome + Send>(
 
         let result = run(job);
 
-        // A job that returns an error stops the other jobs, too. They watch the same flag that Ctrl-C sets.
-        if result.as_ref().map_or(true, decides) {
+        // The other jobs watch the same flag that Ctrl-C sets.
+        if result.is_err() || result.as_ref().is_ok_and(decides) {
             INTERRUPTED.store(true, Ordering::Relaxed);
         }
         Some(result.map(|result| (position, result)))
     };
 
-    // `par_bridge` starts the jobs in their order, so those that find most come first.
+    // `par_bridge` starts the jobs in their order, unlike `par_iter`, but returns the results in any order.
     let numbered = jobs.iter().enumerate();
     let mut results: Vec<(usize, R)> = if may_overlap {
         numbered
@@ -251,19 +266,23 @@ fn run_until_decided<J: Sync, R: Outcome + Send>(
         numbered.filter_map(attempt).collect::<Result<_, _>>()?
     };
     results.sort_by_key(|(position, _)| *position);
+    drop_cut_short(&mut results);
+    Ok(results.into_iter().map(|(_, result)| result).collect())
+}
 
-    // Drop the results of the jobs that the decisive one has cut short. If several jobs have ended the run at once, a
-    // violation says more than growth does.
+/// Keeps only the result that has decided the run and the verified results, if some job has decided it. Each result
+/// comes with the position of its job.
+fn drop_cut_short<R: Outcome>(results: &mut Vec<(usize, R)>) {
+    // If several jobs have ended the run at once, a violation says more than an endless search does.
     let violation = results
         .iter()
         .find(|(_, result)| result.verdict() == Verdict::Violated);
-    let decisive = violation.or(results.iter().find(|(_, result)| result.is_endless()));
-    if let Some(&(decisive, _)) = decisive {
+    let endless = results.iter().find(|(_, result)| result.is_endless());
+    if let Some(&(decisive, _)) = violation.or(endless) {
         results.retain(|(position, result)| {
             *position == decisive || result.verdict() == Verdict::Verified
         });
     }
-    Ok(results.into_iter().map(|(_, result)| result).collect())
 }
 
 impl Outcome for ServerResult {

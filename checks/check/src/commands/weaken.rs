@@ -118,7 +118,8 @@ struct RuleResult {
     trace: Option<Trace>,
 }
 
-/// Disables the given rule, and shows what breaks. With `all`, does this for every rule separately.
+/// Disables the given rule, and shows what breaks. With `all`, does this for every rule separately. With `--write`,
+/// saves the counterexamples in the gallery, which is the repository's collection of one trace for each rule.
 pub(super) fn weaken(args: &WeakenArgs, context: &Context) -> Result<u8, Failure> {
     let Context {
         common,
@@ -126,11 +127,13 @@ pub(super) fn weaken(args: &WeakenArgs, context: &Context) -> Result<u8, Failure
         line,
         seed,
     } = context;
+
+    // `--for` limits the whole command, whereas the timeout in a plan limits only one search.
     if let Some(time) = args.method.timeout {
         interrupt_after(time);
     }
 
-    // Each rule gets a command line of its own, as if the user had named only that rule.
+    // Each rule gets a trial with a command line of its own, as if the user had named only that rule.
     let lines = if args.rule == ALL {
         gallery::all()
             .map(|entry| line.clone().named(Some(entry.name)))
@@ -142,42 +145,28 @@ pub(super) fn weaken(args: &WeakenArgs, context: &Context) -> Result<u8, Failure
     let trials = trials.collect::<Result<Vec<_>, _>>()?;
 
     // Refuse a wrong use of `--write` now, before any time is spent on searches.
-    let is_for_writing = |option: &&str| ["write", "gallery", "for", "max-memory"].contains(option);
-    if args.write
-        && let Some(option) = line.options().find(|option| !is_for_writing(option))
-    {
-        return Err(Failure::usage(format!(
-            "--write repeats the search that the header of each trace describes: change that header, and remove --{option}"
-        )));
-    }
-    if args.write && !args.gallery.is_dir() {
-        return Err(Failure::usage(format!(
-            "--write updates the gallery in raftlab's repository, but there is no directory {}: run this in a checkout, \
-             or name the directory with --gallery",
-            args.gallery.display()
-        )));
+    if args.write {
+        check_write(args, line)?;
     }
     let dir = RunDir::create(common.dir.as_deref(), "weaken")?;
 
     let results = run_experiments(&trials, &dir, context)?;
-    let verdict = overall(
-        results.iter().map(|result| result.verdict),
-        results.len() < trials.len(),
-    );
+    let is_cut_short = results.len() < trials.len();
+    let verdict = overall(results.iter().map(|result| result.verdict), is_cut_short);
 
     // Every rule is in the report, but only a rule that was shown to be necessary counts, and can enter the gallery.
     let mut rules = Vec::new();
-    let mut proven = Vec::new();
+    let mut counterexamples = Vec::new();
     for result in results {
         rules.push(result.json);
         if result.verdict == Verdict::ViolatedAsExpected {
-            proven.extend(result.trace);
+            counterexamples.extend(result.trace);
         }
     }
 
-    let share = format!("{} of {}", proven.len(), trials.len());
+    let share = format!("{} of {}", counterexamples.len(), trials.len());
     if args.write {
-        write_gallery(&args.gallery, &proven)?;
+        write_gallery(&args.gallery, &counterexamples)?;
         console.note(&format!(
             "wrote   {share} traces to {}",
             args.gallery.display()
@@ -189,7 +178,8 @@ pub(super) fn weaken(args: &WeakenArgs, context: &Context) -> Result<u8, Failure
         context.print(WriteOut::Table, &summary);
     }
 
-    // The line of the first trial names a single rule, so put back the user's own argument, which may be `all`.
+    // Print the command that repeats this run. Start from a trial's command line, because it includes the seed, if one
+    // was used. That line names a single rule, so put back the user's own argument, which may be `all`.
     let repeated = trials[0]
         .search
         .line
@@ -202,25 +192,44 @@ pub(super) fn weaken(args: &WeakenArgs, context: &Context) -> Result<u8, Failure
     context.finish(&dir, report, verdict)
 }
 
+/// Fails if `--write` has no gallery to write to, or if the `line` has an option that would change the traces.
+fn check_write(args: &WeakenArgs, line: &CommandLine) -> Result<(), Failure> {
+    let is_allowed = |option: &&str| ["write", "gallery", "for", "max-memory"].contains(option);
+    if let Some(option) = line.options().find(|option| !is_allowed(option)) {
+        return Err(Failure::usage(format!(
+            "--write repeats the search that the header of each trace describes: change that header, and remove --{option}"
+        )));
+    }
+    if !args.gallery.is_dir() {
+        return Err(Failure::usage(format!(
+            "--write updates the gallery in raftlab's repository, but there is no directory {}: run this in a checkout, \
+             or name the directory with --gallery",
+            args.gallery.display()
+        )));
+    }
+    Ok(())
+}
+
 /// Searches the world of each rule with and without that rule, and prints the results as they come.
 fn run_experiments(
     trials: &[Trial],
     dir: &RunDir,
     context: &Context,
 ) -> Result<Vec<RuleResult>, Failure> {
-    // Small worlds keep only one thread busy, so several rules are tried at once, each on one thread.
+    // Small worlds keep only one thread busy, so several rules are tried at once, each on one thread. All trials have
+    // the same options, so the first one stands for all.
     let first = &trials[0].search;
     let are_small =
         !first.has_own_bounds() && first.plan.walks.is_none() && !first.line.has("threads");
-    let overlap = trials.len() > 1 && (are_small || first.plan.threads == 1);
+    let is_parallel = trials.len() > 1 && (are_small || first.plan.threads == 1);
     let plan_of = |trial: &Trial| {
         let mut plan = trial.search.plan.clone();
-        if overlap {
+        if is_parallel {
             plan.threads = 1;
         }
         // Each search gets an equal share of the memory. stateright's engines measure the memory of the whole process,
         // so they keep the full limit.
-        if overlap && plan.engine == Engine::Raftlab {
+        if is_parallel && plan.engine == Engine::Raftlab {
             plan.max_memory = plan
                 .max_memory
                 .map(|bytes| bytes / rayon::current_num_threads() as u64);
@@ -230,10 +239,12 @@ fn run_experiments(
 
     // Rules with the same world and properties share the search with all rules enabled. The first trial that needs this
     // search runs it.
-    let with_rules: BTreeMap<_, _> = trials
+    let shared_searches: BTreeMap<_, _> = trials
         .iter()
         .map(|trial| (trial.key(), OnceLock::new()))
         .collect();
+
+    // A single rule gets a drawing of its counterexample. Several rules get one line each.
     let has_details = trials.len() == 1;
     let run = |trial: &Trial| {
         // The search with the rule can take much longer, so the counterexample is shown first.
@@ -247,7 +258,7 @@ fn run_experiments(
             );
         }
 
-        let with_rule = with_rules[&trial.key()].get_or_init(|| {
+        let with_rule = shared_searches[&trial.key()].get_or_init(|| {
             search_with_progress("all rules enabled", trial.with_rule.clone(), &plan, context)
         });
         let experiment = Experiment {
@@ -262,7 +273,7 @@ fn run_experiments(
         })
     };
 
-    if overlap {
+    if is_parallel {
         trials.par_iter().map(run).collect()
     } else {
         trials.iter().map(run).collect()

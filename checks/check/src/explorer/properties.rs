@@ -18,20 +18,30 @@ pub type Row = (Expectation, &'static str, Option<String>, &'static str);
 
 /// Returns the list for a world, with the `result` of its search if there has been one.
 pub fn rows(world: &World, result: Option<&SearchResult>) -> Vec<Row> {
+    let mut rows = property_rows(world, result);
+    rows.extend(situation_rows(world, result));
+    rows
+}
+
+/// Returns a row for each main property, and for any other property that is in the world's focus or was violated.
+fn property_rows(world: &World, result: Option<&SearchResult>) -> Vec<Row> {
     let complete = result.filter(|result| result.is_complete());
     let violation = result.and_then(|result| result.violation.as_ref());
 
-    // A world that opens at a known violation has its counterexample even before any search.
+    // If `is_violated`, the path `start`, at which the page opens, is a recorded counterexample. No search is needed.
     let counterexample = if world.is_violated {
         browse::follow(&world.model, &world.start)
     } else {
         violation.map(|violation| violation.execution.clone())
     };
 
-    // A world without a rule is searched only for some properties, which need not be main ones.
+    // The focus lists the only properties that a search checks, as in a world with a disabled rule. If there is no
+    // focus, all safety properties are checked.
+    let focus = &world.setup.focus;
+    let checks_all = focus.is_empty();
     let mut listed: Vec<_> = MAIN_CHECKS.iter().map(|main| main.property).collect();
     let violated = violation.map(|violation| violation.property);
-    for other in world.setup.focus.iter().copied().chain(violated) {
+    for other in focus.iter().copied().chain(violated) {
         if listed.iter().all(|known| known.name != other.name) {
             listed.push(other);
         }
@@ -43,8 +53,7 @@ pub fn rows(world: &World, result: Option<&SearchResult>) -> Vec<Row> {
         let path = counterexample
             .as_ref()
             .and_then(|execution| path_to_violation(world, execution, property));
-        let focus = &world.setup.focus;
-        let is_checked = focus.is_empty() || focus.iter().any(|other| other.name == property.name);
+        let is_checked = checks_all || focus.iter().any(|other| other.name == property.name);
         let outcome = match complete {
             _ if path.is_some() => "⚠️ violated",
             _ if !is_checked => "not checked",
@@ -54,7 +63,7 @@ pub fn rows(world: &World, result: Option<&SearchResult>) -> Vec<Row> {
         };
         rows.push((Expectation::Always, property.name, path, outcome));
     }
-    if world.setup.focus.is_empty() && complete.is_some() {
+    if checks_all && complete.is_some() {
         rows.push((
             Expectation::Always,
             "all other safety properties",
@@ -62,20 +71,25 @@ pub fn rows(world: &World, result: Option<&SearchResult>) -> Vec<Row> {
             "no violation",
         ));
     }
+    rows
+}
 
-    // One row for each notable situation, with the path to an example if the search has found one.
+/// Returns a row for each notable situation, with the path to an example if the search has found one.
+fn situation_rows(world: &World, result: Option<&SearchResult>) -> Vec<Row> {
+    let is_complete = result.is_some_and(SearchResult::is_complete);
+    let mut rows = Vec::new();
     for Witness { name, .. } in world.setup.bounds.situations() {
         if ORDINARY.iter().any(|ordinary| ordinary.name == *name) {
             continue;
         }
         let example = result.and_then(|result| result.report.discovery(name));
         let path = example.and_then(|example| path(world, example.path.iter().map(label)));
-        let outcome = match (example, complete) {
-            (Some(_), _) => "✔ example",
-            (None, Some(_)) => "unreachable",
-            (None, None) => "not found yet",
+        let outcome = match example {
+            Some(_) => "✔ example",
+            None if is_complete => "unreachable",
+            None => "not found yet",
         };
-        rows.push((Expectation::Sometimes, name, path, outcome));
+        rows.push((Expectation::Sometimes, *name, path, outcome));
     }
     rows
 }

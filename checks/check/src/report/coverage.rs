@@ -18,10 +18,11 @@ fn verified<'w>(worlds: &'w [WorldReport], bounds: &Bounds) -> Option<&'w WorldR
     matching.find(|world| world.verdict() == Verdict::Verified)
 }
 
-/// Returns the part of the page with the size of each pair's world, unless these worlds have no such pair.
+/// Returns the part of the page about the suite [`replaced`], which has a world for each pair of features: a matrix of
+/// the sizes of these worlds. Returns `None` if none of the `worlds` belongs to that suite.
 pub(super) fn matrix(worlds: &[WorldReport]) -> Option<Part> {
-    let is_of_check = |world: &WorldReport| world.check.name == replaced::NAME;
-    if !worlds.iter().any(is_of_check) {
+    let is_in_suite = |world: &WorldReport| world.check.name == replaced::NAME;
+    if !worlds.iter().any(is_in_suite) {
         return None;
     }
 

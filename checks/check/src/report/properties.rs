@@ -84,8 +84,8 @@ fn property_lines(
 ) -> Vec<String> {
     let [mut important, others] = by_importance(result, detail);
 
-    // A world without membership changes does not check this main property. List it anyway, to show that it was not
-    // exercised.
+    // A world without membership changes does not check this main property. Unless the user has `named` the properties
+    // to check, list it anyway, to show that it was not exercised.
     if named.is_empty() && result.setup.bounds.max_config_changes == 0 {
         important.push(&SINGLE_STEP_MEMBERSHIP);
     }

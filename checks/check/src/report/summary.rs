@@ -25,6 +25,8 @@ impl Suite<'_> {
             text += &self.table();
         }
 
+        // Only a run of all suites has results for the main properties. Those are already printed, so if the run has
+        // passed, add what else it has verified, and the largest worlds.
         let mut lines = Vec::new();
         if verdict == Verdict::Verified && !self.main.is_empty() {
             let mark = mark(verdict, console);
@@ -34,7 +36,8 @@ impl Suite<'_> {
                     .map(|result| format!("{mark} {result}")),
             );
 
-            // Clusters that cannot outlive a failure are left out, so that the result fits on one screen.
+            // Clusters of one or two servers tolerate no failure. They are left out, so that the result fits on one
+            // screen.
             let mut results = self.results();
             results.retain(|result| result.setup.bounds.servers >= 3);
             lines.extend(largest_worlds(&results));
@@ -82,96 +85,100 @@ impl Suite<'_> {
                 _ => format!("{}: {}", world.check.name, world.explanation()),
             };
         }
-        self.cause_outside_worlds()
+        self.cause_in_second_opinion()
+            .or_else(|| self.cause_in_coverage())
             .unwrap_or_else(|| verdict.explanation().into())
     }
 
-    /// Explains a verdict that no single world or server has.
-    fn cause_outside_worlds(&self) -> Option<String> {
+    /// Explains the verdict if it comes from a second opinion. In that check, stateright's own checker and our engine
+    /// must both find that a main property holds in a small world, and fails there without its rule.
+    fn cause_in_second_opinion(&self) -> Option<String> {
         let verdict = self.verdict();
-        if let Some(opinion) = self
-            .second_opinions
-            .iter()
-            .find(|opinion| opinion.verdict() == verdict)
-        {
-            let property = opinion.check.property.name;
-            let world = opinion.check.small;
-            return Some(match verdict {
-                Verdict::Error => format!(
-                    "our engine and stateright's own checker disagree about {property} in `{world}`. This is a bug in raftlab: please report it"
-                ),
-                _ => format!(
-                    "stateright's own checker has not shown that {property} holds only with its rule in `{world}`"
-                ),
-            });
+        let mut opinions = self.second_opinions.iter();
+        let opinion = opinions.find(|opinion| opinion.verdict() == verdict)?;
+
+        let property = opinion.check.property.name;
+        let world = opinion.check.small;
+        Some(match verdict {
+            Verdict::Error => format!(
+                "our engine and stateright's own checker disagree about {property} in `{world}`. This is a bug in raftlab: please report it"
+            ),
+            _ => format!(
+                "stateright's own checker has not shown that {property} holds only with its rule in `{world}`"
+            ),
+        })
+    }
+
+    /// Explains the verdict if each check has passed, but [`Suite::verdict`] has found a gap in what they cover
+    /// together.
+    fn cause_in_coverage(&self) -> Option<String> {
+        let verdict = self.verdict();
+        if verdict == Verdict::Incomplete && !self.is_cut_short {
+            let property = self.unverified()?.name;
+            return Some(format!(
+                "no violation so far, but all worlds are too large for the separate search of “{property}”"
+            ));
+        }
+        if verdict != Verdict::Vacuous {
+            return None;
         }
 
-        // Otherwise, `Suite::verdict` may have lowered VERIFIED because of what all worlds together have left out.
-        match verdict {
-            Verdict::Incomplete if !self.is_cut_short => {
-                let property = self.unverified()?.name;
-                Some(format!(
-                    "no violation so far, but all worlds are too large for the separate search of “{property}”"
-                ))
-            }
-            Verdict::Vacuous => {
-                let Some(property) = self.unexercised() else {
-                    return Some(format!(
-                        "no property fails without the rule {}, within these bounds",
-                        self.unnoticed_rule()?
-                    ));
-                };
-                let situation = property.witness?.name;
-                Some(format!(
-                    "no violation, but nothing has put “{}” to the test. This never happened: {situation}",
-                    property.name
-                ))
-            }
-            _ => None,
+        // A property is put to the test in a certain situation, its witness. No world has reached that situation.
+        if let Some(property) = self.unexercised() {
+            let situation = property.witness?.name;
+            return Some(format!(
+                "no violation, but nothing has put “{}” to the test. This never happened: {situation}",
+                property.name
+            ));
         }
+
+        let rule = self.unnoticed_rule()?;
+        Some(format!(
+            "no property fails without the rule {rule}, within these bounds"
+        ))
     }
 
     /// Says which properties were searched for separately, and in which worlds that search has finished.
+    ///
+    /// Some reductions could hide a violation of these properties, so a world is searched for them a second time, with
+    /// fewer reductions. That search is larger, and may give up before its end.
     fn separate_searches(&self) -> Vec<String> {
-        let mut results = self.results();
-        let Some(separate) = results.iter().find_map(|result| result.separate.clone()) else {
+        let results = self.results();
+        let Some(first) = results.iter().find_map(|result| result.separate.as_ref()) else {
             return Vec::new();
         };
         if self.verdict() == Verdict::Violated {
             return Vec::new();
         }
 
-        let names: Vec<_> = separate
+        let names: Vec<_> = first
             .properties
             .iter()
             .map(|property| format!("“{}”", property.name))
             .collect();
-        let start = format!(
+        let opening = format!(
             "A separate search with fewer reductions has checked {}",
             names.join(", ")
         );
 
-        // Keep the worlds whose separate search has finished, or that needed none.
-        let worlds = results.len();
-        results.retain(|result| {
-            result
-                .separate
-                .as_ref()
-                .is_none_or(|separate| separate.is_complete)
-        });
-
-        if worlds == 1 {
-            let extent = if separate.is_complete { "all" } else { "only" };
-            return vec![wrap_words(
-                &format!("{start} in {extent} {} states.", grouped(separate.states)),
-                0,
-            )];
+        let world_count = results.len();
+        if world_count == 1 {
+            let extent = if first.is_complete { "all" } else { "only" };
+            let sentence = format!("{opening} in {extent} {} states.", grouped(first.states));
+            return vec![wrap_words(&sentence, 0)];
         }
+
+        // A world that needed no separate search counts as finished.
+        let mut finished = results;
+        finished.retain(|result| {
+            let separate = result.separate.as_ref();
+            separate.is_none_or(|separate| separate.is_complete)
+        });
         let sentence = format!(
-            "{start}. It has finished in {} of {worlds} worlds (-v lists them). The largest of these are:",
-            results.len()
+            "{opening}. It has finished in {} of {world_count} worlds (-v lists them). The largest of these are:",
+            finished.len()
         );
-        [vec![wrap_words(&sentence, 0)], largest_worlds(&results)].concat()
+        [vec![wrap_words(&sentence, 0)], largest_worlds(&finished)].concat()
     }
 
     /// Returns the lines that say what a verdict of VERIFIED rests on, and what it leaves out.
@@ -203,41 +210,40 @@ impl Suite<'_> {
         lines
     }
 
-    /// Returns the line that says what no world of this run has.
+    /// Returns the line that lists the features of a real cluster, such as crashes or leases, that no world of this run
+    /// allows.
     fn gaps(&self, detail: Detail) -> String {
-        let ruled_out: Vec<_> = self
+        let absent_by_world: Vec<_> = self
             .worlds
             .iter()
             .map(|world| world.bounds.ruled_out())
             .collect();
-
-        // Two features meet if some world allows both. So a feature meets itself if any world allows it.
-        let meet = |first, second| {
-            ruled_out
+        let some_world_allows = |features: &[&'static str]| {
+            absent_by_world
                 .iter()
-                .any(|absent| !absent.contains(&first) && !absent.contains(&second))
+                .any(|absent| features.iter().all(|feature| !absent.contains(feature)))
         };
-        let features = Bounds::default()
+
+        // `possibilities` names every feature, whether the bounds allow it or not. Only the names are needed here.
+        let all_features = Bounds::default()
             .possibilities()
             .map(|(feature, _)| feature);
-        let (present, mut gaps): (Vec<_>, Vec<_>) = features
+        let (covered, mut gaps): (Vec<_>, Vec<_>) = all_features
             .into_iter()
-            .partition(|feature| meet(*feature, *feature));
+            .partition(|feature| some_world_allows(&[*feature]));
         gaps.push("code outside the core");
         let mut text = none_of(&gaps);
 
         // Count the pairs of features that were each searched, but never together.
         if detail == Detail::Verbose {
             let mut pairs = Vec::new();
-            for (position, first) in present.iter().enumerate() {
-                pairs.extend(present[..position].iter().map(|second| (*first, *second)));
+            for (position, first) in covered.iter().enumerate() {
+                pairs.extend(covered[..position].iter().map(|second| [*first, *second]));
             }
-            let missing = pairs
-                .iter()
-                .filter(|(first, second)| !meet(*first, *second))
-                .count();
+            let missing = pairs.iter().filter(|pair| !some_world_allows(&pair[..]));
             text = format!(
-                "{text}. Of the other features, {missing} of {} pairs are never in one world",
+                "{text}. Of the other features, {} of {} pairs are never in one world",
+                missing.count(),
                 pairs.len()
             );
         }

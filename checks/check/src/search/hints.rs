@@ -11,6 +11,15 @@ use crate::cli::{CommandLine, MethodArgs};
 /// Number of random walks that are suggested for a world that is too large.
 const WALKS: u64 = 1000;
 
+/// Options for a checkpoint or for other processes. These belong to one world, so another world cannot reuse them.
+const TIED_TO_WORLD: [&str; 5] = [
+    "checkpoint",
+    "checkpoint-every",
+    "resume",
+    "hosts",
+    "process",
+];
+
 /// A command that the user may want to run next.
 #[derive(Clone, Debug)]
 pub struct Hint {
@@ -38,55 +47,47 @@ impl Search {
         }
     }
 
-    /// Returns what can be done about a search of `world` that a limit has stopped. Returns nothing for any other result.
+    /// Returns commands that may help if a limit has stopped the search of `world`: resume it, search a smaller world,
+    /// or take random walks. Returns nothing for any other result.
     pub fn hints(&self, world: &World, result: &SearchResult) -> Vec<Hint> {
+        // More time would not finish a world with infinitely many states, and random walks never finish any world.
         let is_unfinished = result.violation.is_none() && !result.is_complete();
         if !is_unfinished || result.is_endless || result.walks.is_some() {
             return Vec::new();
         }
 
-        // Besides resuming, the user can search a smaller world or take random walks. A smaller world cannot use the
-        // checkpoint or the other processes, which belong to this very world.
-        let line = self.line_of(world);
-        let is_unshared = |option: &str| {
-            ![
-                "checkpoint",
-                "checkpoint-every",
-                "resume",
-                "hosts",
-                "process",
-            ]
-            .contains(&option)
-        };
-        let mut smaller = lower_bounds(&world.setup.bounds)
-            .into_iter()
-            .map(|(option, value)| line.clone().keeping(is_unshared).with(option, value));
-        let sample = line
-            .clone()
-            .keeping(|option| !MethodArgs::is_exhaustive_only(option))
-            .with("walks", WALKS);
-
         // Never suggest a command that `check` would refuse.
         let is_accepted = |line: &CommandLine| Search::new(line, self.plan.seed).is_ok();
+        let line = self.line_of(world);
+        let mut hints = Vec::new();
+        let mut suggest = |label, line| hints.push(Hint { label, line });
 
-        // Without a suite, random walks start from a large world of their own, so they are no sample of this one.
-        let walks_label = if sample.name.is_some() {
-            "sample"
-        } else {
-            "walks"
-        };
-        let candidates = [
-            (
-                "resume",
-                self.resumed(line.clone(), result).filter(is_accepted),
-            ),
-            ("smaller", smaller.find(is_accepted)),
-            (walks_label, Some(sample).filter(is_accepted)),
-        ];
-        let hints = candidates
+        if let Some(resumed) = self.resumed(line.clone(), result).filter(is_accepted) {
+            suggest("resume", resumed);
+        }
+
+        // A smaller world cannot reuse the checkpoint or the processes of this one.
+        let untied = line
+            .clone()
+            .keeping(|option| !TIED_TO_WORLD.contains(&option));
+        let smaller = lower_bounds(&world.setup.bounds)
             .into_iter()
-            .filter_map(|(label, line)| Some(Hint { label, line: line? }));
-        hints.collect()
+            .map(|(option, value)| untied.clone().with(option, value))
+            .find(is_accepted);
+        if let Some(smaller) = smaller {
+            suggest("smaller", smaller);
+        }
+
+        // If the command names a suite, random walks sample this world. Otherwise they use a large default world, so
+        // the hint gets another label.
+        let names_suite = line.name.is_some();
+        let walks = line
+            .keeping(|option| !MethodArgs::is_exhaustive_only(option))
+            .with("walks", WALKS);
+        if is_accepted(&walks) {
+            suggest(if names_suite { "sample" } else { "walks" }, walks);
+        }
+        hints
     }
 
     /// Returns the command that continues the search of `line` from its checkpoint, if there is one.

@@ -16,9 +16,13 @@ use super::{Answer, Case, DecisionInput};
 /// Number of the server that sends the requests.
 const SENDER: u64 = 2;
 
-/// Returns the core's answer to a case, and the decisions behind it.
+/// Returns the core's answer to a case of an exercise, and the decisions that explain the answer to the learner.
+///
+/// The server that decides is n1, with the term and the log of `case`. The `term` and `log` in `case.input` are those
+/// of the server that sends the request. A log is a list of the terms of its entries.
 pub fn answer(case: &Case) -> (Answer, Vec<Decision>) {
     match &case.input {
+        // n1 is one of three servers, and is asked for its vote.
         DecisionInput::Vote {
             term,
             log,
@@ -36,6 +40,8 @@ pub fn answer(case: &Case) -> (Answer, Vec<Decision>) {
             )
         }
 
+        // n1 is one of three servers, and gets the entries of `log` after the index `previous`, with leaderCommit 0. If
+        // n1 accepts them, the answer is its new log.
         DecisionInput::Append {
             term,
             log,
@@ -45,31 +51,34 @@ pub fn answer(case: &Case) -> (Answer, Vec<Decision>) {
             let (replies, decisions) =
                 server.receive(SENDER, *term, append_entries(log, *previous, 0));
             let is_accepted = replies.contains(&acceptance(log.len()));
-            let terms = server.0.log().entries().iter().map(|entry| entry.id.term.0);
+            let new_log = server.raft.log().entries();
+            let terms = new_log.iter().map(|entry| entry.id.term.0);
             (
                 Answer::Append(is_accepted.then(|| terms.collect())),
                 decisions,
             )
         }
 
+        // n1 leads, with one follower for each value of `matched`. The answer is its new commitIndex.
         DecisionInput::Commit { commit, matched } => {
             let mut server = Server::leader(matched.len() as u64 + 1, case, *commit);
 
-            // The leader is n1, so the followers begin at n2. Their replies give the leader the matchIndex values of
-            // the case.
+            // The followers begin at n2. Their replies give the leader the matchIndex values of the case.
             for (follower, index) in zip(2.., matched) {
                 server.receive(follower, case.term, acceptance(*index));
             }
             (
-                Answer::Commit(server.0.commit().0),
-                server.counts(*commit as u64),
+                Answer::Commit(server.raft.commit().0),
+                server.commit_decisions(*commit as u64),
             )
         }
     }
 }
 
 /// The server n1, with a disk that confirms each write at once.
-struct Server(Raft);
+struct Server {
+    raft: Raft,
+}
 
 impl Server {
     /// Starts a follower in a cluster of `size` servers.
@@ -82,7 +91,8 @@ impl Server {
             ..Durable::default()
         };
         durable.log.replace_after(Index(0), &entries(log));
-        Server(Raft::recover(config, durable).0)
+        let (raft, _) = Raft::recover(config, durable);
+        Server { raft }
     }
 
     /// Returns a leader with the term and the log of a case.
@@ -105,10 +115,11 @@ impl Server {
         server
     }
 
-    /// Returns the count that has advanced commitIndex beyond `old_commit`, and the one that keeps it from going further.
-    fn counts(&self, old_commit: u64) -> Vec<Decision> {
-        let commit = self.0.commit().0;
-        let count = |index| of_copies(&self.0, Index(index))?.decision;
+    /// Returns up to two counts of the copies of an entry: the one that has advanced commitIndex beyond `old_commit`,
+    /// and the one that keeps commitIndex from going further.
+    fn commit_decisions(&self, old_commit: u64) -> Vec<Decision> {
+        let commit = self.raft.commit().0;
+        let count = |index| of_copies(&self.raft, Index(index))?.decision;
         let has_majority = |count: &Decision| matches!(&count.grounds, Grounds::Copies { tally, .. } if tally.is_majority());
 
         let success = count(commit).filter(|_| commit > old_commit);
@@ -125,13 +136,13 @@ impl Server {
             term: Term(term),
             body,
         };
-        let was = self.0.clone();
+        let was = self.raft.clone();
         let sent = self.step(Input::Receive {
             from,
             message: message.clone(),
         });
 
-        let reasons = explain(&was, &Event::Deliver { from, message }, &self.0, &sent);
+        let reasons = explain(&was, &Event::Deliver { from, message }, &self.raft, &sent);
         let mut decisions = reasons.into_iter().filter_map(|reason| reason.decision);
         let last = decisions.rfind(|decision| decision.subject != Subject::Follow);
         let replies = sent.into_iter().map(|(_, message)| message.body);
@@ -140,7 +151,7 @@ impl Server {
 
     /// Handles an input, and returns what the server sends.
     fn step(&mut self, input: Input) -> Vec<(ServerId, Message)> {
-        let effects = self.0.step(Time(0), input);
+        let effects = self.raft.step(Time(0), input);
         let Ok(outbox) = effects.persist(|_| Ok::<(), Infallible>(()));
         if let Some(persisted) = outbox.persisted {
             self.step(Input::Persisted(persisted));

@@ -251,25 +251,11 @@ fn growth_to(now: &Moment<'_>, size: usize) -> Option<String> {
         return None;
     }
 
-    // Several events can have the time of a commit, so the index decides in which of them it happens.
-    let commits = now.after.values().map(|state| state.commit);
-    let commit = commits.fold(now.commit, u64::max);
-    let is_committed = |configuration: &&Configuration| {
-        let is_due = configuration
-            .committed_at
-            .is_some_and(|at| at <= now.event.at);
-        is_due
-            && configuration
-                .members
-                .since
-                .is_none_or(|index| index <= commit)
-    };
-
     // Compare the newest committed configuration with the last one that had other voters. Those in between have changed
     // only the learners.
     let configurations = now.observed.configurations.iter();
     let mut committed = configurations
-        .filter(is_committed)
+        .filter(|configuration| is_committed_by(now, configuration))
         .map(|configuration| &configuration.members);
     let new = committed.next_back()?;
     let old = committed.rfind(|members| members.voters != new.voters)?;
@@ -284,4 +270,18 @@ fn growth_to(now: &Moment<'_>, size: usize) -> Option<String> {
             new.quorum()
         )
     })
+}
+
+/// Returns whether a configuration has been committed by the event of `now`, or by an earlier one.
+fn is_committed_by(now: &Moment<'_>, configuration: &Configuration) -> bool {
+    let is_time_reached = configuration
+        .committed_at
+        .is_some_and(|at| at <= now.event.at);
+
+    // Several events can have the same time. So some server's commitIndex must also have reached the entry of the
+    // configuration, if the index of that entry is known.
+    let commits = now.after.values().map(|state| state.commit);
+    let highest_commit = commits.fold(now.commit, u64::max);
+    let entry_index = configuration.members.since;
+    is_time_reached && entry_index.is_none_or(|index| index <= highest_commit)
 }

@@ -1,6 +1,6 @@
 //! The few events of a run to which facts look back, or ahead: elections, crashes of leaders, and lost writes.
 
-use raftlab_viewer::stream::{Kind, LogEntry, Role, ServerState, Status};
+use raftlab_viewer::stream::{Event, Kind, LogEntry, Role, ServerState, Status};
 
 use super::moment::{contains, writes};
 use crate::observed::{Observed, Transition};
@@ -57,33 +57,15 @@ impl Milestones {
         milestones
     }
 
+    /// Records the elections, the crash of a leader and the lost writes that one event brings about.
     fn add(&mut self, observed: &Observed, transition: Transition<'_>) {
         let Transition {
             position, event, ..
         } = transition;
 
-        // A leadership ends when its server is first seen not to lead that term, and begins when a term first has a
-        // leader.
-        for (name, state) in &event.after {
-            let leads = state.role == Role::Leader && state.status != Status::Down;
-            for election in &mut self.elections {
-                if election.leader == *name && !(leads && election.term == state.term) {
-                    election.ended_at.get_or_insert(event.at);
-                }
-            }
+        self.update_elections(event);
 
-            let is_new = self.elections.iter().all(|known| known.term != state.term);
-            if state.role == Role::Leader && is_new {
-                self.elections.push(Election {
-                    at: event.at,
-                    leader: name.clone(),
-                    term: state.term,
-                    ended_at: None,
-                });
-            }
-        }
-
-        // The remaining milestones compare the state of the event's own server before and after the event.
+        // Crashes and lost writes show in the states of the event's own server before and after the event.
         let Some(server) = &event.server else {
             return;
         };
@@ -93,7 +75,7 @@ impl Milestones {
             return;
         };
 
-        // An orderly stop is an event of the same kind, but it is not in the list of crashes.
+        // An orderly stop also has the kind `Crash`, but is not in `observed.crashes`.
         let mut crashes = observed.crashes.iter();
         if event.kind == Kind::Crash
             && before.role == Role::Leader
@@ -107,7 +89,8 @@ impl Milestones {
             });
         }
 
-        // A write is lost if the server had not committed it, and no longer has it after the truncation.
+        // A write is lost if the truncation has removed it. Committed entries do not count, because they also leave the
+        // log by compaction.
         if event.kind == Kind::Truncate {
             for entry in writes(before) {
                 if entry.index > before.commit && !contains(after, entry) {
@@ -117,6 +100,31 @@ impl Milestones {
                         entry: entry.clone(),
                     });
                 }
+            }
+        }
+    }
+
+    /// Records the leaderships that end or begin with an event.
+    fn update_elections(&mut self, event: &Event) {
+        for (name, state) in &event.after {
+            // A leadership ends when its server is first seen not to lead that term.
+            let leads = state.role == Role::Leader && state.status != Status::Down;
+            for election in &mut self.elections {
+                let still_leads = leads && election.term == state.term;
+                if election.leader == *name && !still_leads {
+                    election.ended_at.get_or_insert(event.at);
+                }
+            }
+
+            // A leadership begins when its term is first seen to have a leader.
+            let is_new_term = self.elections.iter().all(|known| known.term != state.term);
+            if state.role == Role::Leader && is_new_term {
+                self.elections.push(Election {
+                    at: event.at,
+                    leader: name.clone(),
+                    term: state.term,
+                    ended_at: None,
+                });
             }
         }
     }

@@ -114,26 +114,7 @@ pub fn newest_leader(record: &Record) -> Option<&Sample> {
 /// Checks that one leader has worked from `since_us` to the end of the run, and that all its voters keep up with it.
 /// The error is a clause about the worst thing that is wrong.
 pub fn check_health(record: &Record, since_us: u64) -> Result<(), String> {
-    let samples = &record.monitoring.samples;
-    let watched = &samples[samples.partition_point(|sample| sample.at_us < since_us)..];
-
-    // Every round of monitoring must have exactly one leader, always of the same term.
-    let mut leaders = Vec::new();
-    for moment in watched.chunk_by(|a, b| a.at_us == b.at_us) {
-        let mut claims = moment.iter().filter(|sample| sample.is_leader());
-        leaders.push(claims.next());
-        if claims.next().is_some() {
-            return Err("two servers still claim to lead, so the cluster is still split".into());
-        }
-    }
-    let Some(Some(leader)) = leaders.pop() else {
-        return Err("the cluster ends up without a leader".into());
-    };
-    let is_same =
-        |earlier: Option<&Sample>| earlier.is_some_and(|earlier| earlier.term == leader.term);
-    if !leaders.into_iter().all(is_same) {
-        return Err("the cluster has lost its leader again".into());
-    }
+    let leader = stable_leader(record, since_us)?;
 
     // In its last sample, each voter must be reachable, have a fast disk, and agree with the leader.
     for voter in leader.voters.iter().flatten() {
@@ -143,20 +124,45 @@ pub fn check_health(record: &Record, since_us: u64) -> Result<(), String> {
                 "{voter} is down, so the cluster tolerates one failure less"
             ));
         };
-        if slowest_writes(&samples).pop().and_then(|(_, ms)| ms) > Some(SLOW_WRITE_MS) {
+        let latest_write_ms = slowest_writes(&samples).pop().and_then(|(_, ms)| ms);
+        if latest_write_ms.is_some_and(|ms| ms > SLOW_WRITE_MS) {
             return Err(format!("the disk of {voter} is still slow"));
         }
         if last.voters != leader.voters {
             return Err(format!("{voter} and the leader disagree about the voters"));
         }
-        if last
-            .commit
-            .unwrap_or(0)
-            .abs_diff(leader.commit.unwrap_or(0))
-            > LAG_MAX
-        {
+        let leader_commit = leader.commit.unwrap_or(0);
+        if last.commit.unwrap_or(0).abs_diff(leader_commit) > LAG_MAX {
             return Err(format!("{voter} does not commit what the leader commits"));
         }
     }
     Ok(())
+}
+
+/// Returns the last sample of the server that has been the only leader from `since_us` to the end of the run. The error
+/// says why there is no such server.
+fn stable_leader(record: &Record, since_us: u64) -> Result<&Sample, String> {
+    let samples = &record.monitoring.samples;
+    let watched = &samples[samples.partition_point(|sample| sample.at_us < since_us)..];
+
+    // A round of monitoring samples all servers at the same time. Find the leader of each round, if it has one.
+    let mut leader_by_round = Vec::new();
+    for round in watched.chunk_by(|a, b| a.at_us == b.at_us) {
+        let mut leaders = round.iter().filter(|sample| sample.is_leader());
+        leader_by_round.push(leaders.next());
+        if leaders.next().is_some() {
+            return Err("two servers still claim to lead, so the cluster is still split".into());
+        }
+    }
+
+    // The last round must have a leader, and every earlier round one of the same term.
+    let Some(Some(leader)) = leader_by_round.pop() else {
+        return Err("the cluster ends up without a leader".into());
+    };
+    let is_same =
+        |earlier: Option<&Sample>| earlier.is_some_and(|earlier| earlier.term == leader.term);
+    if !leader_by_round.into_iter().all(is_same) {
+        return Err("the cluster has lost its leader again".into());
+    }
+    Ok(leader)
 }

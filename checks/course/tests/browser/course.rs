@@ -403,6 +403,7 @@ fn the_whole_course_fits_into_windows_of_three_sizes() {
 #[test]
 fn a_task_is_solved_with_five_servers_and_the_keyboard_alone() {
     in_window(LAPTOP, &Lab::file(), |_, page| {
+        // Tells whether the element with the keyboard focus has `name` in its description, label or text.
         let has_focus = |name: &str| {
             let has_name = format!(
                 "((element) => element.tabIndex >= 0 && (element.ariaDescription || element.ariaLabel || element.textContent).includes('{name}'))\
@@ -410,7 +411,9 @@ fn a_task_is_solved_with_five_servers_and_the_keyboard_alone() {
             );
             page.evaluate(&has_name) == true
         };
-        let enter = |name: &str| {
+
+        // Presses Tab until the element with this name has the focus, and then presses Enter.
+        let activate = |name: &str| {
             page.wait(name, || {
                 let is_there = has_focus(name);
                 page.press(if is_there { ENTER } else { TAB });
@@ -418,32 +421,36 @@ fn a_task_is_solved_with_five_servers_and_the_keyboard_alone() {
             });
         };
 
-        enter("A replicated write");
+        // Open a lesson, and step through its slides up to the last one, which is the task.
+        activate("A replicated write");
         let slides = Lesson::open("write").expect("a lesson").slides.len();
         for slide in 1..slides {
             page.see(&format!("{slide} of {slides}"));
+            // A slide may give the learner time to read before it plays. Skip that time.
             if has_focus("Play now") {
                 page.press(ENTER);
             }
-            enter("Next");
+            activate("Next");
         }
 
         page.see("Your turn");
-        enter("Use 5 servers instead");
+        activate("Use 5 servers instead");
         page.wait("five servers", || (page.servers().len() == 5).then_some(()));
 
+        // Solve the task: crash a follower, write, and restart the follower. A server is chosen by its label, such as
+        // `n2: Follower`, and the action from its menu.
         for action in [
             &[": Follower", "Crash"][..],
             &["Write"],
             &[": Down", "Restart"],
         ] {
             for name in action {
-                enter(name);
+                activate(name);
             }
             skip_to_end(page);
         }
         page.see("Solved.");
-        enter("Next lesson");
+        activate("Next lesson");
         page.see(&Lesson::open("election").expect("a lesson").slides[0].text);
     });
 }
@@ -451,6 +458,7 @@ fn a_task_is_solved_with_five_servers_and_the_keyboard_alone() {
 #[test]
 fn a_teacher_shares_a_lesson_and_a_session_survives_damaged_links() {
     in_window(LAPTOP, &Lab::file(), |_, page| {
+        // The teacher replaces the text of a lesson, at first with a typo, and copies a link to the new lesson.
         let text = "# Mine\nsay <b>Watch</b>.\nup 3\ntask Crash one.\ngoal a server is down";
         page.link(&json!({ "lesson": "flapping" }));
         page.click("Show more");
@@ -467,6 +475,8 @@ fn a_teacher_shares_a_lesson_and_a_session_survives_damaged_links() {
             .expect("a link")
             .to_string();
 
+        // A link that lacks its end is explained. The whole link opens the lesson, shows its HTML as plain text, and
+        // the learner solves its task by crashing n2.
         page.visit("about:blank");
         page.visit(&link[..link.len() - 20]);
         page.see("Its end is cut off");
@@ -478,7 +488,7 @@ fn a_teacher_shares_a_lesson_and_a_session_survives_damaged_links() {
         attempt(page, "n2 > Crash");
         page.see("Solved.");
 
-        // A link with a mistake is explained, and leaves the session as it was.
+        // A link with a mistake is explained, and leaves the session as it was: n2 is still down.
         for (parts, sentence) in [
             (json!({ "lesson": "figure8" }), "did you mean figure-8"),
             (
@@ -505,6 +515,7 @@ fn a_teacher_shares_a_lesson_and_a_session_survives_damaged_links() {
             assert!(page.servers()[1].starts_with("n2: Down"));
         }
 
+        // The session also survives a reload.
         page.reload();
         page.see("Your turn");
         page.press(END);

@@ -23,9 +23,13 @@ fn point(page: &Page, chart: &str, seconds: i64) {
     page.press(enter);
 }
 
+/// Solves an incident in four steps: cause, server, evidence and remedy. Each step gets wrong answers first, six in
+/// all.
 #[test]
 fn an_incident_is_solved_step_by_step_and_stays_solved() {
     in_window(PROJECTOR, &Lab::file(), |_, page| {
+        // Simulate the learner's incident with a bypassed membership here too, to know which server is the right
+        // answer.
         let is_bypass =
             |number: &usize| CAUSES[cause_of(SEED, *number)].name == "A bypassed membership";
         let number = (1..=8).find(is_bypass).expect("a bypass");
@@ -36,6 +40,8 @@ fn an_incident_is_solved_step_by_step_and_stays_solved() {
         page.see("Incident 1 of 8");
         page.link(&json!({ "incident": number }));
         page.see(&format!("Incident {number} of 8"));
+
+        // Name the cause, and then the server.
         page.click("A partition");
         page.see("Not quite. With that cause");
         page.check_accessibility();
@@ -44,6 +50,8 @@ fn an_incident_is_solved_step_by_step_and_stays_solved() {
         page.see("Not quite. Look for this");
         page.click(&incident.server);
 
+        // Point to the evidence. Each number moves the cursor by that many seconds from where it was. The third attempt
+        // has the right time, but the wrong chart.
         point(page, "commitIndex", -20);
         page.see("too early");
         point(page, "commitIndex", 20);
@@ -53,6 +61,7 @@ fn an_incident_is_solved_step_by_step_and_stays_solved() {
         page.check_accessibility();
         point(page, "commitIndex", 0);
 
+        // Choose the remedy.
         page.click("Do nothing");
         page.see("has not helped: two servers still claim");
         page.click("Try another remedy");
@@ -66,6 +75,7 @@ fn an_incident_is_solved_step_by_step_and_stays_solved() {
         page.evaluate("history.back()");
         page.see("Repaired, after 6 wrong answers.");
 
+        // The incident stays solved when the learner leaves it and returns.
         page.click("Next incident");
         page.see("What has happened?");
         page.link(&json!({ "incident": number }));

@@ -12,14 +12,17 @@ fn logs(page: &Page) -> BTreeSet<String> {
     logs.collect()
 }
 
-/// This needs no build of the page, so `.ci/run` runs it.
+/// Controls three real server processes from the live page. This test needs no build of the page, so `.ci/run` runs it.
 #[test]
 fn the_live_page_crashes_the_real_leader_and_the_logs_agree_again() {
     in_window(PROJECTOR, &Lab::up(), |lab, page| {
+        // The page opens at `#live=TOKEN`. It must remove the secret token from its address, and still work after a
+        // reload.
         page.leader(&[]);
         assert_eq!(page.evaluate("location.hash"), "#live");
         page.reload();
 
+        // Crash the leader from its menu, which also shows its process id, and wait for another leader.
         let leader = page.leader(&[]);
         page.click(&leader);
         page.see("process");
@@ -27,10 +30,12 @@ fn the_live_page_crashes_the_real_leader_and_the_logs_agree_again() {
         page.see("Down");
         page.leader(&[&leader]);
 
+        // The command line confirms that the process is really down.
         let (_, status) = lab.run(&["status"]);
         let is_down = |line: &str| line.contains(&leader) && line.contains("down");
         assert!(status.lines().any(is_down), "{status}");
 
+        // The crashed server misses a write, so the logs differ until it is restarted.
         page.click("Write");
         assert_eq!(page.outcome("write x=1"), "done");
         assert!(logs(page).len() > 1);
@@ -43,6 +48,7 @@ fn the_live_page_crashes_the_real_leader_and_the_logs_agree_again() {
         page.check_screen();
         page.check_accessibility();
 
+        // While all servers are paused, the page reports an outage. Afterwards its usual caption returns.
         for server in ["n1", "n2", "n3"] {
             lab.run(&["pause", server, "7s"]);
         }
@@ -51,6 +57,7 @@ fn the_live_page_crashes_the_real_leader_and_the_logs_agree_again() {
         lab.run(&["expect", "all", "caught", "up", "within", "30s"]);
         lab.run(&["wait", "3s"]);
 
+        // Finishing the run shows its verdict, and a link to its report.
         page.click("Finish");
         page.see("No guarantee was broken, and the cluster has kept the one confirmed write.");
         let report = page.evaluate(

@@ -110,17 +110,20 @@ fn a_server_has_the_same_page_and_recorded_runs() {
     });
 }
 
-/// WebAssembly has 32 bits, and cannot unwind a panic.
+/// Runs each scenario in the browser and natively, and compares the two reports. They could differ because WebAssembly
+/// has 32 bits, and cannot unwind a panic.
 #[test]
 fn a_session_is_the_same_run_in_the_browser_as_with_raftlab_run() {
     in_window(LAPTOP, &Lab::file(), |lab, page| {
-        let stream = |page: &str| -> Value {
-            let data = page
+        // Returns the JSON that is embedded in the HTML of a report.
+        let report_data = |html: &str| -> Value {
+            let data = html
                 .split_once("id=\"data\">")
                 .and_then(|(_, rest)| rest.split_once("</script>"));
             serde_json::from_str(data.expect("a stream").0).expect("JSON")
         };
 
+        // The scenarios are all lessons, and ten random ones. Four of those disable a safety rule.
         let random = (1..=10).map(|seed| {
             let mut plan = Plan::simulated(seed, std::time::Duration::from_secs(5));
             if seed > 6 {
@@ -140,14 +143,17 @@ fn a_session_is_the_same_run_in_the_browser_as_with_raftlab_run() {
                 json!(text)
             ));
 
+            // Run the scenario in the browser. The file is removed, so that the next report is saved under the same
+            // name.
             page.click("Save as a report");
-            let in_browser = stream(&lab.saved(page, "session.html"));
+            let in_browser = report_data(&lab.saved(page, "session.html"));
             fs::remove_file(lab.dir.path().join("session.html")).expect("a file");
 
             fs::write(lab.dir.path().join("session.scenario"), &text).expect("a file");
             lab.run(&["run", "session.scenario"]);
-            let native = stream(&lab.saved(page, "runs/latest/index.html"));
+            let native = report_data(&lab.saved(page, "runs/latest/index.html"));
 
+            // Two empty reports would be equal too, so check that there are events.
             assert!(native["events"][0].is_object());
             for part in ["events", "faults", "curves"] {
                 assert!(

@@ -130,7 +130,9 @@ impl DamageReport {
     }
 }
 
-/// Searches for a broken guarantee, starting from the world with these `bounds`, and prints the result.
+/// Searches for damage, which is a broken guarantee that clients would notice, and prints the result. `bounds` are
+/// those of the world in which an internal invariant has broken. Unless the user has chosen them, other worlds are
+/// searched, too.
 fn search_from(bounds: Bounds, settings: &Settings) -> Result<DamageReport, Failure> {
     let origin = Origin {
         bounds,
@@ -141,9 +143,11 @@ fn search_from(bounds: Bounds, settings: &Settings) -> Result<DamageReport, Fail
         threads: std::thread::available_parallelism().map_or(1, usize::from),
         ..Plan::default()
     };
-    // A changed core may break what a reduction assumes, so no test of that is skipped.
+    // A reduction skips steps on the strength of assumptions about the core, which are normally tested on a sample.
+    // This core has already broken an invariant, so test the assumptions on every skipped step.
     plan.reductions.all_premises = true;
 
+    // `damage::find` chooses the worlds, and calls `search_world` for each one.
     let start = Instant::now();
     let console = &settings.context.console;
     let search_world = |setup: Setup, plan: &Plan| {
@@ -160,7 +164,7 @@ fn search_from(bounds: Bounds, settings: &Settings) -> Result<DamageReport, Fail
         search("damage", setup, plan, &watch)
     };
 
-    // The broken invariant has set the flag that stops all searches, so clear it first.
+    // The job that found the broken invariant has set the interrupt flag, to stop the other jobs. Clear that flag.
     resume();
     match damage::find(&origin, &plan, &search_world)? {
         Damage::Found(found) => print_found(&found, settings),

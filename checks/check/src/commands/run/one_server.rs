@@ -18,20 +18,21 @@ use crate::commands::prove::unknown_name;
 use crate::report::{one_server, overall, verdict_line};
 use crate::search::ONE_SERVER;
 
-/// Runs the checks of a tier, and prints the verdict.
+/// Options of `check run` that apply here. The others describe a world or a search method, and these checks have
+/// neither.
+const OPTIONS: [&str; 5] = [
+    "tier",
+    "without",
+    "for",
+    "allow-incomplete",
+    "no-damage-search",
+];
+
+/// Runs the checks that feed inputs to a single server, and prints the verdict. With `--without`, that server lacks a
+/// rule of Raft, so some check should fail.
 pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
-    // Most options of `check run` describe a world or a search method, and these checks have neither.
-    let is_used = |option: &&str| {
-        [
-            "tier",
-            "without",
-            "for",
-            "allow-incomplete",
-            "no-damage-search",
-        ]
-        .contains(option)
-    };
-    if let Some(option) = context.line.options().find(|option| !is_used(option)) {
+    let mut given = context.line.options();
+    if let Some(option) = given.find(|option| !OPTIONS.contains(option)) {
         return Err(Failure::usage(format!(
             "--{option} has no effect with {ONE_SERVER}: remove it"
         )));
@@ -53,19 +54,16 @@ pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
         context.print(WriteOut::Simple, &one_server::line(result));
     }
 
-    // A core that lacks a rule must not be called verified, only because these checks do not notice it.
-    let of_checks = overall(
-        results.iter().map(ServerResult::verdict),
-        results.len() < checks.len(),
-    );
-    let is_unnoticed = without.is_some() && of_checks == Verdict::Verified;
-    let verdict = if is_unnoticed {
-        Verdict::Vacuous
-    } else {
-        of_checks
-    };
+    let is_cut_short = results.len() < checks.len();
+    let mut verdict = overall(results.iter().map(ServerResult::verdict), is_cut_short);
 
-    // If only an internal invariant is broken, search whole clusters for a violation that clients would notice.
+    // A core that lacks a rule must not be called verified, only because these checks do not notice it.
+    let is_rule_unnoticed = without.is_some() && verdict == Verdict::Verified;
+    if is_rule_unnoticed {
+        verdict = Verdict::Vacuous;
+    }
+
+    // If only an internal invariant is broken, search whole clusters for damage: a violation that clients would notice.
     let settings = damage::Settings {
         context,
         dir: &dir,
@@ -83,7 +81,7 @@ pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
     let meaning = match (&damage, &problem) {
         (Some(damage), _) => &damage.explanation,
         (None, Some(problem)) => problem,
-        _ if is_unnoticed => {
+        _ if is_rule_unnoticed => {
             "one server alone does not show that this rule is missing. `check weaken` shows what it protects"
         }
         _ if verdict == Verdict::Verified => {

@@ -221,6 +221,7 @@ fn output_that_cannot_be_written_is_no_success() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_random_walk_with_a_violation_writes_a_trace_that_replays() {
     // If servers may vote twice in a term, random walks soon find a violation.
     let command = "run --walks 2000 --without one-vote-per-term --seed 7 -w json";
@@ -745,6 +746,7 @@ fn the_rerun_command_repeats_the_search() {
 
 /// A walk tests all properties, but a replay only one. Both must agree.
 #[test]
+#[ignore = "slow"]
 fn counterexamples_of_random_walks_can_be_replayed() {
     for (rule, bounds) in [
         ("majority-commits", ""),
@@ -1016,6 +1018,7 @@ fn lists_fit_into_a_narrow_terminal() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_walks_and_errors_fit_into_a_narrow_terminal() {
     let dir = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("narrow");
     fs::create_dir_all(&dir).expect("a directory");

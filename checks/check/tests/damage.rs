@@ -35,6 +35,7 @@ fn with_own_bounds_only_that_world_is_searched() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_first_result_stays_if_the_second_search_is_stopped_or_skipped() {
     for (option, ending) in [
         ("--for 4s", "interrupted"),

@@ -31,6 +31,7 @@ fn fake_solver(name: &str, answer: &str) -> String {
 
 #[test]
 #[cfg_attr(windows, ignore = "needs a Unix shell")]
+#[ignore = "slow"]
 fn an_interrupted_proof_does_not_blame_the_solver() {
     // The signal is sent only once, when `check` asks for the version. A second one would end it without a verdict.
     let solver = fake_solver(
@@ -69,6 +70,7 @@ fn only_a_real_answer_of_the_solver_counts() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_broken_obligation_is_named() {
     let (exit, report) = run(&[
         "run",

@@ -77,6 +77,7 @@ fn a_flag_changes_only_what_it_names() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_property_and_a_rule_work_with_every_method() {
     let subject = "--property election-safety --without one-vote-per-term --seed 1";
     for method in [

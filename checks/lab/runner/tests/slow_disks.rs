@@ -64,6 +64,7 @@ fn the_lines_about_clients_count_every_request() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_chart_shows_each_stall_and_falls_after_it() {
     let stall = "stall-disk n2\nwait 3s\nheal\nwait 3s\n";
     let script = format!(

@@ -30,8 +30,7 @@ fn fake_solver(name: &str, answer: &str) -> String {
 }
 
 #[test]
-#[cfg_attr(windows, ignore = "needs a Unix shell")]
-#[ignore = "slow"]
+#[ignore = "slow, and needs a Unix shell"]
 fn an_interrupted_proof_does_not_blame_the_solver() {
     // The signal is sent only once, when `check` asks for the version. A second one would end it without a verdict.
     let solver = fake_solver(

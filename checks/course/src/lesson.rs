@@ -430,8 +430,10 @@ fn new_cluster<'a>(commands: &[&'a str]) -> Vec<&'a str> {
 
 /// Parses numbers of servers that are separated by commas.
 fn parse_sizes(text: &str) -> Result<Vec<u8>, &'static str> {
-    let sizes: Result<_, _> = text.split(',').map(|size| size.trim().parse()).collect();
-    sizes.map_err(|_| "expected numbers of servers, such as `sizes 3, 5`")
+    text.split(',')
+        .map(|size| size.trim().parse::<u8>())
+        .collect::<Result<_, _>>()
+        .map_err(|_| "expected numbers of servers, such as `sizes 3, 5`")
 }
 
 /// Returns the text of a lesson, given either that text or a name in the [`COURSE`].

@@ -132,8 +132,8 @@ fn print_heading(
     say(format!("solver  {} · seed {seed}", solver.version));
 }
 
-/// Tries both the proof and the search for a counterexample, until one succeeds. The likelier one comes first, because
-/// the solver takes much longer to give up than to succeed.
+/// Tries the proof and the search for a counterexample, and stops at the first success. The solver takes much longer
+/// to give up than to succeed, so the attempt that is more likely to succeed comes first.
 fn prove_or_refute<'p>(
     proof: &'p Proof,
     is_expected_to_fail: bool,

@@ -164,7 +164,7 @@ pub struct ServerStatus {
     pub faults: Vec<String>,
 }
 
-/// The way to a running cluster.
+/// A client for the control port of a running cluster.
 #[derive(Debug)]
 pub struct Connection {
     /// Directory of the run.

@@ -167,7 +167,7 @@ impl System for Etcd {
     }
 
     fn why_unsupported(scenario: &Scenario, _: &[String]) -> Option<String> {
-        use raftlab_scenario::{Command, Member, Target};
+        use raftlab_scenario::{Command, Member};
         if let Some(why) = nemesis::why_unsupported(scenario, "etcd") {
             return Some(why);
         }
@@ -176,16 +176,6 @@ impl System for Etcd {
             .statements
             .iter()
             .map(|statement| &statement.command);
-        let (servers, _) = scenario.founding();
-        let mut removals = (1..=servers)
-            .map(|server| Command::Member(Member::Remove(Target::Server(ServerId(server)))));
-        let has_load = commands
-            .clone()
-            .any(|command| matches!(command, Command::Load(_)));
-        if has_load && removals.all(|removal| commands.clone().any(|command| *command == removal)) {
-            return Some("the removal of all first servers is not applicable to etcd, because its clients know no others".into());
-        }
-
         let demotion =
             commands.find(|command| matches!(command, Command::Member(Member::Demote(_))))?;
         Some(format!(

@@ -22,7 +22,7 @@ use self::disk::Tracer;
 pub use self::proxy::{listen, source};
 use super::Processes;
 use super::system::System;
-use raftlab_scenario::{Command, DataFault, Expected, Fault, Injection, Scenario};
+use raftlab_scenario::{Command, DataFault, Expected, Fault, Injection, Member, Scenario, Target};
 
 /// Time after which TCP sends a lost segment again. This is the minimum on Linux.
 const RETRANSMITS_AFTER: Duration = Duration::from_millis(200);
@@ -100,8 +100,15 @@ impl Injector {
 }
 
 /// Returns a message about the first line of a scenario that cannot be carried out on another system, such as etcd: a
-/// fault that cannot be injected from outside, or a line that needs raftlab's own API. `system` is the system's name.
+/// fault that cannot be injected from outside, a line that needs raftlab's own API, or the removal of all servers that
+/// the clients know. `system` is the system's name.
 pub fn why_unsupported(scenario: &Scenario, system: &str) -> Option<String> {
+    if load_outlives_initial_servers(scenario) {
+        return Some(format!(
+            "the removal of all first servers is not applicable to {system}, because its clients know no others"
+        ));
+    }
+
     scenario.statements.iter().find_map(|statement| {
         let (what, why) = match &statement.command {
             Command::Fault(fault) | Command::Try(fault) => {
@@ -119,6 +126,24 @@ pub fn why_unsupported(scenario: &Scenario, system: &str) -> Option<String> {
             "`{what}` is not applicable to {system}, because {why}"
         ))
     })
+}
+
+/// Returns whether a scenario has a load, and removes every server with which the cluster started.
+fn load_outlives_initial_servers(scenario: &Scenario) -> bool {
+    let commands = || {
+        scenario
+            .statements
+            .iter()
+            .map(|statement| &statement.command)
+    };
+    let has_load = commands().any(|command| matches!(command, Command::Load(_)));
+    let is_removed = |server| {
+        let removal = Command::Member(Member::Remove(Target::Server(ServerId(server))));
+        commands().any(|command| *command == removal)
+    };
+
+    let (servers, _) = scenario.founding();
+    has_load && (1..=servers).all(is_removed)
 }
 
 fn needs_own_status(expected: &Expected) -> bool {

@@ -199,13 +199,17 @@ impl System for Etcd {
             return (keeps_default && was_told_otherwise).then(|| why.into());
         }
 
+        let needs_election = matches!(
+            expected,
+            Expected::LeaderChanges(_) | Expected::Elections(_)
+        );
         let are_all_slow = processes
             .run
             .servers()
             .into_iter()
             .all(|name| processes.nemesis.is_disk_slow(name));
         let why = "the leader can stay: the election timer of an etcd follower stands still while it waits for its own disk";
-        (matches!(expected, Expected::LeaderChanges(_)) && are_all_slow).then(|| why.into())
+        (needs_election && are_all_slow).then(|| why.into())
     }
 
     /// Writes the configuration file of the server `name`, and returns the arguments that start etcd with it.

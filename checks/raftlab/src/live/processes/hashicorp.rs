@@ -71,7 +71,7 @@ impl System for Hashicorp {
     fn explain(processes: &Processes<Hashicorp>, expected: &Expected) -> Option<String> {
         let depends_on_leader = matches!(
             expected,
-            Expected::LeaderChanges(_) | Expected::RequestSucceeds
+            Expected::LeaderChanges(_) | Expected::Elections(_) | Expected::RequestSucceeds
         );
         let leader = processes.last_leader()?;
         if !depends_on_leader || !processes.nemesis.is_disk_slow(leader) {

@@ -10,6 +10,18 @@ defaults:
   run:
     shell: bash
 jobs:
+  # The page is large, so it is committed only for a release. Its last line is a checksum of its sources.
+  page:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: checks/course/build.sh
+      - name: The committed course was built from the committed sources
+        run: |
+          page=checks/course/raftlab.html
+          [ "$(tail -n 1 $page)" = "$(tail -n 1 target/raftlab.html)" ] ||
+              { echo "$page is out of date: run checks/course/build.sh $page, and commit it"; exit 1; }
   build:
     strategy:
       matrix:
@@ -48,7 +60,7 @@ jobs:
             raftlab-*.zip
   publish:
     if: github.ref_type == 'tag'
-    needs: build
+    needs: [page, build]
     runs-on: ubuntu-latest
     permissions:
       contents: write

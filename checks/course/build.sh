@@ -25,7 +25,7 @@ for crates in "${CARGO_HOME:-$HOME/.cargo}"/registry/src/*; do flags+=("--remap-
 RUSTC=$compiler CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f' && echo "${flags[*]}") \
     cargo rustc --manifest-path "$root/checks/course/Cargo.toml" --target $wasm --profile web --crate-type cdylib
 
-# The page's bytes depend on the compiler, so .ci/all detects a stale page by a checksum of its source files.
+# The page's bytes depend on the compiler, so the release workflow detects a stale page by a checksum of its source files.
 # Cargo's dependency file lists those files, including the scripts and lessons.
 read -a listed < <(cut -d: -f2- "$target/$wasm/web/raftlab_course.d")
 sources=$(find "$root/Cargo.lock" "${listed[@]}" -maxdepth 0 -type f -exec cksum {} + | cut -d" " -f1 | LC_ALL=C sort | cksum)

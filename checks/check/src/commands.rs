@@ -13,6 +13,7 @@ use std::path::Path;
 
 use clap::CommandFactory;
 use raftlab_common::{Failure, Verdict, exit};
+use raftlab_suites::search::Cancellation;
 use raftlab_terminal::console::Console;
 use raftlab_terminal::rundir::RunDir;
 use raftlab_terminal::{Common, WriteOut, help, random_seed};
@@ -20,6 +21,7 @@ use raftlab_traces::gallery;
 use serde_json::Value;
 
 use crate::cli::{Cli, Command, CommandLine};
+use crate::search::Search;
 
 /// Options, console and seed that all commands share.
 struct Context {
@@ -29,10 +31,16 @@ struct Context {
     line: CommandLine,
     /// Seed from the command line, or a random one.
     seed: u64,
+    /// Signal that Ctrl-C and `--for` give.
+    cancellation: Cancellation,
 }
 
 /// Runs the command from the command line, and returns the exit code.
-pub(crate) fn dispatch(cli: Cli, line: CommandLine) -> Result<u8, Failure> {
+pub(crate) fn dispatch(
+    cli: Cli,
+    line: CommandLine,
+    cancellation: Cancellation,
+) -> Result<u8, Failure> {
     let Cli {
         command,
         no_damage_search,
@@ -50,6 +58,7 @@ pub(crate) fn dispatch(cli: Cli, line: CommandLine) -> Result<u8, Failure> {
         common,
         line,
         seed,
+        cancellation,
     };
 
     // A command with a verdict returns its own exit code. The others succeed unless they return an error.
@@ -72,6 +81,13 @@ pub(crate) fn dispatch(cli: Cli, line: CommandLine) -> Result<u8, Failure> {
 }
 
 impl Context {
+    /// Returns the search that a command `line` describes. Ctrl-C cancels it.
+    fn search(&self, line: &CommandLine) -> Result<Search, Failure> {
+        let mut search = Search::new(line, self.seed)?;
+        search.plan.cancellation = self.cancellation.child();
+        Ok(search)
+    }
+
     /// Prints text if the output has this format.
     fn print(&self, format: WriteOut, text: &str) {
         if self.common.write_out == format {

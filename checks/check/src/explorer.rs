@@ -194,7 +194,7 @@ impl Explorer {
         let plan = |timeout| Plan {
             timeout,
             max_memory: Some(bytes_max),
-            interrupt: Some(Arc::clone(&tab.is_abandoned)),
+            cancellation: Arc::clone(&tab.is_abandoned).into(),
             ..Plan::default()
         };
 
@@ -250,7 +250,7 @@ impl Explorer {
     /// Answers the question in the `query` of an address, as JSON. The search for any earlier question ends.
     fn ask(&self, world: &World, query: &str, plan: Plan) -> String {
         let plan = Plan {
-            interrupt: Some(self.cancel_question()),
+            cancellation: self.cancel_question().into(),
             ..plan
         };
         let expression = percent_decode_str(query).decode_utf8_lossy();

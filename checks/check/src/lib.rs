@@ -15,7 +15,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches};
 use raftlab_common::{exit, os};
-use raftlab_suites::search::interrupt;
+use raftlab_suites::search::Cancellation;
 use raftlab_terminal::{console, rundir};
 
 use crate::cli::{Cli, CommandLine};
@@ -28,13 +28,17 @@ pub fn main(arguments: Vec<OsString>) -> ExitCode {
     console::log_to_stderr(&cli.common);
 
     // The first Ctrl-C stops the search and prints the results so far. The second one ends the program.
-    let _ = os::on_interrupt(|_| {
-        if interrupt() {
+    let cancellation = Cancellation::default();
+    let on_ctrl_c = cancellation.clone();
+    let _ = os::on_interrupt(move |_| {
+        if on_ctrl_c.is_cancelled() {
             std::process::exit(130);
         }
+        on_ctrl_c.cancel();
     });
 
-    let exit = commands::dispatch(cli, CommandLine::of(&matches)).unwrap_or_else(|failure| {
+    let line = CommandLine::of(&matches);
+    let exit = commands::dispatch(cli, line, cancellation).unwrap_or_else(|failure| {
         console::print_error(&failure.message);
         if failure.exit == exit::USAGE {
             eprintln!("\nFor more information, try '--help'.");

@@ -218,7 +218,7 @@ pub(crate) fn plan(setup: &Setup, cancel: &Cancel) -> Plan {
     Plan {
         timeout: Some(DURATION_MAX),
         max_memory: Some(bytes_max),
-        interrupt: Some(cancel.clone()),
+        cancellation: cancel.clone().into(),
         ..Plan::default()
     }
 }

@@ -3,6 +3,7 @@
 //! There are several methods: our own engine, those of stateright, and random walks. All of them fill the same
 //! [`Report`], so that a verdict means the same with each of them.
 
+mod cancellation;
 mod engine;
 mod growth;
 mod stateright;
@@ -11,8 +12,7 @@ mod walks;
 use std::iter::StepBy;
 use std::ops::Range;
 use std::path::PathBuf;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use raftlab_actors::{
@@ -26,6 +26,8 @@ use raftlab_engine::{
 use raftlab_traces::execution::{Execution, Violation};
 use serde::Serialize;
 use tracing::{info, info_span};
+
+pub use self::cancellation::Cancellation;
 
 /// Number of states after which a search stops if it would never end.
 const ENDLESS_STATES_MAX: u64 = 100_000;
@@ -80,8 +82,8 @@ pub struct Plan {
     pub timeout: Option<Duration>,
     /// Maximum memory in bytes: of our own engine's tables, or of this process with stateright's.
     pub max_memory: Option<u64>,
-    /// Flag that stops a search of our own engine, in place of [`INTERRUPTED`].
-    pub interrupt: Option<Arc<AtomicBool>>,
+    /// Signal that stops the search.
+    pub cancellation: Cancellation,
     /// Directory in which the search is saved, at intervals and when a limit stops it.
     pub checkpoint: Option<PathBuf>,
     /// Time between two checkpoints. `None` for five minutes, because that of a large search takes a while to write.
@@ -97,13 +99,9 @@ pub struct Plan {
 }
 
 impl Plan {
-    fn interrupt_flag(&self) -> &AtomicBool {
-        self.interrupt.as_deref().unwrap_or(&INTERRUPTED)
-    }
-
-    /// Returns whether the flag that stops the search is set.
+    /// Returns whether the search has been cancelled.
     pub fn is_interrupted(&self) -> bool {
-        self.interrupt_flag().load(Ordering::Relaxed)
+        self.cancellation.is_cancelled()
     }
 
     /// Returns whether work that began at `start` is interrupted, or out of time.
@@ -119,7 +117,7 @@ impl Plan {
     ) -> Exploration<'a, S> {
         let mut exploration = exploration
             .threads(self.threads.max(1))
-            .interrupt(self.interrupt_flag());
+            .interrupt(self.cancellation.flag());
 
         if let Some(states) = self.max_states {
             exploration = exploration.max_states(states);
@@ -183,37 +181,6 @@ pub enum Assumption {
     Symmetry,
     /// A follower's events can wait for its disk. Tested for each event, but not for several during one write.
     EventsWait,
-}
-
-/// Flag that stops every search while it is true. Ctrl-C sets it, and so does the first violation of a run.
-pub static INTERRUPTED: AtomicBool = AtomicBool::new(false);
-
-/// True once [`interrupt_after`] has set [`INTERRUPTED`].
-static IS_OUT_OF_TIME: AtomicBool = AtomicBool::new(false);
-
-/// True once [`interrupt`] has been called. Unlike [`INTERRUPTED`], this is never taken back.
-static IS_CANCELLED: AtomicBool = AtomicBool::new(false);
-
-/// Stops all work of this process for good, as Ctrl-C does. Returns whether that had happened before.
-pub fn interrupt() -> bool {
-    let was_cancelled = IS_CANCELLED.swap(true, Ordering::SeqCst);
-    INTERRUPTED.store(true, Ordering::SeqCst);
-    was_cancelled
-}
-
-/// Stops all work of this process after a `time`, in the same way as Ctrl-C. So whatever obeys one obeys the other.
-pub fn interrupt_after(time: Duration) {
-    std::thread::spawn(move || {
-        std::thread::sleep(time);
-        IS_OUT_OF_TIME.store(true, Ordering::Relaxed);
-        interrupt();
-    });
-}
-
-/// Lets searches run again after a violation has stopped them, unless they were also [interrupted](interrupt).
-pub fn resume() {
-    INTERRUPTED.store(false, Ordering::SeqCst);
-    INTERRUPTED.fetch_or(IS_CANCELLED.load(Ordering::SeqCst), Ordering::SeqCst);
 }
 
 /// Searches a world. `name` is for the log, and `watch` receives the progress.
@@ -316,9 +283,9 @@ fn search_once(
         None => search_unless_endless(setup, plan, &watch_and_log)?,
     };
 
-    // `interrupt_after` stops a search as Ctrl-C does, but the report should name the time limit.
-    if result.report.limit == Some(Limit::Interrupt) && IS_OUT_OF_TIME.load(Ordering::Relaxed) {
-        result.report.limit = Some(Limit::Time);
+    // The engine cannot tell whether Ctrl-C or a time limit has cancelled it.
+    if result.report.limit == Some(Limit::Interrupt) {
+        result.report.limit = Some(plan.cancellation.limit());
     }
 
     // The result lists the bounds that no execution has reached. The model counts events such as crashes for that, but

@@ -42,7 +42,8 @@ pub(super) fn ask(args: &AskArgs, context: &Context) -> Result<u8, Failure> {
     }
 
     // The same question gets the same random walks, unless the user chooses others.
-    let search = Search::new(&context.line, context.common.seed.unwrap_or(0))?;
+    let mut search = context.search(&context.line)?;
+    search.plan.seed = context.common.seed.unwrap_or(0);
     let question = search
         .question
         .ok_or_else(|| Failure::internal("the search has no question"))?;

@@ -6,7 +6,6 @@ use std::process::{Command, Stdio};
 use raftlab_actors::Setup;
 use raftlab_common::Failure;
 use raftlab_common::os::{self, memory};
-use raftlab_suites::search::interrupt;
 use raftlab_terminal::console::open_for_person;
 use raftlab_traces::browse;
 use raftlab_traces::trace::Trace;
@@ -48,9 +47,9 @@ pub(super) fn explore(args: &ExploreArgs, context: &Context) -> Result<(), Failu
     open_for_person(&url);
     context.console.note("Press Ctrl-C to stop");
 
-    // The first Ctrl-C normally only sets this flag, but the Explorer never looks at it. If the flag is already set,
-    // Ctrl-C ends the program.
-    interrupt();
+    // The first Ctrl-C normally only gives this signal, but the Explorer's searches have their own. If it has been
+    // given already, Ctrl-C ends the program.
+    context.cancellation.cancel();
     explorer.serve(&worlds, memory::sensible_limit().unwrap_or(u64::MAX));
     Ok(())
 }

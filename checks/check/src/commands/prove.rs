@@ -10,7 +10,6 @@ use raftlab_common::{Failure, Verdict, suggest};
 use raftlab_proof::{OBLIGATIONS, ProofObligation};
 use raftlab_prover::language::{self, Keyword, Statement};
 use raftlab_prover::proof::Proof;
-use raftlab_suites::search::INTERRUPTED;
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::fit;
 use raftlab_terminal::rundir::RunDir;
@@ -49,7 +48,7 @@ enum Attempt<'p> {
 /// leaves out one obligation, and shows where the proof then fails.
 pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> {
     let without = args.without.as_deref().map(obligation_named).transpose()?;
-    let solver = Solver::find(args.solver.as_deref(), context.seed)?;
+    let solver = Solver::find(args.solver.as_deref(), context)?;
     let began = Instant::now();
     let dir = RunDir::create(context.common.dir.as_deref(), "prove")?;
     let proof =
@@ -71,7 +70,7 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
     };
 
     // After an interrupt, all queries remain open. That says nothing about them.
-    if verdict == Verdict::Incomplete && INTERRUPTED.load(Ordering::Relaxed) {
+    if verdict == Verdict::Incomplete && context.cancellation.is_cancelled() {
         why = STOPPED_EARLY.into();
     }
 

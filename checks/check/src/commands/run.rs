@@ -14,7 +14,7 @@ use raftlab_engine::Progress;
 use raftlab_suites::catalogue::{Check, Tier};
 use raftlab_suites::main_checks::{MAIN_CHECKS, MainCheck};
 use raftlab_suites::one_server::{ServerCheck, ServerResult};
-use raftlab_suites::search::{Engine, INTERRUPTED, Plan, SearchResult, interrupt_after, search};
+use raftlab_suites::search::{Cancellation, Engine, Plan, SearchResult, search};
 use raftlab_suites::second_opinion::SecondOpinion;
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::labeled_command;
@@ -93,7 +93,7 @@ pub(super) fn suite(skips_damage: bool, context: &Context) -> Result<u8, Failure
         .console
         .note("Checking the Raft core takes about a minute. Ctrl-C shows the results so far.\n");
 
-    let mut search = Search::new(&CommandLine::new("run", Some(ALL)), context.seed)?;
+    let mut search = context.search(&CommandLine::new("run", Some(ALL)))?;
     search.plan.max_states = Some(QUICK_STATES_MAX);
     let allows_incomplete = false;
     search_worlds(search, allows_incomplete, skips_damage, context)
@@ -102,13 +102,13 @@ pub(super) fn suite(skips_damage: bool, context: &Context) -> Result<u8, Failure
 /// Runs the search of the command line, or the tests of one server.
 pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
     if let Some(time) = args.method.timeout {
-        interrupt_after(time);
+        context.cancellation.cancel_after(time);
     }
     if args.start.name.as_deref() == Some(ONE_SERVER) {
         return one_server::run(args, context);
     }
 
-    let search = Search::new(&context.line, context.seed)?;
+    let search = context.search(&context.line)?;
     search_worlds(
         search,
         args.allow_incomplete,
@@ -154,10 +154,15 @@ fn search_worlds(
     };
     let start = Instant::now();
 
-    let mut done = run_until_decided(&parallel, true, |job| run.carry_out(*job))?;
-    done.extend(run_until_decided(&sequential, false, |job| {
-        run.carry_out(*job)
-    })?);
+    let cancellation = &run.search.plan.cancellation;
+    let carry_out = |job: &Job| run.carry_out(*job);
+    let mut done = run_until_decided(&parallel, true, cancellation, carry_out)?;
+    done.extend(run_until_decided(
+        &sequential,
+        false,
+        cancellation,
+        carry_out,
+    )?);
 
     let suite = run.collect(done, start);
     run.print_results(&suite);
@@ -233,24 +238,23 @@ fn jobs(search: &Search, is_whole: bool) -> Result<Vec<Job>, Failure> {
 /// Runs the jobs, in parallel if they may overlap, and returns their results in the order of the jobs.
 ///
 /// A job decides the run if it finds a violation, or if its search [would never end](Outcome::is_endless). The other
-/// jobs are then stopped, and their unfinished results are dropped. After Ctrl-C, the jobs that have not started are
-/// left out.
+/// jobs are then stopped through their `cancellation`, and their unfinished results are dropped. After Ctrl-C, the jobs
+/// that have not started are left out.
 fn run_until_decided<J: Sync, R: Outcome + Send>(
     jobs: &[J],
     may_overlap: bool,
+    cancellation: &Cancellation,
     run: impl Fn(&J) -> Result<R, Failure> + Sync,
 ) -> Result<Vec<R>, Failure> {
     let decides = |result: &R| result.verdict() == Verdict::Violated || result.is_endless();
     let attempt = |(position, job)| {
-        if INTERRUPTED.load(Ordering::Relaxed) {
+        if cancellation.is_cancelled() {
             return None;
         }
 
         let result = run(job);
-
-        // The other jobs watch the same flag that Ctrl-C sets.
         if result.is_err() || result.as_ref().is_ok_and(decides) {
-            INTERRUPTED.store(true, Ordering::Relaxed);
+            cancellation.cancel();
         }
         Some(result.map(|result| (position, result)))
     };

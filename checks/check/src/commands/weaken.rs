@@ -10,7 +10,7 @@ use raftlab_common::format::grouped;
 use raftlab_common::{Failure, Verdict};
 use raftlab_engine::Reductions;
 use raftlab_suites::experiment::Experiment;
-use raftlab_suites::search::{Engine, Plan, SearchResult, interrupt_after, search};
+use raftlab_suites::search::{Engine, Plan, SearchResult, search};
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::{Console, fit, rerun, text_width};
 use raftlab_terminal::rundir::RunDir;
@@ -37,8 +37,8 @@ struct Trial {
 }
 
 impl Trial {
-    fn new(line: &CommandLine, seed: u64) -> Result<Trial, Failure> {
-        let mut search = Search::new(line, seed)?;
+    fn new(line: &CommandLine, context: &Context) -> Result<Trial, Failure> {
+        let mut search = context.search(line)?;
         let world = search.worlds[0].setup.clone();
         let rule = search
             .without
@@ -125,12 +125,12 @@ pub(super) fn weaken(args: &WeakenArgs, context: &Context) -> Result<u8, Failure
         common,
         console,
         line,
-        seed,
+        ..
     } = context;
 
     // `--for` limits the whole command, whereas the timeout in a plan limits only one search.
     if let Some(time) = args.method.timeout {
-        interrupt_after(time);
+        context.cancellation.cancel_after(time);
     }
 
     // Each rule gets a trial with a command line of its own, as if the user had named only that rule.
@@ -141,7 +141,7 @@ pub(super) fn weaken(args: &WeakenArgs, context: &Context) -> Result<u8, Failure
     } else {
         vec![line.clone()]
     };
-    let trials = lines.iter().map(|line| Trial::new(line, *seed));
+    let trials = lines.iter().map(|line| Trial::new(line, context));
     let trials = trials.collect::<Result<Vec<_>, _>>()?;
 
     // Refuse a wrong use of `--write` now, before any time is spent on searches.

@@ -207,7 +207,7 @@ fn shortening(plan: &Plan, steps: usize) -> Plan {
         max_states: Some(SHORTENING_STATES_MAX),
         timeout: plan.timeout,
         max_memory: plan.max_memory,
-        interrupt: plan.interrupt.clone(),
+        cancellation: plan.cancellation.clone(),
         ..Plan::default()
     }
 }

@@ -3,10 +3,11 @@
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::atomic::Ordering;
 
 use raftlab_common::{Failure, exit};
-use raftlab_suites::search::INTERRUPTED;
+use raftlab_suites::search::Cancellation;
+
+use crate::commands::Context;
 
 /// Time for each attempt at a query, in seconds. Another seed helps more often than more time.
 const ATTEMPTS: [u64; 5] = [2, 2, 2, 5, 15];
@@ -22,6 +23,7 @@ pub(super) struct Solver {
     /// First line of its `--version`.
     pub version: String,
     seed: u64,
+    cancellation: Cancellation,
 }
 
 /// A solver's answer.
@@ -35,12 +37,12 @@ pub(super) enum Answer {
 
 impl Solver {
     /// Finds the given program, or else z3 or cvc5.
-    pub fn find(given: Option<&Path>, seed: u64) -> Result<Solver, Failure> {
+    pub fn find(given: Option<&Path>, context: &Context) -> Result<Solver, Failure> {
         let found = match given {
-            Some(program) => Solver::probe(program, seed),
+            Some(program) => Solver::probe(program, context),
             None => ["z3", "cvc5"]
                 .into_iter()
-                .find_map(|name| Solver::probe(Path::new(name), seed)),
+                .find_map(|name| Solver::probe(Path::new(name), context)),
         };
         if let Some(solver) = found {
             return Ok(solver);
@@ -58,13 +60,14 @@ impl Solver {
     }
 
     /// Returns the solver `program` if it runs and prints a version.
-    fn probe(program: &Path, seed: u64) -> Option<Solver> {
+    fn probe(program: &Path, context: &Context) -> Option<Solver> {
         let output = Command::new(program).arg("--version").output().ok()?;
         let text = String::from_utf8_lossy(&output.stdout);
         Some(Solver {
             program: program.into(),
             version: text.lines().next()?.replace("This is ", ""),
-            seed: seed % (1 << 24),
+            seed: context.seed % (1 << 24),
+            cancellation: context.cancellation.clone(),
         })
     }
 
@@ -89,7 +92,7 @@ impl Solver {
 
         // Each attempt has its own seed. There are fewer than 8 attempts, so runs with neighbouring seeds share none.
         for (seed, seconds) in (self.seed * 8..).zip(attempts) {
-            if INTERRUPTED.load(Ordering::Relaxed) {
+            if self.cancellation.is_cancelled() {
                 break;
             }
             let output = self

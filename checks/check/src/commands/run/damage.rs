@@ -8,7 +8,7 @@ use raftlab_engine::Progress;
 use raftlab_suites::catalogue::DEFAULT;
 use raftlab_suites::damage::{self, Damage, Origin};
 use raftlab_suites::one_server::{Ending, ServerResult};
-use raftlab_suites::search::{Plan, SearchResult, resume, search};
+use raftlab_suites::search::{Plan, SearchResult, search};
 use raftlab_suites::series::Simplified;
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::{text_width, wrap_words};
@@ -141,6 +141,7 @@ fn search_from(bounds: Bounds, settings: &Settings) -> Result<DamageReport, Fail
     };
     let mut plan = Plan {
         threads: std::thread::available_parallelism().map_or(1, usize::from),
+        cancellation: settings.context.cancellation.clone(),
         ..Plan::default()
     };
     // A reduction skips steps on the strength of assumptions about the core, which are normally tested on a sample.
@@ -164,8 +165,6 @@ fn search_from(bounds: Bounds, settings: &Settings) -> Result<DamageReport, Fail
         search("damage", setup, plan, &watch)
     };
 
-    // The job that found the broken invariant has set the interrupt flag, to stop the other jobs. Clear that flag.
-    resume();
     match damage::find(&origin, &plan, &search_world)? {
         Damage::Found(found) => print_found(&found, settings),
         Damage::NotFound(results) => Ok(print_not_found(

@@ -43,11 +43,15 @@ pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
     let console = &context.console;
 
     let checks = ServerCheck::all(args.start.tier.unwrap_or_default());
+    let plan = Plan {
+        cancellation: context.cancellation.child(),
+        ..Plan::default()
+    };
     let run = |check: &ServerCheck| {
         console.progress(|| check.to_string());
-        Ok(check.run(without, &Plan::default()))
+        Ok(check.run(without, &plan))
     };
-    let results = run_until_decided(&checks, true, run)?;
+    let results = run_until_decided(&checks, true, &plan.cancellation, run)?;
 
     for result in &results {
         context.print(WriteOut::Table, &one_server::text(result, console));

@@ -139,6 +139,13 @@ fn an_unsafe_lease_is_refused_until_its_clocks_tick() {
     assert_eq!(exit(&line(completed)), 12, "{completed}");
 }
 
+/// The proof obligations tell reads apart by their ids. These two reads know the same index.
+#[test]
+fn two_reads_through_the_log_meet_the_proof_obligations() {
+    let command = "run --stable-leader --max-term 1 --max-commands 0 --max-reads 2 --read-mode log --no-damage-search";
+    assert_eq!(exit(&line(command)), 0);
+}
+
 #[test]
 fn only_its_own_bound_lets_a_removed_server_return() {
     let weaken = |flags: &str| exit(&line(&format!("weaken removal-is-current {flags}")));

@@ -7,12 +7,16 @@ use std::hash::{Hash, Hasher};
 
 use raftlab_core::{
     Batch, Driver, Durable, Effects, Entry, Index, Membership, Message, Payload, Raft, ReadAt,
-    Role, ServerId, Snapshot, Term, Voters, Write,
+    ReadId, Role, ServerId, Snapshot, Term, Voters, Write,
 };
 
 use crate::host_bug::HostBug;
+use crate::property::unanswered;
 use crate::snapshot::{self, Received};
 use crate::state_machine::StateMachine;
+
+/// Distance between the ids of reads whose clients know the same index. It is above every index.
+const READ_ID_STRIDE: u64 = 1 << 32;
 
 /// The state of one server of the model.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -276,10 +280,20 @@ impl Server {
         self.ghosts.committed_in.resize(count, self.raft().term());
     }
 
+    /// Returns the id for a read whose client knows the index `known`. The id records that index, and differs from
+    /// those of the reads that wait, because the proof obligations tell reads apart by their ids.
+    pub(crate) fn new_read_id(&self, known: Index) -> ReadId {
+        let waiting = unanswered(self.raft());
+        let mut id = ReadId(known.0);
+        while waiting.contains(&id) {
+            id.0 += READ_ID_STRIDE;
+        }
+        id
+    }
+
     /// Answers a read from the state machine. A stale answer is recorded in the ghost variables.
     pub fn answer(&mut self, read: ReadAt) {
-        // In the model, the id of a read is the last index that its client knows.
-        let known = Index(read.id.0);
+        let known = Index(read.id.0 % READ_ID_STRIDE);
         let shown = self.applied;
         self.ghosts.reads_answered += 1;
         if shown < known {

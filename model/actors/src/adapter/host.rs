@@ -4,8 +4,8 @@
 use std::convert::Infallible;
 
 use raftlab_core::{
-    Apply, Batch, Body, Effects, Index, Input, Message, Output, Payload, Raft, ReadId, Round,
-    ServerId, Span, Time, Timer, Write,
+    Apply, Batch, Body, Effects, Index, Input, Message, Output, Payload, Raft, Round, ServerId,
+    Span, Time, Timer, Write,
 };
 
 use super::{ServerActor, StepOutput};
@@ -114,7 +114,7 @@ impl<'a> Reaction<'a> {
             Tick::FailSnapshot => self.fail_snapshot(),
             Tick::Propose => self.propose(),
             Tick::Resend(index) => self.resend(index),
-            Tick::Read(Index(known)) => self.step(Input::Read(ReadId(known))),
+            Tick::Read(known) => self.step(Input::Read(self.server.new_read_id(known))),
             Tick::Clock => self.clock(),
             Tick::Sync => self.sync(),
             Tick::Group => self.server.group = Group::Empty,

@@ -15,7 +15,7 @@ use raftlab_terminal::{Choices, Common, SWITCH, one_of};
 
 pub use self::bounds::{BoundsArgs, Ineffective};
 pub use self::line::CommandLine;
-pub use self::method::{MethodArgs, engine_name};
+pub use self::method::{MethodArgs, RandomArgs, engine_name};
 
 /// Checks the Raft core for bugs, by exploring every state that a small cluster can reach.
 ///
@@ -67,25 +67,24 @@ Examples:
   check run --property log-matching --without prev-entry-matches";
 
 const RUN_DETAILS: &str = "\
-The starting world is the first of these that has one: the suite, --walks, the disabled rule, the
-property, the defaults. A bound that you give replaces only that bound. The first line of the
-result shows the world that was searched, and `check list -v` shows those of the suites.
+The starting world is the first of these that has one: the suite, the disabled rule, the property,
+the defaults. A bound that you give replaces only that bound. The first line of the result shows
+the world that was searched, and `check list -v` shows those of the suites.
 
 Examples:
   check run --servers 3 --max-term 3 --max-crashes 1
   check run crash --world 2 --max-commands 1
   check run --property log-matching --without prev-entry-matches
-  check run --walks 500 --servers 7 --property leader-completeness
+  check run --random --property guarantees --for 10m
   check run --max-commands 0 --engine stateright-bfs";
 
 const ASK_ABOUT: &str = "\
 Ask whether something can happen in Raft, and get an example
 
-The search tries a series of small worlds, cheapest first, and takes random
-walks in large ones, with seed 0 unless you give --seed. With --without, it
-starts with the world of that rule. A bound that you give replaces that bound
-in each of these worlds. If there is an example, its bounds are lowered as far
-as a short search can.";
+The search draws its own worlds, and takes random steps in them, guided by the
+parts of the question that are true. It has seed 0 unless you give --seed. A
+bound that you give replaces that bound in each world. If there is an example,
+its steps and bounds are reduced as far as a short search can.";
 
 /// Guide to the variables and operators of a question. `check ask` prints it without an argument, and in its `--help`.
 pub const ASK_GUIDE: &str = "\
@@ -137,6 +136,7 @@ Exit codes:
    0  YES: it can happen
    2  The expression or an option has a mistake
    3  NOT FOUND: no example, or with --always no counterexample, in the searched worlds
+      UNDECIDED: the same, but Ctrl-C or --for has ended the search before its default budget
   12  NOT ALWAYS: with --always, there is a counterexample
   65  ERROR: the expression cannot be evaluated in some state";
 
@@ -163,13 +163,14 @@ pub enum Command {
     /// The suite `one-server` tests a single server with a sample of arbitrary inputs. It checks that server's properties, and the
     /// per-step rules (proof obligations) that `check prove` assumes.
     ///
-    /// If only an internal invariant is broken, a second search looks for the damage: a broken guarantee. That takes up to a minute.
+    /// If only an internal invariant is broken, a second search looks for the damage: a broken guarantee. It works
+    /// like --random.
     #[command(after_help = RUN_EXAMPLES, after_long_help = RUN_DETAILS)]
     Run(Box<RunArgs>),
     /// Disable a rule of Raft, and show the shortest counterexample
     ///
-    /// The search starts from a small world that is known to expose the violation, or with --walks from the large one of random
-    /// walks. It checks the property that the rule protects, or those that you name. It is then repeated with the rule enabled. The
+    /// The search starts from a small world that is known to expose the violation.
+    /// It checks the property that the rule protects, or those that you name. It is then repeated with the rule enabled. The
     /// command exits with 0 if only the first search finds a violation, or with 3 if either search is incomplete.
     Weaken(Box<WeakenArgs>),
     /// Ask whether something can happen in Raft, and get an example
@@ -236,6 +237,9 @@ pub struct RunArgs {
     /// Properties and bounds.
     #[command(flatten)]
     pub subject: SubjectArgs,
+    /// Options of the guided random search.
+    #[command(flatten)]
+    pub random: RandomArgs,
     /// Method.
     #[command(flatten)]
     pub method: MethodArgs,
@@ -283,9 +287,9 @@ pub struct AskArgs {
     /// Disable this rule (see `check list rules`)
     #[arg(long, value_name = "RULE", requires = "question")]
     pub without: Option<String>,
-    /// Give up after this time
-    #[arg(long = "for", value_name = "TIME", default_value = "50s", value_parser = raftlab_common::duration_or_seconds)]
-    pub time: Duration,
+    /// Search for this long, such as 10m [default: a fixed amount of work, about a minute on two cores]
+    #[arg(long = "for", value_name = "TIME", value_parser = raftlab_common::duration_or_seconds)]
+    pub time: Option<Duration>,
     /// Bounds.
     #[command(flatten)]
     pub bounds: BoundsArgs,

@@ -85,6 +85,11 @@ impl Context {
     fn search(&self, line: &CommandLine) -> Result<Search, Failure> {
         let mut search = Search::new(line, self.seed)?;
         search.plan.cancellation = self.cancellation.child();
+
+        // The guided search gives the same answer each time, unless the user chooses another seed. It may follow the
+        // jobs that a violation has cancelled, so it has a signal of its own.
+        search.random.plan.seed = self.common.seed.unwrap_or(0);
+        search.random.plan.cancellation = self.cancellation.clone();
         Ok(search)
     }
 

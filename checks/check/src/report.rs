@@ -2,11 +2,11 @@
 
 pub(crate) mod answer;
 mod coverage;
+pub(crate) mod guided;
 mod main_properties;
 pub(crate) mod one_server;
 mod premises;
 mod properties;
-pub(crate) mod series;
 mod summary;
 
 use std::borrow::Borrow;
@@ -25,12 +25,13 @@ use raftlab_suites::one_server::ServerResult;
 use raftlab_suites::search::{Engine, Plan, SearchResult, Separate};
 use raftlab_suites::second_opinion::SecondOpinion;
 use raftlab_terminal::console::{self, Console, fit, text_width, wrap_list, wrap_words};
-use raftlab_traces::execution::Execution;
+use raftlab_traces::execution::{Execution, Violation};
 use raftlab_traces::gallery::{self, Code, counted_states};
 use raftlab_viewer::draw;
 use raftlab_viewer::overview::{self, Part};
 use serde_json::{Value, json};
 
+pub(crate) use self::guided::SampleReport;
 pub(crate) use self::main_properties::{FAULTS, HEADING, MainResult};
 use crate::cli::{CommandLine, engine_name};
 use crate::search::{Hint, Search};
@@ -48,6 +49,8 @@ pub(crate) struct Suite<'a> {
     pub main: Vec<MainResult>,
     /// Results of stateright's own checker, under the same condition.
     pub second_opinions: Vec<SecondOpinion>,
+    /// Result of the guided search: under the same condition, or with `--random`.
+    pub sample: Option<SampleReport>,
     /// True if the run has ended before all its checks were made.
     pub is_cut_short: bool,
     pub seconds: f64,
@@ -99,7 +102,8 @@ impl Suite<'_> {
         let verdicts = of_worlds
             .chain(of_servers)
             .chain(of_main)
-            .chain(of_opinions);
+            .chain(of_opinions)
+            .chain(self.sample.iter().map(SampleReport::verdict));
 
         match overall(verdicts, self.is_cut_short) {
             Verdict::Verified if self.unverified().is_some() => Verdict::Incomplete,
@@ -163,13 +167,14 @@ impl Suite<'_> {
         let totals = WorldReport::total(&self.worlds);
         let checks: Value = self.worlds.iter().map(|world| world.json(plan)).collect();
         json!({
-            "schema": "raftlab-check/3",
+            "schema": "raftlab-check/4",
             "rerun": self.search.line.to_string(),
             "without": self.search.without.map(|rule| rule.name),
             "seconds": self.seconds,
             "states": totals.states,
             "states_full": totals.full_states,
             "checks": checks,
+            "random": self.sample.as_ref().map(SampleReport::json),
             "steps": self.servers.iter().map(one_server::json).collect::<Value>(),
             "stateright": self.second_opinions.iter().map(main_properties::opinion_json).collect::<Value>(),
             "main_properties": self.main.iter().map(MainResult::json).collect::<Value>(),
@@ -195,6 +200,18 @@ impl Suite<'_> {
         self.worlds.iter().flat_map(|world| &world.result).collect()
     }
 
+    /// Returns the violation that a search of a cluster has found, if there is one.
+    pub fn violation(&self) -> Option<&Violation> {
+        let of_worlds = self
+            .results()
+            .into_iter()
+            .flat_map(|result| &result.violation);
+        let sampled = self.sample.iter().flat_map(|sample| &sample.found);
+        of_worlds
+            .chain(sampled.map(|(found, _)| &found.violation))
+            .next()
+    }
+
     fn effort(&self) -> String {
         let totals = WorldReport::total(&self.worlds);
         let states = counted_states(totals.states, totals.full_states);
@@ -207,13 +224,15 @@ impl Suite<'_> {
         let verdict = self.verdict();
         let about = "A world is a small cluster with limits, such as 3 servers, 2 terms and 1 crash. Each suite explores \
                      every state that its worlds can reach.";
+        let mut text = Vec::new();
+        if !self.search.is_random() {
+            text.push(about.to_string());
+            text.push(format!("This run has explored {}.", self.effort()));
+        }
         let mut parts = vec![Part {
             title: verdict.explanation().to_string(),
             verdict: Some(verdict),
-            text: vec![
-                about.to_string(),
-                format!("This run has explored {}.", self.effort()),
-            ],
+            text,
             evidence: self.limits(Detail::Verbose),
             ..Part::default()
         }];
@@ -236,6 +255,7 @@ impl Suite<'_> {
         if !self.servers.is_empty() {
             parts.push(steps_part(&self.servers));
         }
+        parts.extend(self.sample.iter().map(SampleReport::part));
         parts.extend(self.checks().map(check_part));
         if self.search.tier == Tier::Deep {
             parts.extend(coverage::matrix(&self.worlds));
@@ -492,8 +512,8 @@ fn search_lines(
     let plan = &search.plan;
     let mut lines = vec![listed("search", &effort(result, plan))];
 
-    // A line with an empty label continues the one above it. Random walks have no engine or reductions to describe.
-    if detail == Detail::Verbose && result.walks.is_none() {
+    // A line with an empty label continues the one above it.
+    if detail == Detail::Verbose {
         lines.push(listed("", &[engine(result, plan)]));
         lines.push(listed("", &[reductions(result, plan)]));
         lines.push(listed("", &[figures(&result.report)]));
@@ -534,15 +554,6 @@ fn search_lines(
 pub(crate) fn effort(result: &SearchResult, plan: &Plan) -> Vec<String> {
     let report = &result.report;
     let seconds = format!("{:.1} s", report.progress.elapsed.as_secs_f64());
-    if let Some(walks) = result.walks {
-        let steps = grouped(report.progress.states);
-        return vec![
-            format!("{} random walks", grouped(walks)),
-            format!("{steps} steps"),
-            seconds,
-        ];
-    }
-
     let mut items = vec![
         counted_states(report.progress.states, report.full_states),
         format!("depth {}", report.depth),
@@ -573,7 +584,6 @@ fn counts(result: &SearchResult, plan: &Plan) -> Value {
 
     json!({
         "engine": engine_name(plan.engine),
-        "walks": result.walks,
         "unreduced": result.setup.unreduced,
         "separate": result.separate.as_ref().map(separate_json),
         "threads": plan.threads,
@@ -765,7 +775,7 @@ fn actions(result: &SearchResult) -> String {
 
 /// Describes the probability of missed states. Random walks have none.
 fn odds(report: &Report<RaftModel>, plan: &Plan) -> Option<String> {
-    if plan.engine == Engine::StaterightSimulation || plan.walks.is_some() {
+    if plan.engine == Engine::StaterightSimulation {
         return None;
     }
     if is_exact(plan) && report.symmetry == 1 {
@@ -820,10 +830,6 @@ pub(crate) fn why_incomplete(result: &SearchResult) -> String {
 
 /// Says what a vacuous search has missed.
 fn why_vacuous(result: &SearchResult) -> String {
-    if result.has_no_walk() {
-        return "no walk took a step: raise --walks, --max-steps or the bounds".into();
-    }
-
     let missed = result
         .setup
         .witnesses
@@ -859,6 +865,15 @@ pub(crate) fn replay_command(trace: &Path) -> String {
     format!("{:TEXT_COLUMN$}check replay {}\n", "replay", quoted(&path))
 }
 
+/// Returns the name of a property for use in a sentence. Only the paper's names, which have capitals, need no quotes.
+pub(crate) fn quoted_name(name: &str) -> String {
+    if name.starts_with(char::is_uppercase) {
+        name.into()
+    } else {
+        format!("“{name}”")
+    }
+}
+
 /// Joins items as in a sentence: `a, b and c`.
 pub(crate) fn enumerated(mut items: Vec<String>) -> String {
     match items.pop() {
@@ -886,11 +901,7 @@ fn none_of(things: &[&str]) -> String {
 }
 
 /// Describes the progress: states, rate, depth, memory, and the share of duplicates.
-pub fn describe(progress: &Progress, plan: &Plan) -> String {
-    if plan.walks.is_some() {
-        return format!("{} random steps", grouped(progress.states));
-    }
-
+pub fn describe(progress: &Progress) -> String {
     // Both counters change while they are read, so there can be more new states than generated ones.
     let duplicates = 100.0 * progress.duplicates().max(0.0);
     let states = grouped(progress.states);

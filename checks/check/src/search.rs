@@ -2,27 +2,29 @@
 //!
 //! `run`, `weaken`, `ask` and `explore` all get their [`Search`] from here. Each flag changes only what it names:
 //!
-//! 1. The starting worlds come from the first of these that has any: the suite, `--walks`, the disabled rule, the
-//!    properties, the defaults. A question starts from the world of the rule, and from a series of worlds.
-//! 2. Each bound that is given replaces that bound of the starting worlds.
+//! 1. The starting worlds come from the first of these that has any: the suite, the disabled rule, the properties, the
+//!    defaults. A question and `--random` have none: the guided search draws its own worlds.
+//! 2. Each bound that is given replaces that bound of the starting worlds, or of the drawn ones.
 //!
 //! A search keeps its command line. A hint is a changed copy of that line, and is printed only if it is accepted here.
 
 mod hints;
+mod random;
 
 use raftlab_actors::{Bounds, NO_PANIC, Property, Setup};
 use raftlab_ask::{Quantifier, Question};
 use raftlab_common::Failure;
 use raftlab_common::suggest::unknown;
 use raftlab_engine::Mode;
-use raftlab_suites::catalogue::{CHECKS, DEFAULT, Place, Tier, WALKED};
+use raftlab_suites::catalogue::{CHECKS, DEFAULT, Place, Tier};
+use raftlab_suites::guided::{GivenBounds, drawn_worlds};
 use raftlab_suites::main_checks::MainCheck;
 use raftlab_suites::search::{Engine, Plan};
-use raftlab_suites::series::Stage;
 use raftlab_terminal::console::labeled_command;
 use raftlab_traces::gallery::{self, Counterexample};
 
 pub use self::hints::Hint;
+pub use self::random::RandomSearch;
 use crate::cli::{
     AskArgs, BoundsArgs, Command, CommandLine, Ineffective, MethodArgs, StartArgs, SubjectArgs,
 };
@@ -34,15 +36,18 @@ pub const ALL: &str = "all";
 pub const ONE_SERVER: &str = "one-server";
 
 /// Name of all properties that clients rely on.
-const GUARANTEES: &str = "guarantees";
+pub const GUARANTEES: &str = "guarantees";
 
 /// Maximum number of flags that are added to a command whose bounds cannot take effect.
 const REMEDIES_MAX: usize = 12;
 
+/// Number of worlds that are drawn to see whether the given bounds can take effect in one.
+const DRAWS_MAX: usize = 10_000;
+
 /// The worlds, properties and method of a search.
 #[derive(Clone)]
 pub struct Search {
-    /// Worlds to search. There is at least one.
+    /// Worlds to search exhaustively. There are none for a question, or with `--random`.
     pub worlds: Vec<World>,
     /// Properties that the user has named. If there are none, each world has its usual ones.
     pub properties: Vec<&'static Property>,
@@ -52,6 +57,8 @@ pub struct Search {
     pub without: Option<&'static Counterexample>,
     /// Method, and its limits.
     pub plan: Plan,
+    /// Settings of the guided search: for a question, for `--random`, or for the damage.
+    pub random: RandomSearch,
     /// Tier of the suite or of the properties.
     pub tier: Tier,
     /// Bounds that the user has given.
@@ -67,8 +74,6 @@ pub struct World {
     pub place: Option<Place>,
     /// Bounds, disabled rule, properties and witnesses.
     pub setup: Setup,
-    /// True if the world is meant for random walks.
-    pub is_sampled: bool,
 }
 
 impl World {
@@ -76,7 +81,6 @@ impl World {
         World {
             place: Some(place),
             setup: place.scope().setup(),
-            is_sampled: false,
         }
     }
 
@@ -84,7 +88,6 @@ impl World {
         World {
             place: None,
             setup: Setup::new(bounds),
-            is_sampled: false,
         }
     }
 }
@@ -132,8 +135,12 @@ impl Search {
         // Bring the arguments of all four commands into the three groups of `check run`: `start` chooses the starting
         // worlds and the disabled rule, `subject` has the properties and bounds, and `method` says how to search.
         let mut question = None;
+        let mut random = RandomSearch::default();
         let (mut start, mut subject, method) = match line.parse()?.command {
-            Some(Command::Run(args)) => (args.start, args.subject, args.method),
+            Some(Command::Run(args)) => {
+                random = RandomSearch::of_run(&args);
+                (args.start, args.subject, args.method)
+            }
             Some(Command::Explore(args)) => (args.start, args.subject, MethodArgs::default()),
             Some(Command::Weaken(args)) => {
                 let start = StartArgs {
@@ -144,6 +151,7 @@ impl Search {
             }
             Some(Command::Ask(args)) => {
                 question = Some(parse_question(&args)?);
+                random.is_open_ended = args.time.is_some();
                 let start = StartArgs {
                     without: args.without,
                     ..StartArgs::default()
@@ -175,13 +183,24 @@ impl Search {
             question,
             without,
             plan: method.plan(seed)?,
+            random: RandomSearch {
+                given: subject.bounds.clone(),
+                servers_min: question.map_or(1, |question| question.servers()),
+                without,
+                ..random
+            },
             tier: start.tier.unwrap_or_default(),
             given: subject.bounds,
             line,
         };
-        for world in search.starting_worlds(&start)? {
-            search.add(&world, method.unreduced)?;
+        if question.is_some() || search.is_random() {
+            search.check_random(&start)?;
+        } else {
+            for world in search.starting_worlds(&start)? {
+                search.add(&world, method.exhaustive.unreduced)?;
+            }
         }
+        search.random.first_world = search.described_world();
 
         // `weaken` searches its world twice: with the rule, and without it.
         let is_weaken = search.line.command == "weaken";
@@ -189,6 +208,60 @@ impl Search {
         method.check(&search.line, search.worlds.len() * searches_per_world)?;
         search.adapt_plan(&method);
         Ok(search)
+    }
+
+    /// Returns whether this is `check run --random`.
+    pub fn is_random(&self) -> bool {
+        self.line.has("random")
+    }
+
+    /// Fails if the guided search cannot do what the command line asks for.
+    fn check_random(&self, start: &StartArgs) -> Result<(), Refusal> {
+        let refuse = |reason: String| Err(Failure::usage(reason).into());
+        if start.name.is_some() || start.tier.is_some() || start.world.is_some() {
+            return refuse(
+                "--random draws its own worlds, so it takes no suite, --tier or --world: give bounds instead".into(),
+            );
+        }
+        if let Some(property) = self
+            .properties
+            .iter()
+            .find(|property| property.is_liveness())
+        {
+            return refuse(format!(
+                "--random checks only safety, and “{}” is about liveness: remove one of them",
+                property.name
+            ));
+        }
+        let named = self.random.servers_min;
+        if let Some(servers) = self.given.servers.filter(|servers| *servers < named) {
+            return refuse(format!(
+                "the question names {named} different servers, so --servers {servers} is too few"
+            ));
+        }
+
+        let mut worlds = drawn_worlds(0).take(DRAWS_MAX);
+        if worlds.any(|world| self.random.applied_to(&world).is_some()) {
+            return Ok(());
+        }
+
+        // The default world shows which bound is to blame.
+        let bounds = self.given.over(&DEFAULT.bounds())?;
+        match self.given.ineffective(&bounds) {
+            Some(ineffective) => Err(Refusal::Ineffective(ineffective)),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the one world that the user's bounds describe, for the guided search to begin with. `--random` asks for
+    /// other worlds.
+    fn described_world(&self) -> Option<Bounds> {
+        match &self.worlds[..] {
+            _ if !self.has_own_bounds() || self.is_random() => None,
+            [] => self.random.applied_to(&DEFAULT.bounds()),
+            [only] => Some(only.setup.bounds.clone()),
+            _ => None,
+        }
     }
 
     /// Returns whether the user has given any bound.
@@ -199,10 +272,7 @@ impl Search {
     /// Says which bounds of a `world` come from the world of a rule or a property. A user who has given bounds may expect
     /// the defaults in their place. Returns `None` if there are none, or if the user has chosen the starting world.
     pub fn inherited(&self, world: &Bounds) -> Option<String> {
-        if !self.has_own_bounds()
-            || self.line.has("walks")
-            || self.line.command == "run" && self.line.name.is_some()
-        {
+        if !self.has_own_bounds() || self.line.command == "run" && self.line.name.is_some() {
             return None;
         }
         let expected = self.given.over(&DEFAULT.bounds()).ok()?.to_string();
@@ -223,9 +293,6 @@ impl Search {
 
     /// Returns the worlds that the given bounds are applied to.
     fn starting_worlds(&self, start: &StartArgs) -> Result<Vec<World>, Failure> {
-        if let Some(question) = self.question {
-            return Ok(self.worlds_of_question(question));
-        }
         if let Some(suite) = &start.name {
             let places = places_of_suite(suite, self.tier, start.world)?;
             return Ok(places.into_iter().map(World::from_catalogue).collect());
@@ -246,31 +313,8 @@ impl Search {
         )))
     }
 
-    /// Returns the worlds for `check ask`: that of the disabled rule, if there is one, and then the question's own.
-    fn worlds_of_question(&self, question: Question) -> Vec<World> {
-        let mut worlds = Vec::new();
-        if let Some(rule) = self.without {
-            worlds.push(World::from_bounds(rule.bounds.clone()));
-        }
-        for Stage { setup, is_sampled } in question.stages() {
-            worlds.push(World {
-                place: None,
-                setup,
-                is_sampled,
-            });
-        }
-        worlds
-    }
-
     /// Returns the starting worlds if the user has named no suite. There is at least one.
     fn worlds_without_suite(&self) -> Vec<World> {
-        // Random walks have a large world of their own. They may miss its witnesses, so these are only looked for.
-        if self.plan.walks.is_some() {
-            let mut world = World::from_bounds(WALKED.bounds());
-            world.setup.situations = WALKED.witnesses.to_vec();
-            world.is_sampled = true;
-            return vec![world];
-        }
         if let Some(rule) = self.without {
             return vec![World::from_bounds(rule.bounds.clone())];
         }
@@ -303,21 +347,6 @@ impl Search {
             setup.witnesses.clear();
         }
 
-        if let Some(question) = self.question
-            && question.servers() > setup.bounds.servers
-        {
-            // If the user has not chosen the number of servers, skip the world: the world of a rule, for example, may
-            // be too small for the question, but that is not the user's mistake.
-            let Some(servers) = self.given.servers else {
-                return Ok(());
-            };
-            let named = question.servers();
-            return Err(Failure::usage(format!(
-                "the question names {named} different servers, so --servers {servers} is too few"
-            ))
-            .into());
-        }
-
         if let Some(rule) = self.without {
             disable(rule, &mut setup);
         }
@@ -339,7 +368,7 @@ impl Search {
 
     /// Returns the only properties to check. The list is empty if the user has named none, so that each world checks
     /// its usual ones.
-    fn focus(&self) -> Vec<&'static Property> {
+    pub fn focus(&self) -> Vec<&'static Property> {
         let mut focus = self.properties.clone();
 
         // Always check for panics, too. A server that panics takes no further step, so every other property would hold
@@ -370,7 +399,7 @@ impl Search {
         // A disabled rule may break what a reduction assumes, so test that on every skipped step, not on a sample.
         plan.reductions.all_premises |= self.without.is_some();
 
-        if plan.walks.is_some() || plan.engine == Engine::StaterightSimulation {
+        if plan.engine == Engine::StaterightSimulation {
             self.line = self.line.clone().with("seed", plan.seed);
         }
     }

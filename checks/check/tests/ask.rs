@@ -8,7 +8,7 @@ use crate::{json_report, run};
 fn the_exit_code_and_the_report_tell_the_answers_apart() {
     for (arguments, exit, answer) in [
         ("ask 'a.leader'", 0, "yes"),
-        ("ask 'a.term < 0' --for 1s", 3, "not found"),
+        ("ask 'a.term < 0' --for 1s", 3, "undecided"),
         ("ask --always 'a.follower'", 12, "not always"),
         ("ask 'a.log[1].term == 1'", 65, "error"),
     ] {

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::process::{Output, Stdio};
 
 use raftlab_common::os::{self, Signal};
-use raftlab_suites::catalogue::{CHECKS, WALKED};
+use raftlab_suites::catalogue::CHECKS;
 use raftlab_traces::gallery;
 
 /// Creates a directory for a test.
@@ -48,7 +48,6 @@ const SMALL: [&str; 3] = ["run", "--max-term=1", "--max-commands=0"];
 // Exit codes of `check`.
 const USAGE_ERROR: i32 = 2;
 const INCOMPLETE: i32 = 3;
-const VIOLATED: i32 = 12;
 const INVALID_DATA: i32 = 65;
 const IO_ERROR: i32 = 74;
 
@@ -91,7 +90,7 @@ fn a_complete_search_is_verified() {
     let output = check("verified", &[&SMALL[..], &["-w", "json"]].concat());
     let report = json(&output);
     assert_eq!((exit(&output), &report["verdict"]), (0, &"VERIFIED".into()));
-    assert_eq!(report["schema"], "raftlab-check/3");
+    assert_eq!(report["schema"], "raftlab-check/4");
 
     // By default, our own engine compares whole states, and treats the 3! = 6 ways to name three servers as one.
     let world = &report["checks"][0];
@@ -191,15 +190,6 @@ fn counterexamples_are_known_by_name() {
 }
 
 #[test]
-fn walks_without_a_step_are_vacuous() {
-    for walks in ["0", "5 --max-steps 0", "1 --shard 2/2"] {
-        let command = format!("run --allow-incomplete --walks {walks}");
-        let arguments: Vec<_> = command.split(' ').collect();
-        assert_eq!(exit(&check("no-steps", &arguments)), 15, "{walks}");
-    }
-}
-
-#[test]
 fn weaken_claims_nothing_after_a_search_that_was_stopped() {
     let output = check("undecided", &["weaken", "commit-own-term", "--for", "1ms"]);
     assert_eq!(exit(&output), 3);
@@ -218,51 +208,6 @@ fn output_that_cannot_be_written_is_no_success() {
         .stdout(writer)
         .status();
     assert!(!status.expect("check runs").success());
-}
-
-#[test]
-#[ignore = "slow"]
-fn a_random_walk_with_a_violation_writes_a_trace_that_replays() {
-    // If servers may vote twice in a term, random walks soon find a violation.
-    let command = "run --walks 2000 --without one-vote-per-term --seed 7 -w json";
-    let output = line_in("violated", command);
-    assert_eq!(exit(&output), VIOLATED);
-    assert_eq!(json(&output)["verdict"], "VIOLATED");
-
-    // A second run with the same seed saves the same trace.
-    let again = line_in("violated", command);
-    let world = first_world(&output);
-    let trace_text = |world: &serde_json::Value| {
-        let path = world["trace"].as_str().expect("a trace");
-        fs::read_to_string(scratch("violated").join(path)).expect("the trace is saved")
-    };
-    assert_eq!(
-        trace_text(&first_world(&again)),
-        trace_text(&world),
-        "the same seed must have the same result"
-    );
-
-    // `check replay` reproduces that trace.
-    let path = world["trace"].as_str().expect("a trace");
-    let replayed = check("violated", &["replay", path, "-w", "json"]);
-    assert_eq!(exit(&replayed), 0);
-    assert_eq!(json(&replayed)["reproduced"], true);
-}
-
-#[test]
-#[ignore = "slow"]
-fn random_walks_reach_what_no_search_can() {
-    let output = line("run --walks 200 --seed 1 -w json");
-    assert_eq!(exit(&output), 3);
-
-    let report = json(&output);
-    let situations = report["checks"][0]["properties"].as_array().unwrap();
-    for witness in WALKED.witnesses {
-        let situation = situations
-            .iter()
-            .find(|situation| situation["name"] == witness.name);
-        assert_eq!(situation.unwrap()["reached"], true, "{}", witness.name);
-    }
 }
 
 #[test]
@@ -671,7 +616,7 @@ fn mistyped_names_get_suggestions() {
         (&["run", "replicaton"][..], "`replication`"),
         (&["weaken", "persist-vot"], "`persist-vote`"),
         (&["list", "rulez"], "rules"),
-        (&["run", "crsh", "--walks", "1"], "`crash`"),
+        (&["run", "crsh"], "`crash`"),
         (&["explore", "elektion"], "`election`"),
         (&["replay", TRACE, "--only", "PreVotes"], "'PreVote'"),
     ] {
@@ -741,32 +686,6 @@ fn the_rerun_command_repeats_the_search() {
     );
     for field in ["states", "bounds", "engine", "verdict", "rerun"] {
         assert_eq!(second["checks"][0][field], world[field], "{line}");
-    }
-}
-
-/// A walk tests all properties, but a replay only one. Both must agree.
-#[test]
-#[ignore = "slow"]
-fn counterexamples_of_random_walks_can_be_replayed() {
-    for (rule, bounds) in [
-        ("majority-commits", ""),
-        ("one-vote-per-term", "--servers 3"),
-        ("match-starts-at-zero", ""),
-        ("stop-on-write-error", "--disk buffered"),
-        ("persist-term", ""),
-        // A step of this walk violates two properties, and the replay would delay it.
-        (
-            "snapshot-checked-when-stored",
-            "--max-term 1 --max-commands 3 --max-heartbeats 3 --max-retries 3 --max-compactions 1 --disk buffered",
-        ),
-    ] {
-        let command = format!("run --walks 20000 --without {rule} --seed 1 -w json {bounds}");
-        let output = check("walked", &command.split_whitespace().collect::<Vec<_>>());
-        assert_eq!(exit(&output), 12, "{rule}");
-        let report = json(&output);
-        let trace = report["checks"][0]["trace"].as_str().expect("a trace");
-        let replayed = check("walked", &["replay", trace]);
-        assert_eq!(exit(&replayed), 0, "{rule}: {}", stderr(&replayed));
     }
 }
 
@@ -912,40 +831,6 @@ fn replay_knows_every_kind_of_message() {
     }
 }
 
-/// The parts 1/3, 2/3 and 3/3 together take all walks.
-#[test]
-fn random_walks_can_be_divided() {
-    let walks = |part: &str| {
-        let args = [
-            "run",
-            "--servers=3",
-            "--walks",
-            "10",
-            "--seed",
-            "1",
-            "--shard",
-            part,
-            "-w",
-            "json",
-        ];
-        json(&check("parts", &args))["checks"][0]["walks"].as_u64()
-    };
-    assert_eq!(
-        ["1/3", "2/3", "3/3"].map(walks),
-        [Some(4), Some(3), Some(3)]
-    );
-    for part in ["0/3", "4/3", "1"] {
-        assert_eq!(
-            exit(&check(
-                "parts",
-                &["run", "--servers=3", "--walks", "10", "--shard", part]
-            )),
-            2,
-            "{part}"
-        );
-    }
-}
-
 #[test]
 fn replay_supports_all_formats() {
     for (flag, starts) in [
@@ -1019,14 +904,13 @@ fn lists_fit_into_a_narrow_terminal() {
 
 #[test]
 #[ignore = "slow"]
-fn random_walks_and_errors_fit_into_a_narrow_terminal() {
+fn the_random_search_and_errors_fit_into_a_narrow_terminal() {
     let dir = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("narrow");
     fs::create_dir_all(&dir).expect("a directory");
     for rule in ["persist-vote", "persist-vot"] {
         let args = [
             "run",
-            "--walks",
-            "2000",
+            "--random",
             "--without",
             rule,
             "--seed",
@@ -1139,12 +1023,15 @@ fn options_of_another_kind_of_check_are_rejected() {
     for line in [
         "run one-server --servers 5",
         "run one-server --world 1",
-        "run one-server --walks 10",
+        "run one-server --random",
         "run --world 1",
-        "run --tier deep --walks 10",
+        "run --tier deep --random",
         "run all --world 1 --servers 2",
-        "run --walks 10 --max-states 10",
-        "run election --max-steps 10",
+        "run --random --max-states 10",
+        "run --random --unreduced",
+        "run election --random",
+        "run --random --max-term 1 --max-transfers 1",
+        "run --random --property each-follower-catches-up",
     ] {
         let arguments: Vec<_> = line.split(' ').collect();
         assert_eq!(exit(&check("kinds", &arguments)), 2, "{line}");

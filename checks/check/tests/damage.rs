@@ -23,12 +23,21 @@ fn a_broken_guarantee_is_found_behind_the_invariant() {
 }
 
 #[test]
-fn with_own_bounds_only_that_world_is_searched() {
-    let (exit, report) = json_report("damage-none", &format!("{HARMLESS} --servers 3"));
+fn own_bounds_are_searched_first_and_limit_the_other_worlds() {
+    let bounds = "--max-reads 0 --max-commands 2";
+    let (exit, report) = json_report("damage-none", &format!("{HARMLESS} {bounds} --budget 2"));
     let damage = &report["damage"];
     assert_eq!((exit, &damage["ending"]), (12, &json!("none found")));
-    assert_eq!(damage["worlds"].as_array().map(Vec::len), Some(1));
-    assert_eq!(damage["worlds"][0]["coverage"], "complete");
+    assert_eq!(
+        damage["search"]["complete_worlds"][0]["bounds"],
+        report["checks"][0]["bounds"]
+    );
+
+    // The advice is a longer run of the same search.
+    assert_eq!(
+        damage["longer"],
+        "check run --random --max-commands 2 --max-reads 0 --without needed-entries-kept --property guarantees --for 10m"
+    );
 
     let unexercised = damage["unexercised"].as_array().expect("a list");
     assert!(unexercised.contains(&json!("Linearizability of reads")));
@@ -37,10 +46,7 @@ fn with_own_bounds_only_that_world_is_searched() {
 #[test]
 #[ignore = "slow"]
 fn the_first_result_stays_if_the_second_search_is_stopped_or_skipped() {
-    for (option, ending) in [
-        ("--for 4s", "interrupted"),
-        ("--no-damage-search", "skipped"),
-    ] {
+    for (option, ending) in [("--for 4s", "undecided"), ("--no-damage-search", "skipped")] {
         let (exit, report) = json_report("damage-stopped", &format!("{HARMLESS} {option}"));
         assert_eq!((exit, &report["damage"]["ending"]), (12, &json!(ending)));
         assert_eq!(report["damage"]["invariant"], "needed entries are kept");

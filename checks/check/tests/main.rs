@@ -5,6 +5,7 @@ mod command;
 mod damage;
 mod explorer;
 mod prove;
+mod random;
 mod random_flags;
 mod readme;
 mod report;

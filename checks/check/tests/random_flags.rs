@@ -15,10 +15,10 @@ const COMMANDS: u64 = 120;
 
 /// Flags that take a number.
 #[rustfmt::skip]
-const COUNTS: [&str; 31] = [
+const COUNTS: [&str; 30] = [
     "servers", "initial-voters", "max-term", "max-timeouts", "max-commands", "max-resends", "max-heartbeats", "max-retries",
     "max-announcements", "max-groups", "max-crashes", "max-transfers", "max-changes", "max-compactions", "max-chunk", "max-entries",
-    "max-window", "max-kept", "max-reads", "max-ticks", "max-skew", "lease-promise", "lease-drift", "world", "walks", "max-steps",
+    "max-window", "max-kept", "max-reads", "max-ticks", "max-skew", "lease-promise", "lease-drift", "world", "budget",
     "threads", "max-depth", "max-states", "max-memory", "fingerprint-seed",
 ];
 
@@ -44,7 +44,7 @@ const NUMBERS: [&str; 14] = [
 const OTHERS: [&str; 26] = [
     "--stable-leader", "--stable-leader=off", "--only-add", "--pre-vote", "--check-quorum", "--disregard-votes", "--single-retries",
     "--returning-servers", "--disk buffered", "--network ordered", "--network nonduplicating", "--read-mode lease", "--read-mode log",
-    "--max-timeouts unlimited", "--unreduced", "--tier deep", "--walks 20", "--walks 20", "--engine stateright-bfs", "--engine stateright-dfs",
+    "--max-timeouts unlimited", "--unreduced", "--tier deep", "--random", "--random", "--engine stateright-bfs", "--engine stateright-dfs",
     "--engine stateright-simulation", "--reduce dead", "--symmetry off", "--fingerprints", "--checkpoint saved", "--checkpoint saved",
 ];
 
@@ -107,7 +107,6 @@ fn description(search: &Value) -> Value {
         search["rule"],
         search["engine"],
         search["unreduced"],
-        search["walks"].is_null(),
         names
     ])
 }

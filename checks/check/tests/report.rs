@@ -4,11 +4,9 @@ use std::time::Duration;
 
 use raftlab_check::report::describe;
 use raftlab_engine::Progress;
-use raftlab_suites::search::Plan;
 
 #[test]
 fn progress_tolerates_counters_that_change_while_they_are_read() {
-    let plan = Plan::default();
     let elapsed = Duration::from_secs(1);
     let early = Progress {
         states: 8,
@@ -17,15 +15,15 @@ fn progress_tolerates_counters_that_change_while_they_are_read() {
         elapsed,
         ..Progress::default()
     };
-    assert!(describe(&early, &plan).contains("0 % duplicates"));
+    assert!(describe(&early).contains("0 % duplicates"));
     let later = Progress {
         states: 25,
         generated: 100,
         ..early
     };
     assert!(
-        describe(&later, &plan).starts_with("25 states · 25/s")
-            && describe(&later, &plan).contains("75 % duplicates")
+        describe(&later).starts_with("25 states · 25/s")
+            && describe(&later).contains("75 % duplicates")
     );
 }
 

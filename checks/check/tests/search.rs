@@ -16,12 +16,8 @@ fn the_starting_world_comes_from_the_first_source_that_has_one() {
     let of_suite = "5 servers · terms <= 1 · timeouts <= 1 · commands <= 1";
     for (command, expected) in [
         (
-            "run replication-5 --walks 1 --without persist-vote --property log-matching",
+            "run replication-5 --max-states 1 --without persist-vote --property log-matching",
             of_suite,
-        ),
-        (
-            "run --walks 1 --without persist-vote --property log-matching",
-            "5 servers · 3 initial voters · terms <= 20",
         ),
         (
             "run --max-states 1 --without commit-own-term --property election-safety",
@@ -49,7 +45,6 @@ fn the_starting_world_comes_from_the_first_source_that_has_one() {
 fn a_flag_changes_only_what_it_names() {
     for start in [
         "run growth --world 2 --max-states 1",
-        "run --walks 1",
         "run election-safety --max-states 1",
     ] {
         let mut expected = worlds(start).remove(0)["bounds"].clone();
@@ -83,7 +78,6 @@ fn a_property_and_a_rule_work_with_every_method() {
     for method in [
         "--exact",
         "--unreduced",
-        "--walks 5000",
         "--engine stateright-bfs",
         "--engine stateright-dfs",
     ] {
@@ -170,7 +164,12 @@ fn a_stopped_search_says_how_to_resume() {
 #[test]
 fn the_result_for_a_world_fits_in_twenty_lines_and_ends_with_its_verdict() {
     let many_flags = "run --servers 2 --max-term 9 --max-timeouts 1 --max-compactions 7 --max-reads 1 --max-crashes 1 --pre-vote --check-quorum";
-    for command in ["run", many_flags, "run --max-states 10", "run --walks 2"] {
+    for command in [
+        "run",
+        many_flags,
+        "run --max-states 10",
+        "run --random --budget 1",
+    ] {
         let mut program = crate::check();
         program.args(command.split(' ')).env("COLUMNS", "80");
         let output = program

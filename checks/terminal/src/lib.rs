@@ -71,7 +71,7 @@ impl Shard {
     /// The only part of an undivided search.
     pub const WHOLE: Shard = Shard { part: 1, parts: 1 };
 
-    /// Returns the numbers of the walks or seeds below `end` that belong to the part. The very first one has the number 0.
+    /// Returns the numbers of the seeds below `end` that belong to the part. The very first one has the number 0.
     pub fn below(self, end: u64) -> StepBy<Range<u64>> {
         (self.part - 1..end).step_by(usize::try_from(self.parts).unwrap_or(usize::MAX))
     }

@@ -22,6 +22,7 @@ use std::sync::Arc;
 use raftlab_core::{Config, Driver, Durable, Index, Message, Role, ServerId, Time, Voters, Write};
 use raftlab_engine::{catch_panic, located_panic_message};
 
+pub(crate) use self::actor::FAULT;
 pub use self::actor::{actor_id, server_id};
 use self::host::Reaction;
 use crate::bounds::Bounds;

@@ -14,6 +14,7 @@ use raftlab_core::{
 use serde::Serialize;
 
 use crate::listed::listed;
+use crate::meters::Kind;
 
 /// Limits of a search: the size of its world, how often each event may happen in one execution, at all servers
 /// together, and the features of the servers.
@@ -338,8 +339,37 @@ impl Bounds {
         Index(self.max_term.saturating_add(client_requests.iter().sum()))
     }
 
-    /// Returns the bounds that differ from these in one respect: a limit is lower, or a feature is off. They are the
-    /// candidates for a smaller world that still shows a violation. Of each limit, the lowest value comes first. Some
+    /// Returns the field that limits how often this `kind` of action happens, if it is a plain count.
+    pub fn limit_mut(&mut self, kind: Kind) -> Option<&mut u32> {
+        match kind {
+            Kind::Propose => Some(&mut self.max_proposals),
+            Kind::Resend => Some(&mut self.max_resends),
+            Kind::Heartbeat => Some(&mut self.max_heartbeats),
+            Kind::Retry => Some(&mut self.max_retries),
+            Kind::Announce => Some(&mut self.max_announcements),
+            Kind::Group => Some(&mut self.max_groups),
+            Kind::Crash => Some(&mut self.max_crashes),
+            Kind::Fault => Some(&mut self.max_faults),
+            Kind::Transfer => Some(&mut self.max_transfers),
+            Kind::Change => Some(&mut self.max_config_changes),
+            Kind::Compact => Some(&mut self.max_compactions),
+            Kind::FailSnapshot => Some(&mut self.max_failed_snapshots),
+            Kind::Read => Some(&mut self.max_reads),
+            Kind::Deliver
+            | Kind::Lose
+            | Kind::Timeout
+            | Kind::Contact
+            | Kind::Quorum
+            | Kind::Abandon
+            | Kind::Store
+            | Kind::Clock
+            | Kind::Sync
+            | Kind::Grant => None,
+        }
+    }
+
+    /// Returns the bounds that differ from these in one respect: a limit is lower, or a setting has its default. They are
+    /// the candidates for a simpler world that still shows a violation. Of each limit, the lowest value comes first. Some
     /// of the candidates may be [trivial](Bounds::trivial).
     pub fn lowered(&self) -> Vec<Bounds> {
         let mut all = Vec::new();
@@ -360,9 +390,16 @@ impl Bounds {
         });
         add(&|bounds| bounds.initial_voters = None);
         add(&|bounds| bounds.disk = Disk::Atomic);
+        add(&|bounds| bounds.disk_io = DiskIo::Parallel);
         add(&|bounds| bounds.network = NetworkKind::Set);
-        // "Additions only" makes a world smaller, so drop it only if there are no changes for it to restrict.
-        add(&|bounds| bounds.only_adds &= bounds.max_config_changes > 0);
+        add(&|bounds| bounds.max_timeouts = None);
+        add(&|bounds| bounds.restart_reads = None);
+        add(&|bounds| bounds.features.reads = ReadMode::Index);
+        add(&|bounds| bounds.single_retries = false);
+        add(&|bounds| bounds.returning_servers = false);
+        add(&|bounds| bounds.automatic_compaction = false);
+        add(&|bounds| bounds.durable_state_machine = false);
+        add(&|bounds| bounds.only_adds = false);
         for (_, feature) in FEATURES {
             add(&|bounds| *feature(&mut bounds.features) = false);
         }
@@ -376,9 +413,13 @@ impl Bounds {
         }
         add(&|bounds| bounds.max_term /= 2);
         add(&|bounds| bounds.max_term -= 1);
-        add(&|bounds| bounds.max_entries = 1);
-        add(&|bounds| bounds.max_chunk = 1);
-        add(&|bounds| (bounds.max_window, bounds.min_window) = (1, None));
+        add(&|bounds| bounds.min_window = None);
+        let lower_sizes: [fn(usize) -> usize; 2] = [|_| 1, |max| max.div_ceil(2)];
+        for lower in lower_sizes {
+            add(&|bounds| bounds.max_entries = lower(bounds.max_entries));
+            add(&|bounds| bounds.max_chunk = lower(bounds.max_chunk));
+            add(&|bounds| bounds.max_window = lower(bounds.max_window));
+        }
         all
     }
 

@@ -1,8 +1,201 @@
 //! What a search of any world covers: what its bounds rule out, and which situations are worth looking for.
 
+use raftlab_core::{Body, Entry, Payload, Role};
+
 use crate::bounds::{Bounds, Disk, NetworkKind};
+use crate::event::{Event, Fault, Reconfiguration, Tick};
+use crate::server::Server;
 #[allow(clippy::wildcard_imports, reason = "the tables use many witnesses")]
 use crate::witness::*;
+
+/// A feature's name, whether a world allows it, and whether a step uses it.
+type Feature = (&'static str, fn(&Bounds) -> bool, fn(&TakenStep) -> bool);
+
+/// The events and features of a real cluster. Any two of them can be combined.
+#[rustfmt::skip]
+const FEATURES: [Feature; 23] = [
+    ("leader changes", Bounds::allows_second_leader,
+        |step| step.elects_later_leader()),
+    ("split votes", Bounds::allows_split_votes,
+        |step| step.meets_rival_candidate()),
+    ("commands", |bounds| bounds.max_proposals > 0,
+        |step| step.is(Tick::Propose)),
+    ("heartbeats", |bounds| bounds.max_heartbeats > 0,
+        |step| step.is(Tick::Heartbeat)),
+    ("crashes", |bounds| bounds.max_crashes > 0,
+        |step| matches!(step.event, Event::Fault(Fault::Crash { .. }))),
+    ("unsynced writes", |bounds| bounds.disk == Disk::Buffered,
+        |step| !step.before.is_synced() && !step.is(Tick::Sync)),
+    ("duplicated messages", |bounds| bounds.network == NetworkKind::Set,
+        |step| step.is_duplicate),
+    ("reordered messages", |bounds| bounds.network != NetworkKind::Ordered,
+        |step| step.is_late),
+    ("retransmissions", |bounds| bounds.max_retries > 0,
+        |step| matches!(step.event, Event::Tick(Tick::Retry | Tick::RetryOne(_)))),
+    ("per-follower retries", |bounds| bounds.max_retries > 0 && bounds.single_retries,
+        |step| matches!(step.event, Event::Tick(Tick::RetryOne(_)))),
+    ("batching", |bounds| bounds.max_entries > 1,
+        |step| matches!(step.message(), Some(Body::AppendEntries { entries, .. }) if entries.len() > 1)),
+    ("pipelining", |bounds| bounds.max_window > 1,
+        |step| step.shows(TWO_ENTRIES_IN_FLIGHT)),
+    ("new servers", Bounds::allows_joining,
+        |step| step.shows(LEARNER_JOINED)),
+    ("removals", |bounds| bounds.max_config_changes > 0 && !bounds.only_adds,
+        |step| matches!(step.event, Event::Tick(Tick::Change(Reconfiguration::Remove(_))))),
+    ("returning servers", |bounds| bounds.max_config_changes > 1 && bounds.returning_servers,
+        |step| step.adds_former_member()),
+    ("snapshots", |bounds| bounds.max_compactions > 0,
+        |step| step.shows(LOG_COMPACTED)),
+    ("reads", |bounds| bounds.max_reads > 0,
+        |step| step.shows(READ_ANSWERED)),
+    ("leases", |bounds| bounds.lease().is_some(),
+        |step| step.answers_from_lease()),
+    ("clock skew", |bounds| bounds.lease().is_some() && bounds.max_ticks > 0 && bounds.max_skew > 0,
+        |step| step.clocks_differ && step.message().is_some()),
+    ("client retries", |bounds| bounds.max_resends > 0,
+        |step| matches!(step.event, Event::Tick(Tick::Resend(_)))),
+    ("leadership transfers", |bounds| bounds.max_transfers > 0,
+        |step| step.message() == Some(&Body::TimeoutNow)),
+    ("pre-vote", |bounds| bounds.features.pre_vote,
+        |step| step.shows(PRE_VOTE_WON)),
+    ("check-quorum", |bounds| bounds.features.check_quorum,
+        |step| step.is(Tick::Quorum)),
+];
+
+/// A step that has changed its server, or has sent a new message.
+pub struct TakenStep<'a> {
+    /// The server before the step.
+    pub before: &'a Server,
+    /// The event.
+    pub event: &'a Event,
+    /// The server after the step.
+    pub after: &'a Server,
+    /// True if the step delivers a message that has arrived before.
+    pub is_duplicate: bool,
+    /// True if it delivers a message for the first time, after a later one of the same sender.
+    pub is_late: bool,
+    /// True if the servers' clocks do not all show the same time.
+    pub clocks_differ: bool,
+}
+
+/// A set of the [`possibilities`](Bounds::possibilities).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct FeatureSet(u32);
+
+/// A set of pairs of the [`possibilities`](Bounds::possibilities). It has the partners of each feature.
+#[derive(Clone, Debug, Default)]
+pub struct FeaturePairs([FeatureSet; FEATURES.len()]);
+
+impl FeatureSet {
+    /// Adds those of the `allowed` features that a `step` uses.
+    pub fn add_used(&mut self, allowed: FeatureSet, step: &TakenStep) {
+        for index in FeatureSet(allowed.0 & !self.0).indexes() {
+            let (_, _, is_used) = FEATURES[index];
+            self.0 |= u32::from(is_used(step)) << index;
+        }
+    }
+
+    /// Returns the features that are in both sets.
+    #[must_use]
+    pub fn common(self, other: FeatureSet) -> FeatureSet {
+        FeatureSet(self.0 & other.0)
+    }
+
+    /// Returns whether this set has all features of the `other` one.
+    pub fn contains(self, other: FeatureSet) -> bool {
+        self.common(other) == other
+    }
+
+    /// Returns the number of features.
+    pub fn count(self) -> u32 {
+        self.0.count_ones()
+    }
+
+    /// Returns the names of the features.
+    pub fn names(self) -> impl Iterator<Item = &'static str> {
+        self.indexes().map(|index| FEATURES[index].0)
+    }
+
+    fn indexes(self) -> impl Iterator<Item = usize> {
+        (0..FEATURES.len()).filter(move |index| self.0 >> index & 1 == 1)
+    }
+}
+
+impl FeaturePairs {
+    /// Adds every two of these `features`.
+    pub fn insert_all(&mut self, features: FeatureSet) {
+        for index in features.indexes() {
+            self.0[index].0 |= features.0;
+        }
+    }
+
+    /// Adds the pairs of the `other` set.
+    pub fn extend(&mut self, other: &FeaturePairs) {
+        for (partners, more) in self.0.iter_mut().zip(other.0) {
+            partners.0 |= more.0;
+        }
+    }
+
+    /// Returns the pairs that are not in the set.
+    pub fn missing(&self) -> impl Iterator<Item = FeatureSet> {
+        self.0.iter().enumerate().flat_map(|(index, partners)| {
+            let pairs = (0..index).map(move |other| FeatureSet(1 << index | 1 << other));
+            pairs.filter(|pair| !partners.contains(*pair))
+        })
+    }
+}
+
+impl TakenStep<'_> {
+    fn is(&self, tick: Tick) -> bool {
+        *self.event == Event::Tick(tick)
+    }
+
+    fn message(&self) -> Option<&Body> {
+        match self.event {
+            Event::Deliver { message, .. } => Some(&message.body),
+            Event::Tick(_) | Event::Fault(_) => None,
+        }
+    }
+
+    /// Returns whether this step shows a `witness` that reads one step.
+    fn shows(&self, witness: &Witness) -> bool {
+        matches!(witness.seen, Seen::Step(seen) if seen(self.before, self.after))
+    }
+
+    /// Returns whether the server becomes leader, and has an entry from an earlier leader.
+    fn elects_later_leader(&self) -> bool {
+        let raft = self.before.raft();
+        !raft.is_leader() && self.after.raft().is_leader() && raft.log().last().index.0 > 0
+    }
+
+    /// Returns whether a candidate gets a vote request for its own term.
+    fn meets_rival_candidate(&self) -> bool {
+        let raft = self.before.raft();
+        matches!(self.message(), Some(Body::RequestVote { .. }))
+            && matches!(raft.role(), Role::Candidate { .. })
+            && self.after.raft().term() == raft.term()
+    }
+
+    /// Returns whether a leader with leases answers a read in the step in which it arrives.
+    fn answers_from_lease(&self) -> bool {
+        matches!(self.event, Event::Tick(Tick::Read(_)))
+            && self.shows(READ_ANSWERED)
+            && self.before.raft().config().lease().is_some()
+    }
+
+    /// Returns whether a leader adds a server that was a voter before.
+    fn adds_former_member(&self) -> bool {
+        let Event::Tick(Tick::Change(Reconfiguration::AddLearner(id))) = self.event else {
+            return false;
+        };
+        let initial_voters = self.before.raft().config().initial_membership().voters();
+        let was_voter = |entry: &Entry| match &entry.payload {
+            Payload::Membership(members) => members.voters().contains(*id),
+            Payload::Noop | Payload::Command(_) => false,
+        };
+        initial_voters.contains(*id) || self.before.observed().entries().iter().any(was_voter)
+    }
+}
 
 impl Bounds {
     /// Returns the main situations that are worth looking for in this world. It need not reach them.
@@ -54,33 +247,17 @@ impl Bounds {
     }
 
     /// Returns the events and features of a real cluster, each with whether this world allows it.
-    #[rustfmt::skip]
-    pub fn possibilities(&self) -> [(&'static str, bool); 23] {
-        [
-            ("leader changes",       self.allows_second_leader()),
-            ("split votes",          self.allows_split_votes()),
-            ("commands",             self.max_proposals > 0),
-            ("heartbeats",           self.max_heartbeats > 0),
-            ("crashes",              self.max_crashes > 0),
-            ("unsynced writes",      self.disk == Disk::Buffered),
-            ("duplicated messages",  self.network == NetworkKind::Set),
-            ("reordered messages",   self.network != NetworkKind::Ordered),
-            ("retransmissions",      self.max_retries > 0),
-            ("per-follower retries", self.max_retries > 0 && self.single_retries),
-            ("batching",             self.max_entries > 1),
-            ("pipelining",           self.max_window > 1),
-            ("new servers",          self.allows_joining()),
-            ("removals",             self.max_config_changes > 0 && !self.only_adds),
-            ("returning servers",    self.max_config_changes > 1 && self.returning_servers),
-            ("snapshots",            self.max_compactions > 0),
-            ("reads",                self.max_reads > 0),
-            ("leases",               self.lease().is_some()),
-            ("clock skew",           self.lease().is_some() && self.max_ticks > 0 && self.max_skew > 0),
-            ("client retries",       self.max_resends > 0),
-            ("leadership transfers", self.max_transfers > 0),
-            ("pre-vote",             self.features.pre_vote),
-            ("check-quorum",         self.features.check_quorum),
-        ]
+    pub fn possibilities(&self) -> [(&'static str, bool); FEATURES.len()] {
+        FEATURES.map(|(name, is_allowed, _)| (name, is_allowed(self)))
+    }
+
+    /// Returns the [`possibilities`](Bounds::possibilities) that this world allows.
+    pub fn allowed_features(&self) -> FeatureSet {
+        let mut allowed = FeatureSet::default();
+        for (index, (_, is_allowed, _)) in FEATURES.iter().enumerate() {
+            allowed.0 |= u32::from(is_allowed(self)) << index;
+        }
+        allowed
     }
 
     /// Returns the [`possibilities`](Bounds::possibilities) that this world rules out.

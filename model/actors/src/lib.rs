@@ -33,6 +33,7 @@
 //! | `property.rs` | the list of all properties |
 //! | `property/` | the functions that check them, one file per group |
 //! | `witness.rs` | situations that a search must reach, or its result means nothing |
+//! | `coverage.rs` | the features of a real cluster: whether a world allows them, and whether a step uses them |
 //! | `weakening.rs`, `host_bug.rs` | ways to break Raft on purpose, which show that the properties can fail |
 //! | `dead.rs`, `symmetry.rs`, `term_order.rs` | three reductions of the state space; `adapter/shortcuts.rs` has two more |
 //! | `engine.rs`, `meters.rs` | the connection to `raftlab-engine`; counters of a search |
@@ -77,14 +78,16 @@ pub mod witness;
 pub use adapter::{ServerActor, StepOutput, actor_id, server_id};
 pub use bounds::{Bounds, Disk, FEATURES, NetworkKind, ParseBoundsError};
 pub use budgets::UnreachedBound;
+pub use coverage::{FeaturePairs, FeatureSet, TakenStep};
 pub use dead::{Kept, Lifetime, is_dead};
 pub use event::{Action, Event, Fault, Label, Reconfiguration, Sent, Tick};
 pub use host_bug::{HostBug, replaces};
 pub use meters::{Counters, Kind};
 pub use property::{
-    COMPACTION, Check, CheckResult, Class, Condition, CoreStep, DERIVED_STATE, LIVENESS, LastStep,
-    Length, LongLogs, MEMBERSHIP, NO_PANIC, PROOF_OBLIGATIONS, PROPERTIES, Phase, Property,
-    SESSIONS, Schedule, Stopwatch, Timeouts, Tolerates, restart_meets_obligations, timer_name,
+    COMPACTION, Check, CheckResult, Class, Closeness, Condition, CoreStep, DERIVED_STATE, LIVENESS,
+    LastStep, Length, LongLogs, MEMBERSHIP, NO_PANIC, PROOF_OBLIGATIONS, PROPERTIES, Phase,
+    Property, SESSIONS, Schedule, Stopwatch, Timeouts, Tolerates, restart_meets_obligations,
+    timer_name,
 };
 pub use raftlab_engine::{catch_panic, located_panic_message, panic_message};
 pub use raftlab_proof::ConfigScan;
@@ -92,7 +95,7 @@ pub use server::{
     AppliedHistory, Clock, CommitQuorum, Ghosts, Group, Observed, Server, StaleRead, StepViolation,
 };
 pub use snapshot::{ENTRY_BYTES, Received, decode as decode_state, encode as encode_state};
-pub use state::{RaftModel, Setup, State, at, label};
+pub use state::{RaftModel, Setup, State, action, at, label};
 pub use state_machine::{StateMachine, value};
 pub use symmetry::Renaming;
 pub use weakening::Weakening;

@@ -147,6 +147,36 @@ pub trait Condition: fmt::Debug + Sync {
 
     /// Returns whether the `servers` meet the condition after a `step`. `None` stands for a step in which no server moves.
     fn is_met(&self, servers: &[&Server], step: Option<LastStep>) -> bool;
+
+    /// Returns how close the `servers` are to meeting the condition after a `step`.
+    fn closeness(&self, servers: &[&Server], step: Option<LastStep>) -> Closeness {
+        Closeness {
+            is_met: self.is_met(servers, step),
+            ..Closeness::default()
+        }
+    }
+
+    /// Returns a hash of all that the condition reads of one `server`, after its own `step` or at rest. Returns `None`
+    /// if it may read anything.
+    fn fingerprint(&self, _server: &Server, _step: Option<LastStep>) -> Option<u64> {
+        None
+    }
+
+    /// Estimates the cost of [`closeness`](Condition::closeness), in units of about one step of the core.
+    fn cost(&self, _servers: &[&Server]) -> u64 {
+        0
+    }
+}
+
+/// The closeness of a state to meeting a [`Condition`]. A greater value is closer.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Closeness {
+    /// True if the condition is met.
+    pub is_met: bool,
+    /// Share of the condition that is true.
+    pub percent: u32,
+    /// Parts that are true, with one bit for each.
+    pub parts: u64,
 }
 
 /// The step that has led to a state.

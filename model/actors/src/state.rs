@@ -19,7 +19,7 @@ use stateright::actor::{
 };
 use stateright::{Expectation, Model, Property as Expected};
 
-use crate::adapter::{ServerActor, StepOutput, actor_id, server_id};
+use crate::adapter::{FAULT, ServerActor, StepOutput, actor_id, server_id};
 use crate::bounds::{Bounds, NetworkKind};
 use crate::budgets::{self, UnreachedBound};
 use crate::dead::{self, Kept};
@@ -64,7 +64,7 @@ pub struct Setup {
     /// stateright keeps the last violation it finds. With this flag it reports the first, and the state count says
     /// how many states it took to find it. Must be off in stateright's Explorer, which asks about single states.
     pub first_only: bool,
-    /// Whether to list only actions that change the state. Random walks need this, because they pick actions blindly.
+    /// True to list only actions that change the state, for stateright's random walks, which pick actions blindly.
     pub only_changes: bool,
     /// States in which the servers start, for example those at the end of a recorded run. A server that is not listed
     /// starts with an empty disk. The highest term in `bounds` must exceed the terms of these servers, or they start no
@@ -303,7 +303,7 @@ impl RaftModel {
         budgets::unreached(&self.limits, &self.counters.most_spent())
     }
 
-    /// Returns the name of each watched situation, with the lowest depth at which stateright or a random walk has seen it.
+    /// Returns the name of each watched situation, with the lowest depth at which stateright has seen it.
     pub fn seen(&self) -> Vec<(&'static str, Option<usize>)> {
         let depth = |index| self.counters.seen_at(index).map(|depth| depth as usize);
         let watched = self.setup.watched().enumerate();
@@ -638,6 +638,24 @@ pub fn at(action: &Action) -> Option<(ServerId, Event)> {
         ActorModelAction::Drop(_) | ActorModelAction::Crash(_) | ActorModelAction::Recover(_) => {
             None
         }
+    }
+}
+
+/// Returns the action in which an `event` happens at a `server`. This is the inverse of [`at`].
+pub fn action(server: ServerId, event: &Event) -> Action {
+    let actor = actor_id(server);
+    match event {
+        Event::Deliver { from, message } => ActorModelAction::Deliver {
+            src: actor_id(*from),
+            dst: actor,
+            msg: message.clone(),
+        },
+        Event::Tick(tick) => ActorModelAction::Timeout(actor, *tick),
+        Event::Fault(fault) => ActorModelAction::SelectRandom {
+            actor,
+            key: FAULT.into(),
+            random: *fault,
+        },
     }
 }
 

@@ -8,22 +8,25 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::hash::Hash;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use cel::common::ast::{CallExpr, ComprehensionExpr, Expr, LiteralValue, operators as op};
 use cel::{Context, Env, ExecutionError, IdedExpr, Value};
 use dashmap::DashMap;
-use parking_lot::RwLock;
-use raftlab_actors::{Condition, LastStep, Server};
+use raftlab_actors::{Closeness, Condition, LastStep, Server};
 use raftlab_core::ServerId;
 use siphasher::sip128::{Hasher128, SipHasher13};
 
+use crate::closeness::Goal;
 use crate::source::{Mistake, Source};
 use crate::typecheck::{Checked, Origin, SERVERS, check, unnumbered};
 use crate::variables::Datum;
 
-/// Number of results at which the cache is emptied. Long random walks would otherwise fill the memory.
+/// Number of results at which the cache is emptied. A long search would otherwise fill the memory.
 const CACHE_MAX: usize = 1 << 22;
+
+/// Number of list items that one evaluation may go through. Nested lists could otherwise take for ever.
+const ITEMS_MAX: u32 = 50_000;
 
 /// What a question asks about its expression.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,9 +50,6 @@ pub struct Explanation {
     pub error: Option<String>,
 }
 
-/// A function that returns whether an evaluation must be given up.
-pub(crate) type MustStop = Box<dyn Fn() -> bool + Send + Sync>;
-
 /// An expression as a condition of the model. It is met where the expression answers its question, or ends in an error.
 pub(crate) struct Expression {
     pub text: String,
@@ -59,9 +59,9 @@ pub(crate) struct Expression {
     functions: Arc<Env>,
     /// Outcomes by the fingerprint of what they depend on. Those of whole clusters are true if the condition is met.
     cache: DashMap<u128, Outcome>,
-    must_stop: RwLock<MustStop>,
-    /// True once an evaluation was given up. The search has then missed something.
-    pub has_given_up: AtomicBool,
+    goal: Goal,
+    /// Closeness to the goal, by the same fingerprints.
+    closeness_cache: DashMap<u128, Closeness>,
     /// True once a choice of servers was [skipped](Outcome::Skipped).
     pub has_skipped: AtomicBool,
 }
@@ -89,6 +89,15 @@ struct View {
     fingerprint: u128,
 }
 
+/// One choice of the servers `a`, `b` and `c`, ready to be evaluated.
+struct Evaluation<'a> {
+    context: &'a Context<'a, 'a>,
+    /// Views that the expression can read.
+    visible: Vec<&'a View>,
+    /// Number of list items that the current evaluation has gone through.
+    items: &'a AtomicU32,
+}
+
 impl Expression {
     pub fn parse(text: &str, quantifier: Quantifier) -> Result<Expression, Mistake> {
         let source = Source::parse(text)?;
@@ -106,21 +115,15 @@ impl Expression {
 
         Ok(Expression {
             text: source.text,
+            goal: Goal::new(&checked.tree, quantifier == Quantifier::Sometimes, &[]),
             checked,
             quantifier,
             parts,
             functions: Arc::new(Env::stdlib()),
             cache: DashMap::new(),
-            must_stop: RwLock::new(Box::new(|| false)),
-            has_given_up: AtomicBool::new(false),
+            closeness_cache: DashMap::new(),
             has_skipped: AtomicBool::new(false),
         })
-    }
-
-    /// Makes all evaluations from now on give up when they `must_stop`.
-    pub fn limit(&self, must_stop: MustStop) {
-        *self.must_stop.write() = must_stop;
-        self.has_given_up.store(false, Ordering::Relaxed);
     }
 
     /// Returns the parts that were false in all evaluations so far, without those that contain another such part.
@@ -199,51 +202,68 @@ impl Expression {
         servers.iter().map(view).collect()
     }
 
+    /// Returns the outcome that answers the question.
+    fn wanted(&self) -> Outcome {
+        Outcome::Value(self.quantifier == Quantifier::Sometimes)
+    }
+
     /// Returns a choice of servers, by their positions, for which the expression ends in an error. If there is none,
     /// returns one that answers the question.
     fn decisive_choice(&self, views: &[View]) -> Option<(Vec<usize>, Outcome)> {
-        let wanted = Outcome::Value(self.quantifier == Quantifier::Sometimes);
-        let all = self.checked.reads_all.then(|| unordered_fingerprint(views));
-        let must_stop = self.must_stop.read();
-        let mut context = None;
+        let outcomes =
+            self.for_each_choice(views, &self.cache, |evaluation| self.evaluate(evaluation));
 
-        let mut decisive = None;
+        let mut candidates = outcomes.iter();
+        let error = candidates
+            .clone()
+            .find(|(_, outcome)| matches!(outcome, Outcome::Error(_)));
+        let answer = candidates.find(|(_, outcome)| *outcome == self.wanted());
+        error.or(answer).cloned()
+    }
+
+    /// Returns each choice of servers, by their positions, with the result of `evaluate` that the `cache` has for it.
+    fn for_each_choice<T: Clone>(
+        &self,
+        views: &[View],
+        cache: &DashMap<u128, T>,
+        evaluate: impl Fn(&Evaluation) -> T,
+    ) -> Vec<(Vec<usize>, T)> {
+        let all = self.checked.reads_all.then(|| unordered_fingerprint(views));
+        let items = AtomicU32::new(0);
+        let is_too_long = || items.fetch_add(1, Ordering::Relaxed) >= ITEMS_MAX;
+
+        // The context is the same for all choices, and most calls need none.
+        let mut context = None;
+        let mut results = Vec::new();
         for choice in choices(self.checked.names.len(), views.len()) {
             let chosen: Vec<_> = choice.iter().map(|position| &views[*position]).collect();
             let fingerprints: Vec<_> = chosen.iter().map(|view| view.fingerprint).collect();
-            let evaluate = || {
-                let context = context.get_or_insert_with(|| self.context(views, &must_stop));
-                self.evaluate(context, &chosen, views)
-            };
 
-            match self.cached(fingerprint(&(fingerprints, all)), evaluate) {
-                error @ Outcome::Error(_) => return Some((choice, error)),
-                outcome if outcome == wanted => decisive = decisive.or(Some((choice, outcome))),
-                _ => {}
-            }
-        }
-        decisive
-    }
+            let result = cached(cache, fingerprint(&(fingerprints, all)), || {
+                let context = context.get_or_insert_with(|| {
+                    let mut context = self.context(views);
+                    context.set_interrupt(&is_too_long);
+                    context
+                });
+                for (name, view) in self.checked.names.iter().zip(&chosen) {
+                    context.add_variable_from_value(*name, self.value(view));
+                }
 
-    fn cached(&self, key: u128, compute: impl FnOnce() -> Outcome) -> Outcome {
-        if let Some(known) = self.cache.get(&key) {
-            return known.clone();
+                let others = views.iter().filter(|_| self.checked.reads_all);
+                evaluate(&Evaluation {
+                    context,
+                    visible: chosen.iter().copied().chain(others).collect(),
+                    items: &items,
+                })
+            });
+            results.push((choice, result));
         }
-
-        let outcome = compute();
-        if self.cache.len() >= CACHE_MAX {
-            self.cache.clear();
-        }
-        if !self.has_given_up.load(Ordering::Relaxed) {
-            self.cache.insert(key, outcome.clone());
-        }
-        outcome
+        results
     }
 
     /// Returns what the evaluations for all choices of servers have in common.
-    fn context<'a>(&self, all: &[View], must_stop: &'a MustStop) -> Context<'a, 'a> {
+    fn context<'a>(&self, all: &[View]) -> Context<'a, 'a> {
         let mut context = Context::with_env(Arc::clone(&self.functions));
-        context.set_interrupt(must_stop);
         if self.checked.reads_all {
             let servers: Vec<_> = all.iter().map(|view| self.value(view)).collect();
             context.add_variable_from_value(SERVERS, servers);
@@ -251,32 +271,25 @@ impl Expression {
         context
     }
 
-    /// Evaluates the expression, and its parts that have not been true yet. `chosen` are the views of `a`, `b` and `c`.
-    fn evaluate(&self, context: &mut Context, chosen: &[&View], all: &[View]) -> Outcome {
-        for (name, view) in self.checked.names.iter().zip(chosen) {
-            context.add_variable_from_value(*name, self.value(view));
-        }
-        let others = all.iter().filter(|_| self.checked.reads_all);
-        let visible: Vec<_> = chosen.iter().copied().chain(others).collect();
-
+    /// Evaluates the expression, and its parts that have not been true yet.
+    fn evaluate(&self, evaluation: &Evaluation) -> Outcome {
         for part in self
             .parts
             .iter()
             .filter(|part| !part.was_true.load(Ordering::Relaxed))
         {
-            if context.resolve(&part.tree) == Ok(Value::Bool(true)) {
+            if evaluation.limited(|context| context.resolve(&part.tree)) == Ok(Value::Bool(true)) {
                 part.was_true.store(true, Ordering::Relaxed);
             }
         }
 
-        match context.resolve(&self.checked.tree) {
+        match evaluation.limited(|context| context.resolve(&self.checked.tree)) {
             Ok(value) => Outcome::Value(value == Value::Bool(true)),
-            Err(ExecutionError::Interrupted) => {
-                self.has_given_up.store(true, Ordering::Relaxed);
-                Outcome::Skipped
-            }
             Err(ExecutionError::NoSuchKey(id))
-                if visible.iter().any(|view| view.leads_without(&id)) =>
+                if evaluation
+                    .visible
+                    .iter()
+                    .any(|view| view.leads_without(&id)) =>
             {
                 self.has_skipped.store(true, Ordering::Relaxed);
                 Outcome::Skipped
@@ -303,7 +316,54 @@ impl Condition for Expression {
         let views = self.views(servers, step);
         let key = unordered_fingerprint(&views);
         let is_met = || Outcome::Value(self.decisive_choice(&views).is_some());
-        self.cached(key, is_met) == Outcome::Value(true)
+        cached(&self.cache, key, is_met) == Outcome::Value(true)
+    }
+
+    fn closeness(&self, servers: &[&Server], step: Option<LastStep>) -> Closeness {
+        let views = self.views(servers, step);
+        let of_choices = self.for_each_choice(&views, &self.closeness_cache, |evaluation| {
+            let mut parts = 0;
+            let percent = evaluation.limited(|context| self.goal.percent(context, &mut parts));
+            let outcome = self.evaluate(evaluation);
+            Closeness {
+                is_met: outcome == self.wanted() || matches!(outcome, Outcome::Error(_)),
+                percent,
+                parts,
+            }
+        });
+        let closest = of_choices.into_iter().map(|(_, closeness)| closeness).max();
+        closest.unwrap_or_default()
+    }
+
+    fn fingerprint(&self, server: &Server, step: Option<LastStep>) -> Option<u64> {
+        let view = self.views(&[server], step).pop()?;
+        u64::try_from(view.fingerprint >> 64).ok()
+    }
+
+    fn cost(&self, servers: &[&Server]) -> u64 {
+        // Log entries cost the most: each must be converted for `cel`, and views with logs are seldom in the cache. A
+        // view of all servers is hardly ever there.
+        let views = self.views(servers, None);
+        let values = views.iter().flat_map(|view| &view.values);
+        let entries: usize = values.map(Datum::entries).sum();
+        let names = self.checked.names.len();
+        let read_servers = names
+            + if self.checked.reads_all {
+                5 * servers.len()
+            } else {
+                0
+            };
+
+        let of_choice = 1 + entries * read_servers / servers.len();
+        (choices(names, servers.len()).len() * of_choice) as u64
+    }
+}
+
+impl Evaluation<'_> {
+    /// Evaluates something, and interrupts it after [`ITEMS_MAX`] items of lists.
+    fn limited<T>(&self, evaluate: impl FnOnce(&Context) -> T) -> T {
+        self.items.store(0, Ordering::Relaxed);
+        evaluate(self.context)
     }
 }
 
@@ -317,6 +377,20 @@ impl View {
             _ => false,
         })
     }
+}
+
+/// Returns the value that `cache` has for `key`, after computing it if necessary.
+fn cached<T: Clone>(cache: &DashMap<u128, T>, key: u128, compute: impl FnOnce() -> T) -> T {
+    if let Some(known) = cache.get(&key) {
+        return known.clone();
+    }
+
+    let value = compute();
+    if cache.len() >= CACHE_MAX {
+        cache.clear();
+    }
+    cache.insert(key, value.clone());
+    value
 }
 
 /// Returns all ways to choose `count` different positions below `servers`, in order.
@@ -359,6 +433,9 @@ fn describe(error: &ExecutionError) -> String {
                 "there is no matchIndex or nextIndex for {id}. Only a leader has them, so test `a.leader` first"
             )
         }
+        ExecutionError::Interrupted => format!(
+            "it goes through more than {ITEMS_MAX} items of lists. Nest fewer calls such as `exists` in each other"
+        ),
         other => other.to_string(),
     }
 }
@@ -376,15 +453,13 @@ fn collect_parts(
             op::LOGICAL_AND | op::LOGICAL_OR | op::LOGICAL_NOT | op::CONDITIONAL => &call.args[..],
             _ => &[],
         },
-        // The step of `exists` and `all` combines the accumulator with the user's condition.
-        Expr::Comprehension(macro_call) => match &macro_call.loop_step.expr {
-            Expr::Call(step) if step.func_name != op::CONDITIONAL => {
+        _ => match condition_of_macro(node) {
+            Some((macro_call, condition)) => {
                 macros.push(macro_call);
-                &step.args[1..]
+                std::slice::from_ref(condition)
             }
-            _ => &[],
+            None => &[],
         },
-        _ => &[],
     };
 
     for operand in operands
@@ -400,12 +475,28 @@ fn collect_parts(
     }
 }
 
+/// Returns the call and the user's condition, if `node` is a call of `exists` or `all`.
+pub(crate) fn condition_of_macro(node: &IdedExpr) -> Option<(&ComprehensionExpr, &IdedExpr)> {
+    let Expr::Comprehension(macro_call) = &node.expr else {
+        return None;
+    };
+    // The step of these two combines the accumulator with the condition.
+    match &macro_call.loop_step.expr {
+        Expr::Call(step)
+            if [op::LOGICAL_OR, op::LOGICAL_AND].contains(&step.func_name.as_str()) =>
+        {
+            Some((macro_call, step.args.get(1)?))
+        }
+        _ => None,
+    }
+}
+
 /// Returns the condition that some item meets `condition`, among those over which `macro_call` runs.
 #[expect(
     clippy::trivially_copy_pass_by_ref,
     reason = "`fold` passes a reference"
 )]
-fn for_some_item(condition: IdedExpr, macro_call: &&ComprehensionExpr) -> IdedExpr {
+pub(crate) fn for_some_item(condition: IdedExpr, macro_call: &&ComprehensionExpr) -> IdedExpr {
     let literal = |value: bool| unnumbered(Expr::Literal(LiteralValue::Boolean(value.into())));
     let accumulator = unnumbered(Expr::Ident(macro_call.accu_var.clone()));
     let step = Expr::Call(CallExpr {

@@ -10,8 +10,10 @@
 //! | `types`, `typecheck` | finding the mistakes in an expression before it is evaluated |
 //! | `source` | positions in the text of an expression |
 //! | `expression` | evaluating an expression on a cluster |
+//! | `closeness` | how much of an expression is true, which guides the search |
 //! | `question` | the search for an answer |
 
+mod closeness;
 mod expression;
 mod question;
 mod source;
@@ -20,6 +22,6 @@ mod types;
 mod variables;
 
 pub use self::expression::{Explanation, Quantifier};
-pub use self::question::{Answer, Example, Limits, NotFound, Question};
+pub use self::question::{Answer, Example, NotFound, Question};
 pub use self::source::Mistake;
 pub use self::variables::{Datum, VARIABLES, Variable};

@@ -1,28 +1,19 @@
 //! A question, and the search for its answer.
 
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
 
 use raftlab_actors::{
     Bounds, Check, Condition, Property, Seen, Setup, Tolerates, WITNESSES, Witness,
 };
 use raftlab_common::Failure;
 use raftlab_common::suggest::similar;
-use raftlab_engine::{Limit, Progress};
-use raftlab_suites::catalogue::{Place, Tier, WALKED};
+use raftlab_suites::guided::{Covered, Found, Guided};
 use raftlab_suites::search::{Plan, SearchResult, search};
-use raftlab_suites::series::{self, Simplified, Stage, search_series, simplify};
-use raftlab_traces::execution::Execution;
+use raftlab_traces::execution::{Execution, Violation};
 use raftlab_traces::trace::{QUESTION, Trace, TraceError};
 
 use crate::expression::{Explanation, Expression, Quantifier};
 use crate::source::Mistake;
-
-/// Maximum time for lowering the bounds of an example, and shortening it.
-const SIMPLIFY_FOR: Duration = Duration::from_secs(5);
-
-/// Time for which evaluations go on after the timeout of a search. A last-moment discovery needs it to be confirmed.
-const GRACE: Duration = Duration::from_millis(300);
 
 /// Start of the question in a trace, if it asks whether the expression is always true.
 const ALWAYS: &str = "always: ";
@@ -49,22 +40,12 @@ enum Subject {
     Situation(&'static Witness),
 }
 
-/// The limits of the search for an answer.
-pub struct Limits<'a> {
-    /// Threads, memory, seed, and the flag that stops the search.
-    pub plan: Plan,
-    /// Time for the whole search.
-    pub time: Duration,
-    /// Returns whether an example may have these bounds.
-    pub allows: &'a dyn Fn(&Bounds) -> bool,
-}
-
-/// The answer to a question.
-pub enum Answer {
+/// The answer to a question. `Searched` is the result of a search that has found nothing.
+pub enum Answer<Searched> {
     /// An execution after which the expression is true, or false if it should always be true, or ends in an error.
     Found(Box<Example>),
     /// No such execution was found. There may be one in another world.
-    NotFound(NotFound),
+    NotFound(NotFound<Searched>),
 }
 
 /// An execution that answers a question.
@@ -81,9 +62,9 @@ pub struct Example {
 }
 
 /// What was searched in vain.
-pub struct NotFound {
-    /// Result for each world whose search has begun.
-    pub results: Vec<SearchResult>,
+pub struct NotFound<Searched> {
+    /// Extent of the search.
+    pub searched: Searched,
     /// Conditions within the expression that were never true.
     pub never_true: Vec<String>,
     /// True if choices of servers were left out, because a leader has no matchIndex or nextIndex for a non-member.
@@ -165,146 +146,80 @@ impl Question {
         }
     }
 
-    /// Returns the worlds in which to look for an answer. For a situation, one that is known to have it comes first.
-    pub fn stages(&self) -> Vec<Stage> {
-        let mut stages: Vec<_> = series::stages().collect();
-        if let Subject::Situation(witness) = self.subject {
-            let places = [Tier::Quick, Tier::Deep].into_iter().flat_map(Place::all);
-            let mut scopes = places
-                .map(|place| (place.scope(), false))
-                .chain([(&WALKED, true)]);
-            let known = scopes.find(|(scope, _)| {
-                scope
-                    .witnesses
-                    .iter()
-                    .any(|other| other.name == witness.name)
-            });
-            let stage = known.map(|(scope, is_sampled)| Stage {
-                setup: Setup::new(scope.bounds()),
-                is_sampled,
-            });
-            stages.splice(0..0, stage);
-        }
-        stages
+    /// Searches worlds that are drawn as `guided` says for an example, and shrinks the first one that it finds. `watch`
+    /// receives the progress.
+    ///
+    /// # Errors
+    ///
+    /// Fails if no world has the given bounds, or if the model or the search has a bug.
+    pub fn answer(
+        &self,
+        guided: Guided,
+        watch: &dyn Fn(&Covered),
+    ) -> Result<Answer<Covered>, Failure> {
+        let guided = Guided {
+            focus: vec![self.property],
+            situations: vec![PANIC],
+            ..guided
+        };
+        let (found, covered) = guided.search(watch)?;
+        let Some(found) = found else {
+            let has_panicked = covered.unreached.is_empty();
+            return Ok(self.not_found(covered, has_panicked));
+        };
+
+        // An execution also counts as found if the evaluation of the expression fails in it. A simpler execution must
+        // not turn such an error into an answer, or an answer into an error.
+        let is_error = |violation: &Violation| {
+            let explanation = self.explain(&violation.execution);
+            explanation.map(|explanation| explanation.error.is_some())
+        };
+        let was_error = is_error(&found.violation);
+        let Found { bounds, violation } =
+            guided.shrink(found, &|other| is_error(other) == was_error)?;
+        self.found(bounds, violation)
     }
 
-    /// Searches the worlds of the `stages` one after another for an example, and simplifies the first one that it
-    /// finds. `watch` receives the bounds of the current world, and the progress.
+    /// Searches all states of one world for a shortest example.
     ///
     /// # Errors
     ///
     /// Fails if the model or the engine has a bug.
-    pub fn answer(
+    pub fn answer_in(
         &self,
-        stages: &[Stage],
-        limits: &Limits,
-        watch: &(dyn Fn(&Bounds, &Plan, &Progress) + Sync),
-    ) -> Result<Answer, Failure> {
-        let start = Instant::now();
-        let end = start
-            .checked_add(limits.time)
-            .ok_or_else(|| Failure::usage("the time limit is too long"))?;
-        let search_world = |setup: Setup, plan: &Plan| {
-            let bounds = setup.bounds.clone();
-            self.search(setup, plan, &|progress| watch(&bounds, plan, progress))
+        world: Setup,
+        plan: &Plan,
+    ) -> Result<Answer<Box<SearchResult>>, Failure> {
+        let setup = Setup {
+            focus: vec![self.property],
+            witnesses: Vec::new(),
+            situations: vec![PANIC],
+            ..world
         };
-
-        // In each world, check only the question, and require no witnesses. `situations` makes the search note whether
-        // a server panics, because that server then takes no further step, which may hide an example.
-        let mut stages = stages.to_vec();
-        for Stage { setup, .. } in &mut stages {
-            setup.focus = vec![self.property];
-            setup.witnesses.clear();
-            setup.situations = vec![PANIC];
+        let mut result = search("question", setup, plan, &|_| ())?;
+        if let Some(violation) = result.violation.take() {
+            return self.found(result.setup.bounds, violation);
         }
-
-        // Some time is kept back, so that an example that is found late can be simplified, too.
-        let series_end = start + limits.time.mul_f64(0.95);
-        let mut results = search_series(&stages, &limits.plan, series_end, &search_world)?;
-
-        // An example is a violation of the question's property. The series stops there, so only its last result can
-        // have one.
-        let found = results
-            .last_mut()
-            .and_then(|last| Some((last.violation.take()?, last.setup.clone())));
-        let Some((violation, setup)) = found else {
-            return Ok(Answer::NotFound(self.not_found(results)));
-        };
-
-        let first = Simplified { setup, violation };
-        let example = self.simplest_example(first, limits, end, &search_world)?;
-        Ok(Answer::Found(Box::new(example)))
+        let has_panicked = result.has_reached(PANIC);
+        Ok(self.not_found(result.into(), has_panicked))
     }
 
-    /// Lowers the bounds of the `first` example and shortens it, until the time `end` at the latest.
-    fn simplest_example(
+    /// Returns the answer that a `violation` of the question's property gives.
+    fn found<Searched>(
         &self,
-        first: Simplified,
-        limits: &Limits,
-        end: Instant,
-        search_world: series::SearchWorld,
-    ) -> Result<Example, Failure> {
-        // The time limit of the last search still applies to evaluations of the expression, so replace it.
-        self.limit(&limits.plan, end.saturating_duration_since(Instant::now()));
-
-        // An execution also counts as found if the evaluation of the expression fails in it. A simpler execution must
-        // not turn such an error into an answer, or an answer into an error.
+        bounds: Bounds,
+        violation: Violation,
+    ) -> Result<Answer<Searched>, Failure> {
         let unexplained = || Failure::internal("the example does not answer the question");
-        let is_error =
-            |execution: &Execution| self.explain(execution).map(|reason| reason.error.is_some());
-        let was_error = is_error(&first.violation.execution).ok_or_else(unexplained)?;
-        let is_acceptable =
-            |other: &Simplified| is_error(&other.violation.execution) == Some(was_error);
-
-        let deadline = end.min(Instant::now() + SIMPLIFY_FOR);
-        let Simplified { setup, violation } = simplify(
-            first,
-            &limits.plan,
-            deadline,
-            search_world,
-            limits.allows,
-            &is_acceptable,
-        )?;
-        Ok(Example {
-            bounds: setup.bounds,
+        Ok(Answer::Found(Box::new(Example {
+            bounds,
             explanation: self.explain(&violation.execution).ok_or_else(unexplained)?,
             is_shortest: violation.shortest,
             execution: violation.execution,
-        })
+        })))
     }
 
-    /// Searches one world.
-    fn search(
-        &self,
-        setup: Setup,
-        plan: &Plan,
-        watch: &(dyn Fn(&Progress) + Sync),
-    ) -> Result<SearchResult, Failure> {
-        self.limit(plan, plan.timeout.unwrap_or(Duration::MAX));
-        let mut result = search("question", setup, plan, watch)?;
-
-        // The engine takes an evaluation that was given up for one that has found nothing.
-        if let Subject::Expression(expression) = self.subject
-            && expression.has_given_up.load(Ordering::Relaxed)
-        {
-            result.report.limit = Some(Limit::Time);
-            result.complete_depth = None;
-        }
-        Ok(result)
-    }
-
-    /// Makes evaluations give up after this `time`, or when the search of `plan` is interrupted.
-    fn limit(&self, plan: &Plan, time: Duration) {
-        if let Subject::Expression(expression) = self.subject {
-            let plan = plan.clone();
-            let start = Instant::now();
-            expression.limit(Box::new(move || {
-                plan.is_interrupted() || start.elapsed() >= time.saturating_add(GRACE)
-            }));
-        }
-    }
-
-    fn not_found(&self, results: Vec<SearchResult>) -> NotFound {
+    fn not_found<Searched>(&self, searched: Searched, has_panicked: bool) -> Answer<Searched> {
         let (never_true, has_skipped) = match self.subject {
             Subject::Expression(expression) => (
                 expression.never_true(),
@@ -312,12 +227,12 @@ impl Question {
             ),
             Subject::Situation(_) => (Vec::new(), false),
         };
-        NotFound {
-            has_panicked: results.iter().any(|result| result.has_reached(PANIC)),
-            results,
+        Answer::NotFound(NotFound {
+            searched,
             never_true,
             has_skipped,
-        }
+            has_panicked,
+        })
     }
 
     /// Explains why the end of an execution answers the question. Returns `None` if it does not.
@@ -368,7 +283,6 @@ impl Question {
         };
         let question = question.map_err(|mistake| trace.error(QUESTION, mistake.reason))?;
 
-        question.limit(&Plan::default(), SIMPLIFY_FOR);
         match question
             .explain(execution)
             .map(|explanation| question.ending(&explanation))

@@ -193,6 +193,17 @@ fn as_fields<S: Serializer>(entry: &Entry, serializer: S) -> Result<S::Ok, S::Er
     fields.serialize(serializer)
 }
 
+impl Datum {
+    /// Returns the number of log entries in this value.
+    pub(crate) fn entries(&self) -> usize {
+        match self {
+            Datum::Entry(_) => 1,
+            Datum::List(items) => items.iter().map(Datum::entries).sum(),
+            _ => 0,
+        }
+    }
+}
+
 impl fmt::Display for Datum {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -6,7 +6,7 @@ use raftlab_actors::{LastStep, RaftModel, Server, Setup};
 use raftlab_ask::{Answer, Quantifier, Question};
 use raftlab_engine::walk::Rng;
 
-use crate::{PLENTY, answer_within, limits, world};
+use crate::answer_in;
 
 /// Worlds that a plain search can finish.
 const WORLDS: [&str; 5] = [
@@ -114,7 +114,7 @@ fn two_hundred_random_questions_get_the_answers_of_a_plain_search() {
                     .holds_after(step, &Vec::from_iter(servers))
                     .is_err()
             });
-            let answer = answer_within(reduced, &[world(bounds)], &limits(PLENTY));
+            let answer = answer_in(reduced, bounds);
             assert_eq!(
                 matches!(answer, Answer::Found(_)),
                 is_possible,

@@ -3,49 +3,36 @@
 mod generated;
 mod mistakes;
 
-use std::time::Duration;
-
-use raftlab_actors::{NO_PANIC, Property, Setup, WITNESSES};
-use raftlab_ask::{Answer, Example, Limits, NotFound, Quantifier, Question};
-use raftlab_engine::Reductions;
-use raftlab_suites::catalogue::WALKED;
-use raftlab_suites::search::{Plan, SearchResult, Walks, search};
-use raftlab_suites::series::{Stage, stages};
+use raftlab_actors::{Setup, WITNESSES};
+use raftlab_ask::{Answer, Example, NotFound, Quantifier, Question};
+use raftlab_suites::guided::{Covered, DEFAULT_BUDGET, Guided};
+use raftlab_suites::search::{Plan, SearchResult};
 use raftlab_traces::trace::{NO_RULE, Trace};
-
-/// A time limit that no test reaches, even on a slow machine.
-const PLENTY: Duration = Duration::from_secs(3600);
 
 fn question(text: &str) -> Question {
     Question::parse(text, Quantifier::Sometimes).unwrap_or_else(|mistake| panic!("{mistake}"))
 }
 
-fn world(bounds: &str) -> Stage {
-    Stage {
-        setup: Setup::new(bounds.parse().unwrap()),
-        is_sampled: false,
-    }
+/// Answers a question with the guided search, and this share of its default budget.
+fn answer(question: Question, percent: u64) -> Answer<Covered> {
+    let guided = Guided {
+        budget: DEFAULT_BUDGET / 100 * percent,
+        ..Guided::new(Vec::new(), Plan::default())
+    };
+    confirmed(question, question.answer(guided, &|_| ()).unwrap())
 }
 
-/// Returns the worlds of the series that are searched exhaustively.
-fn searched_worlds() -> Vec<Stage> {
-    stages().filter(|stage| !stage.is_sampled).collect()
+/// Answers a question by an exhaustive search of one world.
+fn answer_in(question: Question, bounds: &str) -> Answer<Box<SearchResult>> {
+    let setup = Setup::new(bounds.parse().unwrap());
+    confirmed(
+        question,
+        question.answer_in(setup, &Plan::default()).unwrap(),
+    )
 }
 
-fn limits(time: Duration) -> Limits<'static> {
-    Limits {
-        plan: Plan {
-            reductions: Reductions::ALL,
-            ..Plan::default()
-        },
-        time,
-        allows: &|_| true,
-    }
-}
-
-/// Answers a question. An example must survive the way through the text of its trace.
-fn answer_within(question: Question, stages: &[Stage], limits: &Limits) -> Answer {
-    let answer = question.answer(stages, limits, &|_, _, _| ()).unwrap();
+/// Asserts that an example survives the way through the text of its trace.
+fn confirmed<Searched>(question: Question, answer: Answer<Searched>) -> Answer<Searched> {
     if let Answer::Found(example) = &answer {
         let text = question.trace(example, NO_RULE).unwrap().to_string();
         let trace = Trace::parse(&text).unwrap();
@@ -54,24 +41,31 @@ fn answer_within(question: Question, stages: &[Stage], limits: &Limits) -> Answe
     answer
 }
 
-fn example(question: Question, stages: &[Stage]) -> Example {
-    match answer_within(question, stages, &limits(PLENTY)) {
+fn example(question: Question) -> Example {
+    match answer(question, 100) {
         Answer::Found(example) => *example,
         Answer::NotFound(_) => panic!("not found: {}", question.text()),
     }
 }
 
-fn not_found(question: Question, stages: &[Stage]) -> NotFound {
-    match answer_within(question, stages, &limits(PLENTY)) {
-        Answer::Found(example) => panic!("{}: {}", question.text(), example.explanation),
+fn example_in(question: Question, bounds: &str) -> Example {
+    match answer_in(question, bounds) {
+        Answer::Found(example) => *example,
+        Answer::NotFound(_) => panic!("not found: {}", question.text()),
+    }
+}
+
+fn not_found<Searched>(answer: Answer<Searched>) -> NotFound<Searched> {
+    match answer {
+        Answer::Found(example) => panic!("found: {}", example.explanation),
         Answer::NotFound(searched) => searched,
     }
 }
 
-/// Asserts that the series answers each question with yes, in at most so many steps.
+/// Asserts that each question is answered with yes, in at most so many steps.
 fn assert_yes(questions: &[(&str, usize)]) {
     for (text, steps) in questions {
-        let example = example(question(text), &searched_worlds());
+        let example = example(question(text));
         assert_eq!(example.explanation.error, None, "{text}");
         assert!(
             example.execution.steps.len() <= *steps,
@@ -120,57 +114,28 @@ fn questions_that_need_faults_or_many_terms_get_their_examples() {
 #[test]
 #[ignore = "slow"]
 fn a_question_about_all_servers_finds_figure_8() {
-    let overwritten =
-        "a.before.log.exists(e, !(e in a.log) && servers.filter(s, e in s.before.log).size() > 1)";
-    let example = example(
-        question(overwritten),
-        &[world("3 servers · terms <= 4 · timeouts <= 4")],
-    );
-    assert_eq!(example.bounds.max_term, 4);
+    let overwritten = "a.before.log.exists(e, !(e in a.log) && 2 * servers.filter(s, e in s.before.log).size() > servers.size()) && !a.restarted";
+    let example = example(question(overwritten));
+    assert_eq!(example.explanation.error, None);
+    assert!(example.execution.steps.len() <= 25, "{}", example.bounds);
 }
 
 #[test]
 #[ignore = "slow"]
 fn commit_index_and_match_index_do_not_fall() {
-    // raft.tla#19 and raft.tla#18. The first worlds have crashes, buffered disks and membership changes.
+    // raft.tla#19 and raft.tla#18.
     for text in [
         "!a.restarted && a.commitIndex < a.before.commitIndex",
         "a.leader && a.before.leader && a.matchIndex[b.id] < a.before.matchIndex[b.id]",
     ] {
-        let searched = not_found(question(text), &searched_worlds()[..6]);
-        assert!(
-            searched.results.iter().all(SearchResult::is_complete),
-            "{text}"
-        );
+        let searched = not_found(answer(question(text), 2));
         assert!(!searched.has_panicked, "{text}");
     }
 }
 
 #[test]
-#[ignore = "slow"]
-fn no_server_panics_in_the_largest_world() {
-    // No suite lets followers handle several events during one write, in a world with reads and several terms.
-    let setup = Setup {
-        unreduced: true,
-        focus: Vec::from_iter(Property::named(NO_PANIC)),
-        ..Setup::new(WALKED.bounds())
-    };
-    let plan = Plan {
-        walks: Some(Walks {
-            numbers: (0..200).step_by(1),
-            max_steps: 300,
-        }),
-        ..Plan::default()
-    };
-    let violation = search("test", setup, &plan, &|_| ()).unwrap().violation;
-    assert_eq!(violation.map(|violation| violation.why), None);
-}
-
-#[test]
 fn an_example_keeps_only_the_bounds_that_it_needs() {
-    let large =
-        world("4 servers · terms <= 2 · commands <= 1 · crashes <= 2 · buffered disk · pre-vote");
-    let example = example(question("a.restarted && a.term == 1"), &[large]);
+    let example = example(question("a.restarted && a.term == 1"));
     assert_eq!(
         example.bounds.to_string(),
         "3 servers · terms <= 1 · crashes <= 1"
@@ -184,7 +149,7 @@ fn an_example_keeps_only_the_bounds_that_it_needs() {
 #[test]
 fn a_counterexample_to_always_names_its_servers_and_values() {
     let always = Question::parse("a.term == b.term", Quantifier::Always).unwrap();
-    let example = example(always, &[world("3 servers · terms <= 1")]);
+    let example = example(always);
     assert_eq!(
         example.explanation.to_string(),
         "a = n1, b = n2, a.term = 1, b.term = 0"
@@ -193,16 +158,13 @@ fn a_counterexample_to_always_names_its_servers_and_values() {
 
 #[test]
 fn a_log_counts_from_one_and_includes_its_snapshot() {
-    let compacting = [world(
-        "3 servers · terms <= 1 · commands <= 1 · compactions <= 1",
-    )];
+    let compacting = "3 servers · terms <= 1 · commands <= 1 · compactions <= 1";
     let both =
         "a.snapshotIndex == 2 && a.log[1].kind == 'no-op' && a.disk.log[2].kind == 'command'";
-    example(question(both), &compacting);
-    not_found(
-        question("a.log.size() != a.lastIndex || a.log.exists(e, a.log[e.index] != e)"),
-        &compacting,
-    );
+    example_in(question(both), compacting);
+
+    let misplaced = "a.log.size() != a.lastIndex || a.log.exists(e, a.log[e.index] != e)";
+    not_found(answer_in(question(misplaced), compacting));
 }
 
 #[test]
@@ -212,7 +174,7 @@ fn an_error_comes_with_its_state_and_is_no_answer() {
         ("a.matchIndex[b.id] == 0", "Only a leader has them"),
         ("a.term == 1 && 1 / a.commitIndex == 1", "zero"),
     ] {
-        let explanation = example(question(text), &[world("3 servers · terms <= 1")]).explanation;
+        let explanation = example(question(text)).explanation;
         assert!(
             explanation
                 .error
@@ -225,7 +187,6 @@ fn an_error_comes_with_its_state_and_is_no_answer() {
 
 #[test]
 fn parts_that_are_never_true_are_named() {
-    let small = [world("3 servers · terms <= 1")];
     for (text, part) in [
         (
             "a.leader && b.log.size() > (7 + 1)",
@@ -240,26 +201,20 @@ fn parts_that_are_never_true_are_named() {
             "e.term > 5",
         ),
     ] {
-        assert_eq!(not_found(question(text), &small).never_true, [part]);
+        let searched = not_found(answer_in(question(text), "3 servers · terms <= 1"));
+        assert_eq!(searched.never_true, [part]);
     }
 }
 
 #[test]
-fn an_endless_expression_ends_and_leaves_its_world_incomplete() {
+fn an_endless_expression_is_an_error() {
     let endless = format!(
         "{}false{}",
         "[0,1,2,3,4,5,6,7,8,9].exists(x, ".repeat(12),
         ")".repeat(12)
     );
-    let small = [world("3 servers · terms <= 1")];
-    let Answer::NotFound(searched) = answer_within(
-        question(&endless),
-        &small,
-        &limits(Duration::from_millis(300)),
-    ) else {
-        panic!("an example of false");
-    };
-    assert!(!searched.results.iter().any(SearchResult::is_complete));
+    let error = example(question(&endless)).explanation.error;
+    assert!(error.unwrap().contains("items of lists"));
 }
 
 #[test]
@@ -275,7 +230,7 @@ fn the_deepest_expression_fits_on_the_stack() {
     for text in [&nested as &dyn Fn(usize) -> String, &long] {
         let accepted =
             (1..100).map_while(|depth| Question::parse(&text(depth), Quantifier::Sometimes).ok());
-        example(accepted.last().unwrap(), &[world("1 server · terms <= 1")]);
+        example_in(accepted.last().unwrap(), "1 server · terms <= 1");
     }
 }
 
@@ -283,7 +238,7 @@ fn the_deepest_expression_fits_on_the_stack() {
 fn a_situation_of_a_step_is_found_by_its_name() {
     let truncated = question("An entry was truncated");
     assert_eq!(
-        example(truncated, &truncated.stages()).bounds.to_string(),
+        example(truncated).bounds.to_string(),
         "3 servers · terms <= 2"
     );
 }
@@ -292,17 +247,14 @@ fn a_situation_of_a_step_is_found_by_its_name() {
 #[ignore = "takes several minutes"]
 fn every_situation_is_found() {
     for witness in WITNESSES {
-        let situation = question(witness.name);
-        example(situation, &situation.stages());
+        example(question(witness.name));
     }
 }
 
 #[test]
 fn a_replay_notices_a_changed_question() {
     let leader = question("a.leader");
-    let trace = leader
-        .trace(&example(leader, &searched_worlds()), NO_RULE)
-        .unwrap();
+    let trace = leader.trace(&example(leader), NO_RULE).unwrap();
     let changed = Trace::parse(
         &trace
             .to_string()

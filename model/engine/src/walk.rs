@@ -3,7 +3,7 @@
 use crate::store::hash::{fold, mix};
 
 /// A random number generator (`SplitMix64`) that gives the same numbers on every machine.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Rng(u64);
 
 impl Rng {
@@ -21,6 +21,11 @@ impl Rng {
     pub fn below(&mut self, limit: usize) -> usize {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         usize::try_from(mix(self.0) % limit as u64).expect("less than a usize")
+    }
+
+    /// Returns true in one of `count` cases, on average.
+    pub fn one_in(&mut self, count: usize) -> bool {
+        self.below(count) == 0
     }
 
     /// Returns one of `items`, which must not be empty.

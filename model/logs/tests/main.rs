@@ -258,7 +258,7 @@ fn no_state_of_the_real_model_is_called_impossible(share: Share) {
     let mut seen = BTreeSet::new();
     for number in 0.. {
         let mut state = model.initial();
-        for action in walk(&model, 1, number, 400, &|| false).actions {
+        for action in walk(&model, number, 400) {
             state = model.next(&state, action).unwrap();
             seen.insert(raftlab_traces::execution::logs(&state));
         }

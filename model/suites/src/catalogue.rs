@@ -79,15 +79,6 @@ pub static CHECKS: LazyLock<Vec<Check>> =
 /// The world of a search that names no suite, rule or property.
 pub const DEFAULT: Scope = world("3 servers · terms <= 2 · commands <= 1", &[]);
 
-/// The world of random walks that name no suite. It is far too large to search.
-#[rustfmt::skip]
-pub const WALKED: Scope = world(
-    "5 servers · 3 initial voters · terms <= 20 · commands <= 20 · resends <= 5 · heartbeats <= 200 · retries <= 200 · \
-     crashes <= 20 · transfers <= 5 · changes <= 12 · compactions <= 20 · reads <= 10 · entries per message <= 2 · \
-     entries per chunk <= 8 · window <= 4 · buffered disk · nonduplicating network",
-    &[THREE_TERMS_COMMITTED, GREW_TO_FIVE, VOTER_LEFT, NEW_SERVER_LED],
-);
-
 /// Checks whose worlds are picked by hand.
 // A table: the bounds of a world on one line, its witnesses on the next.
 #[rustfmt::skip]

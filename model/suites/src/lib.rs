@@ -11,15 +11,15 @@
 //! | [`main_checks`] | the searches behind the four rows of `check` |
 //! | [`second_opinion`] | the same four properties, checked by stateright's own checker |
 //! | [`experiment`] | one world, searched without a rule and with it |
-//! | [`series`] | many worlds in a limited time, and the lowest bounds for a violation |
-//! | [`search`], [`walk`] | exhaustive search, and random walks |
+//! | [`search`] | the exhaustive search of one world |
+//! | [`guided`] | the random search that draws its own worlds |
+//! | [`walk`] | plain random walks, for tests |
 
 pub mod catalogue;
-pub mod damage;
 pub mod experiment;
+pub mod guided;
 pub mod main_checks;
 pub mod one_server;
 pub mod search;
 pub mod second_opinion;
-pub mod series;
 pub mod walk;

@@ -9,8 +9,8 @@ use raftlab_engine::Reductions;
 use raftlab_traces::gallery::{self, Counterexample};
 
 use crate::catalogue::Tier;
+use crate::guided::without_needless_steps;
 use crate::search::{Engine, Plan, SearchResult, search};
-use crate::walk;
 
 /// A main property, with the rule that it needs.
 #[derive(Debug)]
@@ -120,15 +120,10 @@ impl MainCheck {
         };
         let mut result = search(self.rule, setup, &plan, &|_| ())?;
         result.setup.bounds = world.clone();
-        if let Some(violation) = &mut result.violation {
-            let model = RaftModel::new(result.setup.clone());
-            let steps = violation.execution.steps.iter();
-            let actions: Vec<_> = steps.map(|step| step.action.clone()).collect();
-            if let Some(shorter) = walk::shrink(&model, &actions, violation.property, &|| {
-                plan.is_interrupted()
-            }) {
-                *violation = shorter;
-            }
+        if let Some(violation) = &mut result.violation
+            && let Some(shorter) = without_needless_steps(result.setup.clone(), violation)?
+        {
+            *violation = shorter;
         }
         Ok(result)
     }

@@ -1,16 +1,13 @@
 //! One search of one world, and its result.
 //!
-//! There are several methods: our own engine, those of stateright, and random walks. All of them fill the same
+//! There are several methods: our own engine, and those of stateright. All of them fill the same
 //! [`Report`], so that a verdict means the same with each of them.
 
 mod cancellation;
 mod engine;
 mod growth;
 mod stateright;
-mod walks;
 
-use std::iter::StepBy;
-use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
@@ -28,6 +25,7 @@ use serde::Serialize;
 use tracing::{info, info_span};
 
 pub use self::cancellation::Cancellation;
+pub(crate) use self::engine::with_servers_in_order;
 
 /// Number of states after which a search stops if it would never end.
 const ENDLESS_STATES_MAX: u64 = 100_000;
@@ -42,17 +40,8 @@ pub enum Engine {
     StaterightBfs,
     /// stateright's depth-first search.
     StaterightDfs,
-    /// stateright's random walks. Never complete; prefer `--walks`, which gives the same result on every machine.
+    /// stateright's random walks. Never complete. The [guided search](crate::guided) finds far more.
     StaterightSimulation,
-}
-
-/// Random walks, which take the place of an engine.
-#[derive(Clone, Debug)]
-pub struct Walks {
-    /// Numbers of the walks to take. Together with the seed, a number determines a walk.
-    pub numbers: StepBy<Range<u64>>,
-    /// Maximum number of steps in one walk.
-    pub max_steps: usize,
 }
 
 /// Settings of a search. The default is our own engine on one thread, with symmetry reduction, whole states and no limits.
@@ -60,8 +49,6 @@ pub struct Walks {
 pub struct Plan {
     /// Engine.
     pub engine: Engine,
-    /// Random walks to take instead of running the engine.
-    pub walks: Option<Walks>,
     /// Number of threads; 0 counts as 1. With more than one, a counterexample of stateright may not be the shortest.
     pub threads: usize,
     /// True to search all states that differ only in the names of the servers, and not just one of them.
@@ -94,7 +81,7 @@ pub struct Plan {
     pub spill: Option<PathBuf>,
     /// Processes that share the search, if there are several.
     pub cluster: Option<Cluster>,
-    /// Seed for random walks, ours and those of [`Engine::StaterightSimulation`]. The other engines ignore it.
+    /// Seed for the guided search, and for [`Engine::StaterightSimulation`]. The other engines ignore it.
     pub seed: u64,
 }
 
@@ -152,8 +139,6 @@ pub struct SearchResult {
     pub witnesses: Vec<(&'static str, Option<usize>)>,
     /// Bounds that no execution has reached. Raising only these would not make the world larger.
     pub unreached_bounds: Vec<UnreachedBound>,
-    /// Number of random walks that were taken, if that was the method. The states of the report are then their steps.
-    pub walks: Option<u64>,
     /// Search for the properties that do not tolerate all reductions, if there was one.
     pub separate: Option<Separate>,
 }
@@ -207,7 +192,7 @@ pub fn search(
 
     // Do not split a search that uses few reductions anyway. Nor can a split search be saved, resumed or shared among
     // processes.
-    let is_reduced = plan.engine == Engine::Raftlab && plan.walks.is_none() && !setup.unreduced;
+    let is_reduced = plan.engine == Engine::Raftlab && !setup.unreduced;
     let is_saved = plan.checkpoint.is_some() || plan.resume.is_some() || plan.cluster.is_some();
     let has_both_kinds = !main_properties.is_empty() && !separate_properties.is_empty();
     let should_split = has_both_kinds && is_reduced && !is_saved;
@@ -278,10 +263,7 @@ fn search_once(
         }
     };
 
-    let mut result = match &plan.walks {
-        Some(walks) => walks::search(setup, walks, plan, watch)?,
-        None => search_unless_endless(setup, plan, &watch_and_log)?,
-    };
+    let mut result = search_unless_endless(setup, plan, &watch_and_log)?;
 
     // The engine cannot tell whether Ctrl-C or a time limit has cancelled it.
     if result.report.limit == Some(Limit::Interrupt) {
@@ -357,12 +339,12 @@ fn coverage(model: &RaftModel) -> Vec<Coverage> {
 pub type Watch<'a> = &'a (dyn Fn(&Progress) + Sync);
 
 /// Returns the failure for a bug in the model or in the engine.
-fn failed(why: impl std::fmt::Display) -> Failure {
+pub(crate) fn failed(why: impl std::fmt::Display) -> Failure {
     Failure::internal(format!("the search failed: {why}"))
 }
 
 /// Replays the counterexample of an engine.
-fn confirm(
+pub(crate) fn confirm(
     model: &RaftModel,
     property: &'static Property,
     actions: Vec<Action>,
@@ -384,7 +366,6 @@ impl SearchResult {
     pub fn verdict(&self) -> Verdict {
         match &self.violation {
             Some(_) => Verdict::Violated,
-            None if self.has_no_walk() => Verdict::Vacuous,
             None if !self.is_complete() => Verdict::Incomplete,
             None if self.is_vacuous() => Verdict::Vacuous,
             None => Verdict::Verified,
@@ -397,14 +378,6 @@ impl SearchResult {
         let witnesses = &self.setup.witnesses;
         let has_missed = witnesses.iter().any(|witness| !self.has_reached(witness));
         has_missed || (!witnesses.is_empty() && self.actions().any(|kind| kind.taken == 0))
-    }
-
-    /// Returns whether random walks have ended without taking a single step.
-    pub fn has_no_walk(&self) -> bool {
-        let Report {
-            progress, limit, ..
-        } = &self.report;
-        self.walks.is_some() && progress.states == 0 && *limit == Some(Limit::States)
     }
 
     /// Returns whether the search has put `property` to the test. Returns `None` if that has no witness to tell.
@@ -478,7 +451,6 @@ impl SearchResult {
             None => "complete",
             Some(Limit::Violation) => "stopped at the first violation",
             Some(_) if self.is_endless => "stopped because it would never end",
-            Some(Limit::States) if self.walks.is_some() => "random walks do not cover all states",
             Some(Limit::States) => "stopped at the state limit",
             Some(Limit::Depth) => "stopped at --max-depth",
             Some(Limit::Time) => "stopped at the time limit",

@@ -6,9 +6,7 @@ use raftlab_actors::witness::LEADER_CRASHED;
 use raftlab_actors::{Disk, NetworkKind, Property, RaftModel, Seen, Setup, WITNESSES};
 use raftlab_common::Verdict;
 use raftlab_core::Index;
-use raftlab_suites::catalogue::{
-    CHECKS, Check, DEFAULT, Place, Scope, Tier, WALKED, named, replaced,
-};
+use raftlab_suites::catalogue::{CHECKS, Check, DEFAULT, Place, Scope, Tier, named, replaced};
 use raftlab_suites::main_checks::MAIN_CHECKS;
 use raftlab_suites::search::{Plan, search};
 
@@ -59,10 +57,12 @@ fn the_checks_use_exactly_the_listed_witnesses() {
     let used = CHECKS
         .iter()
         .flat_map(Check::worlds)
-        .chain([&WALKED])
         .flat_map(|scope| [scope.witnesses, &scope.bounds().situations()].concat())
         .filter(|witness| !matches!(witness.seen, Seen::WithTwoLeaders(_)));
-    let used: BTreeSet<_> = used.map(|witness| witness.name).collect();
+    let mut used: BTreeSet<_> = used.map(|witness| witness.name).collect();
+
+    // No suite has worlds that are large enough for this one. Only `check ask` looks for it.
+    used.insert(raftlab_actors::witness::THREE_TERMS_COMMITTED.name);
     assert_eq!(used, WITNESSES.iter().map(|witness| witness.name).collect());
     assert_eq!(used.len(), WITNESSES.len(), "names are unique");
 }

@@ -76,7 +76,7 @@ fn walks_state_what_happened() {
     for features in ["", " · buffered disk", " · pre-vote"] {
         let model = RaftModel::new(Setup::new(format!("{limits}{features}").parse().unwrap()));
         for number in 0..30 {
-            let actions = walk::walk(&model, 1, number, 150, &|| false).actions;
+            let actions = walk::walk(&model, number, 150);
             compared += compare_outcomes(&Execution::of(&model, actions).unwrap());
         }
     }

@@ -1,7 +1,7 @@
 //! Flags that define a world.
 
-use clap::Args;
 use clap::builder::RangedU64ValueParser;
+use clap::{Arg, Args};
 use raftlab_actors::{Bounds, Disk, NetworkKind};
 use raftlab_common::Failure;
 use raftlab_core::{Lease, ReadMode, Span};
@@ -258,6 +258,27 @@ impl BoundsArgs {
         }
     }
 
+    /// Returns a world that the guided search has `drawn`, with each bound replaced for which the user has given a flag.
+    /// Returns `None` if the result makes no sense, or if a flag has no effect there.
+    pub fn over_drawn(&self, drawn: &Bounds) -> Option<Bounds> {
+        let mut start = drawn.clone();
+        self.reads.adapt_leases(&mut start);
+        // Servers outside the cluster could never join.
+        if self.max_changes.unwrap_or(start.max_config_changes) == 0 {
+            start.initial_voters = None;
+        }
+
+        let bounds = self.over(&start).ok()?;
+        self.ineffective(&bounds).is_none().then_some(bounds)
+    }
+
+    /// Returns whether the option with this long name is a bound.
+    pub fn has_option(option: &str) -> bool {
+        let bounds = BoundsArgs::augment_args(clap::Command::new("bounds"));
+        let mut names = bounds.get_arguments().filter_map(Arg::get_long);
+        names.any(|name| name == option)
+    }
+
     /// Returns a flag that cannot take effect in `world`, which is the result of [`over`](BoundsArgs::over). A verdict
     /// would then seem to cover more than it does. For example, `--max-chunk` does nothing in a world without
     /// snapshots, and the remedy is `--max-compactions 1`.
@@ -302,6 +323,30 @@ impl BoundsArgs {
 }
 
 impl ReadArgs {
+    /// Makes the leases of a `drawn` world safe for the given skew. A given read mode or lease also applies after a restart.
+    fn adapt_leases(self, drawn: &mut Bounds) {
+        if self.reads.is_some() || self.lease_promise.is_some() || self.lease_drift.is_some() {
+            drawn.restart_reads = None;
+        }
+        let Some(skew) = self.max_skew else {
+            return;
+        };
+
+        let drift = Span(2 * u64::from(skew));
+        for mode in drawn
+            .restart_reads
+            .iter_mut()
+            .chain([&mut drawn.features.reads])
+        {
+            if let ReadMode::Lease(lease) = mode {
+                let length = lease.promise.0.saturating_sub(lease.drift.0);
+                let promise = Span(drift.0 + length);
+                *lease = Lease { promise, drift };
+                drawn.max_ticks = u32::try_from(2 * promise.0).unwrap_or(u32::MAX);
+            }
+        }
+    }
+
     /// Returns a flag about leases or clocks, if no lease can expire in `world`. Even an unsafe lease would pass there.
     fn ineffective(self, world: &Bounds) -> Option<Ineffective> {
         let given = [

@@ -127,6 +127,17 @@ impl CommandLine {
             .with_another(option, value)
     }
 
+    /// Returns the line with an option that takes no value.
+    pub fn with_switch(mut self, option: &str) -> CommandLine {
+        self.flags.retain(|flag| flag.name != option);
+        let flag = Flag {
+            name: option.into(),
+            words: vec![format!("--{option}")],
+        };
+        self.flags.insert(0, flag);
+        self
+    }
+
     /// Returns the line with only those options whose long name `is_kept`.
     pub fn keeping(mut self, is_kept: impl Fn(&str) -> bool) -> CommandLine {
         self.flags.retain(|flag| is_kept(&flag.name));

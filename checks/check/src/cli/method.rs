@@ -7,8 +7,7 @@ use clap::{Arg, Args};
 use raftlab_common::Failure;
 use raftlab_common::os::memory;
 use raftlab_engine::{Cluster, Mode, Reductions};
-use raftlab_suites::search::{Engine, Plan, Walks};
-use raftlab_terminal::Shard;
+use raftlab_suites::search::{Engine, Plan};
 
 use super::{Choices, CommandLine, SWITCH, one_of};
 use crate::commands::{invalid, read};
@@ -28,7 +27,7 @@ const ENGINES: Choices<Engine> = &[
     (
         "stateright-simulation",
         Engine::StaterightSimulation,
-        "Random walks; prefer --walks",
+        "Random walks in one world; --random finds far more",
     ),
 ];
 
@@ -77,45 +76,43 @@ const OWN_ENGINE_ONLY: [&str; 12] = [
 /// Options that belong to the search of a single world.
 const SINGLE_SEARCH_ONLY: [&str; 3] = ["checkpoint", "resume", "hosts"];
 
+/// Options of the guided random search.
+#[derive(Clone, Debug, Default, Args)]
+#[command(next_help_heading = "Method")]
+pub struct RandomArgs {
+    /// Search many random worlds, instead of all states of one
+    ///
+    /// The search draws its own worlds, with the bounds that you give, and goes on from situations that it has rarely seen. It can
+    /// find a violation, but never verify a world. It does a fixed amount of work, about a minute on two cores, or runs as long as
+    /// --for says. The same --seed (0 by default) gives the same result with any number of threads.
+    #[arg(long)]
+    pub random: bool,
+    /// Work of --random, or of the search for the damage, in percent of the default
+    #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u32).range(1..), hide_short_help = true)]
+    pub budget: Option<u32>,
+}
+
 /// The method of a search.
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Method")]
 pub struct MethodArgs {
-    /// Try N random executions instead of all
-    ///
-    /// Unless you name a suite, these random walks start from a large world: five servers, 20 terms, crashes, snapshots and
-    /// membership changes. They can find a violation, but never verify a world.
-    #[arg(long, value_name = "N")]
-    pub walks: Option<u64>,
-    /// Maximum number of steps in one walk
-    #[arg(
-        long,
-        value_name = "N",
-        default_value_t = 1000,
-        requires = "walks",
-        hide_short_help = true
-    )]
-    pub max_steps: usize,
-    /// Take only part I of the walks, to divide them among N machines
-    #[arg(long, value_name = "I/N", requires = "walks", hide_short_help = true)]
-    pub shard: Option<Shard>,
     /// Stop after this time, such as 90s
     #[arg(long = "for", value_name = "TIME", value_parser = raftlab_common::duration_or_seconds)]
     pub timeout: Option<Duration>,
     /// Number of threads [default: all cores, or 1 for stateright's engines, which may miss the shortest counterexample on several threads]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024), hide_short_help = true)]
     pub threads: Option<u16>,
-    /// Use no reduction at all, not even symmetry. The world stays the same, but the search visits many more states
-    #[arg(long, hide_short_help = true)]
-    pub unreduced: bool,
     /// Options of an exhaustive search.
     #[command(flatten)]
     pub exhaustive: ExhaustiveArgs,
 }
 
-/// Options that random walks do not have.
+/// Options that the guided random search does not have.
 #[derive(Clone, Debug, Default, Args)]
 pub struct ExhaustiveArgs {
+    /// Use no reduction at all, not even symmetry. The world stays the same, but the search visits many more states
+    #[arg(long, hide_short_help = true)]
+    pub unreduced: bool,
     /// Search engine
     #[arg(long, value_parser = one_of(ENGINES), default_value = "raftlab", hide_short_help = true)]
     pub engine: Engine,
@@ -239,15 +236,8 @@ impl MethodArgs {
             None => Reductions::ALL,
         };
 
-        // The random walks are numbered, so that `--shard` can select a part of them.
-        let walks = self.walks.map(|count| Walks {
-            numbers: self.shard.unwrap_or(Shard::WHOLE).below(count),
-            max_steps: self.max_steps,
-        });
-
         Ok(Plan {
             engine: args.engine,
-            walks,
             threads,
             without_symmetry: args.symmetry == Some(false),
             reductions,
@@ -273,13 +263,13 @@ impl MethodArgs {
         let given_among = |options: &[&str]| line.options().find(|option| options.contains(option));
         let refuse = |reason: String| Err(Failure::usage(reason));
 
-        if self.walks.is_some()
+        if line.has("random")
             && let Some(option) = line
                 .options()
                 .find(|option| MethodArgs::is_exhaustive_only(option))
         {
             return refuse(format!(
-                "--{option} has no effect with --walks: remove one of them"
+                "--{option} has no effect with --random: remove one of them"
             ));
         }
         if args.engine != Engine::Raftlab
@@ -297,7 +287,7 @@ impl MethodArgs {
                 "--engine stateright-simulation never ends by itself: add --for 10s".into(),
             );
         }
-        if self.unreduced && args.symmetry == Some(true) {
+        if args.unreduced && args.symmetry == Some(true) {
             return refuse(
                 "--unreduced turns off symmetry reduction: remove it, or --symmetry on".into(),
             );

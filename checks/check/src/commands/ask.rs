@@ -1,14 +1,10 @@
 //! `check ask`: searches for an execution that answers a question, and prints the answer.
 
-use std::time::{Duration, Instant};
-
 use raftlab_actors::Bounds;
-use raftlab_ask::{Answer, Example, Limits, NotFound, Quantifier, Question};
+use raftlab_ask::{Answer, Example, NotFound, Quantifier, Question};
 use raftlab_common::format::counted;
 use raftlab_common::{Failure, Verdict, exit};
-use raftlab_engine::Progress;
-use raftlab_suites::search::Plan;
-use raftlab_suites::series::Stage;
+use raftlab_suites::guided::Covered;
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::{columns, labeled_command, text_width, wrap_words};
 use raftlab_terminal::rundir::RunDir;
@@ -18,7 +14,7 @@ use serde_json::{Map, Value, json};
 
 use super::Context;
 use crate::cli::{ASK_GUIDE, AskArgs, BoundsArgs};
-use crate::report::{answer, enumerated, labeled, replay_command, series};
+use crate::report::{answer, enumerated, guided, labeled, replay_command};
 use crate::search::Search;
 
 /// A number of servers that no world has.
@@ -41,23 +37,29 @@ pub(super) fn ask(args: &AskArgs, context: &Context) -> Result<u8, Failure> {
         return Ok(exit::OK);
     }
 
-    // The same question gets the same random walks, unless the user chooses others.
-    let mut search = context.search(&context.line)?;
-    search.plan.seed = context.common.seed.unwrap_or(0);
+    let search = context.search(&context.line)?;
     let question = search
         .question
         .ok_or_else(|| Failure::internal("the search has no question"))?;
     let dir = RunDir::create(context.common.dir.as_deref(), "ask")?;
 
-    let printed = match find_answer(question, &search, args, context)? {
+    if let Some(time) = args.time {
+        context.cancellation.cancel_after(time);
+    }
+    let settings = search.random.guided(Vec::new());
+    let watch = |covered: &Covered| {
+        context
+            .console
+            .progress(|| guided::progress(covered, &settings));
+    };
+
+    let printed = match question.answer(settings.clone(), &watch)? {
         Answer::Found(example) => print_example(question, &example, &search, &dir, context)?,
-        Answer::NotFound(searched) => {
-            print_not_found(question, &searched, &search, args.time, context)
-        }
+        Answer::NotFound(searched) => print_not_found(question, &searched, &search, context),
     };
 
     let mut report = printed.json;
-    report["schema"] = "raftlab-ask/1".into();
+    report["schema"] = "raftlab-ask/2".into();
     report["question"] = question.text().into();
     report["always"] = args.always.into();
     report["without"] = search.without.map(|rule| rule.name).into();
@@ -70,43 +72,6 @@ pub(super) fn ask(args: &AskArgs, context: &Context) -> Result<u8, Failure> {
     context.print(WriteOut::Simple, &format!("{}\n", printed.headline));
     context.print(WriteOut::Json, &json);
     Ok(printed.exit)
-}
-
-fn find_answer(
-    question: Question,
-    search: &Search,
-    args: &AskArgs,
-    context: &Context,
-) -> Result<Answer, Failure> {
-    let stages = search.worlds.iter().map(|world| Stage {
-        setup: world.setup.clone(),
-        is_sampled: world.is_sampled,
-    });
-    let limits = Limits {
-        plan: search.plan.clone(),
-        time: args.time,
-        allows: &|bounds| keeps_settings(&args.bounds, bounds),
-    };
-
-    let start = Instant::now();
-    let watch = |bounds: &Bounds, plan: &Plan, progress: &Progress| {
-        context.console.progress(|| {
-            let seconds = format!("{} of {} s", start.elapsed().as_secs(), args.time.as_secs());
-            format!("{seconds} · {}", series::progress(bounds, plan, progress))
-        });
-    };
-    question.answer(&stages.collect::<Vec<_>>(), &limits, &watch)
-}
-
-/// Returns whether `bounds` have the settings that the user has `given`. Only a limit may be lower than given.
-fn keeps_settings(given: &BoundsArgs, bounds: &Bounds) -> bool {
-    let settings = |bounds: &Bounds| {
-        let cluster = (bounds.servers, bounds.initial_voters);
-        (cluster, bounds.disk, bounds.network, bounds.features)
-    };
-    given
-        .over(bounds)
-        .is_ok_and(|wanted| settings(&wanted) == settings(bounds))
 }
 
 /// Saves the trace of an example, and describes it: its steps, what it needs, and the values at its end.
@@ -248,38 +213,39 @@ fn in_words(part: &str) -> String {
     }
 }
 
-/// Describes what was searched in vain, for at most this `time`.
+/// Describes what was searched in vain.
 fn print_not_found(
     question: Question,
-    searched: &NotFound,
+    not_found: &NotFound<Covered>,
     search: &Search,
-    time: Duration,
     context: &Context,
 ) -> Printed {
-    let mut text = series::text(&searched.results) + "\n";
-
-    let unsearched = search.worlds.len() - searched.results.len();
-    for warning in warnings(searched, unsearched) {
+    let covered = &not_found.searched;
+    let seed = search.random.plan.seed;
+    let mut text = guided::coverage(covered, seed);
+    for warning in answer::warnings(not_found) {
         text += &labeled("warning", &warning);
     }
-
-    // Suggest a search that is ten times as long, after rounding the time up to whole minutes.
-    let longer = search.line.clone().with(
-        "for",
-        format!("{}m", time.as_secs().div_ceil(60).max(1) * 10),
-    );
+    let longer = search
+        .random
+        .longer(search.line.clone(), covered.elapsed.as_secs());
     text += &labeled_command("longer", &longer.to_string());
 
-    let headline = "NOT FOUND";
-    let conclusion = match question.quantifier {
-        Quantifier::Sometimes => {
-            "The search has found no example. There may be one that it has not covered."
-        }
-        Quantifier::Always => {
-            "The search has found no counterexample. There may be one that it has not covered."
-        }
+    let wanted = match question.quantifier {
+        Quantifier::Sometimes => "example",
+        Quantifier::Always => "counterexample",
     };
-    let conclusion = wrap_words(conclusion, headline.len() + 2);
+    let (headline, conclusion) = match guided::undecided(covered) {
+        Some(why) => (
+            "UNDECIDED",
+            format!("There is no {wanted} so far, but {why}."),
+        ),
+        None => (
+            "NOT FOUND",
+            format!("The search has found no {wanted}. There may be one that it has not covered."),
+        ),
+    };
+    let conclusion = wrap_words(&conclusion, headline.len() + 2);
     text.extend([
         "\n",
         &context.console.yellow(headline),
@@ -289,11 +255,10 @@ fn print_not_found(
     ]);
 
     let json = json!({
-        "worlds": series::json(&searched.results),
-        "unsearched_worlds": unsearched,
-        "never_true": searched.never_true,
-        "skipped_non_members": searched.has_skipped,
-        "panicked": searched.has_panicked,
+        "search": guided::json(covered, seed),
+        "never_true": not_found.never_true,
+        "skipped_non_members": not_found.has_skipped,
+        "panicked": not_found.has_panicked,
     });
     Printed {
         headline,
@@ -301,19 +266,4 @@ fn print_not_found(
         text,
         json,
     }
-}
-
-/// Returns the reasons why "not found" may mean less than it seems to.
-fn warnings(searched: &NotFound, unsearched: usize) -> Vec<String> {
-    let mut warnings = answer::warnings(searched);
-    if searched.results.iter().any(series::is_partial) {
-        warnings.push("Some worlds took too long. Bounds such as --max-crashes 0 or --max-commands 0 make them smaller.".into());
-    }
-    if unsearched > 0 {
-        warnings.push(format!(
-            "The search was stopped before {}.",
-            counted(unsearched, "more world")
-        ));
-    }
-    warnings
 }

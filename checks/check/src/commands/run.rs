@@ -1,5 +1,5 @@
 //! `check` and `check run`: searches the worlds of a [`Search`]. A run of all suites also tests one server, finds a
-//! counterexample of each main property, and lets stateright check these properties, too.
+//! counterexample of each main property, lets stateright check these properties, too, and samples random worlds.
 
 mod damage;
 mod one_server;
@@ -9,9 +9,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 use parking_lot::Mutex;
+use raftlab_actors::Bounds;
 use raftlab_common::{Failure, Verdict, exit};
 use raftlab_engine::Progress;
 use raftlab_suites::catalogue::{Check, Tier};
+use raftlab_suites::guided::Covered;
 use raftlab_suites::main_checks::{MAIN_CHECKS, MainCheck};
 use raftlab_suites::one_server::{ServerCheck, ServerResult};
 use raftlab_suites::search::{Cancellation, Engine, Plan, SearchResult, search};
@@ -27,7 +29,9 @@ use rayon::prelude::*;
 use self::damage::{BrokenInvariant, DamageReport};
 use super::Context;
 use crate::cli::{CommandLine, RunArgs};
-use crate::report::{self, Detail, FAULTS, HEADING, MainResult, Suite, WorldReport, describe};
+use crate::report::{
+    self, Detail, FAULTS, HEADING, MainResult, SampleReport, Suite, WorldReport, describe,
+};
 use crate::search::{ALL, ONE_SERVER, Search, World};
 
 /// The suite of a world that is not from the catalogue.
@@ -52,6 +56,8 @@ const SEPARATE_STATES_MAX: u64 = 100_000;
 enum Job {
     Server(ServerCheck),
     SecondOpinion(&'static MainCheck),
+    /// The guided random search.
+    Sample,
     /// The world at this position in the search, and the main property that it shows to hold.
     World(usize, Option<&'static MainCheck>),
 }
@@ -60,6 +66,7 @@ enum Job {
 enum Done {
     Server(ServerResult),
     SecondOpinion(SecondOpinion),
+    Sample(Box<SampleReport>),
     World(Box<WorldReport>),
 }
 
@@ -171,11 +178,10 @@ fn search_worlds(
     let settings = damage::Settings {
         context,
         dir: &run.dir,
-        without: run.search.without,
-        has_own_bounds: run.search.has_own_bounds(),
+        search: &run.search,
         is_skipped: skips_damage,
     };
-    let invariant = BrokenInvariant::among(&suite.servers, &suite.results());
+    let invariant = BrokenInvariant::among(&suite.servers, suite.violation());
     let damage = invariant
         .map(|invariant| invariant.search_for_damage(&settings))
         .transpose()?;
@@ -188,7 +194,7 @@ fn search_worlds(
 
 /// Returns whether our own engine searches exhaustively, with the usual bounds, rules and properties of each world.
 fn is_standard(search: &Search) -> bool {
-    let uses_own_engine = search.plan.engine == Engine::Raftlab && search.plan.walks.is_none();
+    let uses_own_engine = search.plan.engine == Engine::Raftlab;
     let is_unchanged =
         !search.has_own_bounds() && search.without.is_none() && search.properties.is_empty();
     uses_own_engine && is_unchanged
@@ -225,6 +231,9 @@ fn jobs(search: &Search, is_whole: bool) -> Result<Vec<Job>, Failure> {
         }
         jobs.extend(ServerCheck::all(search.tier).into_iter().map(Job::Server));
         jobs.extend(MAIN_CHECKS.iter().map(Job::SecondOpinion));
+    }
+    if is_whole || search.is_random() {
+        jobs.push(Job::Sample);
     }
 
     jobs.extend(
@@ -300,13 +309,14 @@ impl Outcome for Done {
         match self {
             Done::Server(result) => result.verdict(),
             Done::SecondOpinion(opinion) => opinion.verdict(),
+            Done::Sample(sample) => sample.verdict(),
             Done::World(report) => report.verdict(),
         }
     }
 
     fn is_endless(&self) -> bool {
         match self {
-            Done::Server(_) | Done::SecondOpinion(_) => false,
+            Done::Server(_) | Done::SecondOpinion(_) | Done::Sample(_) => false,
             Done::World(report) => report.result.as_ref().is_ok_and(|result| result.is_endless),
         }
     }
@@ -327,6 +337,7 @@ impl Run<'_> {
                 console.progress(|| format!("{progress} · stateright's own checker"));
                 SecondOpinion::run(main, &self.on_one_thread()).map(Done::SecondOpinion)
             }
+            Job::Sample => Ok(Done::Sample(self.sample(&progress)?.into())),
             Job::World(position, main) => {
                 let report = self.explore(position, &progress)?;
                 if let (Some(main), Ok(world)) = (main, &report.result)
@@ -345,6 +356,41 @@ impl Run<'_> {
             threads: 1,
             ..self.search.plan.clone()
         }
+    }
+
+    /// Runs the guided search: the whole one for `--random`, and otherwise a short one beside the other jobs.
+    fn sample(&self, progress: &str) -> Result<SampleReport, Failure> {
+        let mut guided = self.search.random.guided(self.search.focus());
+        if self.is_whole {
+            guided = guided.into_sample();
+            guided.plan.threads = 1;
+            guided.plan.cancellation = self.search.plan.cancellation.clone();
+        }
+
+        let watch = |covered: &Covered| {
+            self.context.console.progress(|| match self.jobs {
+                1 => report::guided::progress(covered, &guided),
+                _ => format!("{progress} · a sample of random worlds"),
+            });
+        };
+        let (first, covered) = guided.search(&watch)?;
+
+        let mut found = None;
+        if let Some(first) = first {
+            self.context
+                .console
+                .progress(|| "shrinking the counterexample".into());
+            let shrunk = guided.shrink(first, &|_| true)?;
+            let rerun = self.search.random.with_seed(self.search.line.clone());
+            let trace = self.save("random", &shrunk.violation, &shrunk.bounds, &rerun)?;
+            found = Some((shrunk, trace));
+        }
+        Ok(SampleReport {
+            covered,
+            seed: guided.plan.seed,
+            found,
+            is_extra: self.is_whole,
+        })
     }
 
     /// Searches for a counterexample without the rule of a main property that holds in `world`.
@@ -393,7 +439,7 @@ impl Run<'_> {
         let plan = &self.search.plan;
         let check = world.place.map_or(OWN_WORLD, |place| place.check);
         let show = |counts: &Progress| {
-            let line = || format!("{progress} · {} · {}", check.name, describe(counts, plan));
+            let line = || format!("{progress} · {} · {}", check.name, describe(counts));
             self.context.console.progress(line);
         };
         let result = search(check.name, world.setup.clone(), plan, &show);
@@ -415,25 +461,28 @@ impl Run<'_> {
             Ok(result) => {
                 report.hints = self.search.hints(world, result);
                 if let Some(violation) = &result.violation {
-                    report.trace = Some(self.save(&report, violation)?);
+                    let number = world.place.map_or(1, |place| place.number);
+                    let stem = format!("{}-{number}", check.name);
+                    report.trace =
+                        Some(self.save(&stem, violation, &report.bounds, &report.rerun)?);
                 }
             }
         }
         Ok(report)
     }
 
-    /// Saves a counterexample as a page and as a trace, and returns the path of the trace.
-    fn save(&self, report: &WorldReport, violation: &Violation) -> Result<PathBuf, Failure> {
+    /// Saves a counterexample as a page and as a trace, whose names begin with `stem`. Returns the path of the trace.
+    fn save(
+        &self,
+        stem: &str,
+        violation: &Violation,
+        bounds: &Bounds,
+        rerun: &CommandLine,
+    ) -> Result<PathBuf, Failure> {
         let rule = self.search.without.map_or(NO_RULE, |rule| rule.name);
-        let trace = Trace::new(rule, violation, &report.bounds, &report.rerun.to_string())?;
+        let trace = Trace::new(rule, violation, bounds, &rerun.to_string())?;
         let page = page_within(trace.stream(&violation.execution), BYTES_MAX);
 
-        let place = self.search.worlds[report.position].place;
-        let stem = format!(
-            "{}-{}",
-            report.check.name,
-            place.map_or(1, |place| place.number)
-        );
         self.dir.write(&format!("{stem}.html"), &page)?;
         self.dir.write(&format!("{stem}.trace"), &trace.to_string())
     }
@@ -446,6 +495,7 @@ impl Run<'_> {
             servers: Vec::new(),
             main: self.rows.lock().iter().flatten().cloned().collect(),
             second_opinions: Vec::new(),
+            sample: None,
             is_cut_short: done.len() < self.jobs,
             seconds: start.elapsed().as_secs_f64(),
         };
@@ -454,6 +504,7 @@ impl Run<'_> {
             match result {
                 Done::Server(result) => suite.servers.push(result),
                 Done::SecondOpinion(opinion) => suite.second_opinions.push(opinion),
+                Done::Sample(sample) => suite.sample = Some(*sample),
                 Done::World(report) => suite.worlds.push(*report),
             }
         }
@@ -488,6 +539,14 @@ impl Run<'_> {
                 show(&report::one_server::text(result, console));
             }
             context.print(WriteOut::Simple, &report::one_server::line(result));
+        }
+
+        if let Some(sample) = &suite.sample {
+            if detail != Detail::Problems || is_problem(sample.verdict()) {
+                show(&sample.text(&self.search));
+                show(if self.jobs > 1 { "\n" } else { "" });
+            }
+            context.print(WriteOut::Simple, &sample.line());
         }
 
         for report in &suite.worlds {
@@ -525,6 +584,18 @@ impl Run<'_> {
             suggest(
                 "next",
                 &CommandLine::new("weaken", Some(MAIN_CHECKS[0].rule)),
+            );
+        }
+        if self.search.is_random()
+            && let Some(sample) = suite
+                .sample
+                .as_ref()
+                .filter(|sample| sample.found.is_none())
+        {
+            let seconds = sample.covered.elapsed.as_secs();
+            suggest(
+                "longer",
+                &self.search.random.longer(self.search.line.clone(), seconds),
             );
         }
         // Only plain `check` has a limit on states that its command line does not show.

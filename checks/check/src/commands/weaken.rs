@@ -219,8 +219,7 @@ fn run_experiments(
     // Small worlds keep only one thread busy, so several rules are tried at once, each on one thread. All trials have
     // the same options, so the first one stands for all.
     let first = &trials[0].search;
-    let are_small =
-        !first.has_own_bounds() && first.plan.walks.is_none() && !first.line.has("threads");
+    let are_small = !first.has_own_bounds() && !first.line.has("threads");
     let is_parallel = trials.len() > 1 && (are_small || first.plan.threads == 1);
     let plan_of = |trial: &Trial| {
         let mut plan = trial.search.plan.clone();
@@ -289,7 +288,7 @@ fn search_with_progress(
 ) -> Result<SearchResult, Failure> {
     let console = &context.console;
     search(name, setup, plan, &|progress| {
-        console.progress(|| format!("{name} {}", describe(progress, plan)));
+        console.progress(|| format!("{name} {}", describe(progress)));
     })
 }
 

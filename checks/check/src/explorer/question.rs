@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use raftlab_ask::{Answer, Example, Limits, NotFound, Quantifier, Question};
+use raftlab_ask::{Answer, Example, NotFound, Quantifier, Question};
 use raftlab_common::format::{counted, grouped};
 use raftlab_engine::Limit;
-use raftlab_suites::search::Plan;
-use raftlab_suites::series::Stage;
+use raftlab_suites::search::{Plan, SearchResult};
 use raftlab_traces::browse;
 use serde::Serialize;
 
@@ -41,17 +40,11 @@ pub fn ask(world: &World, expression: &str, plan: Plan) -> Reply {
         }
     };
 
-    let stage = Stage {
-        setup: world.setup.clone(),
-        is_sampled: false,
+    let plan = Plan {
+        timeout: Some(TIME_MAX),
+        ..plan
     };
-    let limits = Limits {
-        plan,
-        time: TIME_MAX,
-        // The page can only open an execution of its own world.
-        allows: &|bounds| *bounds == world.setup.bounds,
-    };
-    match question.answer(&[stage], &limits, &|_, _, _| {}) {
+    match question.answer_in(world.setup.clone(), &plan) {
         Ok(Answer::Found(example)) => Reply::found(world, question, &example),
         Ok(Answer::NotFound(searched)) => Reply::not_found(&searched),
         Err(failure) => Reply::error(failure.message),
@@ -86,21 +79,17 @@ impl Reply {
         }
     }
 
-    fn not_found(searched: &NotFound) -> Reply {
-        let result = searched.results.first();
-        let states = grouped(result.map_or(0, |result| result.report.progress.states));
-        let extent = match result {
-            Some(result) if result.is_complete() => {
-                format!(
-                    "All {states} states within the bounds above were searched. `check ask` tries larger worlds."
-                )
-            }
-            Some(result) if result.report.limit != Some(Limit::Interrupt) => {
-                format!(
-                    "The search reached its limit after {states} states, before the end of this world."
-                )
-            }
-            _ => format!("The search was cancelled after {states} states."),
+    fn not_found(searched: &NotFound<Box<SearchResult>>) -> Reply {
+        let result = &searched.searched;
+        let states = grouped(result.report.progress.states);
+        let extent = match result.report.limit {
+            None => format!(
+                "All {states} states within the bounds above were searched. `check ask` tries larger worlds."
+            ),
+            Some(Limit::Interrupt) => format!("The search was cancelled after {states} states."),
+            Some(_) => format!(
+                "The search reached its limit after {states} states, before the end of this world."
+            ),
         };
 
         let mut sentences = vec![extent];

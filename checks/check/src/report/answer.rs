@@ -30,7 +30,7 @@ pub(crate) fn ending(question: Question, example: &Example) -> String {
 }
 
 /// Returns the reasons why a question may have been searched in vain, whatever the worlds were.
-pub(crate) fn warnings(searched: &NotFound) -> Vec<String> {
+pub(crate) fn warnings<Searched>(searched: &NotFound<Searched>) -> Vec<String> {
     let mut warnings = Vec::new();
     for part in &searched.never_true {
         warnings.push(format!(

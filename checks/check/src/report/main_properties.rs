@@ -11,7 +11,7 @@ use raftlab_suites::second_opinion::{Answer, Answers, SecondOpinion};
 use raftlab_terminal::console::{wrap_list, wrap_words};
 use serde_json::{Value, json};
 
-use super::{Detail, Suite, TEXT_COLUMN};
+use super::{Detail, SampleReport, Suite, TEXT_COLUMN};
 use crate::cli::engine_name;
 
 /// Column in which the world of a row starts.
@@ -159,11 +159,13 @@ impl Suite<'_> {
             ));
         }
 
+        sentences.extend(self.sample.iter().map(SampleReport::summary));
+
         let with_liveness = results
             .iter()
             .filter(|result| result.setup.checks_liveness());
         sentences.push(format!(
-            "Safety holds in {} worlds, liveness in {}. The largest from 3 servers up:",
+            "Safety holds in {} worlds, liveness in {}. The largest from 4 servers up:",
             results.len(),
             with_liveness.count()
         ));

@@ -10,9 +10,6 @@ use serde_json::{Value, json};
 
 use super::{Detail, listed};
 
-/// Maximum number of situations that are listed as missed, unless the output is verbose.
-const MISSED_MAX: usize = 3;
-
 /// Returns the lines for a search that has found no violation. `named` are the properties that the user has asked for.
 pub(super) fn lines(
     result: &SearchResult,
@@ -29,7 +26,9 @@ pub(super) fn lines(
         } else {
             lines.push(checked(result, detail));
         }
-        lines.extend(situations(result, detail));
+        if detail == Detail::Verbose {
+            lines.extend(situations(result));
+        }
         lines.push(super::ruled_out(&result.setup.bounds));
     }
 
@@ -117,30 +116,16 @@ fn property_lines(
     lines
 }
 
-/// Lists the situations that were reached, and those that were not. Unless the output is verbose, only random walks list
-/// the latter, because they have no other measure of what they have covered.
-fn situations(result: &SearchResult, detail: Detail) -> Vec<String> {
-    let lists = [
-        ("reached", true, detail == Detail::Verbose),
-        (
-            "missed",
-            false,
-            detail == Detail::Verbose || result.walks.is_some(),
-        ),
-    ];
-
+/// Lists the situations that were reached, and those that were not.
+fn situations(result: &SearchResult) -> Vec<String> {
     let mut lines = Vec::new();
-    for (label, is_reached, is_shown) in lists {
+    for (label, is_reached) in [("reached", true), ("missed", false)] {
         let matching = result
             .witnesses
             .iter()
             .filter(|(_, depth)| depth.is_some() == is_reached);
-        let mut names: Vec<_> = matching.map(|(name, _)| (*name).to_string()).collect();
-        if detail != Detail::Verbose && names.len() > MISSED_MAX {
-            let others = names.split_off(MISSED_MAX - 1).len();
-            names.push(format!("{others} other situations (-v lists them)"));
-        }
-        if is_shown && !names.is_empty() {
+        let names: Vec<_> = matching.map(|(name, _)| *name).collect();
+        if !names.is_empty() {
             lines.push(listed(label, &names));
         }
     }

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use raftlab_actors::Bounds;
 use raftlab_common::Verdict;
-use raftlab_common::format::grouped;
+use raftlab_common::format::{counted, grouped};
 use raftlab_suites::search::SearchResult;
 use raftlab_terminal::console::{Console, fit, rerun, wrap_list, wrap_words};
 
 use super::{
-    Detail, Suite, TEXT_COLUMN, WorldReport, hints_text, listed, mark, none_of, one_server,
-    premises,
+    Detail, Suite, TEXT_COLUMN, WorldReport, enumerated, hints_text, listed, mark, none_of,
+    one_server, premises,
 };
 
 /// Column in which a world starts that is listed below a sentence.
@@ -36,10 +36,10 @@ impl Suite<'_> {
                     .map(|result| format!("{mark} {result}")),
             );
 
-            // Clusters of one or two servers tolerate no failure. They are left out, so that the result fits on one
-            // screen.
+            // The rows of the main properties show worlds of three servers. Those and smaller ones are left out, so that
+            // the result fits on one screen.
             let mut results = self.results();
-            results.retain(|result| result.setup.bounds.servers >= 3);
+            results.retain(|result| result.setup.bounds.servers >= 4);
             lines.extend(largest_worlds(&results));
         }
         lines.extend(self.separate_searches());
@@ -84,6 +84,13 @@ impl Suite<'_> {
                 1 => world.explanation(),
                 _ => format!("{}: {}", world.check.name, world.explanation()),
             };
+        }
+        if let Some(sample) = self
+            .sample
+            .as_ref()
+            .filter(|sample| sample.verdict() == verdict)
+        {
+            return sample.explanation();
         }
         self.cause_in_second_opinion()
             .or_else(|| self.cause_in_coverage())
@@ -231,8 +238,18 @@ impl Suite<'_> {
         let (covered, mut gaps): (Vec<_>, Vec<_>) = all_features
             .into_iter()
             .partition(|feature| some_world_allows(&[*feature]));
-        gaps.push("code outside the core");
-        let mut text = none_of(&gaps);
+
+        // The sample has every feature, so only the exhaustive searches lack any.
+        let mut text = if self.sample.is_some() && !gaps.is_empty() {
+            let sampled = match detail {
+                Detail::Verbose => enumerated(gaps.into_iter().map(String::from).collect()),
+                _ => format!("{} (-v lists them)", counted(gaps.len(), "feature")),
+            };
+            format!("no code outside the core; only sampled: {sampled}")
+        } else {
+            gaps.push("code outside the core");
+            none_of(&gaps)
+        };
 
         // Count the pairs of features that were each searched, but never together.
         if detail == Detail::Verbose {
@@ -242,7 +259,7 @@ impl Suite<'_> {
             }
             let missing = pairs.iter().filter(|pair| !some_world_allows(&pair[..]));
             text = format!(
-                "{text}. Of the other features, {} of {} pairs are never in one world",
+                "{text}. Of the other features, {} of {} pairs are never in one exhaustively searched world",
                 missing.count(),
                 pairs.len()
             );

@@ -6,10 +6,7 @@ use raftlab_suites::catalogue::Tier;
 use raftlab_suites::search::SearchResult;
 
 use super::{Search, World};
-use crate::cli::{CommandLine, MethodArgs};
-
-/// Number of random walks that are suggested for a world that is too large.
-const WALKS: u64 = 1000;
+use crate::cli::{BoundsArgs, CommandLine};
 
 /// Options for a checkpoint or for other processes. These belong to one world, so another world cannot reuse them.
 const TIED_TO_WORLD: [&str; 5] = [
@@ -48,11 +45,11 @@ impl Search {
     }
 
     /// Returns commands that may help if a limit has stopped the search of `world`: resume it, search a smaller world,
-    /// or take random walks. Returns nothing for any other result.
+    /// or search at random. Returns nothing for any other result.
     pub fn hints(&self, world: &World, result: &SearchResult) -> Vec<Hint> {
-        // More time would not finish a world with infinitely many states, and random walks never finish any world.
+        // More time would not finish a world with infinitely many states.
         let is_unfinished = result.violation.is_none() && !result.is_complete();
-        if !is_unfinished || result.is_endless || result.walks.is_some() {
+        if !is_unfinished || result.is_endless {
             return Vec::new();
         }
 
@@ -67,9 +64,7 @@ impl Search {
         }
 
         // A smaller world cannot reuse the checkpoint or the processes of this one.
-        let untied = line
-            .clone()
-            .keeping(|option| !TIED_TO_WORLD.contains(&option));
+        let untied = line.keeping(|option| !TIED_TO_WORLD.contains(&option));
         let smaller = lower_bounds(&world.setup.bounds)
             .into_iter()
             .map(|(option, value)| untied.clone().with(option, value))
@@ -78,16 +73,22 @@ impl Search {
             suggest("smaller", smaller);
         }
 
-        // If the command names a suite, random walks sample this world. Otherwise they use a large default world, so
-        // the hint gets another label.
-        let names_suite = line.name.is_some();
-        let walks = line
-            .keeping(|option| !MethodArgs::is_exhaustive_only(option))
-            .with("walks", WALKS);
-        if is_accepted(&walks) {
-            suggest(if names_suite { "sample" } else { "walks" }, walks);
+        let random = self.random_line(|option| ["property", "for"].contains(&option));
+        if is_accepted(&random) {
+            suggest("random", random);
         }
         hints
+    }
+
+    /// Returns `check run --random` with the given bounds, the disabled rule, and each other option that `is_kept`.
+    pub fn random_line(&self, is_kept: impl Fn(&str) -> bool) -> CommandLine {
+        let mut line = self.line.clone().named(None);
+        line.command = "run".into();
+        line = line.keeping(|option| BoundsArgs::has_option(option) || is_kept(option));
+        if let Some(rule) = self.without {
+            line = line.with("without", rule.name);
+        }
+        line.with_switch("random")
     }
 
     /// Returns the command that continues the search of `line` from its checkpoint, if there is one.

@@ -13,7 +13,7 @@ use crate::event::{Event, Fault, Tick};
 use crate::server::Server;
 
 /// Name of the stateright choice that injects faults.
-const FAULT: &str = "fault";
+pub(crate) const FAULT: &str = "fault";
 
 impl Actor for ServerActor {
     /// The messages of the real core.

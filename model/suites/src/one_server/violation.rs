@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_actors::{self as model, Bounds, FEATURES, Fault, NO_PANIC};
+use raftlab_actors::{self as model, FEATURES, Fault, NO_PANIC};
 use raftlab_common::format::{counted, grouped};
 use raftlab_core::{
     Apply, Body, Change, Command, Effects, Features, Input, Limits, Message, Output, Payload,
-    ReadMode, ServerId, Timer, Write,
+    ReadMode, ServerId, Write,
 };
 use raftlab_traces::explain::{Weight, describe, explain};
 use raftlab_traces::gallery::{Code, suspects_of_input, suspects_of_property, suspects_of_restart};
@@ -125,54 +125,6 @@ impl StepsViolation {
             }
             None => suspects_of_property(broken),
         }
-    }
-
-    /// Returns the bounds of a small cluster with the features and the kinds of event that this violation needs. A
-    /// search of that cluster may show the consequences of the mistake of this one server.
-    pub fn world(&self) -> Bounds {
-        let hosts = || self.steps.iter().map(|(_, host)| host).chain([&self.start]);
-        // The limit for a kind of event is 1 if the violation has such an event, and otherwise 0.
-        let one_if_any = |is_wanted: fn(&Event) -> bool| {
-            u32::from(self.steps.iter().any(|(event, _)| is_wanted(event)))
-        };
-        let has_snapshot = hosts()
-            .any(|host| host.raft().snapshot().is_some() || host.raft().incoming().is_some());
-        let has_change = hosts().any(|host| host.raft().log().changes().next().is_some());
-
-        // Allow two elections and one command, plus one event of each kind that the violation involves.
-        let mut bounds = Bounds {
-            servers: self.end().raft().membership().voters().len().clamp(3, 5),
-            max_term: 2,
-            max_timeouts: Some(2),
-            max_proposals: 1,
-            max_crashes: one_if_any(|event| {
-                matches!(event, Event::Crash { .. } | Event::RestartWith(_))
-            }),
-            max_reads: one_if_any(|event| matches!(event, Event::Input(Input::Read(_)))),
-            max_transfers: one_if_any(|event| matches!(event, Event::Input(Input::Transfer(_)))),
-            max_heartbeats: one_if_any(|event| {
-                *event == Event::Input(Input::Timeout(Timer::Heartbeat))
-            }),
-            max_compactions: has_snapshot.into(),
-            max_config_changes: has_change.into(),
-            features: self.end().raft().config().features(),
-            ..Bounds::default()
-        };
-
-        // If the server has not waited for its disk, the consequences show only when a crash loses buffered writes.
-        if self
-            .broken()
-            .iter()
-            .any(|broken| broken.name.contains("disk"))
-        {
-            bounds.disk = model::Disk::Buffered;
-            bounds.max_crashes = 1;
-        }
-        // The model's clocks run for only a few ticks, so replace this server's leases with short ones.
-        if bounds.features.lease().is_some() {
-            bounds = crate::damage::with_leases(&bounds);
-        }
-        bounds
     }
 
     /// Describes the step with this index for the viewer: what happens, why the server reacts as it does, and its state

@@ -10,7 +10,7 @@ use raftlab_engine::{
     Discovery, Error, Exploration, Limit, PANIC, Permutation, Reductions, Report, Spill, System,
     explore,
 };
-use raftlab_traces::execution::Execution;
+use raftlab_traces::execution::{Execution, Violation};
 use stateright::actor::Envelope;
 use tracing::warn;
 
@@ -129,13 +129,8 @@ fn conclude(
     }
 
     let is_shortest = report.violations().all(|found| found.is_shortest);
-    let confirmed = first.map(|(path, property)| {
-        // Rename the servers so that n1 acts first, which is easier to read. That can undo the violation of a property
-        // that only claims to tolerate symmetry, so fall back to the original names.
-        let renamed = with_servers_in_order(model, path);
-        confirm(model, property, renamed, is_shortest)
-            .or_else(|_| confirm(model, property, path.to_vec(), is_shortest))
-    });
+    let confirmed =
+        first.map(|(path, property)| with_servers_in_order(model, property, path, is_shortest));
     let violation = confirmed.transpose()?;
 
     // A witness is a situation that the search has watched for. Note the depth at which each was first reached.
@@ -155,7 +150,6 @@ fn conclude(
         violation,
         witnesses,
         unreached_bounds: model.unreached_bounds(),
-        walks: None,
         separate: None,
     })
 }
@@ -312,9 +306,20 @@ fn is_symmetric(model: &RaftModel) -> bool {
     !setup.is_under_way() && setup.bounds.servers <= SYMMETRIC_SERVERS_MAX
 }
 
-/// Renames the servers so that the execution is easy to read: `n1` acts before `n2`. This is possible only if the
-/// servers are interchangeable.
-fn with_servers_in_order(model: &RaftModel, path: &[Action]) -> Vec<Action> {
+/// Confirms that `path` violates `property`, and renames the servers so that n1 acts first, which is easier to read.
+pub(crate) fn with_servers_in_order(
+    model: &RaftModel,
+    property: &'static Property,
+    path: &[Action],
+    is_shortest: bool,
+) -> Result<Violation, Failure> {
+    // Renaming can undo the violation of a property that only claims to tolerate symmetry. The names then stay.
+    confirm(model, property, first_renaming(model, path), is_shortest)
+        .or_else(|_| confirm(model, property, path.to_vec(), is_shortest))
+}
+
+/// Returns `path` with the names under which `n1` acts before `n2`, if the servers are interchangeable.
+fn first_renaming(model: &RaftModel, path: &[Action]) -> Vec<Action> {
     if !is_symmetric(model) {
         return path.to_vec();
     }

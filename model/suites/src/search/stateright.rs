@@ -144,7 +144,6 @@ fn drive(
         violation: violation(&checker, plan).transpose()?,
         witnesses: checker.model().seen(),
         unreached_bounds: checker.model().unreached_bounds(),
-        walks: None,
         separate: None,
     })
 }

@@ -1,26 +1,25 @@
 //! The second search of `check run`: after a broken internal invariant, it looks for a guarantee that breaks, too.
+//!
+//! An internal invariant describes how our Raft works, so any change of the design breaks one. This search checks only
+//! what clients rely on. It takes nothing from the first search, whose jobs race each other.
 
-use std::time::Instant;
-
-use raftlab_actors::{Bounds, Class, Setup};
+use raftlab_actors::{Class, Property};
 use raftlab_common::{Failure, Verdict};
-use raftlab_engine::Progress;
-use raftlab_suites::catalogue::DEFAULT;
-use raftlab_suites::damage::{self, Damage, Origin};
-use raftlab_suites::one_server::{Ending, ServerResult};
-use raftlab_suites::search::{Plan, SearchResult, search};
-use raftlab_suites::series::Simplified;
+use raftlab_suites::guided::{Covered, Found};
+use raftlab_suites::one_server::ServerResult;
 use raftlab_terminal::WriteOut;
-use raftlab_terminal::console::{text_width, wrap_words};
+use raftlab_terminal::console::{labeled_command, text_width, wrap_words};
 use raftlab_terminal::rundir::RunDir;
-use raftlab_traces::gallery::{self, Counterexample};
+use raftlab_traces::execution::Violation;
+use raftlab_traces::gallery;
 use raftlab_traces::trace::{NO_RULE, Trace};
 use raftlab_viewer::overview::Part;
 use raftlab_viewer::{BYTES_MAX, draw, page_within};
 use serde_json::{Value, json};
 
 use crate::commands::Context;
-use crate::report::{enumerated, labeled, listed, one_server, places, replay_command, series};
+use crate::report::{guided, labeled, listed, one_server, places, quoted_name, replay_command};
+use crate::search::{GUARANTEES, Search};
 
 /// Name of the files with the execution that breaks a guarantee, without their extension.
 const FILE_STEM: &str = "damage";
@@ -28,16 +27,13 @@ const FILE_STEM: &str = "damage";
 /// An internal invariant that the first search has found to be broken.
 pub(super) struct BrokenInvariant {
     name: &'static str,
-    /// The world in which that has happened, or one with the features that it needs.
-    bounds: Bounds,
 }
 
 /// Settings of the command that the search for the damage needs.
 pub(super) struct Settings<'a> {
     pub context: &'a Context,
     pub dir: &'a RunDir,
-    pub without: Option<&'static Counterexample>,
-    pub has_own_bounds: bool,
+    pub search: &'a Search,
     pub is_skipped: bool,
 }
 
@@ -52,26 +48,20 @@ pub(super) struct DamageReport {
 }
 
 impl BrokenInvariant {
-    /// Returns what the checks of one server and these `worlds` have found, if that is an internal invariant.
+    /// Returns what the checks of one server or the search of a `cluster` have found, if that is an internal invariant.
     pub(super) fn among(
         servers: &[ServerResult],
-        worlds: &[&SearchResult],
+        cluster: Option<&Violation>,
     ) -> Option<BrokenInvariant> {
-        let of_server = servers.iter().find_map(|result| {
-            let broken = one_server::worst(result)?;
-            let bounds = match &result.ending {
-                Ending::Steps(violation) => violation.world(),
-                _ => DEFAULT.bounds(),
-            };
-            Some((broken.class(), broken.name, bounds))
-        });
-        let of_world = worlds.iter().find_map(|result| {
-            let property = result.violation.as_ref()?.property;
-            Some((property.class, property.name, result.setup.bounds.clone()))
-        });
+        let of_server = servers
+            .iter()
+            .find_map(one_server::worst)
+            .map(|broken| (broken.class(), broken.name));
+        let of_cluster =
+            cluster.map(|violation| (violation.property.class, violation.property.name));
 
-        let (class, name, bounds) = of_server.or(of_world)?;
-        (class == Class::Invariant).then_some(BrokenInvariant { name, bounds })
+        let (class, name) = of_server.or(of_cluster)?;
+        (class == Class::Invariant).then_some(BrokenInvariant { name })
     }
 
     /// Searches for a broken guarantee, and prints the result.
@@ -81,12 +71,13 @@ impl BrokenInvariant {
             DamageReport::new("skipped", "The search for the damage was skipped".into())
         } else {
             let intention = "An internal invariant only describes how our Raft works. Now searching for the damage: a broken \
-                             guarantee, which clients would notice. That takes up to a minute. Ctrl-C keeps the result above.";
+                             guarantee, which clients would notice. That takes about a minute, or as long as --for says. \
+                             Ctrl-C keeps the result above.";
             context.print(
                 WriteOut::Table,
                 &format!("\n{}\n\n", wrap_words(intention, 0)),
             );
-            search_from(self.bounds, settings)?
+            search(settings)?
         };
 
         report.explanation = format!(
@@ -130,57 +121,33 @@ impl DamageReport {
     }
 }
 
-/// Searches for damage, which is a broken guarantee that clients would notice, and prints the result. `bounds` are
-/// those of the world in which an internal invariant has broken. Unless the user has chosen them, other worlds are
-/// searched, too.
-fn search_from(bounds: Bounds, settings: &Settings) -> Result<DamageReport, Failure> {
-    let origin = Origin {
-        bounds,
-        weakening: settings.without.map(|rule| rule.weakening),
-        is_only_world: settings.has_own_bounds,
-    };
-    let mut plan = Plan {
-        threads: std::thread::available_parallelism().map_or(1, usize::from),
-        cancellation: settings.context.cancellation.clone(),
-        ..Plan::default()
-    };
-    // A reduction skips steps on the strength of assumptions about the core, which are normally tested on a sample.
-    // This core has already broken an invariant, so test the assumptions on every skipped step.
-    plan.reductions.all_premises = true;
-
-    // `damage::find` chooses the worlds, and calls `search_world` for each one.
-    let start = Instant::now();
+/// Searches for damage, which is a broken guarantee that clients would notice, and prints the result.
+fn search(settings: &Settings) -> Result<DamageReport, Failure> {
     let console = &settings.context.console;
-    let search_world = |setup: Setup, plan: &Plan| {
-        let bounds = setup.bounds.clone();
-        let watch = |progress: &Progress| {
-            console.progress(|| {
-                format!(
-                    "{} s · {}",
-                    start.elapsed().as_secs(),
-                    series::progress(&bounds, plan, progress)
-                )
-            });
-        };
-        search("damage", setup, plan, &watch)
-    };
+    let search = settings
+        .search
+        .random
+        .guided(Property::guarantees().collect());
+    let watch = |covered: &Covered| console.progress(|| guided::progress(covered, &search));
 
-    match damage::find(&origin, &plan, &search_world)? {
-        Damage::Found(found) => print_found(&found, settings),
-        Damage::NotFound(results) => Ok(print_not_found(
-            &results,
-            plan.is_interrupted(),
-            settings.context,
-        )),
-    }
+    let (found, covered) = search.search(&watch)?;
+    let mut report = match found {
+        Some(found) => {
+            console.progress(|| "shrinking the counterexample".into());
+            print_found(&search.shrink(found, &|_| true)?, settings)?
+        }
+        None => print_not_found(&covered, settings),
+    };
+    report.json["search"] = guided::json(&covered, search.plan.seed);
+    Ok(report)
 }
 
 /// Saves and prints an execution that breaks a guarantee.
-fn print_found(found: &Simplified, settings: &Settings) -> Result<DamageReport, Failure> {
-    let Simplified { setup, violation } = found;
+fn print_found(found: &Found, settings: &Settings) -> Result<DamageReport, Failure> {
+    let Found { bounds, violation } = found;
     let guarantee = violation.property;
-    let rule = settings.without.map_or(NO_RULE, |rule| rule.name);
-    let trace = Trace::new(rule, violation, &setup.bounds, "the search for the damage")?;
+    let rule = settings.search.without.map_or(NO_RULE, |rule| rule.name);
+    let trace = Trace::new(rule, violation, bounds, "the search for the damage")?;
 
     // The replay marks the steps that break an invariant.
     let execution = trace
@@ -198,7 +165,7 @@ fn print_found(found: &Simplified, settings: &Settings) -> Result<DamageReport, 
     let title = format!("{conclusion}: {}.", guarantee.statement);
     let text = [
         draw::text(&execution.stream(&title, Some(guarantee)), text_width()),
-        format!("\n{}\n", listed("world", &[setup.bounds.to_string()])),
+        format!("\n{}\n", listed("world", &[bounds.to_string()])),
         places(&gallery::suspects(&execution, guarantee)),
         replay_command(&path),
     ];
@@ -206,61 +173,42 @@ fn print_found(found: &Simplified, settings: &Settings) -> Result<DamageReport, 
 
     let mut report = DamageReport::new("guarantee broken", conclusion);
     report.json["guarantee"] = guarantee.name.into();
-    report.json["bounds"] = json!(setup.bounds);
+    report.json["bounds"] = json!(bounds);
     report.json["trace"] = json!(path);
     report.page = Some(page);
     Ok(report)
 }
 
-/// Prints the worlds in which no guarantee fails, and what that leaves open.
-fn print_not_found(
-    results: &[SearchResult],
-    is_interrupted: bool,
-    context: &Context,
-) -> DamageReport {
-    let (heading, mut report) = if is_interrupted {
-        let explanation = "The search for the damage was interrupted".into();
-        (
-            "The search was interrupted. So far, no guarantee has failed.",
-            DamageReport::new("interrupted", explanation),
-        )
-    } else {
-        let explanation = "No guarantee fails in the searched worlds".into();
-        (
-            "No guarantee fails in these worlds.",
-            DamageReport::new("none found", explanation),
-        )
+/// Prints what was searched in vain, what that leaves open, and how to search further.
+fn print_not_found(covered: &Covered, settings: &Settings) -> DamageReport {
+    let mut report = match guided::undecided(covered) {
+        Some(why) => DamageReport::new(
+            "undecided",
+            format!("Whether a guarantee fails is undecided: {why}"),
+        ),
+        None => DamageReport::new("none found", "No guarantee fails in this sample".into()),
     };
 
-    // A guarantee that no world has put to the test holds only vacuously, which deserves a warning.
-    let unexercised: Vec<_> = damage::unexercised(results)
-        .iter()
-        .map(|property| property.name)
-        .collect();
-    let mut text = format!("{heading}\n\n{}\n", series::text(results));
-    if !unexercised.is_empty() {
-        let names = enumerated(unexercised.iter().map(|name| quoted_name(name)).collect());
-        text += &labeled(
-            "warning",
-            &format!("These worlds did not exercise {names}."),
-        );
-    }
-    text += &labeled(
-        "limits",
-        "A guarantee may still fail in a larger world. Our proof no longer covers this core, and progress was not checked.",
-    );
-    context.print(WriteOut::Table, &text);
+    let random = &settings.search.random;
+    let guarantees: Vec<_> = Property::guarantees().collect();
+    let line = settings
+        .search
+        .random_line(|_| false)
+        .with("property", GUARANTEES);
+    let longer = random.longer(line, covered.elapsed.as_secs());
+    let text = [
+        format!("{}.\n\n", wrap_words(&report.explanation, 0)),
+        guided::coverage(covered, random.plan.seed),
+        guided::unexercised_warning(covered, &guarantees),
+        labeled(
+            "limits",
+            "A guarantee may still fail in another execution. Our proof no longer covers this core, and progress was not checked.",
+        ),
+        labeled_command("longer", &longer.to_string()),
+    ];
+    settings.context.print(WriteOut::Table, &text.concat());
 
-    report.json["worlds"] = series::json(results);
-    report.json["unexercised"] = json!(unexercised);
+    report.json["unexercised"] = json!(guided::unexercised(covered, &guarantees));
+    report.json["longer"] = longer.to_string().into();
     report
-}
-
-/// Returns the name of a property for use in a sentence. Only the paper's names, which have capitals, need no quotes.
-fn quoted_name(name: &str) -> String {
-    if name.starts_with(char::is_uppercase) {
-        name.into()
-    } else {
-        format!("“{name}”")
-    }
 }

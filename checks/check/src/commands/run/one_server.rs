@@ -1,13 +1,11 @@
 //! `check run one-server`: tests one real server under any input, without a cluster around it.
 
-use raftlab_actors::Weakening;
 use raftlab_common::{Failure, Verdict};
 use raftlab_core::Rule;
 use raftlab_suites::one_server::{ServerCheck, ServerResult};
 use raftlab_suites::search::Plan;
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::rundir::RunDir;
-use raftlab_traces::gallery;
 use serde_json::json;
 
 use super::damage::{self, BrokenInvariant};
@@ -20,7 +18,8 @@ use crate::search::ONE_SERVER;
 
 /// Options of `check run` that apply here. The others describe a world or a search method, and these checks have
 /// neither.
-const OPTIONS: [&str; 5] = [
+const OPTIONS: [&str; 6] = [
+    "budget",
     "tier",
     "without",
     "for",
@@ -68,14 +67,19 @@ pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
     }
 
     // If only an internal invariant is broken, search whole clusters for damage: a violation that clients would notice.
+    // That search is the same as after `check run` with these options.
+    let line = context
+        .line
+        .clone()
+        .named(None)
+        .keeping(|option| option != "tier");
     let settings = damage::Settings {
         context,
         dir: &dir,
-        without: without.map(Weakening::Rule).and_then(gallery::of_weakening),
-        has_own_bounds: false,
+        search: &context.search(&line)?,
         is_skipped: args.no_damage_search,
     };
-    let invariant = BrokenInvariant::among(&results, &[]);
+    let invariant = BrokenInvariant::among(&results, None);
     let damage = invariant
         .map(|invariant| invariant.search_for_damage(&settings))
         .transpose()?;

@@ -1,0 +1,255 @@
+//! The result of a guided random search, as text and as JSON.
+
+use std::path::PathBuf;
+
+use raftlab_actors::{FeaturePairs, Property};
+use raftlab_common::Verdict;
+use raftlab_common::format::{counted, grouped};
+use raftlab_engine::Limit;
+use raftlab_suites::guided::{Covered, DEFAULT_BUDGET, Found, Guided};
+use raftlab_terminal::console::fit;
+use raftlab_viewer::overview::Part;
+use serde_json::{Value, json};
+
+use super::{counterexample, enumerated, labeled, listed, quoted_name};
+use crate::search::Search;
+
+/// The result of `check run --random`, or of the sample in a run of all suites.
+pub(crate) struct SampleReport {
+    pub covered: Covered,
+    pub seed: u64,
+    /// Violation after shrinking, and the path of its trace.
+    pub found: Option<(Found, PathBuf)>,
+    /// True if the sample only adds to exhaustive searches, so that it need not make the verdict INCOMPLETE.
+    pub is_extra: bool,
+}
+
+impl SampleReport {
+    pub fn verdict(&self) -> Verdict {
+        match self.found {
+            Some(_) => Verdict::Violated,
+            None if self.is_extra && self.covered.stopped_by.is_none() => Verdict::Verified,
+            None => Verdict::Incomplete,
+        }
+    }
+
+    /// Explains the verdict in one sentence.
+    pub fn explanation(&self) -> String {
+        match (&self.found, undecided(&self.covered)) {
+            (Some((Found { violation, .. }, _)), _) => format!(
+                "“{}” is violated in step {}",
+                violation.property.name,
+                violation.execution.steps.len()
+            ),
+            (None, Some(why)) => format!("undecided: no violation so far, but {why}"),
+            (None, None) => {
+                "no violation in this sample. A random search cannot cover all states".into()
+            }
+        }
+    }
+
+    /// Returns the result of a `search` as text for people.
+    pub fn text(&self, search: &Search) -> String {
+        let without = search
+            .without
+            .map(|rule| labeled("without", rule.name))
+            .unwrap_or_default();
+        let Some((Found { bounds, violation }, trace)) = &self.found else {
+            let warning = unexercised_warning(&self.covered, &search.properties);
+            return without + &coverage(&self.covered, self.seed) + &warning;
+        };
+        let heading = format!(
+            "{}\n{without}{}\n",
+            listed("world", &[bounds.to_string()]),
+            listed("search", &effort(&self.covered, self.seed))
+        );
+        format!(
+            "{}{}trace   {}\n",
+            fit(&heading),
+            counterexample(&violation.execution, violation.property),
+            trace.display()
+        )
+    }
+
+    /// Returns the line in the summary of a run of all suites.
+    pub fn summary(&self) -> String {
+        format!(
+            "Safety holds in a sample of {} random worlds, with {}",
+            self.covered.worlds,
+            pairs(&self.covered)
+        )
+    }
+
+    /// Returns one line for `-w simple`.
+    pub fn line(&self) -> String {
+        let Covered {
+            worlds,
+            steps,
+            elapsed,
+            ..
+        } = &self.covered;
+        let seconds = elapsed.as_secs_f64();
+        format!(
+            "{}\trandom\t{worlds} worlds\t{steps}\t{seconds:.1}\n",
+            self.verdict()
+        )
+    }
+
+    /// Returns the part of the run's page.
+    pub fn part(&self) -> Part {
+        let link = |(_, trace): &(Found, PathBuf)| {
+            let page = trace.with_extension("html");
+            let file = page.file_name()?.display().to_string();
+            Some(("what went wrong, step by step".to_string(), file))
+        };
+        Part {
+            title: "random: a sample of executions, in worlds that the search has drawn".into(),
+            verdict: Some(self.verdict()),
+            text: vec![format!("Result: {}.", self.explanation())],
+            evidence: coverage(&self.covered, self.seed)
+                .lines()
+                .map(String::from)
+                .collect(),
+            has_columns: true,
+            links: self.found.iter().filter_map(link).collect(),
+            ..Part::default()
+        }
+    }
+
+    pub fn json(&self) -> Value {
+        let mut json = json(&self.covered, self.seed);
+        json["verdict"] = json!(self.verdict());
+        if let Some((Found { bounds, violation }, trace)) = &self.found {
+            json["violation"] = json!({
+                "property": violation.property.name,
+                "world": bounds.to_string(),
+                "bounds": bounds,
+                "steps": violation.execution.steps.len(),
+                "trace": trace,
+            });
+        }
+        json
+    }
+}
+
+/// Says how far a search has come.
+pub(crate) fn progress(covered: &Covered, guided: &Guided) -> String {
+    format!(
+        "{} s · {} % of the {}budget · {} random steps in {} worlds",
+        covered.elapsed.as_secs(),
+        covered.work * 100 / guided.budget,
+        if guided.is_open_ended { "default " } else { "" },
+        grouped(covered.steps),
+        grouped(covered.worlds)
+    )
+}
+
+/// Returns the lines that say what a search has covered in vain.
+pub(crate) fn coverage(covered: &Covered, seed: u64) -> String {
+    let mut lines = vec![
+        listed("search", &effort(covered, seed)),
+        listed(
+            "",
+            &[
+                format!("{} % of the default budget", budget_percent(covered)),
+                format!("{} used together", pairs(covered)),
+            ],
+        ),
+    ];
+
+    let largest = covered.complete.iter().max_by_key(|(_, states)| states);
+    if let Some((bounds, states)) = largest {
+        let worlds = counted(covered.complete.len(), "small world");
+        let states = grouped(*states);
+        lines.push(listed(
+            "",
+            &[format!(
+                "all states of {worlds}, the largest with {states} states:"
+            )],
+        ));
+        lines.push(listed("", &[bounds.to_string()]));
+    }
+    fit(&(lines.join("\n") + "\n"))
+}
+
+/// Says why a search has not done the work that an ending such as "not found" stands for. `None` if it has.
+pub(crate) fn undecided(covered: &Covered) -> Option<String> {
+    let percent = budget_percent(covered);
+    let cause = match covered.stopped_by? {
+        Limit::Time => "the time was up",
+        _ => "the search was interrupted",
+    };
+    Some(format!(
+        "{cause} after {percent} percent of the default budget"
+    ))
+}
+
+/// Returns those of the `properties` that no execution has put to the test.
+pub(crate) fn unexercised(
+    covered: &Covered,
+    properties: &[&'static Property],
+) -> Vec<&'static str> {
+    let is_unexercised = |property: &&&Property| {
+        let mut unreached = covered.unreached.iter();
+        property
+            .witness
+            .is_some_and(|witness| unreached.any(|other| other.name == witness.name))
+    };
+    let unexercised = properties.iter().filter(is_unexercised);
+    unexercised.map(|property| property.name).collect()
+}
+
+/// Warns of the `properties` that have held only vacuously. The text is empty if there are none.
+pub(crate) fn unexercised_warning(covered: &Covered, properties: &[&'static Property]) -> String {
+    let names = unexercised(covered, properties)
+        .into_iter()
+        .map(quoted_name);
+    match enumerated(names.collect()) {
+        names if names.is_empty() => names,
+        names => labeled("warning", &format!("The search did not exercise {names}.")),
+    }
+}
+
+pub(crate) fn json(covered: &Covered, seed: u64) -> Value {
+    let world = |(bounds, states)| json!({"bounds": bounds, "states": states});
+    let missing = covered
+        .pairs
+        .missing()
+        .map(|pair| pair.names().collect::<Value>());
+    json!({
+        "seed": seed,
+        "worlds": covered.worlds,
+        "steps": covered.steps,
+        "budget_percent": budget_percent(covered),
+        "undecided": covered.stopped_by.is_some(),
+        "seconds": covered.elapsed.as_secs_f64(),
+        "complete_worlds": covered.complete.iter().cloned().map(world).collect::<Value>(),
+        "unused_pairs": missing.collect::<Value>(),
+    })
+}
+
+/// Describes how much a search has done, as the items of a list.
+fn effort(covered: &Covered, seed: u64) -> Vec<String> {
+    vec![
+        format!(
+            "{} in {}",
+            counted(grouped(covered.steps), "random step"),
+            counted(grouped(covered.worlds), "world")
+        ),
+        format!("seed {seed}"),
+        format!("{:.1} s", covered.elapsed.as_secs_f64()),
+    ]
+}
+
+fn budget_percent(covered: &Covered) -> u64 {
+    covered.work * 100 / DEFAULT_BUDGET
+}
+
+/// Says how many pairs of features were used together.
+fn pairs(covered: &Covered) -> String {
+    let all = FeaturePairs::default().missing().count();
+    match covered.pairs.missing().count() {
+        0 => format!("all {all} pairs of features"),
+        missing => format!("{} of {all} pairs of features", all - missing),
+    }
+}

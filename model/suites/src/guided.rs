@@ -1,0 +1,265 @@
+//! The guided search: a random search that chooses its own worlds.
+//!
+//! **Problem.** The damage of a bug usually needs several terms and one or two features. No list of worlds that are small
+//! enough for an exhaustive search has every such combination.
+//!
+//! **Idea.** Pay short *visits* to many random worlds, most of which have few features (swarm testing: Groce et al., 2012).
+//! Within a world, keep one state for each kind of situation, and go on from those that were rarely tried (Go-Explore:
+//! Ecoffet et al., 2021). Prefer the states with a *clue*: an internal invariant was broken on the way there, or parts of a
+//! question are true. The smallest world that shows a clue becomes a *lead*, from which later worlds are derived. Some
+//! of these are searched breadth first.
+//!
+//! **Repeatable.** The budget counts work, and not time. Visits have numbers, and each is planned from the results of
+//! those that are [`LOOKAHEAD`] or more before it. So neither the number of threads nor their timing changes the result.
+//!
+//! | module | subject |
+//! |---|---|
+//! | `planner` | which world comes next |
+//! | `lead` | what a world needs for a clue to appear |
+//! | `worlds` | drawing a world |
+//! | `visit` | the search within one world |
+//! | `rounds` | the random choice of steps |
+//! | `archive` | the states from which a visit goes on |
+//! | `cluster` | the steps of the model's actors, with a cache |
+//! | `judge` | the properties and clues of a state |
+//! | `story` | repeating an execution in another world |
+//! | `shrink` | making an example short |
+
+mod archive;
+mod cluster;
+mod judge;
+mod lead;
+mod planner;
+mod rounds;
+mod shrink;
+mod story;
+mod visit;
+mod worlds;
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, mpsc};
+use std::time::{Duration, Instant};
+
+use raftlab_actors::{Bounds, FeaturePairs, Property, Setup, Weakening, Witness};
+use raftlab_actors::{catch_panic, located_panic_message};
+use raftlab_common::Failure;
+use raftlab_engine::Limit;
+use raftlab_traces::execution::Violation;
+
+use self::planner::Planner;
+pub(crate) use self::shrink::without_needless_steps;
+use self::visit::{Visit, Visited};
+pub use self::worlds::drawn_worlds;
+use crate::search::{Plan, failed};
+
+/// An amount of work. The unit is about what a step costs that the cache knows.
+pub type Work = u64;
+
+/// The work of about a minute on two cores.
+pub const DEFAULT_BUDGET: Work = 400_000_000;
+
+/// The work of the sample in a run of all suites.
+const SAMPLE_BUDGET: Work = DEFAULT_BUDGET / 18;
+
+/// Number of visits that are planned before the result of the first one is known. No more threads than this can help.
+const LOOKAHEAD: u64 = 24;
+
+/// What a guided search looks for, where, and for how long.
+#[derive(Clone)]
+pub struct Guided<'a> {
+    /// The only properties to check, none of them about liveness. If this is empty, all safety properties are checked.
+    pub focus: Vec<&'static Property>,
+    /// Disabled rule.
+    pub weakening: Option<Weakening>,
+    /// Situations of which the result says whether they were reached.
+    pub situations: Vec<&'static Witness>,
+    /// Limits on the worlds.
+    pub given: &'a dyn GivenBounds,
+    /// World that is searched exhaustively before all others, with at most half of the budget.
+    pub first_world: Option<Bounds>,
+    /// Work after which the search has done its duty.
+    pub budget: Work,
+    /// True to go on after that, until the search is cancelled.
+    pub is_open_ended: bool,
+    /// True to aim at using every two features together, and to search no world exhaustively.
+    pub covers_pairs: bool,
+    /// Seed, threads and cancellation.
+    pub plan: Plan,
+}
+
+/// The bounds that a user has given.
+pub trait GivenBounds: Sync {
+    /// Returns a `drawn` world with the given bounds in place of its own, or `None` if they make no sense there.
+    fn applied_to(&self, drawn: &Bounds) -> Option<Bounds>;
+
+    /// Returns whether an example may have these bounds, which are lower than those that it was found in.
+    fn allows(&self, lower: &Bounds) -> bool;
+}
+
+/// The bounds of a user who has given none.
+pub struct AnyWorld;
+
+impl GivenBounds for AnyWorld {
+    fn applied_to(&self, drawn: &Bounds) -> Option<Bounds> {
+        Some(drawn.clone())
+    }
+
+    fn allows(&self, _: &Bounds) -> bool {
+        true
+    }
+}
+
+/// A violation, with its world.
+#[derive(Debug)]
+pub struct Found {
+    /// Bounds of the world.
+    pub bounds: Bounds,
+    /// The violation, which a replay on the stateright model has confirmed.
+    pub violation: Violation,
+}
+
+/// What a guided search has covered.
+#[derive(Clone, Debug, Default)]
+pub struct Covered {
+    /// Number of worlds in which random steps were taken.
+    pub worlds: u64,
+    /// Number of those steps.
+    pub steps: u64,
+    /// Worlds that were searched completely, each with its number of states.
+    pub complete: Vec<(Bounds, u64)>,
+    /// Pairs of features that some execution has used together.
+    pub pairs: FeaturePairs,
+    /// Those of [`Guided::situations`] that were never reached.
+    pub unreached: Vec<&'static Witness>,
+    /// Work so far.
+    pub work: Work,
+    /// Time so far, without that for shrinking.
+    pub elapsed: Duration,
+    /// The limit that has stopped the search before the end of its budget, if one has.
+    pub stopped_by: Option<Limit>,
+}
+
+impl Guided<'static> {
+    /// Returns the search for a violation of these properties, in any world, with the default budget.
+    pub fn new(focus: Vec<&'static Property>, plan: Plan) -> Guided<'static> {
+        Guided {
+            focus,
+            weakening: None,
+            situations: Vec::new(),
+            given: &AnyWorld,
+            first_world: None,
+            budget: DEFAULT_BUDGET,
+            is_open_ended: false,
+            covers_pairs: false,
+            plan,
+        }
+    }
+}
+
+impl Guided<'_> {
+    /// Returns the short search that is part of every run of all suites. It aims at using every two features together.
+    #[must_use]
+    pub fn into_sample(self) -> Self {
+        Guided {
+            budget: SAMPLE_BUDGET,
+            is_open_ended: false,
+            covers_pairs: true,
+            ..self
+        }
+    }
+
+    /// Searches until a property is violated, the budget is spent, or the search is cancelled. `watch` receives the
+    /// progress. The violation may be long: see [`shrink`](Guided::shrink).
+    ///
+    /// # Errors
+    ///
+    /// Fails if no world has the given bounds. The failure is internal if a property panics, or if a replay does not
+    /// confirm a violation.
+    pub fn search(&self, watch: &dyn Fn(&Covered)) -> Result<(Option<Found>, Covered), Failure> {
+        // The visits that are still running when the result is known must stop, too.
+        let mut of_workers = self.clone();
+        of_workers.plan.cancellation = self.plan.cancellation.child();
+
+        let (to_workers, waiting) = mpsc::channel::<Visit>();
+        let (finished, results) = mpsc::channel();
+        let waiting = Mutex::new(waiting);
+        let next_visit = || waiting.lock().ok()?.recv().ok();
+
+        std::thread::scope(|scope| {
+            for _ in 0..self.plan.threads.max(1) {
+                scope.spawn(|| {
+                    while let Some(visit) = next_visit() {
+                        let result = catch_panic(|| visit.run(&of_workers))
+                            .unwrap_or_else(|panic| Err(failed(located_panic_message(&*panic))));
+                        let _ = finished.send((visit.number, result));
+                    }
+                });
+            }
+
+            let outcome = self.coordinate(&to_workers, &results, watch);
+            of_workers.plan.cancellation.cancel();
+            drop(to_workers);
+            outcome
+        })
+    }
+
+    /// Hands visits to the workers, and takes in their results in the order of their numbers.
+    fn coordinate(
+        &self,
+        to_workers: &mpsc::Sender<Visit>,
+        results: &mpsc::Receiver<(u64, Result<Visited, Failure>)>,
+        watch: &dyn Fn(&Covered),
+    ) -> Result<(Option<Found>, Covered), Failure> {
+        let start = Instant::now();
+        let mut planner = Planner::new(self);
+        let mut early_results = BTreeMap::new();
+        let mut next_to_plan = 0;
+        let mut number = 0;
+
+        // After a cancellation, the visits that are planned end at once, but one of them may have found a violation.
+        loop {
+            while next_to_plan < number + LOOKAHEAD && !self.plan.is_interrupted() {
+                to_workers
+                    .send(planner.plan(next_to_plan)?)
+                    .map_err(failed)?;
+                next_to_plan += 1;
+            }
+            if number == next_to_plan {
+                break;
+            }
+
+            let mut visited = loop {
+                if let Some(result) = early_results.remove(&number) {
+                    break result?;
+                }
+                early_results.extend(results.recv_timeout(Duration::from_millis(200)));
+                planner.covered.elapsed = start.elapsed();
+                watch(&planner.covered);
+            };
+            number += 1;
+
+            let found = visited.found.take();
+            planner.learn(visited);
+            let is_spent = planner.covered.work >= self.budget && !self.is_open_ended;
+            if found.is_some() || is_spent {
+                return Ok((found, planner.covered));
+            }
+        }
+
+        let mut covered = planner.covered;
+        if covered.work < self.budget {
+            covered.stopped_by = Some(self.plan.cancellation.limit());
+        }
+        Ok((None, covered))
+    }
+
+    /// Returns the setup of one world, without reductions: they only help a search that stores all states.
+    fn setup(&self, bounds: Bounds) -> Setup {
+        Setup {
+            weakening: self.weakening,
+            focus: self.focus.clone(),
+            unreduced: true,
+            ..Setup::new(bounds)
+        }
+    }
+}

@@ -17,6 +17,7 @@
 //! | `violates` | Name of the property. |
 //! | `instead` | What the faulty server does. |
 //! | `effect` | `breaks safety`, `breaks an invariant`, `stops progress`, `delays progress` or `only wastes work`. |
+//! | `damage` | Unless `violates` is a guarantee: the one that `check run --random --property guarantees --without NAME` finds broken, or `none found`. |
 //! | `seen in` | Optional: name and address of a report of the bug. One line for each report. |
 //! | `published` | Optional: states and time that another model checker needed to find the bug. |
 //! | `bounds` | Bounds of the world, as small as possible. |
@@ -69,6 +70,8 @@ pub struct Counterexample {
     pub instead: &'static str,
     /// Name of the violated property.
     pub property: &'static str,
+    /// Guarantee that falls without the rule. `None` if the guided search has found none.
+    pub damage: Option<&'static Property>,
     /// Bounds of the world that shows the violation.
     pub bounds: Bounds,
     /// Text of the trace. Some executions take minutes to find again.

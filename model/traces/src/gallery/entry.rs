@@ -1,6 +1,6 @@
 //! Reads an entry of the gallery from the header of its trace.
 
-use raftlab_actors::{HostBug, Weakening};
+use raftlab_actors::{Class, HostBug, Property, Weakening};
 use raftlab_common::suggest::unknown;
 use raftlab_core::Rule;
 
@@ -8,7 +8,7 @@ use super::Counterexample;
 use crate::trace::{Trace, TraceError, columns};
 
 /// Keys that the header of an entry can have.
-const KEYS: [&str; 13] = [
+const KEYS: [&str; 14] = [
     "format",
     "rule",
     "bug",
@@ -17,12 +17,16 @@ const KEYS: [&str; 13] = [
     "violates",
     "instead",
     "effect",
+    "damage",
     "seen in",
     "published",
     "bounds",
     "found",
     "rule on",
 ];
+
+/// Value of `damage` if the guided search has found no broken guarantee.
+pub(super) const NO_DAMAGE: &str = "none found";
 
 /// Topics, in the order of the gallery.
 const TOPICS: [&str; 8] = [
@@ -97,6 +101,7 @@ impl Counterexample {
             title: &header.title,
             instead: header.required("instead")?,
             property: violated.name,
+            damage: damage(header, violated)?,
             bounds: header.bounds()?,
             trace,
             violated,
@@ -127,6 +132,27 @@ fn check_facts(header: &Trace) -> Result<(), TraceError> {
         }
     }
     header.required("effect").map(drop)
+}
+
+/// Returns the guarantee that falls: the `violated` property if that is one, and otherwise what the header says.
+fn damage(
+    header: &Trace,
+    violated: &'static Property,
+) -> Result<Option<&'static Property>, TraceError> {
+    if violated.class == Class::Guarantee {
+        return Ok(Some(violated));
+    }
+
+    let name = header.required("damage")?;
+    let guarantee = Property::guarantees().find(|guarantee| guarantee.name == name);
+    if guarantee.is_none() && name != NO_DAMAGE {
+        let names = Property::guarantees().map(|guarantee| guarantee.name);
+        return Err(header.error(
+            "damage",
+            unknown("guarantee", name, names.chain([NO_DAMAGE])),
+        ));
+    }
+    Ok(guarantee)
 }
 
 /// Parses the value of `way` for the entry called `name`.

@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use super::entry::NO_DAMAGE;
 use crate::trace::Trace;
 
 const HEAD: &str = "\
@@ -14,8 +15,11 @@ the rule enabled, there is no violation within the same bounds. Many of these tr
 `check replay RULE` draws the saved trace of a rule. `check weaken RULE` disables the rule, and searches for a counterexample from
 scratch. This page is generated from the saved traces.
 
-| rule | what the faulty server does | effect | seen in |
-|---|---|---|---|
+If a trace stops before any guarantee falls, the fourth column has the result of the guided search:
+`check run --random --property guarantees --without RULE`. \"None found\" is no proof that the rule is needless for safety.
+
+| rule | what the faulty server does | effect | guarantee that falls | seen in |
+|---|---|---|---|---|
 ";
 
 /// Returns the index as Markdown. The traces in `updated` replace the embedded ones of the same rules.
@@ -28,13 +32,14 @@ pub fn index(updated: &[Trace]) -> String {
         let header = newer.unwrap_or(entry.header);
 
         let [name, instead, effect] = ["rule", "instead", "effect"].map(|key| header.name(key));
+        let damage = entry.damage.map_or(NO_DAMAGE, |guarantee| guarantee.name);
         let links: Vec<_> = header
             .reports()
             .map(|(report, address)| format!("[{report}]({address})"))
             .collect();
         let _ = writeln!(
             text,
-            "| [{name}]({name}.trace) | {instead} | {effect} | {} |",
+            "| [{name}]({name}.trace) | {instead} | {effect} | {damage} | {} |",
             links.join(", ")
         );
     }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Tests that each bug of planted.patch is caught, that each correct variant passes, and that `check` says
-# of each change of the design whether it breaks a guarantee.
+# Tests that each bug and each change of the design in planted.patch is caught, and that each correct variant passes.
+# search.py tests whether the guided search tells the unsafe changes from the safe ones.
 set -euo pipefail
 
 usage() {
@@ -67,11 +67,6 @@ catcher() {
     fi
 }
 
-# damage NAME: prints how plain `check` ends for a change of the design.
-damage() {
-    PLANT=$1 "$CARGO_TARGET_DIR/debug/check" -w json 2>/dev/null | sed -n 's/^ *"ending": "\(.*\)".*/\1/p' || true
-}
-
 # A tool that objects to the code without any bug would catch them all.
 for tool in check random; do
     verdict=$(PLANT='' result $tool)
@@ -86,10 +81,6 @@ for name in "$@"; do
         if [ -n "$reason" ] && [ "$outcome" = stops ]; then outcome="no violation up to the state limit: $reason"
         elif [ -n "$reason" ] || [ "$outcome" != passes ]; then outcome="FAILED: check $outcome"
         fi
-    elif [[ $name == change-* ]]; then
-        outcome=$(damage "$name")
-        if grep -q "^$name  *Safe:" "$patch"; then expected='none found'; else expected='guarantee broken'; fi
-        [ "$outcome" = "$expected" ] || outcome="FAILED: the search for the damage ends with '$outcome'"
     else
         tool=$(catcher "$name")
         reason=${known_misses[$name]-}

@@ -25,7 +25,7 @@ use crate::variables::Datum;
 /// Number of results at which the cache is emptied. A long search would otherwise fill the memory.
 const CACHE_MAX: usize = 1 << 22;
 
-/// Number of list items that one evaluation may go through. Nested lists could otherwise take for ever.
+/// Maximum number of list items that one evaluation visits. It limits the cost of nested loops.
 const ITEMS_MAX: u32 = 50_000;
 
 /// What a question asks about its expression.

@@ -358,7 +358,7 @@ impl Run<'_> {
         }
     }
 
-    /// Runs the guided search: the whole one for `--random`, and otherwise a short one beside the other jobs.
+    /// Runs the guided search. It is a short sample beside the other jobs, unless `--random` is given.
     fn sample(&self, progress: &str) -> Result<SampleReport, Failure> {
         let mut guided = self.search.random.guided(self.search.focus());
         if self.is_whole {

@@ -78,7 +78,7 @@ impl RandomSearch {
         }
     }
 
-    /// Returns the command that goes on for much longer than a search that has taken this many `seconds`.
+    /// Returns the command for a search ten times as long as `seconds`, which is first rounded up to whole minutes.
     pub fn longer(&self, line: CommandLine, seconds: u64) -> CommandLine {
         let minutes = 10 * seconds.div_ceil(60).max(1);
         let line = line

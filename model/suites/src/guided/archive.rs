@@ -20,7 +20,7 @@ const RECENT_STEPS: usize = 6;
 /// Number of tries for each new situation above which the summaries are refined.
 const TRIES_PER_DISCOVERY_MAX: usize = 16;
 
-/// What a summary can read of one server.
+/// The parts of one server's state from which summaries are computed.
 #[derive(PartialEq, Eq)]
 pub(super) struct Traits {
     term: u64,
@@ -252,7 +252,7 @@ impl Archive {
         true
     }
 
-    /// Returns a position to go on from. It tends to be promising, to be rarely tried, and to have a short path.
+    /// Chooses the position to continue from. It prefers promising positions, rarely tried ones, and short paths.
     pub fn choose(&mut self, rng: &mut Rng) -> Position {
         let mut with_clue = None;
         if !self.groups.is_empty() && rng.below(100) < self.promising_percent {

@@ -57,7 +57,7 @@ pub(super) struct Local {
     causes: Option<Rc<[EventId]>>,
 }
 
-/// What a server does about an event.
+/// A server's response to an event.
 #[derive(Clone)]
 struct Reaction {
     after: LocalId,
@@ -82,7 +82,7 @@ pub(super) struct Position {
     pub servers: Vec<LocalId>,
     /// Messages in the order in which they were sent.
     pub network: Vec<InFlight>,
-    /// What is used up of the bounds, as the model counts it.
+    /// The model's counters of how much of each bound has been used.
     spent: Vec<u32>,
     pub path: Vec<EventId>,
     /// Kinds of event on the path, with one bit for each.

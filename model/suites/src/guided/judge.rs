@@ -29,7 +29,7 @@ pub(super) struct Mistakes {
     obligations: u128,
 }
 
-/// The reasons to go on from a position rather than from others.
+/// Evidence that a position is more promising than others.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Clue {
     /// Invariants that were broken on the way there.

@@ -14,7 +14,7 @@ pub(super) struct Lead {
     pub story: Story,
 }
 
-/// The value by which leads are told apart: the hash of the clue, and the number of servers.
+/// Identity of a lead: the hash of the clue, and the number of servers.
 pub(super) type LeadKey = (u64, usize);
 
 impl Lead {

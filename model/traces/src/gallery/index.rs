@@ -16,7 +16,8 @@ the rule enabled, there is no violation within the same bounds. Many of these tr
 scratch. This page is generated from the saved traces.
 
 If a trace stops before any guarantee falls, the fourth column has the result of the guided search:
-`check run --random --property guarantees --without RULE --budget 10`, or a longer run. \"None found\" is no proof that the rule is needless for safety.
+`check run --random --property guarantees --without RULE`. Another seed may break another guarantee first.
+\"None found\" comes from a tenth of the budget, which can miss a violation. It is no proof that the rule is needless for safety.
 
 | rule | what the faulty server does | effect | guarantee that falls | seen in |
 |---|---|---|---|---|

@@ -149,6 +149,20 @@ fn found(origin: &World, question: Question, example: &Example, is_from_here: bo
     Outcome::Example(Box::new(world))
 }
 
+/// Describes a random search that has spent its budget in vain.
+fn effort(covered: &Covered, is_from_here: bool) -> String {
+    let place = if is_from_here {
+        "from this state".into()
+    } else {
+        let worlds = counted(grouped(covered.worlds), "random world");
+        format!("in {worlds}, of up to five servers")
+    };
+    let steps = grouped(covered.steps);
+    format!(
+        "The search took {steps} steps {place}. There may be an example that it has not covered."
+    )
+}
+
 impl Reply {
     fn error(text: String) -> Reply {
         Reply {
@@ -160,26 +174,17 @@ impl Reply {
 
     fn not_found(not_found: &NotFound<Covered>, is_from_here: bool) -> Reply {
         let covered = &not_found.searched;
-        let place = if is_from_here {
-            "from this state".into()
-        } else {
-            format!(
-                "in {}, of up to five servers",
-                counted(grouped(covered.worlds), "random world")
-            )
-        };
         let (headline, conclusion) = match guided::undecided(covered) {
+            // A search from here has only one world.
+            _ if is_from_here && !covered.complete.is_empty() => (
+                "Not found.",
+                "The search visited every state that can follow this one, within the bounds of this world.".into(),
+            ),
             Some(why) => (
                 "Undecided.",
                 format!("There is no example so far, but {why}."),
             ),
-            None => (
-                "Not found.",
-                format!(
-                    "The search took {} steps {place}. There may be an example that it has not covered.",
-                    grouped(covered.steps)
-                ),
-            ),
+            None => ("Not found.", effort(covered, is_from_here)),
         };
 
         let mut sentences = vec![conclusion];

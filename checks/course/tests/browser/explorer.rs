@@ -179,7 +179,7 @@ fn the_explorer_asks_from_here() {
         page.see("Enabled: one-vote-per-term");
         page.fill("Question", "a.term == 2");
         page.click("Ask from here");
-        page.see("Not found.");
+        page.see("Not found. The search visited every state that can follow");
     });
 }
 

@@ -28,9 +28,8 @@ use serde_json::json;
 
 use self::http::{Request, Response};
 pub use self::page::Files;
-use self::question::Outcome;
+use self::question::{Asked, Outcome};
 pub use self::world::World;
-use crate::search::RandomSearch;
 
 /// Maximum duration of the search that starts by itself when a page opens.
 const FIRST_SEARCH_TIME: Duration = Duration::from_secs(3);
@@ -51,8 +50,8 @@ pub struct Explorer {
     files: Files,
     /// Lock that a request holds while it starts a search.
     starting: Mutex<()>,
-    /// Flag that ends the search for the latest question.
-    question: Mutex<Arc<AtomicBool>>,
+    /// The search for the latest question.
+    question: Mutex<Arc<Asked>>,
 }
 
 /// Status of the search, with the names that the page expects.
@@ -281,27 +280,24 @@ impl Explorer {
 
         // The search for an answer needs the processor and the memory, so all other searches end.
         tabs.abandon();
-        let plan = Plan {
-            cancellation: self.cancel_question().into(),
-            ..RandomSearch::default().plan
-        };
+        let asked = self.cancel_question();
         let expression = percent_decode_str(query).decode_utf8_lossy();
-        let reply = match question::ask(world, &expression, prefix.as_ref(), plan) {
+        let reply = match question::ask(world, &expression, prefix.as_ref(), &asked) {
             Outcome::Example(world) => json!({"world": tabs.add_answer(*world)}),
             Outcome::Reply(reply) => json!(reply),
         };
         Some(reply.to_string())
     }
 
-    /// Ends the search for the latest question. Returns the flag that will end the next one.
-    fn cancel_question(&self) -> Arc<AtomicBool> {
-        let mut is_cancelled = self.question.lock();
-        is_cancelled.store(true, Ordering::Relaxed);
-        *is_cancelled = Arc::default();
-        Arc::clone(&is_cancelled)
+    /// Ends the search for the latest question. Returns the handle for the next one.
+    fn cancel_question(&self) -> Arc<Asked> {
+        let mut asked = self.question.lock();
+        asked.is_cancelled.store(true, Ordering::Relaxed);
+        *asked = Arc::default();
+        Arc::clone(&asked)
     }
 
-    /// Returns what a path names in a world: its page, its status, something about one of its states, or a file.
+    /// Returns what a path names in a world: its page, the progress of a search, something about one of its states, or a file.
     fn content(&self, tabs: &Tabs, tab: &Tab, file: &str) -> Option<String> {
         let model = &tab.world.model;
         if let Some(path) = file.strip_prefix("/.states") {
@@ -317,6 +313,7 @@ impl Explorer {
                 Some(page::of_world(self.files.get(file)?, &examples, &tab.world))
             }
             "/.status" => Some(json!(*tab.status.lock()).to_string()),
+            "/.percent" => Some(json!(self.question.lock().percent).to_string()),
             "/favicon.ico" => Some(String::new()),
             _ => self.files.get(file).map(String::from),
         }

@@ -212,6 +212,13 @@ function showSearching(isSearching) {
   for (const button of document.querySelectorAll(".ask button")) button.disabled = isSearching;
   find("#cancel").disabled = false;
   find("#cancel").hidden = !isSearching;
+  find(".ask progress").hidden = !isSearching;
+  find(".ask progress").value = 0;
+}
+
+/** Shows how much of its budget the search for an answer has spent. */
+async function showProgress() {
+  find(".ask progress").value = await (await fetch("/.percent")).json();
 }
 
 /** Searches for the expression in the field, and opens the execution that is found. It begins with `path`. */
@@ -219,6 +226,7 @@ async function ask(path) {
   const field = find("#question");
   showAnswer({ headline: "Searching …", text: "If there is no example, this takes a minute or two." });
   showSearching(true);
+  const timer = setInterval(showProgress, STATUS_INTERVAL_MS);
   try {
     const response = await fetch(`/.ask${path}?${encodeURIComponent(field.value)}`, { method: "POST" });
     const reply = await response.json();
@@ -235,6 +243,8 @@ async function ask(path) {
   } catch {
     showSearching(false);
     showAnswer({ headline: "Error:", text: "the Explorer does not answer. Start `check explore` again." });
+  } finally {
+    clearInterval(timer);
   }
 }
 

@@ -1,11 +1,13 @@
 //! Questions that are asked in the Explorer. They get the search of `check ask`.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
 use raftlab_actors::{Bounds, Setup};
 use raftlab_ask::{Answer, Example, NotFound, Quantifier, Question};
 use raftlab_common::Failure;
 use raftlab_common::format::{counted, grouped};
 use raftlab_suites::guided::{Covered, GivenBounds, Guided};
-use raftlab_suites::search::Plan;
 use raftlab_traces::browse;
 use raftlab_traces::execution::Execution;
 use serde::Serialize;
@@ -16,6 +18,15 @@ use crate::search::RandomSearch;
 
 /// A search in one world gets this part of the usual budget, which is meant for thousands of worlds.
 const FROM_HERE_DIVISOR: u64 = 10;
+
+/// The search for an answer, as other requests see it.
+#[derive(Default)]
+pub struct Asked {
+    /// Flag that ends the search.
+    pub is_cancelled: Arc<AtomicBool>,
+    /// Part of its budget that the search has spent, in percent.
+    pub percent: AtomicU64,
+}
 
 /// An answer, as the page expects it.
 #[derive(Clone, Default, Serialize)]
@@ -53,7 +64,7 @@ impl GivenBounds for Fixed<'_> {
 ///
 /// If there is a `prefix`, the execution begins with it, and keeps the bounds of that world. Otherwise the search draws
 /// its own worlds.
-pub fn ask(world: &World, expression: &str, prefix: Option<&Execution>, plan: Plan) -> Outcome {
+pub fn ask(world: &World, expression: &str, prefix: Option<&Execution>, asked: &Asked) -> Outcome {
     let earlier_steps = prefix.iter().flat_map(|prefix| &prefix.steps);
     let skipped_steps = earlier_steps.filter(|step| step.at.is_some()).count();
     let question =
@@ -67,7 +78,7 @@ pub fn ask(world: &World, expression: &str, prefix: Option<&Execution>, plan: Pl
             }
         };
 
-    let reply = match search(world, question, prefix, plan) {
+    let reply = match search(world, question, prefix, asked) {
         Ok(Answer::Found(example)) => return found(world, question, &example, prefix.is_some()),
         Ok(Answer::NotFound(searched)) => Reply::not_found(&searched, prefix.is_some()),
         Err(failure) => Reply::error(failure.message),
@@ -79,17 +90,25 @@ fn search(
     world: &World,
     question: Question,
     prefix: Option<&Execution>,
-    plan: Plan,
+    asked: &Asked,
 ) -> Result<Answer<Covered>, Failure> {
-    let search = RandomSearch {
+    let answer = |guided: Guided| {
+        let budget = guided.budget;
+        question.answer(guided, &|covered| {
+            let percent = covered.work * 100 / budget;
+            asked.percent.store(percent, Ordering::Relaxed);
+        })
+    };
+
+    let mut search = RandomSearch {
         servers_min: question.servers(),
         without: world.disabled(),
-        plan,
         ..RandomSearch::default()
     };
+    search.plan.cancellation = Arc::clone(&asked.is_cancelled).into();
     let anywhere = search.guided(Vec::new());
     if prefix.is_none() {
-        return question.answer(anywhere, &|_| {});
+        return answer(anywhere);
     }
 
     let bounds = &world.setup.bounds;
@@ -106,7 +125,7 @@ fn search(
         budget: anywhere.budget / FROM_HERE_DIVISOR,
         ..anywhere
     };
-    question.answer(from_here, &|_| {})
+    answer(from_here)
 }
 
 /// Returns the world of an example for a question that was asked in the world `origin`.

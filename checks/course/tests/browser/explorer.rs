@@ -209,12 +209,13 @@ fn the_explorer_folds_stale_messages_away() {
 }
 
 #[test]
-fn the_explorer_cancels_a_long_search() {
+fn the_explorer_shows_the_progress_of_a_long_search_and_cancels_it() {
     in_window(
         PROJECTOR,
         &explorer("--servers 5 --max-term 9"),
         |_, page| {
             ask(page, "a.leader && b.leader && a.term == b.term");
+            page.until("document.querySelector('.ask progress').value > 0");
             page.click("Cancel");
             page.see("the search was interrupted");
         },

@@ -331,32 +331,38 @@ impl Outcome for Done {
 
 impl Run<'_> {
     fn carry_out(&self, job: Job) -> Result<Done, Failure> {
-        let number = self.started.fetch_add(1, Ordering::Relaxed) + 1;
-        let progress = format!("{number} of {}", self.jobs);
-        let console = &self.context.console;
+        self.started.fetch_add(1, Ordering::Relaxed);
 
         match job {
             Job::Server(check) => {
-                console.progress(|| format!("{progress} · one server · {check}"));
+                self.show_progress(|| format!("one server · {check}"));
                 Ok(Done::Server(check.run(None, &self.on_one_thread())))
             }
             Job::SecondOpinion(main) => {
-                console.progress(|| format!("{progress} · stateright's own checker"));
+                self.show_progress(|| "stateright's own checker".into());
                 SecondOpinion::run(main, &self.on_one_thread()).map(Done::SecondOpinion)
             }
-            Job::Sample(sample) => Ok(Done::Sample(self.sample(sample, &progress)?.into())),
+            Job::Sample(sample) => Ok(Done::Sample(self.sample(sample)?.into())),
             Job::World(position, main) => {
-                let report = self.explore(position, &progress)?;
+                let report = self.explore(position)?;
                 if let (Some(main), Ok(world)) = (main, &report.result)
                     && world.has_verified(main.property)
                     && report.verdict() != Verdict::Vacuous
                 {
-                    console.progress(|| format!("{progress} · without {}", main.rule));
+                    self.show_progress(|| format!("without {}", main.rule));
                     self.add_row(self.refute(main, world)?);
                 }
                 Ok(Done::World(report.into()))
             }
         }
+    }
+
+    /// Shows the `activity` of a job. Jobs overlap, so the number before it counts all that have started.
+    fn show_progress(&self, activity: impl Fn() -> String) {
+        self.context.console.progress(|| {
+            let started = self.started.load(Ordering::Relaxed);
+            format!("{started} of {} · {}", self.jobs, activity())
+        });
     }
 
     fn on_one_thread(&self) -> Plan {
@@ -367,11 +373,7 @@ impl Run<'_> {
     }
 
     /// Runs a `sample` beside the other jobs, or else the search of `--random`.
-    fn sample(
-        &self,
-        sample: Option<&'static Sample>,
-        progress: &str,
-    ) -> Result<SampleReport, Failure> {
+    fn sample(&self, sample: Option<&'static Sample>) -> Result<SampleReport, Failure> {
         let guided = match sample {
             Some(sample) => sample.guided(Plan {
                 seed: self.search.random.plan.seed,
@@ -380,11 +382,12 @@ impl Run<'_> {
             None => self.search.random.guided(self.search.focus()),
         };
 
-        let watch = |covered: &Covered| {
-            self.context.console.progress(|| match self.jobs {
-                1 => report::guided::progress(covered, &guided),
-                _ => format!("{progress} · a sample of random worlds"),
-            });
+        let watch = |covered: &Covered| match self.jobs {
+            1 => {
+                let line = || report::guided::progress(covered, &guided);
+                self.context.console.progress(line);
+            }
+            _ => self.show_progress(|| "a sample of random worlds".into()),
         };
         let (first, covered) = guided.search(&watch)?;
 
@@ -453,14 +456,13 @@ impl Run<'_> {
         }
     }
 
-    /// Explores the world at this `position`. `progress` says which of the jobs it is.
-    fn explore(&self, position: usize, progress: &str) -> Result<WorldReport, Failure> {
+    /// Explores the world at this `position`.
+    fn explore(&self, position: usize) -> Result<WorldReport, Failure> {
         let world = &self.search.worlds[position];
         let plan = &self.search.plan;
         let suite = world.place.map_or(OWN_WORLD, |place| place.suite);
         let show = |counts: &Progress| {
-            let line = || format!("{progress} · {} · {}", suite.name, describe(counts));
-            self.context.console.progress(line);
+            self.show_progress(|| format!("{} · {}", suite.name, describe(counts)));
         };
         let result = search(suite.name, world.setup.clone(), plan, &show);
 

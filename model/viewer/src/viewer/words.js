@@ -151,7 +151,7 @@ export function serverText(name, state) {
 export function failureText({ command, failure, server }, introduced) {
   if (!introduced.has("role")) return { text: "not confirmed" };
   if (failure === "no-answer") {
-    const detail = "no answer, may yet be committed";
+    const detail = "no answer, so the client cannot tell";
     return command && introduced.has("commit")
       ? { text: "unknown", detail }
       : { text: "no answer" };

@@ -47,6 +47,18 @@ fn an_answer_without_a_rule_can_be_replayed() {
 }
 
 #[test]
+fn the_page_of_an_answer_says_yes() {
+    let (_, report) = json_report("ask-page", "ask 'a.leader'");
+
+    let trace = report["trace"].as_str().expect("a path");
+    let page = crate::check()
+        .args(["replay", trace, "--html", "--output", "-"])
+        .output()
+        .expect("check runs");
+    assert!(String::from_utf8_lossy(&page.stdout).contains("Yes, this can happen"));
+}
+
+#[test]
 fn an_example_keeps_a_given_setting_but_not_a_needless_limit() {
     let (_, report) = json_report(
         "ask-bounds",

@@ -190,6 +190,7 @@ fn ctrl_c_gives_a_verdict_and_leaves_no_process() {
     assert!(wait_until(EXIT_TIMEOUT, have_ended));
 
     let end = demo.read_until("VERDICT");
+    assert!(end.contains("You stopped the story"), "{end}");
     assert!(end.contains("confirmed, and none was lost."), "{end}");
     assert!(demo.child.wait().expect("the demo ends").success(), "{end}");
 }

@@ -26,7 +26,7 @@ const KEYS: [&str; 14] = [
 ];
 
 /// Value of `damage` if the guided search has found no broken guarantee.
-pub(super) const NO_DAMAGE: &str = "none found";
+const NO_DAMAGE: &str = "none found";
 
 /// Topics, in the order of the gallery.
 const TOPICS: [&str; 8] = [

@@ -2,7 +2,6 @@
 
 use std::fmt::Write as _;
 
-use super::entry::NO_DAMAGE;
 use crate::trace::Trace;
 
 const HEAD: &str = "\
@@ -15,17 +14,30 @@ the rule enabled, there is no violation within the same bounds. Many of these tr
 `check replay RULE` draws the saved trace of a rule. `check weaken RULE` disables the rule, and searches for a counterexample from
 scratch. This page is generated from the saved traces.
 
-If a trace stops before any guarantee falls, the fourth column has the result of the guided search:
-`check run --random --property guarantees --without RULE`. Another seed may break another guarantee first.
-\"None found\" comes from a tenth of the budget, which can miss a violation. It is no proof that the rule is needless for safety.
+If a trace stops before any guarantee falls, the guarantee comes from `check run --random --property guarantees --without RULE`.
+Another seed may break another one first.
+";
 
-| rule | what the faulty server does | effect | guarantee that falls | seen in |
-|---|---|---|---|---|
+const WITH_DAMAGE: &str = "
+## A guarantee falls
+
+| rule | what the faulty server does | guarantee | seen in |
+|---|---|---|---|
+";
+
+const WITHOUT_DAMAGE: &str = "
+## No broken guarantee was found
+
+These searches had a tenth of the budget, and can miss a violation. They do not prove that a rule is needless for safety.
+
+| rule | what the faulty server does | effect | seen in |
+|---|---|---|---|
 ";
 
 /// Returns the index as Markdown. The traces in `updated` replace the embedded ones of the same rules.
 pub fn index(updated: &[Trace]) -> String {
-    let mut text = HEAD.to_string();
+    let mut with_damage = WITH_DAMAGE.to_string();
+    let mut without_damage = WITHOUT_DAMAGE.to_string();
     for entry in super::all() {
         let newer = updated
             .iter()
@@ -33,16 +45,19 @@ pub fn index(updated: &[Trace]) -> String {
         let header = newer.unwrap_or(entry.header);
 
         let [name, instead, effect] = ["rule", "instead", "effect"].map(|key| header.name(key));
-        let damage = entry.damage.map_or(NO_DAMAGE, |guarantee| guarantee.name);
+        let (table, result) = match entry.damage {
+            Some(guarantee) => (&mut with_damage, guarantee.name),
+            None => (&mut without_damage, effect),
+        };
         let links: Vec<_> = header
             .reports()
             .map(|(report, address)| format!("[{report}]({address})"))
             .collect();
         let _ = writeln!(
-            text,
-            "| [{name}]({name}.trace) | {instead} | {effect} | {damage} | {} |",
+            table,
+            "| [{name}]({name}.trace) | {instead} | {result} | {} |",
             links.join(", ")
         );
     }
-    text
+    format!("{HEAD}{with_damage}{without_damage}")
 }

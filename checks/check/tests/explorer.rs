@@ -224,6 +224,10 @@ fn any_world_lists_the_main_properties_and_examples() {
 fn every_rule_can_be_disabled_in_free_play() {
     let explorer = Explorer::start(&[]);
     for entry in raftlab_traces::gallery::all() {
+        let page = explorer.get(&format!("/play-{}/", entry.name));
+        let banner = format!("Disabled: {}", entry.name);
+        assert!(page.contains(&banner), "{banner}");
+
         let steps = explorer.get(&format!("/play-{}/.states/0", entry.name));
         assert!(
             steps.contains("a client writes") || steps.contains("election timeout"),

@@ -68,7 +68,7 @@ pub fn of_world(page: &str, examples: &[&World], shown: &World) -> String {
         "start": shown.start,
         "is_free": shown.is_free,
         "answer": shown.answer,
-        "disabled": shown.disabled().map(|entry| entry.name),
+        "disabled": shown.disabled.map(|entry| entry.name),
         "examples": examples.iter().map(names).collect::<Vec<_>>(),
         "rules": rules.collect::<Vec<_>>(),
     });

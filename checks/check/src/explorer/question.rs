@@ -102,7 +102,7 @@ fn search(
 
     let mut search = RandomSearch {
         servers_min: question.servers(),
-        without: world.disabled(),
+        without: world.disabled,
         ..RandomSearch::default()
     };
     search.plan.cancellation = Arc::clone(&asked.is_cancelled).into();
@@ -130,10 +130,11 @@ fn search(
 
 /// Returns the world of an example for a question that was asked in the world `origin`.
 fn found(origin: &World, question: Question, example: &Example, is_from_here: bool) -> Outcome {
-    let mut world = World::without_stops(Setup {
+    let setup = Setup {
         weakening: origin.setup.weakening,
         ..Setup::new(example.bounds.clone())
-    });
+    };
+    let mut world = World::without_stops(origin.disabled, setup);
     world.label = "The world of an example".into();
     if !is_from_here {
         world.about = format!(

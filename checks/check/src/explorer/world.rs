@@ -21,6 +21,8 @@ pub struct World {
     pub label: String,
     /// Sentences above the picture, which say what the world is about.
     pub about: String,
+    /// The disabled rule, under the name by which the user has chosen it. The gallery has two entries for some rules.
+    pub disabled: Option<&'static Counterexample>,
     /// The world as a search visits it, with its reductions.
     pub setup: Setup,
     /// The world as a person browses it, with every step that changes something.
@@ -38,7 +40,13 @@ pub struct World {
 impl World {
     /// Returns a world that opens in its initial state.
     pub fn new(setup: Setup) -> World {
-        let about = match setup.weakening.and_then(gallery::of_weakening) {
+        let disabled = setup.weakening.and_then(gallery::of_weakening);
+        World::disabling(disabled, setup)
+    }
+
+    /// Returns a world whose `setup` has the weakening of this entry of the gallery.
+    fn disabling(disabled: Option<&'static Counterexample>, setup: Setup) -> World {
+        let about = match disabled {
             Some(entry) => format!("Disabled: {}", rule(entry)),
             None => "All rules of Raft are on.".to_string(),
         };
@@ -46,6 +54,7 @@ impl World {
             name: "world".into(),
             label: "The world of your command".into(),
             about,
+            disabled,
             model: browse::model(setup.clone()),
             setup,
             start: "/0".into(),
@@ -90,7 +99,7 @@ impl World {
             name: name.into(),
             label: "Free play".into(),
             is_free: true,
-            ..World::without_stops(setup)
+            ..World::without_stops(entry, setup)
         };
 
         if let Some(entry) = entry
@@ -103,7 +112,7 @@ impl World {
     }
 
     /// Returns a world whose servers keep running after a violation, so that the user can see its damage.
-    pub(super) fn without_stops(setup: Setup) -> World {
+    pub(super) fn without_stops(disabled: Option<&'static Counterexample>, setup: Setup) -> World {
         // A server stops if it violates a step property of the focus.
         let model = browse::model(Setup {
             focus: vec![&ELECTION_SAFETY],
@@ -111,20 +120,15 @@ impl World {
         });
         World {
             model,
-            ..World::new(setup)
+            ..World::disabling(disabled, setup)
         }
     }
 
-    /// Returns the disabled rule.
-    pub(super) fn disabled(&self) -> Option<&'static Counterexample> {
-        self.setup.weakening.and_then(gallery::of_weakening)
-    }
-
     /// Returns a world without the entry's rule. It opens at the violation, unless `setup` has no room for that.
-    pub fn without(entry: &Counterexample, setup: Setup) -> World {
+    pub fn without(entry: &'static Counterexample, setup: Setup) -> World {
         let world = World {
             name: format!("without-{}", entry.name),
-            ..World::new(setup)
+            ..World::disabling(Some(entry), setup)
         };
         let labels = labels(entry);
         let Ok(start) = browse::path(&world.model, labels.iter().cloned()) else {

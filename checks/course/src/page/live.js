@@ -160,6 +160,7 @@ class LivePage {
     const isFull = shown.events.length > EVENTS_MAX && !find(".menu");
     if (hasGap || isFull || servers.length !== shown.servers.length) {
       const whole = await this.#fetchNews(0);
+      this.#untold = [];
       this.#note(whole);
       this.#mount(whole, this.#viewer.time);
       return;
@@ -174,10 +175,8 @@ class LivePage {
    * Updates the charts, the events to list, and the value to write next.
    * @param {News} news
    */
-  #note({ stream, lines, told, last_value: lastValue }) {
-    const isWhole = told === stream.events.length;
-    const earlier = isWhole ? [] : this.#untold;
-    this.#untold = [...earlier, ...lines.filter(([at]) => at > this.#toldUpTo)];
+  #note({ stream, lines, last_value: lastValue }) {
+    this.#untold.push(...lines.filter(([at]) => at > this.#toldUpTo));
     for (const { at, after } of stream.events) {
       if (after) this.#charts.add(at, after);
     }

@@ -95,6 +95,9 @@ export class Grid {
       this.#strip.element,
       legend(introduced),
     );
+
+    // A menu can take a part of the table's width.
+    new ResizeObserver(() => this.#scrollToNewest()).observe(this.#table);
   }
 
   /** @param {Decision | null} decision */

@@ -515,6 +515,8 @@ fn compare(output: &[String], step: &Recorded) -> Result<(), TraceError> {
             Some(now) => format!("the output is now `{now}`"),
             None => "the replay does not produce this recorded line".to_string(),
         };
+        let advice = "If the code has changed since, it no longer behaves as in this trace";
+        let reason = format!("{reason}. {advice}");
         return Err(TraceError::new(step.line + 1 + index, reason));
     }
     Ok(())

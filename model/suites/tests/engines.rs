@@ -1,7 +1,7 @@
 //! The engine and stateright have the same results in all small worlds: verdict, states, steps, depth, witnesses and
 //! actions.
 
-use raftlab_actors::{Setup, WITNESSES, Witness};
+use raftlab_actors::{Bounds, Setup, WITNESSES, Witness};
 use raftlab_common::Verdict;
 use raftlab_engine::{Mode, PROPERTIES_MAX};
 use raftlab_suites::catalogue::{SUITES, Scope};
@@ -57,6 +57,14 @@ fn found(outcome: &SearchResult) -> impl PartialEq + std::fmt::Debug {
     )
 }
 
+/// Returns whether two servers begin in the same state. A leader, a follower and a server that has yet to join all differ.
+fn has_twins(bounds: &Bounds) -> bool {
+    let voters = bounds.voters().len();
+    let followers = voters - usize::from(bounds.has_stable_leader);
+    let newcomers = bounds.servers - voters;
+    followers >= 2 || newcomers >= 2
+}
+
 /// Searches each small world with our engine in three ways, and compares each result with that of stateright.
 fn both_engines_agree(share: Share) {
     let generated = |outcome: &SearchResult| outcome.report.progress.generated;
@@ -85,13 +93,10 @@ fn both_engines_agree(share: Share) {
             assert_eq!(generated(&full), generated(expected), "{bounds}");
             assert_eq!(action_counts(&full), action_counts(expected), "{bounds}");
 
-            // With symmetry reduction, it finds the same, and needs fewer states if two servers are interchangeable. A
-            // voter and a server that has yet to join are not.
+            // With symmetry reduction, it finds the same, and needs fewer states if two servers are interchangeable.
             let reduced = searched(scope, &plan);
             assert_eq!(found(&reduced), found(expected), "{bounds}");
-            let has_twins =
-                !bounds.starts_with("2 servers · 1 initial voters") && !bounds.starts_with("1 ");
-            let is_symmetric = has_twins && !scope.unreduced;
+            let is_symmetric = has_twins(&scope.setup().bounds) && !scope.unreduced;
             let has_fewer_states = reduced.report.progress.states < expected.report.progress.states;
             assert_eq!(has_fewer_states, is_symmetric, "{bounds}");
 

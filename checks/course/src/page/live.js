@@ -37,6 +37,8 @@ const ACTIONS = new Introduced({
 });
 
 const TITLE = "A live cluster of real processes. Write or break something at any time.";
+const STORY_TITLE =
+  "A live cluster of real processes. A script breaks it, until you write or break something yourself.";
 const SILENT = "The lab does not answer, so this picture may be out of date.";
 const PAUSED = "The picture and its story are paused. The servers keep running.";
 const CHECK_QUORUM = "has stepped down, because it hears from no majority.";
@@ -106,7 +108,7 @@ class LivePage {
 
     this.#lab.session.close();
     this.#lab.reset("lab");
-    this.#lab.screen.showTitle({ summary: [TITLE] });
+    this.#showTitle(news);
     this.#lab.screen.showIntroduced(new Introduced({ introduced: [] }));
     find("#lab").classList.add("live");
     find("#lesson").className = "";
@@ -126,6 +128,7 @@ class LivePage {
       const news = await this.#fetchNews(this.#news.told);
       clearTimeout(warning);
       if (this.#lab.viewer !== this.#viewer) return;
+      if (news.is_users_turn !== this.#news.is_users_turn) this.#showTitle(news);
       await this.#add(news);
       this.#drawMoment();
       if (find("#charts").open) this.#drawCharts();
@@ -133,6 +136,11 @@ class LivePage {
     this.#showResult();
     // The process waits for this request, but not for ever.
     await this.#request("live", { method: "DELETE" }).catch(() => {});
+  }
+
+  /** @param {News} news */
+  #showTitle({ is_users_turn: isUsersTurn }) {
+    this.#lab.screen.showTitle({ summary: [isUsersTurn ? TITLE : STORY_TITLE] });
   }
 
   #openCharts() {
@@ -240,8 +248,9 @@ class LivePage {
     if (this.#isPaused) return PAUSED;
     if (this.#pending) return "Waiting for the cluster …";
 
+    // The story heals the network by itself, so only the user needs this advice.
     const stranded = strandedWrite(this.#viewer.state, this.#viewer.faults);
-    if (stranded) return stranded;
+    if (stranded && this.#news.is_users_turn) return stranded;
 
     const stepDown = this.#news.stream.events.findLast(
       ({ at, kind, sections }) => at <= time && kind === "role" && sections?.includes(QUORUM_RULE),
@@ -300,11 +309,8 @@ class LivePage {
     const choices = serverChoices(name, cluster, ACTIONS);
     const fields = [];
 
-    // A leader that is cut off steps down within two seconds, which is too soon for more clicks.
     if (state.role === "leader" && state.status !== "down") {
-      const about = "Isolates it, and writes to it at once.";
-      const line = () => `isolate ${name}\n${this.#writeLine(name)}`;
-      choices.splice(2, 0, { label: "Strand a write", about, line });
+      choices.splice(2, 0, this.#strandChoice(name));
     }
 
     // A removed server has no process.
@@ -325,7 +331,23 @@ class LivePage {
 
   #offerPartition() {
     closeMenu();
-    this.#offer({ title: "Partition", ...partitionForm(this.#viewer, "") }, null);
+    const form = partitionForm(this.#viewer, "");
+    const [leader] = this.#viewer.leaders;
+    const choices = leader ? [...form.choices, this.#strandChoice(leader)] : form.choices;
+    this.#offer({ title: "Partition", ...form, choices }, null);
+  }
+
+  /**
+   * Returns the choice that cuts off a leader and writes to it. Such a leader steps down within two
+   * seconds, which is too soon for separate clicks.
+   * @returns {Choice}
+   */
+  #strandChoice(leader) {
+    return {
+      label: "Strand a write",
+      about: `Isolates the leader ${leader}, and writes to it before it steps down.`,
+      line: () => `isolate ${leader}\n${this.#writeLine(leader)}`,
+    };
   }
 
   /**

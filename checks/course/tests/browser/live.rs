@@ -124,18 +124,43 @@ fn a_real_leader_steps_down_and_is_removed_and_writes_count_on() {
     });
 }
 
+/// Strands a write on the `leader` from the menu that is open, and follows the write until it is overwritten.
+fn strand_a_write(page: &Page, leader: &str) {
+    page.click("Strand a write");
+    page.see(&format!("x=1 is stranded on {leader}"));
+    page.see(&format!("{leader} is cut off from all other servers"));
+    page.check_screen();
+
+    page.click("Heal");
+    page.see(&format!("{leader} deletes an uncommitted entry: x=1"));
+    page.see("was x=1");
+}
+
 #[test]
 fn the_live_page_strands_a_write_in_two_clicks_and_tells_its_end() {
     in_window(PROJECTOR, &Lab::up(), |_, page| {
         let leader = page.leader(&[]);
         page.click(&leader);
-        page.click("Strand a write");
-        page.see(&format!("x=1 is stranded on {leader}"));
-        page.see(&format!("{leader} is cut off from all other servers"));
-        page.check_screen();
+        strand_a_write(page, &leader);
+    });
+}
 
-        page.click("Heal");
-        page.see(&format!("{leader} deletes an uncommitted entry: x=1"));
-        page.see("was x=1");
+#[test]
+fn the_live_page_also_strands_a_write_from_the_form_for_a_partition() {
+    in_window(PROJECTOR, &Lab::up(), |_, page| {
+        let leader = page.leader(&[]);
+        page.click("Partition");
+        strand_a_write(page, &leader);
+    });
+}
+
+#[test]
+fn the_live_page_says_that_a_script_runs_until_the_user_takes_over() {
+    in_window(PROJECTOR, &Lab::demo(), |_, page| {
+        page.see("A script breaks it");
+
+        page.click("Write");
+        page.see("The cluster is yours");
+        assert!(!page.text().contains("A script breaks it"));
     });
 }

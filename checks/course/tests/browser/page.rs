@@ -119,8 +119,18 @@ impl Lab {
 
     /// Starts three real servers, whose live page is the first page.
     pub fn up() -> Lab {
+        Lab::live(&["up"])
+    }
+
+    /// Like [`Lab::up`], but the servers play the story of the demo.
+    pub fn demo() -> Lab {
+        Lab::live(&["demo", "--no-open"])
+    }
+
+    fn live(arguments: &[&str]) -> Lab {
         let dir = TempDir::new().expect("a temporary directory");
-        let (cluster, address) = Process::start(lab().arg("up").current_dir(&dir), "watch   ");
+        let (cluster, address) =
+            Process::start(lab().args(arguments).current_dir(&dir), "watch   ");
         Lab {
             _server: Some(cluster),
             url: address,

@@ -198,7 +198,9 @@ impl Reply {
             // A search from here has only one world.
             _ if is_from_here && !covered.complete.is_empty() => (
                 "Not found.",
-                "The search visited every state that can follow this one, within the bounds of this world.".into(),
+                "The search visited every state that can follow this one, within the bounds of this world. \
+                 “Ask” also searches larger worlds."
+                    .into(),
             ),
             Some(why) => (
                 "Undecided.",

@@ -114,10 +114,11 @@ fn all_links_work() {
 fn check_links(document: &str) {
     let page = read(document);
     let here = repository().join(document);
-    let links = page
-        .split("](")
-        .skip(1)
-        .filter_map(|rest| rest.split(')').next());
+    let between = |open: &'static str, close: char| {
+        let rests = page.split(open).skip(1);
+        rests.filter_map(move |rest| rest.split(close).next())
+    };
+    let links = between("](", ')').chain(between("<img src=\"", '"'));
     for link in links.filter(|link| !link.starts_with("http")) {
         let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
         let path = if file.is_empty() {

@@ -69,6 +69,23 @@ fn only_a_real_answer_of_the_solver_counts() {
 }
 
 #[test]
+fn a_trace_ends_with_the_name_of_the_broken_obligation() {
+    let line = "run --without majority-elects --property the-proof-obligations --no-damage-search";
+    let out = concat!(env!("CARGO_TARGET_TMPDIR"), "/obligation");
+    let output = crate::check()
+        .args(crate::words(line))
+        .args(["--dir", out])
+        .output()
+        .unwrap();
+
+    let screen = String::from_utf8_lossy(&output.stdout);
+    assert!(
+        screen.contains("✗  “majority-elects” is violated"),
+        "{screen}"
+    );
+}
+
+#[test]
 #[ignore = "slow"]
 fn a_broken_obligation_is_named() {
     let (exit, report) = run(&[

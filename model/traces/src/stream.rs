@@ -198,9 +198,11 @@ impl Execution {
             last.mark = Some(Mark::Violation);
             last.violation = Some(violation);
         }
+
+        let violated = self.broken_obligation(property).unwrap_or(property.name);
         stream.verdict = Some(Badge {
             name: Verdict::Violated,
-            text: property.name.to_string(),
+            text: violated.to_string(),
         });
         stream.summary.push(format!("{why}."));
         stream.ending = Some(why);

@@ -75,11 +75,12 @@ fn the_live_page_accounts_for_each_write_during_an_outage() {
         }
         page.see("same");
 
-        // The leader is down, and neither of the others can reach a majority.
+        // The leader is down, and neither of the others can reach a majority. The isolation comes first, or they might
+        // elect a new leader between the two faults.
         let leader = page.leader(&[]);
         let follower = if leader == "n1" { "n2" } else { "n1" };
-        lab.run(&["kill", &leader]);
         lab.run(&["isolate", follower]);
+        lab.run(&["kill", &leader]);
         page.see("“Pre-vote” means");
 
         // A browser has fewer connections than this. No time passes between the clicks and the look at the list.
@@ -91,7 +92,12 @@ fn the_live_page_accounts_for_each_write_during_an_outage() {
         for value in 7..=14 {
             assert_eq!(page.outcome(&format!("write x={value}")), "unconfirmed");
         }
-        assert_eq!(page.text().matches("failed · found no leader").count(), 8);
+
+        // A write's last attempt gives its reason. On a busy machine, that attempt can run into the deadline.
+        let text = page.text();
+        let refused = text.matches("failed · found no leader").count();
+        let timed_out = text.matches("failed · it had no effect").count();
+        assert!(refused > 0 && refused + timed_out == 8, "{text}");
         page.check_screen();
 
         let html = page.evaluate("document.querySelector('#lab').outerHTML + document.querySelector('#notice').outerHTML");

@@ -129,7 +129,8 @@ The last step may be one that changes nothing, such as a stale request:
 
 After a delivery, `message` has a kind, a sender, a receiver and a term. The
 receiver has already handled it, so `before` shows the state in which it
-arrived. Each message.kind has more fields, named as in Figures 2 and 13:
+arrived. After any other step, message.kind is \"none\". Each kind has more
+fields, named as in Figures 2 and 13:
 
   \"RequestVote\"          candidateId, lastLogIndex, lastLogTerm, transfer
   \"VoteReply\"            voteGranted
@@ -147,8 +148,9 @@ arrived. Each message.kind has more fields, named as in Figures 2 and 13:
   \"TimeoutNow\"           none
   \"Removed\"              at.index, at.term
 
-A comparison with a field that this step or message lacks is false, even with
-!=. So write `message.success == false`, and not `!message.success`.
+A field that this step or message lacks is unknown: has(message.success) tests
+for it. && || exists and all decide without it where they can. A state in which
+the whole expression is unknown is skipped.
 
 Each --then adds an expression that must be true after a later step, for the
 same a, b and c. `at1` reads the state and the step in which the first one was
@@ -185,7 +187,7 @@ Exit codes:
    3  NOT FOUND: no example, or with --always no counterexample, in the searched worlds
       UNDECIDED: the same, but Ctrl-C or --for has ended the search before its default budget
   12  NOT ALWAYS: with --always, there is a counterexample
-  65  ERROR: the expression cannot be evaluated in some state";
+  65  ERROR: the expression cannot be evaluated in some state, or is unknown in all";
 
 const LOGS_EXAMPLES: &str = "\
 Examples:

@@ -12,6 +12,11 @@ fn the_exit_code_and_the_report_tell_the_answers_apart() {
         ("ask 'a.term < 0' --for 1s", 3, "undecided"),
         ("ask --always 'a.follower'", 12, "not always"),
         ("ask 'a.log[1].term == 1'", 65, "error"),
+        (
+            "ask 'message.held > 0' --max-compactions 0 --for 1s",
+            65,
+            "error",
+        ),
     ] {
         let (code, report) = json_report("ask-answers", arguments);
         assert_eq!(
@@ -44,6 +49,37 @@ fn an_answer_without_a_rule_can_be_replayed() {
     );
 
     assert!(replayed(&report).contains("The mistake"));
+}
+
+#[test]
+fn the_last_line_names_the_disabled_rule() {
+    for arguments in [
+        "ask 'a.leader' --without one-vote-per-term",
+        "ask 'a.leader' --without one-vote-per-term -w simple",
+        "ask 'a.leader && b.leader && a.term == b.term' --from double-vote",
+        "ask 'a.term < 0' --from double-vote --for 1s",
+    ] {
+        let text = String::from_utf8(run("ask-last-line", arguments).stdout).expect("text");
+        let last = text.lines().last().expect("a line");
+        assert!(
+            last.contains("without the rule one-vote-per-term"),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn a_search_in_vain_names_its_limits_and_what_it_has_skipped() {
+    let question = "ask 'message.term > 3' --servers 2 --max-term 3 --for 2s";
+    let text = String::from_utf8(run("ask-limits", question).stdout).expect("text");
+    let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    for part in [
+        "up to 2 servers and 3 terms",
+        "--servers and --max-term",
+        "lacks: `message.term`",
+    ] {
+        assert!(text.contains(part), "{text}");
+    }
 }
 
 #[test]

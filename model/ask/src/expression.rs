@@ -4,7 +4,7 @@
 //! fields, and most states agree in those. So each server is reduced to these fields, its *view*, and results are cached
 //! by the fingerprints of the views.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::hash::Hash;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use cel::common::ast::{ComprehensionExpr, Expr, LiteralValue, operators as op};
 use cel::{Context, Env, ExecutionError, IdedExpr, Value};
-use dashmap::DashMap;
+use dashmap::{DashMap, DashSet};
 use raftlab_actors::{LastStep, Server};
 use raftlab_core::ServerId;
 use siphasher::sip128::{Hasher128, SipHasher13};
@@ -20,8 +20,9 @@ use siphasher::sip128::{Hasher128, SipHasher13};
 use crate::closeness::Goal;
 use crate::source::{Mistake, Source};
 use crate::typecheck::{
-    Checked, Field, GUARDED, NAMES, OF_STEP, Origin, SERVERS, call, check, literal, unnumbered,
+    Checked, Field, NAMES, OF_STEP, Origin, SERVERS, call, check, literal, unnumbered,
 };
+use crate::unknown::{Missing, missing_field};
 use crate::variables::Datum;
 
 /// Number of results at which the cache is emptied. A long search would otherwise fill the memory.
@@ -77,8 +78,10 @@ pub(crate) struct Expression {
     goal: Goal,
     /// Ratings, by the same fingerprints.
     ratings: DashMap<u128, Rating>,
-    /// True once a choice of servers was [skipped](Outcome::Skipped).
-    pub has_skipped: AtomicBool,
+    /// The values for lack of which the expression was [unknown](Outcome::Unknown) so far.
+    missing: DashSet<Missing>,
+    /// True once the expression has been true or false.
+    had_value: AtomicBool,
 }
 
 /// A condition within the expression. If it is never true, the question may be vacuous.
@@ -104,9 +107,8 @@ struct Place<'a> {
 enum Outcome {
     Value(bool),
     Error(Arc<str>),
-    /// The expression has asked a leader for the matchIndex or nextIndex of a server outside its configuration. As an
-    /// error, this would end nearly every question about them at the first membership change.
-    Skipped,
+    /// The expression needs a value that is [`Missing`]. This is neither an example nor a counterexample.
+    Unknown,
 }
 
 /// The closeness of one choice of servers to answering the question.
@@ -170,7 +172,8 @@ impl Expression {
             functions: Arc::new(Env::stdlib()),
             cache: DashMap::new(),
             ratings: DashMap::new(),
-            has_skipped: AtomicBool::new(false),
+            missing: DashSet::new(),
+            had_value: AtomicBool::new(false),
         })
     }
 
@@ -188,6 +191,16 @@ impl Expression {
             }
         }
         texts
+    }
+
+    /// Returns the values for lack of which a state was skipped.
+    pub fn missing(&self) -> BTreeSet<Missing> {
+        self.missing.iter().map(|value| value.clone()).collect()
+    }
+
+    /// Returns whether every state so far was skipped.
+    pub fn was_always_unknown(&self) -> bool {
+        !self.missing.is_empty() && !self.had_value.load(Ordering::Relaxed)
     }
 
     /// Returns all fields that the expression reads, of servers and of the step.
@@ -401,7 +414,7 @@ impl Expression {
             context.add_variable_from_value(SERVERS, servers);
         }
 
-        // An absent field is left out, so that `has` can tell.
+        // An absent field is left out, so that `has` can tell, and reading it fails.
         for owner in OF_STEP
             .into_iter()
             .filter(|_| !self.checked.step_fields.is_empty())
@@ -428,19 +441,23 @@ impl Expression {
             }
         }
 
-        match evaluation.limited(|context| context.resolve(&self.checked.tree)) {
-            Ok(value) => Outcome::Value(value == Value::Bool(true)),
-            Err(ExecutionError::NoSuchKey(id))
-                if evaluation
-                    .visible
-                    .iter()
-                    .any(|view| view.leads_without(&id)) =>
-            {
-                self.has_skipped.store(true, Ordering::Relaxed);
-                Outcome::Skipped
+        let tree = &self.checked.tree;
+        let error = match evaluation.limited(|context| context.resolve(tree)) {
+            Ok(value) => {
+                self.had_value.store(true, Ordering::Relaxed);
+                return Outcome::Value(value == Value::Bool(true));
             }
-            Err(error) => Outcome::Error(describe(&error).into()),
-        }
+            Err(error) => error,
+        };
+
+        let is_non_member = |id: &str| evaluation.visible.iter().any(|view| view.leads_without(id));
+        let field = evaluation.limited(|context| missing_field(tree, context));
+        self.missing.insert(match (field, &error) {
+            (Some(field), _) => Missing::Field(field),
+            (None, ExecutionError::NoSuchKey(id)) if is_non_member(id) => Missing::NonMember,
+            (None, _) => return Outcome::Error(describe(&error).into()),
+        });
+        Outcome::Unknown
     }
 
     /// Returns a server as the expression sees it.
@@ -558,14 +575,8 @@ fn collect_parts<'a>(
     place: &Place<'a>,
     parts: &mut Vec<Part>,
 ) {
-    // The user has not written a guard, so it is no part of its own.
-    let written = match &node.expr {
-        Expr::Call(guarded) if node.id == GUARDED => &guarded.args[1],
-        _ => node,
-    };
-
     let mut inner = place.clone();
-    let mut operands = match &written.expr {
+    let mut operands = match &node.expr {
         Expr::Call(call)
             if [op::LOGICAL_AND, op::LOGICAL_OR, op::LOGICAL_NOT]
                 .contains(&call.func_name.as_str()) =>
@@ -576,8 +587,8 @@ fn collect_parts<'a>(
     };
 
     // `exists` combines its items as `||` does, and `all` as `&&`.
-    let mut combination = written;
-    if let Some((macro_call, condition)) = condition_of_macro(written) {
+    let mut combination = node;
+    if let Some((macro_call, condition)) = condition_of_macro(node) {
         inner.macros.push(macro_call);
         operands = std::slice::from_ref(condition);
         combination = &macro_call.loop_step;
@@ -597,7 +608,7 @@ fn collect_parts<'a>(
 
     if place.wanted && !place.is_answer && !matches!(node.expr, Expr::Literal(_)) {
         parts.push(Part {
-            text: source.text_of(written).into(),
+            text: source.text_of(node).into(),
             tree: place.macros.iter().rev().fold(node.clone(), for_some_item),
             was_true: AtomicBool::new(false),
         });

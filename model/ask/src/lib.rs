@@ -10,6 +10,7 @@
 //! | `types`, `typecheck` | finding the mistakes in an expression before it is evaluated |
 //! | `source` | positions in the text of an expression |
 //! | `expression` | evaluating an expression on a cluster |
+//! | `unknown` | the values that a state can lack, such as a field of another kind of message |
 //! | `sequence` | expressions that become true one after another |
 //! | `closeness` | how much of an expression is true, which guides the search |
 //! | `question` | the search for an answer |
@@ -22,10 +23,12 @@ mod source;
 mod step;
 mod typecheck;
 mod types;
+mod unknown;
 mod variables;
 
 pub use self::expression::{Explanation, Quantifier};
 pub use self::question::{Answer, Example, NotFound, Question};
 pub use self::source::Mistake;
 pub use self::step::{STEP_VARIABLES, StepVariable};
+pub use self::unknown::Missing;
 pub use self::variables::{Datum, VARIABLES, Variable};

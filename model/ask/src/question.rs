@@ -1,6 +1,6 @@
 //! A question, and the search for its answer.
 
-use std::sync::atomic::Ordering;
+use std::collections::BTreeSet;
 
 use raftlab_actors::{
     Bounds, Check, Condition, Property, Seen, Setup, Tolerates, WITNESSES, Witness,
@@ -12,9 +12,10 @@ use raftlab_suites::search::Plan;
 use raftlab_traces::execution::{Execution, Violation};
 use raftlab_traces::trace::{QUESTION, REMARK, Trace, TraceError};
 
-use crate::expression::{Explanation, Quantifier};
+use crate::expression::{Explanation, Expression, Quantifier};
 use crate::sequence::Sequence;
 use crate::source::Mistake;
+use crate::unknown::Missing;
 
 /// Start of the question in a trace, if it asks whether the expression is always true.
 const ALWAYS: &str = "always: ";
@@ -76,8 +77,10 @@ pub struct NotFound<Searched> {
     pub stages_met: usize,
     /// Conditions within the next expression that were never true.
     pub never_true: Vec<String>,
-    /// True if choices of servers were left out, because a leader has no matchIndex or nextIndex for a non-member.
-    pub has_skipped: bool,
+    /// The values for lack of which states were skipped.
+    pub missing: BTreeSet<Missing>,
+    /// True if the next expression was unknown in every state, so that the search says nothing about it.
+    pub has_skipped_all: bool,
     /// True if a server has panicked in some execution, and so could not go on.
     pub has_panicked: bool,
 }
@@ -263,20 +266,17 @@ impl Question {
         stages_met: usize,
         has_panicked: bool,
     ) -> Answer<Searched> {
-        let (never_true, has_skipped) = match self.subject {
-            Subject::Expressions(Sequence { stages, .. }) => (
-                stages[stages_met].never_true(),
-                stages
-                    .iter()
-                    .any(|stage| stage.has_skipped.load(Ordering::Relaxed)),
-            ),
-            Subject::Situation(_) => (Vec::new(), false),
+        let stages = match self.subject {
+            Subject::Expressions(sequence) => &sequence.stages[..],
+            Subject::Situation(_) => &[],
         };
+        let next = stages.get(stages_met);
         Answer::NotFound(NotFound {
             searched,
             stages_met,
-            never_true,
-            has_skipped,
+            never_true: next.map(Expression::never_true).unwrap_or_default(),
+            missing: stages.iter().flat_map(Expression::missing).collect(),
+            has_skipped_all: next.is_some_and(Expression::was_always_unknown),
             has_panicked,
         })
     }

@@ -189,7 +189,7 @@ fn syntax_advice(text: &str, at: usize) -> &'static str {
     }
 }
 
-fn children(node: &IdedExpr) -> Vec<&IdedExpr> {
+pub(crate) fn children(node: &IdedExpr) -> Vec<&IdedExpr> {
     match &node.expr {
         Expr::Call(call) => call
             .target

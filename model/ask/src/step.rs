@@ -18,14 +18,14 @@ pub struct StepVariable {
     read: fn(LastStep) -> Option<Datum>,
 }
 
-/// Name of the only variable that also has a value if no server moves.
-pub(crate) const STEP_KIND: &str = "step.kind";
+/// Kind of the step if no server moves, and of the message if none is delivered.
+pub(crate) const NONE: &str = "none";
 
 /// All variables of a step.
 // A table: name, type, and the function that reads the value.
 #[rustfmt::skip]
 pub const STEP_VARIABLES: &[StepVariable] = &[
-    variable(STEP_KIND, Vocabulary::Step.word(), |step| Some(Datum::Word(classify(step).0))),
+    variable("step.kind", Vocabulary::Step.word(), |step| Some(Datum::Word(classify(step).0))),
     variable("step.server", ID, |step| Some(id(step.before.raft().id()))),
     variable("step.timer", Vocabulary::Timer.word(), |step| detail(step, "timeout")),
     variable("step.request", Vocabulary::Request.word(), |step| detail(step, "request")),
@@ -107,10 +107,10 @@ const fn variable(
 impl StepVariable {
     /// Returns the value after a `step`. `None` stands for a step in which no server moves.
     pub(crate) fn value(&self, step: Option<LastStep>) -> Datum {
-        match step {
-            Some(step) => (self.read)(step).unwrap_or(Datum::Absent),
-            None if self.name == STEP_KIND => Datum::Word("none"),
-            None => Datum::Absent,
+        match (step.and_then(self.read), self.name) {
+            (Some(value), _) => value,
+            (None, "step.kind" | "message.kind") => Datum::Word(NONE),
+            (None, _) => Datum::Absent,
         }
     }
 }

@@ -3,7 +3,7 @@
 //! The same pass notes what the expression reads, and prepares its syntax tree for the evaluation:
 //!
 //! - A path such as `a.before.disk.term` becomes the single field `before.disk.term` of `a`.
-//! - A comparison that reads a field of the message becomes `has(message.field) && comparison`.
+//! - `filter` and `exists_one` leave out an item for which a leader has no matchIndex or nextIndex.
 //! - `log[i]` becomes `log[i - 1]`, because Raft counts from 1, and CEL from 0.
 
 use std::mem;
@@ -15,7 +15,7 @@ use cel::common::ast::{
 use raftlab_common::suggest::similar;
 
 use crate::source::{Mistake, Source};
-use crate::step::{STEP_KIND, STEP_VARIABLES, StepVariable};
+use crate::step::{STEP_VARIABLES, StepVariable};
 use crate::types::{BOOL, ID, Item, NUMBER, Order, Type, Vocabulary};
 use crate::variables::{VARIABLES, Variable};
 
@@ -33,9 +33,6 @@ pub(crate) const OF_STEP: [&str; 2] = ["step", "message"];
 
 /// Fields that have no value of their own, but only further fields.
 const GROUPS: [&str; 5] = ["before", "disk", "hint", "at", "membership"];
-
-/// Number of a node that joins a condition with its [`Guard`]s. The condition is its second operand.
-pub(crate) const GUARDED: u64 = u64::MAX - 1;
 
 /// Names with which a user asks about the future, or about a server that is not running.
 const OF_LIVENESS: [&str; 6] = [
@@ -103,13 +100,6 @@ pub(crate) struct Checked {
     pub step_fields: Vec<Field>,
 }
 
-/// A condition without which a value does not exist. If it is false, so is the comparison that reads the value.
-struct Guard {
-    condition: IdedExpr,
-    /// True if it may read the variable of the enclosing macro.
-    is_local: bool,
-}
-
 struct Checker<'a> {
     source: &'a Source,
     checked: Checked,
@@ -118,10 +108,8 @@ struct Checker<'a> {
     depth: usize,
     /// Number of expressions that come before this one in a sequence.
     earlier: usize,
-    /// Guards of the values that the current comparison reads.
-    guards: Vec<Guard>,
-    /// True within the condition of `filter` or `exists_one`.
-    is_counting: bool,
+    /// Within `filter` or `exists_one`: for each lookup in matchIndex or nextIndex, the condition that it has a value.
+    guards: Option<Vec<IdedExpr>>,
 }
 
 /// Checks that an expression is a condition, and has no mistake. In a sequence, it comes after so many `earlier` ones.
@@ -132,8 +120,7 @@ pub(crate) fn check(source: &Source, earlier: usize) -> Result<Checked, Mistake>
         scope: Vec::new(),
         depth: 0,
         earlier,
-        guards: Vec::new(),
-        is_counting: false,
+        guards: None,
     };
     let mut tree = source.program.expression().clone();
     checker.expect(&mut tree, BOOL)?;
@@ -147,22 +134,8 @@ pub(crate) fn check(source: &Source, earlier: usize) -> Result<Checked, Mistake>
 
 impl Checker<'_> {
     fn expect(&mut self, node: &mut IdedExpr, wanted: Type) -> Result<(), Mistake> {
-        let outer_guards = self.guards.len();
         let found = self.type_of(node)?;
-        self.require(node, found, wanted)?;
-
-        if wanted == BOOL {
-            let guards = self
-                .guards
-                .drain(outer_guards..)
-                .map(|guard| guard.condition);
-            if let Some(all) = guards.reduce(|first, second| call(op::LOGICAL_AND, [first, second]))
-            {
-                *node = call(op::LOGICAL_AND, [all, mem::take(node)]);
-                node.id = GUARDED;
-            }
-        }
-        Ok(())
+        self.require(node, found, wanted)
     }
 
     /// Checks that the type that was `found` for a node fits the `wanted` one.
@@ -197,11 +170,12 @@ impl Checker<'_> {
             }
             Expr::Literal(literal) => type_of_literal(literal).map_err(mistake),
             Expr::Ident(name) => self.type_of_name(name).map_err(mistake),
-            Expr::Select(select) if !select.test => self.type_of_field(select, &whole),
+            Expr::Select(select) if select.test => self.type_of_has(select, &whole),
+            Expr::Select(select) => self.type_of_field(select, &whole),
             Expr::Call(call) => self.type_of_call(call, &whole),
             Expr::Comprehension(macro_call) => self.type_of_macro(macro_call),
             Expr::List(list) => self.type_of_list(&mut list.elements),
-            _ => Err(mistake("maps, messages and `has` are not supported".into())),
+            _ => Err(mistake("maps and messages are not supported".into())),
         };
         self.depth -= 1;
         found
@@ -258,6 +232,26 @@ impl Checker<'_> {
         self.scope.iter().any(|(known, _)| known == name)
     }
 
+    /// Checks a call such as `has(message.success)`.
+    fn type_of_has(&mut self, select: &mut SelectExpr, whole: &IdedExpr) -> Result<Type, Mistake> {
+        self.type_of_field(select, whole)?;
+        if self.step_named(&select.operand).is_none() {
+            let reason = "only `message` and `step` can lack a field, so remove `has`. For an id that may be null, write `!= null`";
+            return Err(self.source.mistake(whole, reason));
+        }
+        Ok(BOOL)
+    }
+
+    /// Returns the name of a `node`, if it is `step` or `message`, and no macro uses that name for something else.
+    fn step_named(&self, node: &IdedExpr) -> Option<&'static str> {
+        let Expr::Ident(name) = &node.expr else {
+            return None;
+        };
+        OF_STEP
+            .into_iter()
+            .find(|known| known == name && !self.is_hidden(name))
+    }
+
     /// Returns the type of a field access such as `a.term` or `e.index`. Only servers, steps and entries have fields. `whole`
     /// is the expression at which a mistake points.
     fn type_of_field(
@@ -274,10 +268,7 @@ impl Checker<'_> {
             select.operand = mem::take(&mut inner.operand);
         }
 
-        if let Expr::Ident(owner) = &select.operand.expr
-            && OF_STEP.contains(&owner.as_str())
-            && !self.is_hidden(owner)
-        {
+        if let Some(owner) = self.step_named(&select.operand) {
             return self
                 .read_of_step(owner, select)
                 .map_err(|reason| self.source.mistake(whole, reason));
@@ -348,16 +339,6 @@ impl Checker<'_> {
         let variable = variables.find(|variable| variable.name == plain_name);
         let variable = variable.ok_or_else(|| unknown_step_variable(owner, rest))?;
 
-        if variable.name != STEP_KIND {
-            let exists = SelectExpr {
-                test: true,
-                ..select.clone()
-            };
-            self.guards.push(Guard {
-                condition: unnumbered(Expr::Select(exists)),
-                is_local: false,
-            });
-        }
         let field = Field {
             name: format!("{owner}.{}", select.field),
             origin: Origin::Step(variable),
@@ -532,14 +513,11 @@ impl Checker<'_> {
         *server = call(op::CONDITIONAL, [is_null, missing, mem::take(server)]);
 
         // One missing server would leave a whole count without a value. Only a server that does not lead is an error.
-        if self.is_counting {
+        if let Some(guards) = &mut self.guards {
             let size = call("size", [indexes.clone()]);
             let is_no_leader = call(op::EQUALS, [size, literal(LiteralValue::Int(0.into()))]);
             let is_member = call(op::IN, [server.clone(), indexes.clone()]);
-            self.guards.push(Guard {
-                condition: call(op::LOGICAL_OR, [is_no_leader, is_member]),
-                is_local: true,
-            });
+            guards.push(call(op::LOGICAL_OR, [is_no_leader, is_member]));
         }
     }
 
@@ -582,16 +560,15 @@ impl Checker<'_> {
         self.scope.push((macro_call.accu_var.clone(), initial));
         self.scope
             .push((macro_call.iter_var.clone(), Type::One(item)));
-        let was_counting = self.is_counting;
-        let outer_guards = self.guards.len();
-        self.is_counting |= matches!(&macro_call.loop_step.expr, Expr::Call(step) if step.func_name == op::CONDITIONAL);
+        let is_counting = counted_condition(macro_call).is_some();
+        let outer_guards = mem::replace(&mut self.guards, is_counting.then(Vec::new));
         let accumulated = self.type_of(&mut macro_call.loop_step)?;
 
-        self.is_counting = was_counting;
         self.scope.truncate(self.scope.len() - 2);
-        let inner_guards = self.guards.split_off(outer_guards);
-        self.guards
-            .extend(inner_guards.into_iter().filter(|guard| !guard.is_local));
+        let guards = mem::replace(&mut self.guards, outer_guards);
+        if let Some((condition, guards)) = counted_condition(macro_call).zip(guards) {
+            guard(condition, guards);
+        }
 
         // `map` and `filter` accumulate a list. The others give true or false.
         Ok(match accumulated {
@@ -599,6 +576,27 @@ impl Checker<'_> {
             _ => BOOL,
         })
     }
+}
+
+/// Returns the condition of a call of `filter` or `exists_one`, and `None` for any other macro.
+fn counted_condition(macro_call: &mut ComprehensionExpr) -> Option<&mut IdedExpr> {
+    match &mut macro_call.loop_step.expr {
+        Expr::Call(step) if step.func_name == op::CONDITIONAL => step.args.first_mut(),
+        _ => None,
+    }
+}
+
+/// Makes a `condition` false where one of its `guards` is false, unless it is true even without the missing value.
+fn guard(condition: &mut IdedExpr, guards: Vec<IdedExpr>) {
+    let both = |first, second| call(op::LOGICAL_AND, [first, second]);
+    let Some(has_all_values) = guards.into_iter().reduce(both) else {
+        return;
+    };
+
+    let not = |operand| call(op::LOGICAL_NOT, [operand]);
+    let is_false_or_unknown = call(op::NOT_STRICTLY_FALSE, [not(condition.clone())]);
+    let counts = call(op::LOGICAL_OR, [has_all_values, not(is_false_or_unknown)]);
+    *condition = both(counts, mem::take(condition));
 }
 
 fn type_of_literal(literal: &LiteralValue) -> Result<Type, String> {
@@ -628,7 +626,7 @@ fn unknown_word(word: &str) -> String {
         .iter()
         .flat_map(|vocabulary| vocabulary.words())
         .filter(|known| initial(known) == initial(word));
-    let suggestion = suggestion(word, words.copied());
+    let suggestion = suggestion(word, words);
     format!(
         "no role, entry, step or message is called `{word}`;{suggestion} `check ask` lists all words"
     )

@@ -7,6 +7,8 @@ use std::fmt;
 
 use raftlab_core::Body;
 
+use crate::step::NONE;
+
 pub(crate) const BOOL: Type = Type::One(Item::Bool);
 pub(crate) const NUMBER: Type = Type::One(Item::Number);
 pub(crate) const ID: Type = Type::One(Item::Id);
@@ -76,12 +78,12 @@ impl Vocabulary {
         Vocabulary::Message,
     ];
 
-    pub fn words(self) -> &'static [&'static str] {
-        match self {
+    pub fn words(self) -> Vec<&'static str> {
+        let words: &[&str] = match self {
             Vocabulary::Role => &ROLES,
             Vocabulary::Entry => &KINDS,
             Vocabulary::Step => &[
-                "delivery", "timeout", "request", "crash", "disk", "other", "none",
+                "delivery", "timeout", "request", "crash", "disk", "other", NONE,
             ],
             Vocabulary::Timer => &[
                 "election",
@@ -93,8 +95,9 @@ impl Vocabulary {
                 "transfer",
             ],
             Vocabulary::Request => &["command", "read", "change", "transfer"],
-            Vocabulary::Message => Body::NAMES,
-        }
+            Vocabulary::Message => &[Body::NAMES, &[NONE]].concat(),
+        };
+        words.to_vec()
     }
 
     /// Returns the type of a variable that has one of these words.

@@ -3,6 +3,7 @@
 mod generated;
 mod mistakes;
 mod sequences;
+mod unknown;
 
 use raftlab_actors::{Bounds, Setup, WITNESSES};
 use raftlab_ask::{Answer, Example, NotFound, Quantifier, Question};
@@ -193,18 +194,6 @@ fn a_delivery_that_changes_nothing_is_a_step() {
 }
 
 #[test]
-fn a_comparison_with_a_field_of_another_message_is_false() {
-    let world = "2 servers · terms <= 1";
-    for comparison in ["==", "!=", "<", ">="] {
-        let text = format!("message.kind == 'RequestVote' && message.leaderCommit {comparison} 0");
-        not_found(answer_in(question(&text), world));
-    }
-
-    let negated = "message.kind == 'RequestVote' && !(message.leaderCommit == 0)";
-    assert_eq!(example_in(question(negated), world).explanation.error, None);
-}
-
-#[test]
 #[ignore = "slow"]
 fn an_overwritten_entry_can_return() {
     // From a comment in etcd-io/raft.
@@ -262,7 +251,7 @@ fn a_filter_skips_only_the_server_that_is_no_member() {
 }
 
 #[test]
-fn a_comparison_with_the_match_index_of_nobody_is_false() {
+fn the_match_index_of_nobody_is_no_example() {
     let text = "a.leader && a.matchIndex[b.leaderId] > 7";
     not_found(answer_in(question(text), "3 servers · terms <= 1"));
 }

@@ -38,40 +38,47 @@ struct First {
     term_of_message: Option<u64>,
 }
 
-/// A condition, in CEL and in Rust.
-type Atom = (&'static str, fn(&Scene) -> bool);
+/// A condition, in CEL and in Rust. `None` stands for unknown.
+type Atom = (&'static str, fn(&Scene) -> Option<bool>);
 
 #[rustfmt::skip]
 const ATOMS: &[Atom] = &[
-    ("a.leader", |scene| scene.a.raft().is_leader()),
-    ("b.leader", |scene| scene.b.raft().is_leader()),
-    ("a.term > b.term", |scene| scene.a.raft().term() > scene.b.raft().term()),
-    ("a.commitIndex > 0", |scene| scene.a.raft().commit().0 > 0),
-    ("b.lastIndex > 1", |scene| last_index(scene.b) > 1),
-    ("a.restarted", |scene| scene.moves(scene.a) && scene.step.is_some_and(|step| step.is_restart())),
-    ("step.kind == 'none'", |scene| scene.step.is_none()),
-    ("step.timer == 'election'", |scene| scene.step.is_some_and(|step| *step.event == Event::Tick(Tick::Election))),
-    ("step.server == b.id", |scene| scene.moves(scene.b)),
-    ("message.receiver == a.id", |scene| scene.message().is_some() && scene.moves(scene.a)),
-    ("message.term < a.term", |scene| scene.message().is_some_and(|message| message.term < scene.a.raft().term())),
-    ("message.term != b.term", |scene| scene.message().is_some_and(|message| message.term != scene.b.raft().term())),
-    ("message.kind == 'RequestVote'", |scene| matches!(scene.body(), Some(Body::RequestVote { .. }))),
-    ("message.voteGranted", |scene| matches!(scene.body(), Some(Body::VoteReply { granted: true, .. }))),
-    ("message.voteGranted == false", |scene| matches!(scene.body(), Some(Body::VoteReply { granted: false, .. }))),
-    ("message.success", |scene| matches!(scene.body(), Some(Body::AppendReply { answer: AppendResult::Accepted { .. }, .. }))),
-    ("message.prevLogIndex < b.lastIndex",
-        |scene| matches!(scene.body(), Some(Body::AppendEntries { prev, .. }) if prev.index.0 < last_index(scene.b))),
-    ("message.entries.exists(e, e.index > 1)",
-        |scene| matches!(scene.body(), Some(Body::AppendEntries { entries, .. }) if entries.iter().any(|entry| entry.id.index.0 > 1))),
+    ("a.leader", |scene| Some(scene.a.raft().is_leader())),
+    ("b.leader", |scene| Some(scene.b.raft().is_leader())),
+    ("a.term > b.term", |scene| Some(scene.a.raft().term() > scene.b.raft().term())),
+    ("a.commitIndex > 0", |scene| Some(scene.a.raft().commit().0 > 0)),
+    ("b.lastIndex > 1", |scene| Some(last_index(scene.b) > 1)),
+    ("a.restarted", |scene| Some(scene.moves(scene.a) && scene.step.is_some_and(|step| step.is_restart()))),
+    ("step.kind == 'none'", |scene| Some(scene.step.is_none())),
+    ("has(step.timer) && step.timer == 'election'",
+        |scene| Some(scene.step.is_some_and(|step| *step.event == Event::Tick(Tick::Election)))),
+    ("step.server == b.id", |scene| scene.step.map(|_| scene.moves(scene.b))),
+    ("message.receiver == a.id", |scene| scene.message().map(|_| scene.moves(scene.a))),
+    ("message.term < a.term", |scene| Some(scene.message()?.term < scene.a.raft().term())),
+    ("message.term != b.term", |scene| Some(scene.message()?.term != scene.b.raft().term())),
+    ("message.kind == 'RequestVote'", |scene| Some(matches!(scene.body(), Some(Body::RequestVote { .. })))),
+    ("message.voteGranted", vote),
+    ("message.voteGranted == false", |scene| Some(!vote(scene)?)),
+    ("message.success", |scene| match scene.body()? {
+        Body::AppendReply { answer, .. } => Some(matches!(answer, AppendResult::Accepted { .. })),
+        _ => None,
+    }),
+    ("message.prevLogIndex < b.lastIndex", |scene| match scene.body()? {
+        Body::AppendEntries { prev, .. } => Some(prev.index.0 < last_index(scene.b)),
+        _ => None,
+    }),
+    ("message.entries.exists(e, e.index > 1)", |scene| match scene.body()? {
+        Body::AppendEntries { entries, .. } => Some(entries.iter().any(|entry| entry.id.index.0 > 1)),
+        _ => None,
+    }),
 ];
 
 #[rustfmt::skip]
 const LATER_ATOMS: &[Atom] = &[
-    ("a.term > a.at1.term", |scene| scene.a.raft().term().0 > scene.first.term_of_a),
-    ("b.lastIndex < b.at1.lastIndex", |scene| last_index(scene.b) < scene.first.last_index_of_b),
-    ("b.lastIndex > b.at1.lastIndex", |scene| last_index(scene.b) > scene.first.last_index_of_b),
-    ("message.term < message.at1.term",
-        |scene| scene.message().zip(scene.first.term_of_message).is_some_and(|(message, first)| message.term.0 < first)),
+    ("a.term > a.at1.term", |scene| Some(scene.a.raft().term().0 > scene.first.term_of_a)),
+    ("b.lastIndex < b.at1.lastIndex", |scene| Some(last_index(scene.b) < scene.first.last_index_of_b)),
+    ("b.lastIndex > b.at1.lastIndex", |scene| Some(last_index(scene.b) > scene.first.last_index_of_b)),
+    ("message.term < message.at1.term", |scene| Some(scene.message()?.term.0 < scene.first.term_of_message?)),
 ];
 
 /// Atoms that must all have the given value.
@@ -103,6 +110,13 @@ impl Scene<'_> {
     }
 }
 
+fn vote(scene: &Scene) -> Option<bool> {
+    match scene.body()? {
+        Body::VoteReply { granted, .. } => Some(*granted),
+        _ => None,
+    }
+}
+
 fn last_index(server: &Server) -> u64 {
     server.raft().log().last().index.0
 }
@@ -116,7 +130,7 @@ fn stages_met(graph: &Graph, sequence: &[Conjunction]) -> usize {
         let (a, b) = (&servers[0], &servers[1]);
         let scene = Scene { a, b, step, first };
         let mut atoms = sequence.get(stage)?.iter();
-        let is_met = atoms.all(|((_, value), wanted)| value(&scene) == *wanted);
+        let is_met = atoms.all(|((_, value), wanted)| value(&scene) == Some(*wanted));
 
         let first = if stage == 0 { scene.as_first() } else { first };
         is_met.then_some((stage + 1, first, node))

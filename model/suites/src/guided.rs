@@ -136,6 +136,10 @@ pub struct Covered {
     pub worlds: u64,
     /// Number of those steps.
     pub steps: u64,
+    /// Largest number of servers in any world that was searched.
+    pub servers_max: usize,
+    /// Highest term that any such world has allowed.
+    pub term_max: u64,
     /// Worlds that were searched completely, each with its number of states.
     pub complete: Vec<(Bounds, u64)>,
     /// Pairs of features that some execution has used together.

@@ -1,7 +1,7 @@
 //! `check ask`: searches for an execution that answers a question, and prints the answer.
 
 use raftlab_actors::{Bounds, BoundsPart};
-use raftlab_ask::{Answer, Example, NotFound, Quantifier, Question};
+use raftlab_ask::{Answer, Example, Missing, NotFound, Quantifier, Question};
 use raftlab_common::format::counted;
 use raftlab_common::{Failure, Verdict, exit};
 use raftlab_suites::guided::Covered;
@@ -70,8 +70,14 @@ pub(super) fn ask(args: &AskArgs, context: &Context) -> Result<u8, Failure> {
     let json = format!("{report:#}\n");
     dir.write("report.json", &json)?;
 
+    // An answer without a rule is not about Raft, so the last line must not pass for one.
     context.print(WriteOut::Table, &printed.text);
-    context.print(WriteOut::Simple, &format!("{}\n", printed.headline));
+    let mut conclusion = printed.headline.to_string();
+    if let Some(rule) = search.without {
+        conclusion = format!("{conclusion}, without the rule {}", rule.name);
+        context.print(WriteOut::Table, &format!("\nAnswer: {conclusion}.\n"));
+    }
+    context.print(WriteOut::Simple, &format!("{conclusion}\n"));
     context.print(WriteOut::Json, &json);
     Ok(printed.exit)
 }
@@ -226,8 +232,11 @@ fn print_not_found(
     if let Some(progress) = answer::progress(question, not_found) {
         text += &labeled("reached", &progress);
     }
-    for warning in answer::warnings(not_found) {
-        text += &labeled("warning", &warning);
+    let error = answer::all_skipped(not_found);
+    if error.is_none() {
+        for warning in answer::warnings(not_found) {
+            text += &labeled("warning", &warning);
+        }
     }
     let longer = search
         .random
@@ -238,35 +247,52 @@ fn print_not_found(
         Quantifier::Sometimes => "example",
         Quantifier::Always => "counterexample",
     };
-    let (headline, conclusion) = match guided::undecided(covered) {
-        Some(why) => (
+    // A saved trace has settled the number of servers.
+    let options = match search.random.from {
+        Some(_) => "--max-term",
+        None => "--servers and --max-term",
+    };
+    let extent = format!(
+        "with {}. To try more, raise {options}",
+        answer::extent(covered)
+    );
+    let console = &context.console;
+    let (headline, exit, conclusion) = match (&error, guided::undecided(covered)) {
+        (Some(error), _) => ("ERROR", exit::DATA, error.clone()),
+        (None, Some(why)) => (
             "UNDECIDED",
-            format!("There is no {wanted} so far, but {why}."),
+            exit::INCOMPLETE,
+            format!("There is no {wanted} so far, but {why}. It has tried worlds {extent}."),
         ),
-        None => (
+        (None, None) => (
             "NOT FOUND",
-            format!("The search has found no {wanted}. There may be one that it has not covered."),
+            exit::INCOMPLETE,
+            format!(
+                "The search has found no {wanted} {extent}. It covers only a sample of these worlds."
+            ),
         ),
     };
+    let painted = match error {
+        Some(_) => console.red(headline),
+        None => console.yellow(headline),
+    };
     let conclusion = wrap_words(&conclusion, headline.len() + 2);
-    text.extend([
-        "\n",
-        &context.console.yellow(headline),
-        "  ",
-        &conclusion,
-        "\n",
-    ]);
+    text.extend(["\n", &painted, "  ", &conclusion, "\n"]);
 
     let json = json!({
         "search": guided::json(covered, seed),
         "expressions_met": not_found.stages_met,
         "never_true": not_found.never_true,
-        "skipped_non_members": not_found.has_skipped,
+        "skipped_non_members": not_found.missing.contains(&Missing::NonMember),
+        "skipped_fields": answer::missing_fields(not_found),
+        "servers_max": covered.servers_max,
+        "term_max": covered.term_max,
+        "error": error,
         "panicked": not_found.has_panicked,
     });
     Printed {
         headline,
-        exit: exit::INCOMPLETE,
+        exit,
         text,
         json,
     }

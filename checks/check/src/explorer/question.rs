@@ -83,7 +83,7 @@ pub fn ask(world: &World, expression: &str, prefix: Option<&Execution>, asked: &
         Ok(Answer::NotFound(searched)) => Reply::not_found(&searched, prefix.is_some()),
         Err(failure) => Reply::error(failure.message),
     };
-    Outcome::Reply(reply)
+    Outcome::Reply(reply.in_world(world))
 }
 
 fn search(
@@ -158,14 +158,14 @@ fn found(origin: &World, question: Question, example: &Example, is_from_here: bo
     let labels = shown.iter().map(|index| steps[*index].label.clone());
     let Ok(start) = browse::path(&world.model, labels) else {
         reply.text += " This page cannot show those steps, but `check ask` can.";
-        return Outcome::Reply(reply);
+        return Outcome::Reply(reply.in_world(origin));
     };
     if shown.len() < steps.len() {
         reply.text += " This page leaves out the steps that change nothing.";
     }
 
     world.start = start;
-    world.answer = Some((question.text().into(), reply));
+    world.answer = Some((question.text().into(), reply.in_world(origin)));
     Outcome::Example(Box::new(world))
 }
 
@@ -175,7 +175,7 @@ fn effort(covered: &Covered, is_from_here: bool) -> String {
         "from this state".into()
     } else {
         let worlds = counted(grouped(covered.worlds), "random world");
-        format!("in {worlds}, of up to five servers")
+        format!("in {worlds}, with {}", answer::extent(covered))
     };
     let steps = grouped(covered.steps);
     format!(
@@ -184,6 +184,14 @@ fn effort(covered: &Covered, is_from_here: bool) -> String {
 }
 
 impl Reply {
+    /// Ends the reply with the rule that is disabled in the `world` of the question, if there is one.
+    fn in_world(mut self, world: &World) -> Reply {
+        if let Some(rule) = world.disabled {
+            self.text = format!("{} This is without the rule {}.", self.text, rule.name);
+        }
+        self
+    }
+
     fn error(text: String) -> Reply {
         Reply {
             headline: "Error:",
@@ -193,6 +201,10 @@ impl Reply {
     }
 
     fn not_found(not_found: &NotFound<Covered>, is_from_here: bool) -> Reply {
+        if let Some(error) = answer::all_skipped(not_found) {
+            return Reply::error(error);
+        }
+
         let covered = &not_found.searched;
         let (headline, conclusion) = match guided::undecided(covered) {
             // A search from here has only one world.

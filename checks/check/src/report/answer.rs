@@ -1,6 +1,8 @@
 //! Sentences about the answer to a question, for `check ask` and for the Explorer.
 
-use raftlab_ask::{Example, NotFound, Quantifier, Question};
+use raftlab_ask::{Example, Missing, NotFound, Quantifier, Question};
+use raftlab_common::format::counted;
+use raftlab_suites::guided::Covered;
 
 use super::enumerated;
 
@@ -50,13 +52,52 @@ pub(crate) fn warnings<Searched>(searched: &NotFound<Searched>) -> Vec<String> {
             "`{part}` was never true. The question may be vacuous, or need other bounds."
         ));
     }
-    if searched.has_skipped {
+    let fields = missing_fields(searched);
+    if !fields.is_empty() {
+        warnings.push(format!(
+            "States were skipped in which the result depends on a field that the last step lacks: {}.",
+            in_backticks(&fields)
+        ));
+    }
+    if searched.missing.contains(&Missing::NonMember) {
         warnings.push("A leader has no matchIndex or nextIndex for a server outside its configuration, so such cases were skipped.".into());
     }
     if searched.has_panicked {
         warnings.push("In some executions a server panicked, and took no further step.".into());
     }
     warnings
+}
+
+/// Returns the fields of `step` and `message` for lack of which states were skipped.
+pub(crate) fn missing_fields<Searched>(searched: &NotFound<Searched>) -> Vec<&str> {
+    let missing = searched.missing.iter();
+    missing
+        .filter_map(|value| match value {
+            Missing::Field(name) => Some(name.as_str()),
+            Missing::NonMember => None,
+        })
+        .collect()
+}
+
+/// Explains why the search says nothing about a question, if it has skipped every state.
+pub(crate) fn all_skipped<Searched>(searched: &NotFound<Searched>) -> Option<String> {
+    let fields = missing_fields(searched);
+    let first = fields.first().filter(|_| searched.has_skipped_all)?;
+    Some(format!(
+        "Every state was skipped, because the result depends on a field that its last step lacks: {}. \
+         Allow steps that have it, or test for it with `has({first})`.",
+        in_backticks(&fields)
+    ))
+}
+
+fn in_backticks(names: &[&str]) -> String {
+    enumerated(names.iter().map(|name| format!("`{name}`")).collect())
+}
+
+/// Names the largest numbers of servers and terms that a search has tried.
+pub(crate) fn extent(covered: &Covered) -> String {
+    let servers = counted(covered.servers_max, "server");
+    format!("up to {servers} and {}", counted(covered.term_max, "term"))
 }
 
 /// Says how far the search for a sequence has got. Returns `None` if the question is none.

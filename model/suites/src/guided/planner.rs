@@ -6,7 +6,7 @@ use raftlab_actors::{Bounds, FeatureSet, Weakening};
 use raftlab_common::Failure;
 use raftlab_engine::walk::Rng;
 
-use super::judge::Mistakes;
+use super::judge::{Mistakes, hash};
 use super::lead::{Lead, LeadKey};
 use super::one_world::STATE_WORK;
 use super::question::late_stage;
@@ -111,7 +111,13 @@ impl<'a> Planner<'a> {
             }
         }
 
-        self.visited_worlds.extend(visited.world);
+        if let Some(world) = visited.world {
+            covered.servers_max = covered.servers_max.max(world.servers);
+            covered.term_max = covered.term_max.max(world.max_term);
+            if visited.steps > 0 {
+                self.visited_worlds.insert(hash(world.to_string()));
+            }
+        }
         covered.worlds = self.visited_worlds.len() as u64;
         covered.steps += visited.steps;
         covered.stages_met = covered.stages_met.max(visited.stages_met);

@@ -8,7 +8,7 @@ use raftlab_common::Failure;
 use raftlab_engine::walk::Rng;
 
 use super::cluster::{EventId, Position};
-use super::judge::{Mistakes, hash};
+use super::judge::Mistakes;
 use super::lead::{Lead, LeadKey};
 use super::planner::VISIT_WORK_MIN;
 use super::rounds::Rounds;
@@ -61,8 +61,8 @@ pub(super) struct Visited {
     pub work: Work,
     /// Those evaluations, each with a key and its work. The question caches them, so only the first with a key costs any.
     pub evaluations: Vec<(u64, Work)>,
-    /// Hash of the world, if random steps were taken in it.
-    pub world: Option<u64>,
+    /// The world, unless no execution is possible in it.
+    pub world: Option<Bounds>,
     /// Number of random steps.
     pub steps: u64,
     /// The world and its number of states, if it was searched completely.
@@ -115,7 +115,7 @@ impl Visit {
         visited.reached = cluster.judge.reached(&self.situations);
         visited.stages_met = cluster.judge.stages_met();
         visited.steps = cluster.steps;
-        visited.world = (cluster.steps > 0).then(|| hash(self.bounds.to_string()));
+        visited.world = (cluster.steps > 0).then(|| self.bounds.clone());
 
         // The use of features is no reason to come back to a world.
         if visited.found.is_none() && !guided.covers_pairs {
@@ -151,6 +151,7 @@ impl Visit {
         let is_complete = result.limit.is_none() && result.violation.is_none() && result.states > 0;
         Ok(Visited {
             work: result.work,
+            world: (result.states > 0).then(|| self.bounds.clone()),
             complete: is_complete.then(|| (self.bounds.clone(), result.states)),
             reached: result.reached,
             stages_met: result.stages_met,

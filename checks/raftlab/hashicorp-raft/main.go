@@ -181,6 +181,28 @@ type request struct {
 }
 
 // A value, and the index of the entry that wrote it.
+// parseRequest reads a request. A field that was forgotten must not pass for `null`, which deletes the key.
+func parseRequest(body io.Reader, command *request) error {
+	var text json.RawMessage
+	var fields map[string]json.RawMessage
+	if err := json.NewDecoder(body).Decode(&text); err != nil {
+		return err
+	}
+	if err := json.Unmarshal(text, &fields); err != nil {
+		return err
+	}
+	if err := json.Unmarshal(text, command); err != nil {
+		return err
+	}
+	if command.Op == "cas" && (fields["expected"] == nil || fields["value"] == nil) {
+		return errors.New("a cas needs the fields `expected` and `value`")
+	}
+	if command.Op == "put" && command.Value == nil {
+		return errors.New("a put needs the field `value`")
+	}
+	return nil
+}
+
 type pair struct {
 	Value    string `json:"value"`
 	Revision uint64 `json:"revision"`
@@ -369,7 +391,7 @@ func within(timeout time.Duration, operation func() error) error {
 
 func (s *server) keyValue(w http.ResponseWriter, r *http.Request) {
 	var command request
-	if err := json.NewDecoder(r.Body).Decode(&command); err != nil {
+	if err := parseRequest(r.Body, &command); err != nil {
 		respond(w, http.StatusBadRequest, object{"code": "malformed", "error": err.Error()})
 		return
 	}

@@ -299,7 +299,7 @@ async fn a_retry_without_the_long_value_is_not_taken_for_a_missing_key() {
     // Sends a compare-and-swap that expects `k` to be missing. The status is 410 if there is no such session.
     let send_ahead = |id: u64, sequence: u64| {
         let session = serde_json::json!({"id": id, "sequence": sequence, "unanswered": 1});
-        let cas = serde_json::json!({"op": "cas", "key": "k", "session": session}).to_string();
+        let cas = serde_json::json!({"op": "cas", "key": "k", "expected": null, "value": null, "session": session}).to_string();
         let is_settled = |answer: &crate::support::Answer| [200, 410].contains(&answer.status);
         wait_for("a response", || {
             cluster

@@ -59,9 +59,11 @@ pub enum KvRequest {
     Cas {
         /// The key.
         key: String,
-        /// Expected value; `null` if the key must not exist.
+        /// Expected value; `null` if the key must not exist. It cannot be left out.
+        #[serde(deserialize_with = "Option::deserialize")]
         expected: Option<String>,
-        /// New value; `null` to delete the key.
+        /// New value; `null` to delete the key. It cannot be left out.
+        #[serde(deserialize_with = "Option::deserialize")]
         value: Option<String>,
         /// Session of the command, and its number there. Without a session, a retry may execute the command again.
         session: Option<SessionRequest>,

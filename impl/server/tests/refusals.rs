@@ -137,3 +137,26 @@ fn no_refusal_changes_the_replicated_state() {
     // The name that was refused so often is still free.
     cluster.request(MEMBERS, &add("n6", free_udp()).to_string());
 }
+
+#[test]
+fn a_swap_with_a_forgotten_field_is_malformed() {
+    let cluster = Cluster::start("forgotten-field", &["--election-timeout", "2s"]);
+    cluster.request(KV, r#"{"op":"put","key":"lock","value":"A"}"#);
+
+    let leader = cluster.wait_for_leader();
+    for (request, field) in [
+        (r#"{"op":"cas","key":"lock","expected":"A"}"#, "`value`"),
+        (r#"{"op":"cas","key":"lock","value":"B"}"#, "`expected`"),
+    ] {
+        let refusal = cluster.post(leader, KV, request).unwrap().json();
+        assert_eq!(refusal["code"], "malformed");
+        assert!(
+            refusal["error"].as_str().unwrap().contains(field),
+            "{refusal}"
+        );
+    }
+    assert_eq!(
+        cluster.request(KV, r#"{"op":"get","key":"lock"}"#)["value"],
+        "A"
+    );
+}

@@ -231,7 +231,7 @@ fn other_clients_write_to_hashicorp_raft() {
     let writes = [
         r#"{"op":"put","key":"a","value":"2"}"#,
         r#"{"op":"delete","key":"b"}"#,
-        r#"{"op":"cas","key":"c","value":"3"}"#,
+        r#"{"op":"cas","key":"c","expected":null,"value":"3"}"#,
     ];
     check_system("hashicorp", writes.map(|body| ("/v1/kv", body)));
 }

@@ -12,7 +12,7 @@ mod weaken;
 use std::path::Path;
 
 use clap::CommandFactory;
-use raftlab_common::{Failure, Verdict, exit};
+use raftlab_common::{Failure, Verdict, exit, text};
 use raftlab_suites::search::{Cancellation, catching_panics};
 use raftlab_terminal::console::Console;
 use raftlab_terminal::rundir::RunDir;
@@ -153,17 +153,11 @@ impl Context {
     }
 }
 
-/// Reads a text file.
-pub(crate) fn read(path: &Path) -> Result<String, Failure> {
-    let bytes = std::fs::read(path).map_err(|error| Failure::at(path, &error))?;
-    String::from_utf8(bytes).map_err(|_| invalid(path, "not a text file"))
-}
-
 /// Reads a trace from a file. A bare name that is no file stands for the gallery's counterexample of that name.
 pub(crate) fn read_trace(path: &Path) -> Result<String, Failure> {
     let name = path.to_string_lossy();
     if path.is_file() || name.contains(['.', '/', '\\']) {
-        return read(path);
+        return text::read_input(path);
     }
     Ok(gallery::trace(&name)?.to_string())
 }

@@ -4,11 +4,10 @@ pub use raftlab_scenario::*;
 
 /// The built-in scenarios, and those in files.
 pub mod library {
-    use std::io::ErrorKind;
     use std::path::Path;
 
-    use raftlab_common::Failure;
     use raftlab_common::suggest::unknown;
+    use raftlab_common::{Failure, text};
     use raftlab_scenario::Scenario;
     pub use raftlab_scenario::library::{SCENARIOS, built_in};
 
@@ -21,20 +20,14 @@ pub mod library {
         if let Some(scenario) = built_in(name) {
             return Ok(scenario);
         }
-        match std::fs::read_to_string(name) {
-            Ok(text) => {
-                Scenario::parse(name, &text).map_err(|error| Failure::data(error.to_string()))
-            }
-            Err(error) if error.kind() == ErrorKind::NotFound => {
-                let advice = unknown("scenario", name, SCENARIOS.iter().map(|(name, _)| *name));
-                Err(Failure::data(format!(
-                    "there is no file {name}, and {advice}"
-                )))
-            }
-            Err(error) if error.kind() == ErrorKind::InvalidData => {
-                Err(Failure::data(format!("{name}: not a text in UTF-8")))
-            }
-            Err(error) => Err(Failure::at(Path::new(name), &error)),
+        let path = Path::new(name);
+        if path.try_exists().is_ok_and(|exists| !exists) {
+            let advice = unknown("scenario", name, SCENARIOS.iter().map(|(name, _)| *name));
+            return Err(Failure::data(format!(
+                "there is no file {name}, and {advice}"
+            )));
         }
+        Scenario::parse(name, &text::read_input(path)?)
+            .map_err(|error| Failure::data(error.to_string()))
     }
 }

@@ -137,13 +137,20 @@ pub const SWITCH: Choices<bool> = &[("on", true, "On"), ("off", false, "Off")];
 
 /// Returns a parser for a flag with few values.
 pub fn one_of<T: Copy + Send + Sync>(choices: Choices<T>) -> impl TypedValueParser<Value = T> {
-    let names = choices
-        .iter()
-        .map(|(name, _, help)| PossibleValue::new(name).help(help));
-    let value = |typed: String| {
+    let possible = |(name, _, help): &(&'static str, T, &'static str)| {
+        // The servers' switches have these two spellings, so all others have them, too.
+        let alias = match *name {
+            "on" => Some("true"),
+            "off" => Some("false"),
+            _ => None,
+        };
+        PossibleValue::new(name).help(help).aliases(alias)
+    };
+    let names = choices.iter().map(possible);
+    let value = move |typed: String| {
         choices
             .iter()
-            .find(|(name, ..)| *name == typed)
+            .find(|choice| possible(choice).matches(&typed, false))
             .map(|(_, value, _)| *value)
     };
     PossibleValuesParser::new(names).try_map(move |typed| value(typed).ok_or("unknown value"))

@@ -1,7 +1,8 @@
 //! Code that all programs share. They parse and [format](mod@format) durations and numbers in the same way.
 //! They also share the defences against [`untrusted`] input, suggestions for mistyped names ([`suggest`]), commands
 //! for a [`shell`], and the two ways in which a program ends, each with its exit code: a [`Verdict`] or a [`Failure`].
-//! What differs between operating systems is in [`os`], and [`shrink`] shortens a failing test case.
+//! What differs between operating systems is in [`os`], [`text`] reads text files, and [`shrink`] shortens a failing
+//! test case.
 
 mod failure;
 pub mod format;
@@ -9,6 +10,7 @@ pub mod os;
 pub mod shell;
 pub mod shrink;
 pub mod suggest;
+pub mod text;
 pub mod untrusted;
 mod verdict;
 
@@ -50,12 +52,10 @@ pub fn duration_or_seconds(text: &str) -> Result<Duration, String> {
 fn seconds(text: &str) -> Result<f64, String> {
     const FORM: &str = "write a duration as 100ms, 1.5s or 2m";
 
-    let unit_start = text
-        .find(|character: char| character.is_ascii_alphabetic())
-        .unwrap_or(text.len());
+    let unit_start = text.find(char::is_alphabetic).unwrap_or(text.len());
     let (number, unit) = text.split_at(unit_start);
     let unit_seconds = match unit {
-        "us" => 1e-6,
+        "us" | "µs" => 1e-6,
         "ms" => 1e-3,
         "s" => 1.0,
         "m" => 60.0,
@@ -90,11 +90,25 @@ pub fn size(text: &str) -> Result<u64, String> {
     };
 
     let count: u64 = digits
+        .trim()
         .parse()
         .map_err(|_| format!("`{text}` is not a size such as 512MiB or 8GiB"))?;
     count
         .checked_mul(unit)
         .ok_or_else(|| format!("`{text}` is too large"))
+}
+
+/// Parses the value of a switch: `on` or `true`, and `off` or `false`.
+///
+/// # Errors
+///
+/// Returns an error if the text is none of these.
+pub fn switch(text: &str) -> Result<bool, String> {
+    match text {
+        "on" | "true" => Ok(true),
+        "off" | "false" => Ok(false),
+        _ => Err("it must be on, off, true or false".into()),
+    }
 }
 
 /// Returns a duration in microseconds.

@@ -4,13 +4,13 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Arg, Args};
-use raftlab_common::Failure;
 use raftlab_common::os::memory;
+use raftlab_common::{Failure, text};
 use raftlab_engine::{Cluster, Mode, Reductions};
 use raftlab_suites::search::{Engine, Plan};
 
 use super::{Choices, CommandLine, SWITCH, one_of};
-use crate::commands::{invalid, read};
+use crate::commands::invalid;
 
 const ENGINES: Choices<Engine> = &[
     (
@@ -321,7 +321,7 @@ fn cluster(file: &Path, process: usize) -> Result<Cluster, Failure> {
     }
 
     let mut hosts = Vec::new();
-    for (number, line) in (1..).zip(read(file)?.lines()) {
+    for (number, line) in (1..).zip(text::read_input(file)?.lines()) {
         let before_comment = line.split('#').next().unwrap_or_default();
         let host = before_comment.trim().to_string();
         if host.is_empty() {

@@ -459,7 +459,7 @@ fn write_gallery(dir: &Path, traces: &[Trace]) -> Result<(), Failure> {
             super::write(&path, &trace.to_string())?;
         } else if path.exists() {
             // An earlier command may have written this trace since the program was built.
-            let text = super::read(&path)?;
+            let text = raftlab_common::text::read_input(&path)?;
             all.push(Trace::parse(&text).map_err(|error| super::invalid(&path, error))?);
         }
     }

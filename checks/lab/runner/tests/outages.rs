@@ -19,7 +19,7 @@ const INCIDENTS: &[(&str, &str, &[&str])] = &[
     ("3", "stall-disk n2; wait 1s; isolate n3", &["stall-disk n2", "isolate n3"]),
     ("3", "kill n2; fail-write n3", &["kill n2", "fail-write n3"]),
     ("3", "kill n2; isolate n2; kill n3", &["kill n2", "kill n3"]),
-    ("3", "kill n3; link n1 n2 drop 90%", &["kill n3", "link n1 n2 drop 0.9"]),
+    ("3", "kill n3; link n1 n2 drop 90%", &["kill n3", "link n1 n2 drop 90%"]),
     ("3", "kill n3; propose force-remove n2", &["kill n3", "propose force-remove n2"]),
     ("3 --disk-io inline", "slow-disk n1 2500ms", &["slow-disk n1 2500ms"]),
     ("3", "cut-power all; wait 2s; start all", &["cut-power all"]),

@@ -1,13 +1,15 @@
-//! Mistakes that no single line shows: a wrong order of commands, and servers that do not exist. Also what only the
-//! command line may do.
+//! Mistakes that no single line shows: a wrong order of commands, and servers or requests that do not exist. Also
+//! what only the command line may do.
 
 use std::collections::BTreeSet;
 
 use raftlab_common::suggest::{similar, unknown};
 use raftlab_core::ServerId;
-use raftlab_replica::replica::protocol::FLAGS;
+use raftlab_replica::replica::protocol::{FLAGS, Protocol};
 
-use crate::{Command, Fault, Member, Mistake, Proposal, Statement, Target};
+use crate::{
+    Command, Expect, Expected, Fault, Member, Mistake, Operate, Proposal, Statement, Target,
+};
 
 /// Flags that a scenario may set besides those of the protocol: those of the simulator, raftlab's server, etcd and
 /// hashicorp/raft that name no program, path or address. A list of forbidden flags would miss the next one that etcd adds.
@@ -101,6 +103,10 @@ fn harmless_flags(words: &[String]) -> Result<(), String> {
         if value.is_empty() || value.starts_with('-') {
             return Err(format!("`{flag}` needs a value: see `raftlab man`"));
         }
+        if let Some((name, ..)) = FLAGS.iter().find(|(known, ..)| Some(*known) == name) {
+            let set = Protocol::default().set(name, value);
+            set.map_err(|why| format!("invalid value `{value}` for `{flag}`: {why}"))?;
+        }
     }
     Ok(())
 }
@@ -134,6 +140,31 @@ pub fn order(statements: &[Statement]) -> Mistakes {
 pub fn servers(statements: &[Statement]) -> Mistakes {
     let mut roster = Roster::default();
     check_each(statements, |command| roster.follow(command))
+}
+
+/// Returns a mistake for each expectation about a request that no earlier line has sent.
+pub fn requests(statements: &[Statement]) -> Mistakes {
+    let mut names = BTreeSet::new();
+    check_each(statements, |command| {
+        match command {
+            Command::Operate(Operate { name, .. })
+            | Command::Member(Member::ProposeAdd { name, .. }) => {
+                names.insert(name.clone());
+            }
+            Command::Expect(Expect {
+                what: Expected::Outcome { name, .. },
+                ..
+            }) if !names.contains(name) => {
+                let advice = match similar(name, names.iter().map(String::as_str)).first() {
+                    Some(meant) => format!("did you mean `{meant}`?"),
+                    None => format!("name one, as in `put KEY VALUE as {name}`"),
+                };
+                return Err(format!("no earlier request is called `{name}`; {advice}"));
+            }
+            _ => {}
+        }
+        Ok(())
+    })
 }
 
 /// The servers at some line of a scenario.

@@ -17,8 +17,8 @@ use raftlab_replica::faults::chaos::{DiskFault, LinkFault, millis};
 use raftlab_replica::storage::wal::Damage;
 use serde::{Deserialize, Serialize};
 
-use crate::Mistake;
 use crate::words::{Form, Parsed, Time, Word, Words, list, option};
+use crate::{Mistake, Spelling};
 
 /// A server, by name or by role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -50,6 +50,9 @@ pub enum Fault {
         server: Target,
         /// Duration of the pause.
         duration: Duration,
+        /// Quantities as they were typed.
+        #[serde(default)]
+        spelling: Spelling,
     },
     /// Cuts all links between two sides.
     Partition {
@@ -72,6 +75,9 @@ pub enum Fault {
         fault: LinkFault,
         /// True if only messages from `from` to `to` are affected.
         is_one_way: bool,
+        /// Quantities as they were typed.
+        #[serde(default)]
+        spelling: Spelling,
     },
     /// Makes a disk slow, or blocks every fsync.
     Disk {
@@ -79,6 +85,9 @@ pub enum Fault {
         server: Target,
         /// Faults of the disk from now on. They replace earlier ones.
         fault: DiskFault,
+        /// Quantities as they were typed.
+        #[serde(default)]
+        spelling: Spelling,
     },
     /// Makes the next write to a disk fail.
     FailWrite(Target),
@@ -95,6 +104,9 @@ pub enum Fault {
         server: Target,
         /// Distance in milliseconds. A monotonic clock never goes back: for a negative distance it stops for that long.
         ms: i64,
+        /// Quantities as they were typed.
+        #[serde(default)]
+        spelling: Spelling,
     },
     /// Moves a server's log to another directory, as if to another disk. A faulty disk stays behind.
     MoveLog {
@@ -236,9 +248,11 @@ pub const FAULTS: &[Form<Fault>] = &[
         },
     ),
     Form::new("pause SERVER 500ms", "pauses a server", |words| {
+        let mut spelling = Spelling::default();
         Ok(Fault::Pause {
             server: words.target()?,
-            duration: words.time()?,
+            duration: spelling.read("time", words, Words::time)?,
+            spelling,
         })
     }),
     Form::new(
@@ -257,19 +271,7 @@ pub const FAULTS: &[Form<Fault>] = &[
     Form::new(
         "slow-disk SERVER 200ms [jitter 1s]",
         "delays every fsync by this time, plus a random time of up to the jitter",
-        |words| {
-            let server = words.target()?;
-            let sync_delay_ms = words.ms()?;
-            let sync_jitter_ms = words.after("jitter", Words::ms)?.unwrap_or_default();
-            Ok(Fault::Disk {
-                server,
-                fault: DiskFault {
-                    sync_delay_ms,
-                    sync_jitter_ms,
-                    stall: false,
-                },
-            })
-        },
+        slow_disk,
     ),
     Form::new("stall-disk SERVER", "blocks every fsync", |words| {
         Ok(Fault::Disk {
@@ -278,6 +280,7 @@ pub const FAULTS: &[Form<Fault>] = &[
                 stall: true,
                 ..DiskFault::default()
             },
+            spelling: Spelling::default(),
         })
     }),
     Form::new(
@@ -305,10 +308,12 @@ pub const FAULTS: &[Form<Fault>] = &[
         "jump SERVER +5s",
         "makes a clock jump ahead; a negative time stops it for that long",
         |words| {
-            let server = words.target()?;
+            const TIME: &str = "a time (such as +5s or -500ms, up to 24h)";
+            let mut spelling = Spelling::default();
             Ok(Fault::Jump {
-                server,
-                ms: words.value("a time (such as +5s or -500ms, up to 24h)", signed_ms)?,
+                server: words.target()?,
+                ms: spelling.read("time", words, |words| words.value(TIME, signed_ms))?,
+                spelling,
             })
         },
     ),
@@ -543,9 +548,9 @@ impl Fault {
             Fault::Kill(server) => at_server(server, &Injection::Kill),
             Fault::CutPower(Some(server)) => at_server(server, &Injection::CutPower),
             Fault::CutPower(None) => all.iter().copied().map(Injection::CutPower).collect(),
-            Fault::Pause { server, duration } => {
-                at_server(server, &|server| Injection::Pause(server, *duration))
-            }
+            Fault::Pause {
+                server, duration, ..
+            } => at_server(server, &|server| Injection::Pause(server, *duration)),
             Fault::Partition {
                 from,
                 to,
@@ -562,15 +567,16 @@ impl Fault {
                 to,
                 fault,
                 is_one_way,
+                ..
             } => links(&[*from], &[*to], *fault, *is_one_way),
-            Fault::Disk { server, fault } => {
+            Fault::Disk { server, fault, .. } => {
                 at_server(server, &|server| Injection::Disk(server, *fault))
             }
             Fault::FailWrite(server) => at_server(server, &Injection::FailWrite),
             Fault::Skew { server, percent } => {
                 at_server(server, &|server| Injection::ClockRate(server, *percent))
             }
-            Fault::Jump { server, ms } => {
+            Fault::Jump { server, ms, .. } => {
                 at_server(server, &|server| Injection::ClockJump(server, *ms))
             }
             Fault::MoveLog { server, to } => {
@@ -619,8 +625,24 @@ fn partition(words: &mut Words<'_>) -> Parsed<Fault> {
     })
 }
 
+fn slow_disk(words: &mut Words<'_>) -> Parsed<Fault> {
+    let server = words.target()?;
+    let mut spelling = Spelling::default();
+    let mut fault = DiskFault {
+        sync_delay_ms: spelling.read("time", words, Words::ms)?,
+        ..DiskFault::default()
+    };
+    if words.take("jitter") {
+        fault.sync_jitter_ms = spelling.read("jitter", words, Words::ms)?;
+    }
+    Ok(Fault::Disk {
+        server,
+        fault,
+        spelling,
+    })
+}
+
 fn link(words: &mut Words<'_>) -> Parsed<Fault> {
-    const SHARE: &str = "a share of all datagrams (such as 10% or 0.1)";
     let from = words.target()?;
     let to = words.target()?;
     let first = words
@@ -629,13 +651,14 @@ fn link(words: &mut Words<'_>) -> Parsed<Fault> {
 
     let mut fault = LinkFault::default();
     let mut is_one_way = false;
+    let mut spelling = Spelling::default();
     let names = ["drop", "delay", "jitter", "duplicate", "mtu", "one-way"];
     words.options(&names, |name, words| {
         match name {
-            "drop" => fault.drop = words.value(SHARE, share)?,
-            "duplicate" => fault.duplicate = words.value(SHARE, share)?,
-            "delay" => fault.delay_ms = words.ms()?,
-            "jitter" => fault.jitter_ms = words.ms()?,
+            "drop" => fault.drop = spelling.read(name, words, share)?,
+            "duplicate" => fault.duplicate = spelling.read(name, words, share)?,
+            "delay" => fault.delay_ms = spelling.read(name, words, Words::ms)?,
+            "jitter" => fault.jitter_ms = spelling.read(name, words, Words::ms)?,
             "mtu" => fault.mtu = Some(words.value("a size up to 65535", |text| text.parse().ok())?),
             _ => is_one_way = true,
         }
@@ -651,16 +674,19 @@ fn link(words: &mut Words<'_>) -> Parsed<Fault> {
         to,
         fault,
         is_one_way,
+        spelling,
     })
 }
 
 /// Parses a probability: `10%` or `0.1`.
-fn share(text: &str) -> Option<f64> {
-    let share = match text.strip_suffix('%') {
-        Some(percent) => percent.parse::<f64>().ok()? / 100.0,
-        None => text.parse().ok()?,
-    };
-    (0.0..=1.0).contains(&share).then_some(share)
+fn share(words: &mut Words<'_>) -> Parsed<f64> {
+    words.value("a share of all datagrams (such as 10% or 0.1)", |text| {
+        let share = match text.strip_suffix('%') {
+            Some(percent) => percent.parse::<f64>().ok()? / 100.0,
+            None => text.parse().ok()?,
+        };
+        (0.0..=1.0).contains(&share).then_some(share)
+    })
 }
 
 /// Parses a duration with an optional sign, in milliseconds.
@@ -689,9 +715,13 @@ impl fmt::Display for Target {
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let one_way = |is_one_way| if is_one_way { " one-way" } else { "" };
-        // These two format an option such as ` drop 0.1` or ` delay 5ms`, or nothing if its value is zero.
-        let share = |name, share: f64| option(name, (share > 0.0).then_some(share));
-        let time = |name, ms| option(name, (!millis(ms).is_zero()).then_some(Time(millis(ms))));
+        let time = |name, ms, spelling: &Spelling| {
+            let time = millis(ms);
+            option(
+                name,
+                (!time.is_zero()).then(|| spelling.of(name, Time(time))),
+            )
+        };
 
         match self {
             Fault::Kill(server) => write!(f, "kill {server}"),
@@ -700,7 +730,11 @@ impl fmt::Display for Fault {
             Fault::Start(None) => f.write_str("start all"),
             Fault::CutPower(Some(server)) => write!(f, "cut-power {server}"),
             Fault::CutPower(None) => f.write_str("cut-power all"),
-            Fault::Pause { server, duration } => write!(f, "pause {server} {}", Time(*duration)),
+            Fault::Pause {
+                server,
+                duration,
+                spelling,
+            } => write!(f, "pause {server} {}", spelling.of("time", Time(*duration))),
             Fault::Partition {
                 from,
                 to,
@@ -715,7 +749,11 @@ impl fmt::Display for Fault {
                 to,
                 fault,
                 is_one_way,
+                spelling,
             } => {
+                let share =
+                    |name, share| option(name, (share > 0.0).then(|| spelling.of(name, share)));
+                let time = |name, ms| time(name, ms, spelling);
                 let shares = share("drop", fault.drop) + &share("duplicate", fault.duplicate);
                 let times = time("delay", fault.delay_ms) + &time("jitter", fault.jitter_ms);
                 let mtu = option("mtu", fault.mtu);
@@ -725,18 +763,31 @@ impl fmt::Display for Fault {
             Fault::Disk {
                 server,
                 fault: DiskFault { stall: true, .. },
+                ..
             } => write!(f, "stall-disk {server}"),
-            Fault::Disk { server, fault } => {
-                let delay = Time(millis(fault.sync_delay_ms));
-                let jitter = time("jitter", fault.sync_jitter_ms);
+            Fault::Disk {
+                server,
+                fault,
+                spelling,
+            } => {
+                let delay = spelling.of("time", Time(millis(fault.sync_delay_ms)));
+                let jitter = time("jitter", fault.sync_jitter_ms, spelling);
                 write!(f, "slow-disk {server} {delay}{jitter}")
             }
             Fault::FailWrite(server) => write!(f, "fail-write {server}"),
             Fault::Skew { server, percent } => write!(f, "skew {server} {percent}%"),
-            Fault::Jump { server, ms } => {
+            Fault::Jump {
+                server,
+                ms,
+                spelling,
+            } => {
                 let sign = if *ms < 0 { '-' } else { '+' };
                 let distance = Time(Duration::from_millis(ms.unsigned_abs()));
-                write!(f, "jump {server} {sign}{distance}")
+                write!(
+                    f,
+                    "jump {server} {}",
+                    spelling.of("time", format!("{sign}{distance}"))
+                )
             }
             Fault::MoveLog { server, to: None } => write!(f, "move-log {server}"),
             Fault::MoveLog {

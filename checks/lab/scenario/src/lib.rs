@@ -23,6 +23,7 @@ mod fault;
 pub mod lesson;
 pub mod library;
 pub mod plan;
+mod spelling;
 pub mod template;
 mod words;
 
@@ -37,6 +38,7 @@ pub use self::command::{
 pub use self::error::{Mistake, ScenarioError};
 pub use self::expect::{Expect, Expected, ExpectedOutcome};
 pub use self::fault::{DataFault, Fault, Injection, Proposal, Target};
+pub use self::spelling::Spelling;
 pub use self::words::Time;
 
 /// Maximum number of voters.
@@ -83,14 +85,15 @@ impl Scenario {
     ///
     /// # Errors
     ///
-    /// All lines that cannot be parsed. If there are none, all commands in a wrong place, with servers that do not
-    /// exist, or that name a program or a path.
+    /// All lines that cannot be parsed. If there are none, all commands in a wrong place, with servers or requests that
+    /// do not exist, or that name a program or a path.
     pub fn parse(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
         // The lines are checked against each other only if all of them could be parsed.
         let (statements, mut mistakes) = parse_lines(text);
         if mistakes.is_empty() {
             mistakes.extend(check::order(&statements));
             mistakes.extend(check::servers(&statements));
+            mistakes.extend(check::requests(&statements));
         }
         if mistakes.is_empty() {
             mistakes = check::harmless(&statements);
@@ -103,7 +106,11 @@ impl Scenario {
         }
 
         let file_name = file.rsplit(std::path::is_separator).next().unwrap_or(file);
-        let comment = text.lines().map_while(|line| line.strip_prefix('#'));
+        let lines = text
+            .lines()
+            .map(str::trim)
+            .skip_while(|line| line.is_empty());
+        let comment = lines.map_while(|line| line.strip_prefix('#'));
         let about: Vec<_> = comment.map(str::trim).collect();
         Ok(Scenario {
             name: file_name.trim_end_matches(".scenario").to_string(),

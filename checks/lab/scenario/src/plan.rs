@@ -21,7 +21,7 @@ use self::ending::{each, lost_by};
 use self::faults::{Faults, Repairs};
 use self::random::Random;
 use self::settings::Settings;
-use crate::{Command, DataFault, Fault, Load, Proposal, Scenario, Target, Time};
+use crate::{Command, DataFault, Fault, Load, Proposal, Scenario, Spelling, Target, Time};
 
 /// Ways in which a server loses data that it has acknowledged.
 pub const LOSSES: [DataFault; 4] = [
@@ -298,6 +298,7 @@ impl Plan {
                     to: Target::Follower,
                     fault,
                     is_one_way: false,
+                    spelling: Spelling::default(),
                 };
                 format!("try {link}\n")
             }

@@ -160,7 +160,7 @@ fn spaces_flags_and_comments_are_flexible() {
         ),
         (
             "link n1 n2 --drop 10% --delay 5ms",
-            "link n1 n2 drop 0.1 delay 5ms",
+            "link n1 n2 drop 10% delay 5ms",
         ),
         ("load 1 client", "load 1 clients reads 1:1 keys 16"),
         (

@@ -188,7 +188,47 @@ impl Variant {
     /// Prepares the run of a built-in scenario, or of a file.
     pub fn named(&self, name: &str, seed: Option<u64>) -> Result<Start, Failure> {
         let command = format!("raftlab run {}{self}", quoted(name));
-        self.start(library::find(name)?, command, seed)
+        let start = self.start(library::find(name)?, command, seed)?;
+        if library::built_in(name).is_none() && start.why_unsupported().is_none() {
+            self.check_flags(name, &start)?;
+        }
+        Ok(start)
+    }
+
+    /// Fails at the first line of a scenario's `file` whose flags the servers would refuse.
+    fn check_flags(&self, file: &str, start: &Start) -> Result<(), Failure> {
+        let mut flags = Vec::new();
+        for statement in start
+            .setup
+            .scenario
+            .iter()
+            .flat_map(|scenario| &scenario.statements)
+        {
+            let (Command::Up { flags: more, .. } | Command::Restart { flags: more }) =
+                &statement.command
+            else {
+                continue;
+            };
+            flags.extend_from_slice(more);
+            if let Err(failure) = self.on.check(None, &flags) {
+                // The first line has also got the flags of the command line, which may be to blame.
+                self.on.check(None, &self.flags())?;
+                return Err(Failure::data(format!(
+                    "{file}:{}: {failure}",
+                    statement.line
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the flags that this variant adds for each server.
+    fn flags(&self) -> Vec<String> {
+        let without = self
+            .without
+            .iter()
+            .flat_map(|rule| [WITHOUT.to_string(), rule.clone()]);
+        self.settings.flags().into_iter().chain(without).collect()
     }
 
     /// Prepares the run of a scenario with this variant's settings. `command` is the command line that repeats the run.
@@ -210,15 +250,12 @@ impl Variant {
             && let Command::Up { servers, flags } = &mut first.command
         {
             *servers = self.settings.servers.unwrap_or(*servers);
-            flags.extend(self.settings.flags());
-            if let Some(rule) = &self.without {
-                if flags.iter().any(|flag| flag == WITHOUT) {
-                    return Err(Failure::usage(
-                        "the scenario already disables a rule, and a run can disable only one: leave out --without",
-                    ));
-                }
-                flags.extend([WITHOUT.to_string(), rule.clone()]);
+            if self.without.is_some() && flags.iter().any(|flag| flag == WITHOUT) {
+                return Err(Failure::usage(
+                    "the scenario already disables a rule, and a run can disable only one: leave out --without",
+                ));
             }
+            flags.extend(self.flags());
         }
 
         let setup = Setup {

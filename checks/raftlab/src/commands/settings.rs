@@ -38,16 +38,11 @@ pub struct Setting {
 }
 
 impl Settings {
-    /// Returns the arguments for each server, such as `--pre-vote false`.
+    /// Returns the arguments for each server, such as `--pre-vote off`.
     pub fn flags(&self) -> Vec<String> {
         let mut flags = Vec::new();
         for Setting { key, value } in &self.set {
-            let value = match value.as_str() {
-                "on" => "true",
-                "off" => "false",
-                other => other,
-            };
-            flags.extend([format!("--{key}"), value.to_string()]);
+            flags.extend([format!("--{key}"), value.clone()]);
         }
         flags
     }

@@ -12,6 +12,7 @@ use raftlab_runner::recording::Listener;
 use raftlab_runner::simulated::spec;
 use raftlab_runner::transcript::{INDENT, Narrator};
 use raftlab_runner::{Report, Setup, Verdict};
+use raftlab_scenario::Scenario;
 use raftlab_terminal::console::{
     Console, fit, for_terminal, known_width, rerun, text_width, wrap_paragraphs, wrap_words,
 };
@@ -88,6 +89,19 @@ impl BackendKind {
         }
     }
 
+    /// Checks that this machine can run a `scenario` on these servers, and that they accept these `flags`.
+    pub(super) fn check(
+        self,
+        scenario: Option<&Scenario>,
+        flags: &[String],
+    ) -> Result<(), Failure> {
+        if let Some(launcher) = self.launcher() {
+            return launcher.check_machine(scenario, flags);
+        }
+        let (_, flags) = spec::without(flags)?;
+        spec::settings(&flags).map(drop)
+    }
+
     /// Returns the option `--on` for a command line, after a space. Empty for the simulator, which is the default.
     pub fn option(self) -> String {
         if self == BackendKind::Sim {
@@ -147,11 +161,8 @@ impl Start {
             });
         }
 
-        if let Some(launcher) = self.on.launcher() {
-            return launcher.check_machine(self.setup.scenario.as_ref(), &self.setup.flags);
-        }
-        let (_, flags) = spec::without(&self.setup.flags)?;
-        spec::settings(&flags).map(drop)
+        self.on
+            .check(self.setup.scenario.as_ref(), &self.setup.flags)
     }
 
     /// Describes the extensions of the paper's Raft that are enabled at the start of the run. With these extensions,

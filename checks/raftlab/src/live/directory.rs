@@ -8,14 +8,14 @@
 //! | `metrics.prom` | the last metrics of all servers |
 //! | `report.json`, `index.html` | the [`Report`], for programs and for people |
 
-use std::io::{self, BufRead, BufReader, BufWriter, Write};
+use std::io::{self, BufWriter, Write};
 use std::path::Path;
 use std::sync::Arc;
 
 use fs_err::{self as fs, DirEntry, File};
 use parking_lot::Mutex;
 use raftlab_common::untrusted::printable;
-use raftlab_common::{Failure, os};
+use raftlab_common::{Failure, os, text};
 use raftlab_judge::journals;
 use raftlab_monitoring::metrics;
 use raftlab_replica::network::peers::server_name;
@@ -134,17 +134,18 @@ pub fn load(dir: &Path) -> Result<Record, Failure> {
             dir.display()
         ))
     };
-    let mut file = BufReader::new(File::open(&path).map_err(no_run)?);
+    let text = text::decode(&fs::read(&path).map_err(no_run)?);
     let damaged = |line, why: &str| Failure::data(format!("{}:{line}: {why}", path.display()));
 
     let mut record: Option<Record> = None;
-    let mut line = Vec::new();
-    let mut line_number = 0;
-    // A last line without a line break is still being written, so it is skipped.
-    while file.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
-        line_number += 1;
-        let entry = Entry::from_json(&line)
-            .map_err(|error| damaged(line_number, &format!("not an entry: {error}")))?;
+    let lines = (1..).zip(text.split_inclusive('\n'));
+    for (line_number, line) in lines.filter(|(_, line)| !line.trim().is_empty()) {
+        let entry = match Entry::from_json(line.as_bytes()) {
+            Ok(entry) => entry,
+            // A last line without a line break may still be being written.
+            Err(_) if !line.ends_with('\n') => break,
+            Err(error) => return Err(damaged(line_number, &format!("not an entry: {error}"))),
+        };
 
         // The first entry must be the start of the run, which creates the record. Later entries are added to it.
         if let Some(record) = &mut record {
@@ -161,7 +162,6 @@ pub fn load(dir: &Path) -> Result<Record, Failure> {
         } else {
             break;
         }
-        line.clear();
     }
 
     let mut record = record.ok_or_else(|| damaged(1, "the start of the run is missing"))?;
@@ -205,8 +205,9 @@ pub(crate) fn disk_logs(dir: &Path) -> Result<Logs, Failure> {
         };
 
         let path = file.path();
-        let writes = fs::read_to_string(&path)?
+        let writes = text::decode(&fs::read(&path)?)
             .lines()
+            .filter(|line| !line.trim().is_empty())
             .map(serde_json::from_str)
             .collect::<Result<_, _>>()
             .map_err(|error| Failure::data(format!("{}: {error}", path.display())))?;

@@ -5,6 +5,7 @@ use std::path::Path;
 use axum::http::header::CONTENT_SECURITY_POLICY;
 use axum::response::{Html, IntoResponse, Json, Response};
 use fs_err as fs;
+use raftlab_common::text;
 use raftlab_course::Refused;
 use raftlab_runner::{Report, Verdict};
 use serde::{Deserialize, Serialize};
@@ -27,8 +28,8 @@ pub struct Summary {
 /// Returns the names of the runs in a directory, the newest first. Those that have ended have a summary.
 pub fn list(dir: &Path) -> Vec<(String, Option<Summary>)> {
     let summary = |run: &Path| {
-        let report = fs::read(run.join(REPORT)).ok()?;
-        serde_json::from_slice(&report).ok()
+        let report = text::decode(&fs::read(run.join(REPORT)).ok()?);
+        serde_json::from_str(&report).ok()
     };
     if is_run(dir) {
         return vec![(THIS.into(), summary(dir))];

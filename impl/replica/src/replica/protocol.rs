@@ -3,7 +3,7 @@
 use std::num::NonZero;
 use std::str::FromStr;
 
-use raftlab_common::{duration, micros, size};
+use raftlab_common::{duration, micros, size, switch};
 use raftlab_core::{
     Compaction, DiskIo, Features, Lease, Limits, ReadMode, Span, Timing, TimingError,
 };
@@ -121,8 +121,8 @@ impl Protocol {
         match flag {
             "heartbeat-interval" => self.heartbeat = Span(micros(duration(value)?)),
             "election-timeout" => self.election = Span(micros(duration(value)?)),
-            "pre-vote" => self.pre_vote = parse(value, "true or false")?,
-            "check-quorum" => self.check_quorum = parse(value, "true or false")?,
+            "pre-vote" => self.pre_vote = switch(value)?,
+            "check-quorum" => self.check_quorum = switch(value)?,
             "read-mode" => self.reads = parse(value, "index, lease or log")?,
             "max-clock-drift" => self.drift = share(value)?,
             "snapshot-bytes" => self.compaction = Some(Compaction::Bytes(size(value)?)),

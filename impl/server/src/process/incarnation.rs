@@ -3,10 +3,10 @@
 //! Peers refuse datagrams of earlier incarnations, so the number must be on disk before the first datagram leaves. It
 //! also follows the clock: a server whose data directory was lost still gets a higher number.
 
-use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
+use raftlab_common::text;
 use raftlab_replica::storage::disk::replace_file;
 
 use super::StartError;
@@ -35,7 +35,7 @@ pub fn next(data_dir: &Path) -> Result<u64, StartError> {
 
 /// Returns the number in the file, or 0 if there is no file.
 fn read(path: &Path) -> io::Result<u64> {
-    let text = match fs::read_to_string(path) {
+    let text = match text::read(path) {
         Ok(text) => text,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(0),
         Err(error) => return Err(error),

@@ -5,10 +5,10 @@
 //! majorities than the rest, and two majorities may share no server. So the first start saves the members, and later
 //! starts must name the same ones.
 
-use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 
+use raftlab_common::text;
 use raftlab_core::Config;
 use raftlab_replica::storage::disk::{Directory, replace_file};
 use raftlab_replica::storage::wal;
@@ -28,7 +28,7 @@ pub fn check(data_dir: &Path, config: &Config, allow_others: bool) -> Result<(),
     let members = config.initial_membership().to_string();
     let path = data_dir.join(FILE);
     let failed = StartError::at(&path);
-    match fs::read_to_string(&path) {
+    match text::read(&path) {
         Ok(first) if first.trim() == members || allow_others => Ok(()),
         Ok(first) => Err(StartError::OtherMembers {
             first: first.trim().to_string(),

@@ -1,9 +1,10 @@
 //! A thread that saves the addresses of the other servers, and warns of unreachable ones and of a full store.
 
 use std::path::PathBuf;
+use std::thread;
 use std::time::Duration;
-use std::{fs, thread};
 
+use raftlab_common::text;
 use raftlab_core::ServerId;
 use raftlab_replica::network::peers::{Address, AddressBook, Peers};
 use raftlab_replica::storage::disk::replace_file;
@@ -79,7 +80,7 @@ impl Notes {
 
     /// Returns the address at which each server was last known to be, in this start or an earlier one.
     fn latest_addresses(&self, book: &AddressBook) -> Peers {
-        let json = fs::read_to_string(self.data_dir.join(ADDRESSES_FILE)).unwrap_or_default();
+        let json = text::read(&self.data_dir.join(ADDRESSES_FILE)).unwrap_or_default();
         let saved: SavedAddresses = serde_json::from_str(&json).unwrap_or_default();
 
         // A flag is newer than the saved address only if the operator has changed it since.

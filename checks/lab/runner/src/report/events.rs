@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use raftlab_common::Verdict;
 use raftlab_judge::journals::Outages;
-use raftlab_scenario::{Fault, Proposal, Target};
+use raftlab_scenario::{Fault, Proposal, Target, Time};
 use raftlab_traces::explain::Reason;
 use raftlab_viewer::annotate::Annotator;
 use raftlab_viewer::stream::{self, Event, Kind, Mark, Request, ServerState, Status};
@@ -201,8 +201,13 @@ fn label(change: &Change) -> String {
     match fault {
         Fault::Kill(server) => format!("{server} crashes"),
         Fault::Stop(server) => format!("{server} is stopped"),
-        Fault::Pause { server, duration } => {
-            format!("{server} freezes for {} s", duration.as_secs_f64())
+        Fault::Pause {
+            server,
+            duration,
+            spelling,
+        } => {
+            let time = spelling.in_prose("time", Time(*duration));
+            format!("{server} freezes for {time}")
         }
         Fault::Timeout(server) => format!("the election timer of {server} is made to fire now"),
         Fault::Skew { server, percent } => {
@@ -221,30 +226,36 @@ fn label(change: &Change) -> String {
         }
         Fault::Isolate(server) => format!("{server} is cut off from all other servers"),
         Fault::Link {
-            from, to, fault, ..
+            from,
+            to,
+            fault,
+            spelling,
+            ..
         } if fault.drop > 0.0 => {
-            format!(
-                "the link {from} – {to} now loses {:.0} % of its messages",
-                fault.drop * 100.0
-            )
+            let share = spelling.in_prose("drop", format!("{:.0}%", fault.drop * 100.0));
+            format!("the link {from} – {to} now loses {share} of its messages")
         }
         Fault::Link {
-            from, to, fault, ..
+            from,
+            to,
+            fault,
+            spelling,
+            ..
         } if fault.delay_ms > 0.0 => {
-            format!(
-                "the link {from} – {to} now delays its messages by {} ms",
-                fault.delay_ms
-            )
+            let time = spelling.in_prose("delay", format!("{}ms", fault.delay_ms));
+            format!("the link {from} – {to} now delays its messages by {time}")
         }
         Fault::Deliver { from, to, .. } => format!("a message from {from} to {to} arrives early"),
         Fault::Drop { from, to, .. } => format!("a message from {from} to {to} is lost"),
 
-        Fault::Disk { server, fault } if fault.stall => format!("the disk of {server} stalls"),
-        Fault::Disk { server, fault } if fault.sync_delay_ms > 0.0 => {
-            format!(
-                "each write to the disk of {server} now takes {} ms longer",
-                fault.sync_delay_ms
-            )
+        Fault::Disk { server, fault, .. } if fault.stall => format!("the disk of {server} stalls"),
+        Fault::Disk {
+            server,
+            fault,
+            spelling,
+        } if fault.sync_delay_ms > 0.0 => {
+            let time = spelling.in_prose("time", format!("{}ms", fault.sync_delay_ms));
+            format!("each write to the disk of {server} now takes {time} longer")
         }
         Fault::MoveLog { server, .. } => format!("the log of {server} moves to a new disk"),
         Fault::Heal => "all links, disks and clocks work again".into(),

@@ -4,7 +4,7 @@ use std::num::{NonZero, NonZeroUsize};
 
 use raftlab_actors::Weakening;
 use raftlab_common::suggest::similar;
-use raftlab_common::{Failure, duration, micros, size};
+use raftlab_common::{Failure, duration, micros, size, switch};
 use raftlab_core::{Features, Limits, Rule, Span, Time};
 use raftlab_replica::network::wire;
 use raftlab_replica::replica::ReplicaLimits;
@@ -163,7 +163,6 @@ impl FlagValues {
     /// Sets the flag with this name, which is given without its dashes.
     fn set(&mut self, name: &str, value: &str) -> Result<(), FlagError> {
         const NUMBER: &str = "a whole number above 0";
-        const BOOL: &str = "true or false";
         let FlagValues {
             limits,
             replica_limits,
@@ -173,7 +172,7 @@ impl FlagValues {
 
         match name {
             // The core.
-            "disregard-votes" => self.disregard_votes = parse(value, BOOL)?,
+            "disregard-votes" => self.disregard_votes = switch(value)?,
             "message-bytes" => limits.message_bytes = NonZero::get(parse(value, NUMBER)?),
             "chunk-bytes" => limits.chunk_bytes = NonZero::get(parse(value, NUMBER)?),
             "window-bytes" => (limits.window_bytes_min, limits.window_bytes_max) = window(value)?,
@@ -193,9 +192,9 @@ impl FlagValues {
             "sync-latency" => durations.sync = latency(value, durations.sync)?,
             "link-bandwidth" => durations.link_bandwidth = bandwidth(value)?,
             "disk-bandwidth" => durations.disk_bandwidth = bandwidth(value)?,
-            "reorder" => durations.reorders = parse(value, BOOL)?,
+            "reorder" => durations.reorders = switch(value)?,
             "buggify" => durations.buggify.until = Time(micros(duration(value)?)),
-            "pin-clients" => self.pins_clients = parse(value, BOOL)?,
+            "pin-clients" => self.pins_clients = switch(value)?,
             "max-inputs" => self.inputs_max = NonZero::get(parse(value, NUMBER)?),
 
             // The remaining flags are settings of the protocol, such as `election-timeout`.

@@ -10,7 +10,7 @@ use raftlab_replica::storage::wal::Damage;
 
 use super::random::Random;
 use crate::words::NAME_MAX;
-use crate::{DataFault, Fault, Proposal, Target};
+use crate::{DataFault, Fault, Proposal, Spelling, Target};
 
 /// Random faults at increasing times.
 #[derive(Debug)]
@@ -205,6 +205,7 @@ impl Faults {
                 self.add(Fault::Pause {
                     server: Target::Server(slow),
                     duration,
+                    spelling: Spelling::default(),
                 });
             }
             // The leader receives old messages.
@@ -338,6 +339,7 @@ impl Faults {
                 to: Target::Leader,
                 fault,
                 is_one_way: true,
+                spelling: Spelling::default(),
             });
         }
         self.wait(50, 300);
@@ -369,7 +371,11 @@ impl Faults {
     fn pause(&mut self) {
         let server = self.target();
         let duration = Duration::from_millis(self.random.between(50, 3000));
-        self.add(Fault::Pause { server, duration });
+        self.add(Fault::Pause {
+            server,
+            duration,
+            spelling: Spelling::default(),
+        });
     }
 
     fn bad_disk(&mut self) {
@@ -382,7 +388,11 @@ impl Faults {
             sync_jitter_ms: if has_jitter { sync_delay_ms } else { 0.0 },
             stall,
         };
-        self.add(Fault::Disk { server, fault });
+        self.add(Fault::Disk {
+            server,
+            fault,
+            spelling: Spelling::default(),
+        });
     }
 
     fn bad_link(&mut self) {
@@ -407,6 +417,7 @@ impl Faults {
             to: Target::Server(to),
             fault,
             is_one_way: true,
+            spelling: Spelling::default(),
         });
     }
 
@@ -424,6 +435,7 @@ impl Faults {
             return self.add(Fault::Jump {
                 server: Target::Server(server),
                 ms: if is_back { -ms } else { ms },
+                spelling: Spelling::default(),
             });
         }
         let ppm = self

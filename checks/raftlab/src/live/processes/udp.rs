@@ -65,7 +65,8 @@ impl System for Udp {
     // These servers mostly wait.
     const JOBS: usize = 4;
 
-    fn new(_: &[String]) -> Result<Udp, Failure> {
+    fn new(flags: &[String]) -> Result<Udp, Failure> {
+        Flags::check(flags).map_err(Failure::usage)?;
         Ok(Udp::default())
     }
 

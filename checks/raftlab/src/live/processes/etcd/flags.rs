@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_common::{duration, micros};
+use raftlab_common::{duration, micros, switch};
 use serde_json::Value;
 
 /// Flag with the path of the etcd executable. It is not passed on to etcd.
@@ -28,7 +28,7 @@ pub const CATCH_UP: [&str; 4] = [
     "snapshot-catchup-entries",
 ];
 
-/// Returns the names and the values of flags, with `true` for a flag without a value.
+/// Returns the names and the values of flags, with `true` or `false` for a switch. A flag without a value is on.
 pub fn pairs(flags: &[String]) -> Vec<(&str, &str)> {
     let words = flags.iter().flat_map(|flag| match flag.split_once('=') {
         Some((name, value)) if flag.starts_with("--") => vec![name, value],
@@ -38,8 +38,15 @@ pub fn pairs(flags: &[String]) -> Vec<(&str, &str)> {
 
     let mut pairs = Vec::new();
     while let Some(flag) = words.next() {
-        let value = words.next_if(|word| !word.starts_with("--"));
-        pairs.push((flag, value.unwrap_or("true")));
+        let value = words
+            .next_if(|word| !word.starts_with("--"))
+            .unwrap_or("on");
+        let value = match switch(value) {
+            Ok(true) => "true",
+            Ok(false) => "false",
+            Err(_) => value,
+        };
+        pairs.push((flag, value));
     }
     pairs
 }

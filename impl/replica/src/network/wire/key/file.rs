@@ -1,11 +1,10 @@
 //! The file of a key, which only its owner can access.
 
-use std::fs;
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 use etcetera::BaseStrategy;
-use raftlab_common::os;
+use raftlab_common::{os, text};
 
 use super::Key;
 
@@ -52,6 +51,7 @@ impl Key {
     pub fn read(path: &Path) -> Result<Key, KeyError> {
         let io = |error: io::Error| match error.kind() {
             ErrorKind::NotFound => KeyError::Missing(path.to_path_buf()),
+            ErrorKind::InvalidData => KeyError::Malformed(path.to_path_buf()),
             _ => KeyError::Io {
                 path: path.to_path_buf(),
                 error,
@@ -62,12 +62,9 @@ impl Key {
             return Err(KeyError::Exposed(path.to_path_buf()));
         }
 
-        let text = fs::read(path).map_err(io)?;
-        let text = std::str::from_utf8(&text)
-            .map(str::trim)
-            .unwrap_or_default();
-        let key =
-            blake3::Hash::from_hex(text).map_err(|_| KeyError::Malformed(path.to_path_buf()))?;
+        let text = text::read(path).map_err(io)?;
+        let key = blake3::Hash::from_hex(text.trim())
+            .map_err(|_| KeyError::Malformed(path.to_path_buf()))?;
         Ok(Key(*key.as_bytes()))
     }
 

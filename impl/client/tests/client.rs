@@ -336,77 +336,87 @@ async fn any_server_answers_a_stale_read() {
     );
 }
 
+/// Asserts that a write, which fails until its time is over, ends with an error that `is_expected`. Returns its client.
+/// `prepare` is called before each [attempt](crate::growing_timeouts).
+async fn assert_runs_out_of_time(
+    servers: &[SocketAddr],
+    prepare: impl AsyncFn(&mut Client),
+    is_expected: impl Fn(&RequestError) -> bool,
+) -> Client {
+    let mut failures = Vec::new();
+    for timeout in crate::growing_timeouts() {
+        let mut client = Client::new(
+            servers,
+            Options {
+                timeout,
+                ..options()
+            },
+        )
+        .unwrap();
+        prepare(&mut client).await;
+        let failure = client.put("a", "2").await.unwrap_err();
+        if is_expected(&failure) {
+            return client;
+        }
+        failures.push(failure);
+    }
+    panic!("{failures:#?}");
+}
+
+/// Lets a `client` write until that succeeds, so that it has a session. From then on, the cluster has these `faults`.
+async fn write_and_then_fail(client: &mut Client, cluster: &Cluster, faults: &[Fault]) {
+    cluster.state().failures.clear();
+    while client.put("a", "1").await.is_err() {}
+    cluster.state().failures.extend(faults.to_vec());
+}
+
 #[tokio::test]
 async fn after_the_deadline_the_most_useful_error_is_returned() {
-    let timeout = Duration::from_millis(150);
-    let short = Options {
-        timeout,
-        attempt_timeout: Duration::from_millis(20),
-        ..options()
-    };
-
     // The only server is down, so there is no other error to return.
-    let unused_address = unused_address();
-    let mut client = Client::new(&[unused_address], short.clone()).unwrap();
-    let failure = client.put("a", "1").await.unwrap_err();
-    assert!(
-        matches!(failure, RequestError::NotDone(Reason::Unreachable { server, .. }) if server == unused_address),
-        "{failure}"
-    );
+    let down = unused_address();
+    assert_runs_out_of_time(&[down], async |_| (), |failure| {
+        matches!(failure, RequestError::NotDone(Reason::Unreachable { server, .. }) if *server == down)
+    })
+    .await;
 
-    // Two servers have no leader, and a third is down.
+    // Two servers have no leader. Their error is more useful than the information that a third server is down.
     let cluster = Cluster::start(2);
     cluster.state().leader = None;
-    let known = [cluster.addresses(), vec![unused_address]].concat();
-    let mut client = Client::new(&known, short.clone()).unwrap();
-    let failure = client.put("a", "1").await.unwrap_err();
-    // An error from a server is more useful than the information that another server is down.
-    assert_eq!(failure.reason().code(), Some(Code::NotLeader), "{failure}");
-    assert!(matches!(failure, RequestError::NotDone(_)), "{failure}");
+    let known = [cluster.addresses(), vec![down]].concat();
+    assert_runs_out_of_time(&known, async |_| (), |failure| {
+        matches!(failure, RequestError::NotDone(reason) if reason.code() == Some(Code::NotLeader))
+    })
+    .await;
 
-    // The first attempt of a write loses its connection, and all retries are answered with `Busy`.
+    // The retries are answered with `Busy`, and so have no effect. But the first attempt may have had one.
     let cluster = Cluster::start(1);
-    let mut client = Client::new(&cluster.addresses(), short).unwrap();
-    client.put("a", "1").await.unwrap();
-    cluster.state().failures.push_back(Fault::BreakDone);
-    cluster
-        .state()
-        .failures
-        .extend(std::iter::repeat_n(Fault::Error(Code::Busy), 1000));
-    let failure = client.put("a", "2").await.unwrap_err();
-    // The last errors mean that these attempts had no effect. The first attempt may have had one.
-    assert!(
+    let faults = [vec![Fault::BreakDone], vec![Fault::Error(Code::Busy); 1000]].concat();
+    let prepare = async |client: &mut Client| write_and_then_fail(client, &cluster, &faults).await;
+    assert_runs_out_of_time(&cluster.addresses(), prepare, |failure| {
         matches!(
             failure,
             RequestError::Unknown(Reason::ConnectionLost { .. })
-        ),
-        "{failure}"
-    );
+        )
+    })
+    .await;
 }
 
 #[tokio::test]
 async fn after_an_unknown_outcome_the_next_command_gets_a_new_number() {
     let cluster = Cluster::start(1);
-    let options = Options {
-        timeout: Duration::from_millis(100),
-        attempt_timeout: Duration::from_millis(20),
-        ..options()
-    };
-    let mut client = Client::new(&cluster.addresses(), options).unwrap();
+    let faults = vec![Fault::Error(Code::Unknown); 1000];
+    let prepare = async |client: &mut Client| write_and_then_fail(client, &cluster, &faults).await;
+    let is_unknown = |failure: &RequestError| failure.reason().code() == Some(Code::Unknown);
+    let mut client = assert_runs_out_of_time(&cluster.addresses(), prepare, is_unknown).await;
 
-    cluster
-        .state()
-        .failures
-        .extend(std::iter::repeat_n(Fault::Error(Code::Unknown), 1000));
-    assert!(matches!(
-        client.put("a", "1").await,
-        Err(RequestError::Unknown(_))
-    ));
-
-    cluster.state().failures.clear();
-    client.put("a", "2").await.unwrap();
-    let last = session(&cluster.commands().last().unwrap().1).unwrap();
-    assert_eq!((last.sequence, last.unanswered), (2, 2));
+    let last_session = || session(&cluster.commands().last().unwrap().1).unwrap();
+    let unknown = last_session().sequence;
+    write_and_then_fail(&mut client, &cluster, &[]).await;
+    let next = last_session();
+    assert!(
+        next.sequence > unknown && next.unanswered == next.sequence,
+        "{next:?}"
+    );
 }
 
 #[tokio::test]

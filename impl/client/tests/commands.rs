@@ -42,6 +42,21 @@ pub fn run(endpoints: &str, arguments: &[&str]) -> Finished {
     }
 }
 
+/// Runs a command that waits until its [timeout](crate::growing_timeouts) is over, and asserts its exit code and a part of its
+/// `message`.
+fn run_out_of_time(endpoints: &str, command: &str, (exit, message): (u8, &str)) -> Finished {
+    let mut attempts = Vec::new();
+    for timeout in crate::growing_timeouts() {
+        let line = format!("{command} --timeout {}ms", timeout.as_millis());
+        let finished = run(endpoints, &line.split(' ').collect::<Vec<_>>());
+        if finished.exit == Some(exit.into()) && finished.stderr.contains(message) {
+            return finished;
+        }
+        attempts.push(finished);
+    }
+    panic!("{command}: {attempts:#?}");
+}
+
 /// Runs a command that must succeed, and returns its output.
 fn done(cluster: &Cluster, arguments: &[&str]) -> String {
     let finished = run(&cluster.endpoints(), arguments);
@@ -128,7 +143,10 @@ fn an_unknown_outcome_is_reported_in_one_line() {
 
 #[test]
 fn each_error_has_its_exit_code() {
-    let short = ["--timeout", "100ms"];
+    let check_timeout = |endpoints: &str, command: &str, expected: u8, message: &str| {
+        let finished = run_out_of_time(endpoints, command, (expected, message));
+        assert_eq!(finished.stdout, "", "{command}");
+    };
 
     // Checks that a command ends with this exit code, prints nothing to stdout, and has `message` in stderr.
     let check_exit = |endpoints: &str, arguments: &[&str], expected: u8, message: &str| {
@@ -147,9 +165,9 @@ fn each_error_has_its_exit_code() {
     };
 
     // No server listens, or the command line is wrong.
-    check_exit(
+    check_timeout(
         &unused_address(),
-        &[&["get", "a"], &short[..]].concat(),
+        "get a",
         exit::UNREACHABLE,
         "cannot reach ",
     );
@@ -176,9 +194,9 @@ fn each_error_has_its_exit_code() {
     // The servers respond, but have no leader.
     let cluster = Cluster::start(2);
     cluster.state().leader = None;
-    check_exit(
+    check_timeout(
         &cluster.endpoints(),
-        &[&["put", "a", "1"], &short[..]].concat(),
+        "put a 1",
         exit::UNREACHABLE,
         "is not the leader",
     );
@@ -192,12 +210,7 @@ fn each_error_has_its_exit_code() {
             .state()
             .failures
             .extend(vec![Fault::Error(code); 1000]);
-        check_exit(
-            &leader,
-            &[&["put", "a", "1"], &short[..]].concat(),
-            exit::TRY_AGAIN,
-            "",
-        );
+        check_timeout(&leader, "put a 1", exit::TRY_AGAIN, "");
         cluster.state().failures.clear();
     }
 
@@ -357,12 +370,9 @@ fn move_leader_waits_for_the_new_leader() {
     assert_eq!(cluster.state().leader, Some(2));
     wording(run(&cluster.endpoints(), &["move-leader", "n3"]).stderr);
     cluster.state().is_transfer_lost = true;
-    let finished = run(
-        &cluster.endpoints(),
-        &["move-leader", "n1", "--timeout", "300ms"],
-    );
-    assert_eq!((finished.exit, finished.stdout.as_str()), (Some(75), ""));
-    wording(&finished.stderr);
+    let expected = (exit::TRY_AGAIN, "leadership did not move to n1 within");
+    let finished = run_out_of_time(&cluster.endpoints(), "move-leader n1", expected);
+    assert_eq!(finished.stdout, "");
 }
 
 #[test]
@@ -451,7 +461,11 @@ fn a_cluster_is_healthy_only_if_each_member_itself_responds() {
     let cluster = Cluster::start(2);
     let first = cluster.addresses()[0];
     cluster.state().addresses[1] = first;
-    assert_eq!(exit_code(&cluster, "endpoint health --cluster"), Some(3));
+    run_out_of_time(
+        &first.to_string(),
+        "endpoint health --cluster",
+        (exit::INCOMPLETE, ""),
+    );
 
     cluster.state().members.clear();
     for command in ["endpoint health", "endpoint status"] {

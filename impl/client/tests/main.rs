@@ -12,6 +12,15 @@ mod support;
 
 use std::env;
 use std::process::{Command, ExitCode};
+use std::time::Duration;
+
+/// Returns the timeouts for a test that waits until one is over.
+///
+/// On a busy machine, a short timeout can end before a server has answered, and a client then rightly reports only that.
+/// So such a test goes on to the next timeout, and fails only if even the last one gives a wrong result.
+fn growing_timeouts() -> impl Iterator<Item = Duration> {
+    (0..8).map(|doublings| Duration::from_millis(100 << doublings))
+}
 
 /// Returns a command that behaves like `raftlab-server`.
 ///

@@ -354,21 +354,9 @@ impl Question {
         remarks
     }
 
-    /// Checks that the replay of a trace answers its question in the way that the trace says. Any trace without a
-    /// question passes.
-    ///
-    /// Returns the answer in a few words, or `None` if the trace has no question.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the question has a mistake, or the execution ends in another way.
-    pub fn confirm(
-        trace: &Trace,
-        execution: &Execution,
-    ) -> Result<Option<&'static str>, TraceError> {
-        let Some(text) = trace.fact(QUESTION) else {
-            return Ok(None);
-        };
+    /// Returns the question that a trace answers. That is only commentary, so one that cannot be parsed counts as none.
+    pub fn of_trace(trace: &Trace) -> Option<Question> {
+        let text = trace.fact(QUESTION)?;
         let (first, quantifier) = match text.strip_prefix(ALWAYS) {
             Some(expression) => (expression, Quantifier::Always),
             None => (text, Quantifier::Sometimes),
@@ -376,34 +364,12 @@ impl Question {
         let texts: Vec<_> = std::iter::once(first)
             .chain(trace.all_facts(THEN))
             .collect();
-        let skipped_steps = trace.fact(SKIPPED).map_or(Ok(0), str::parse);
-        let skipped_steps =
-            skipped_steps.map_err(|_| trace.error(SKIPPED, "expected a number of steps"))?;
-        let question = Question::parse_sequence(&texts, quantifier, skipped_steps);
-        let question = question.map_err(|mistake| trace.error(QUESTION, mistake.reason))?;
-
-        let explanation = question.explain(execution);
-        let explanation = explanation
-            .ok_or_else(|| trace.error(QUESTION, "the steps do not answer this question"))?;
-        let ending = question.ending(&explanation);
-        if ending != trace.why {
-            return Err(trace.error(QUESTION, format!("the ending is now: {ending}")));
-        }
-        if !trace
-            .all_facts(REMARK)
-            .eq(&question.remarks(execution, &explanation))
-        {
-            return Err(trace.error(REMARK, "the expressions are now true after other steps"));
-        }
-        Ok(Some(match quantifier {
-            _ if explanation.error.is_some() => "This question ends in an error",
-            Quantifier::Sometimes => "Yes, this can happen",
-            Quantifier::Always => "No, this is not true in every state",
-        }))
+        let skipped_steps = trace.fact(SKIPPED).map_or(Ok(0), str::parse).ok()?;
+        Question::parse_sequence(&texts, quantifier, skipped_steps).ok()
     }
 
-    /// Returns the last line of a trace.
-    fn ending(&self, explanation: &Explanation) -> String {
+    /// Says how an example ends, as the last line of its trace does.
+    pub fn ending(&self, explanation: &Explanation) -> String {
         let outcome = match (self.subject, self.quantifier) {
             (Subject::Situation(witness), _) => return witness.name.into(),
             _ if explanation.error.is_some() => "ends in an error",

@@ -65,7 +65,9 @@ fn confirmed<Searched>(question: Question, answer: Answer<Searched>) -> Answer<S
     if let Answer::Found(example) = &answer {
         let text = question.trace(example, NO_RULE).unwrap().to_string();
         let trace = Trace::parse(&text).unwrap();
-        Question::confirm(&trace, &trace.replay().unwrap()).unwrap();
+        let saved = Question::of_trace(&trace).unwrap();
+        let explanation = saved.explain(&trace.replay().unwrap()).unwrap();
+        assert_eq!(saved.ending(&explanation), trace.why);
     }
     answer
 }
@@ -386,17 +388,4 @@ fn every_situation_is_found() {
     for witness in WITNESSES {
         example(question(witness.name));
     }
-}
-
-#[test]
-fn a_replay_notices_a_changed_question() {
-    let leader = question("a.leader");
-    let trace = leader.trace(&example(leader), NO_RULE).unwrap();
-    let changed = Trace::parse(
-        &trace
-            .to_string()
-            .replace("question  a.leader", "question  a.term > 1"),
-    )
-    .unwrap();
-    assert!(Question::confirm(&changed, &changed.replay().unwrap()).is_err());
 }

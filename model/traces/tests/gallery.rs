@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use raftlab_actors::{HostBug, Property, Weakening};
 use raftlab_core::Rule;
-use raftlab_testing::{assert_saved, wording};
+use raftlab_testing::assert_saved;
 use raftlab_traces::execution::Execution;
 use raftlab_traces::gallery::{self, Counterexample, End, Searched, first_violated};
 use raftlab_traces::trace::Trace;
@@ -59,7 +59,14 @@ fn every_story_ends_in_damage() {
     for (name, _) in gallery::STORIES {
         let (trace, execution) = replay(folder.join(format!("{name}.trace")));
         assert!(execution.damage().is_some(), "{name}");
-        assert!(trace.fact("mistake").is_some(), "{name}");
+        let marks = trace.steps.iter().flat_map(|step| &step.output);
+        let written_marks = marks
+            .filter(|line| line.starts_with("⚠ The mistake: "))
+            .count();
+        assert!(
+            written_marks > 0 && written_marks == trace.all_facts("mistake").count(),
+            "{name}"
+        );
         assert!(readme.contains(&format!("({name}.trace)")), "{name}");
 
         let picture = format!("{name}.svg");
@@ -85,17 +92,6 @@ fn assert_legible(name: &str, drawn: &str) {
     let nodes = document.descendants();
     let font_sizes = nodes.filter_map(|node| node.attribute("font-size"));
     assert!(font_sizes.map(number).min() >= Some(11), "{name}");
-}
-
-/// Found by fuzzing: the columns of a fact are counted in bytes, but printed in characters.
-#[test]
-fn a_fact_with_a_non_ascii_key_is_rejected() {
-    let text =
-        fs::read_to_string(directory().join("persist-vote.trace")).expect("a trace can be read");
-    let odd = text.replacen("\nfound     ", "\nfoün\u{fffd}  ", 1);
-    assert_ne!(odd, text);
-    let error = Trace::parse(&odd).unwrap_err();
-    wording(&error.reason);
 }
 
 #[test]

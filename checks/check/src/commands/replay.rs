@@ -1,13 +1,16 @@
-//! `check replay`: replays a recorded counterexample, compares each line, and draws it.
+//! `check replay`: replays a recorded counterexample, draws it, and says whether it still occurs.
 
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
-use raftlab_ask::Question;
+use raftlab_ask::{Quantifier, Question};
+use raftlab_common::format::counted;
+use raftlab_common::untrusted::printable;
 use raftlab_common::{Failure, exit};
-use raftlab_terminal::WriteOut;
+use raftlab_terminal::console::wrap_words;
+use raftlab_terminal::{WriteOut, written};
 use raftlab_traces::gallery;
-use raftlab_traces::trace::{Trace, TraceError};
+use raftlab_traces::trace::{Outcome, Replay, Trace, TraceError, logs_text};
 use raftlab_viewer::draw::{self, Selection};
 use raftlab_viewer::stream::Stream;
 use raftlab_viewer::{BYTES_MAX, page_within};
@@ -17,21 +20,38 @@ use super::{Context, invalid};
 use crate::cli::{FormatArgs, ReplayArgs};
 use crate::report::{labeled, picture};
 
+/// A trace, and what has come of its steps.
+struct Replayed {
+    trace: Trace,
+    outcome: Outcome,
+    /// The outcome as a sentence without its full stop.
+    conclusion: String,
+    stream: Stream,
+}
+
 /// Replays a trace, and draws it as text or in the format that a flag such as `--svg` selects. `--write-out` matters
 /// only without such a flag.
 pub(super) fn replay(args: &ReplayArgs, context: &Context) -> Result<u8, Failure> {
     let Context {
         common, console, ..
     } = context;
-    let replayed = parse_and_replay(&super::read_trace(&args.file)?);
+    if let Some(output) = &args.output {
+        super::keep_input(&args.file, output, "choose another --output")?;
+    }
+    let replayed = Replayed::of(&super::read_trace(&args.file)?);
 
-    // A JSON report is printed even if the replay has failed, so this comes before the error is returned.
+    // A JSON report is printed even if the trace is invalid, so this comes before the error is returned.
     let has_default_format = args.format == FormatArgs::default();
     if has_default_format && common.write_out == WriteOut::Json {
-        return Ok(report_json(replayed.map(|(trace, _)| trace), context));
+        return Ok(report_json(replayed, context));
     }
 
-    let (trace, mut stream) = replayed.map_err(|error| invalid(&args.file, error))?;
+    let Replayed {
+        trace,
+        outcome,
+        conclusion,
+        mut stream,
+    } = replayed.map_err(|error| invalid(&args.file, error))?;
     let steps = trace.steps.len();
     if let Some(to) = args.to
         && to > steps
@@ -51,7 +71,7 @@ pub(super) fn replay(args: &ReplayArgs, context: &Context) -> Result<u8, Failure
         FormatArgs { events: true, .. } => (format!("{:#}\n", json!(stream)), None),
         _ => (disabled_rule(&trace) + &picture(&stream, console), None),
     };
-    match output(args, file_extension) {
+    match output(args, file_extension, &drawn) {
         Some(path) => {
             super::write(&path, &drawn)?;
             console.print(&format!("{}\n", path.display()));
@@ -59,13 +79,16 @@ pub(super) fn replay(args: &ReplayArgs, context: &Context) -> Result<u8, Failure
         None => console.print(&drawn),
     }
 
+    if outcome != Outcome::Reproduced {
+        // This explains the exit code, so `--quiet` does not hide it.
+        eprintln!(
+            "{}",
+            wrap_words(&printable(&format!("not reproduced: {conclusion}")), 0)
+        );
+        return Ok(exit::DATA);
+    }
     if has_default_format && common.write_out == WriteOut::Table {
-        console.note(&format!("reproduced: all {steps} steps match the trace"));
-
-        // A trace of `check ask` or `check logs` violates no property, so say how it ends instead.
-        if trace.property().is_err() {
-            console.note(&format!("in the end, {}", trace.why));
-        }
+        console.note(&wrap_words(&format!("reproduced: {conclusion}"), 0));
     }
     Ok(exit::OK)
 }
@@ -79,32 +102,100 @@ fn disabled_rule(trace: &Trace) -> String {
     labeled("without", &statement) + &labeled("instead", rule.instead) + "\n"
 }
 
-fn parse_and_replay(text: &str) -> Result<(Trace, Stream), TraceError> {
-    let trace = Trace::parse(text)?;
-    let execution = trace.replay()?;
-    let mut stream = trace.stream(&execution);
+impl Replayed {
+    fn of(text: &str) -> Result<Replayed, TraceError> {
+        let trace = Trace::parse(text)?;
+        let Replay {
+            execution,
+            mut outcome,
+        } = trace.attempt()?;
+        let mut stream = trace.stream(&execution);
+        let steps = counted(execution.steps.len(), "step");
+        let property = trace.name("violates");
 
-    // The page of an answer says it, and opens at the state that shows it.
-    if let Some(answer) = Question::confirm(&trace, &execution)? {
-        stream.summary = vec![
-            format!("{answer}: {}", trace.title),
-            format!("In the end, {}.", trace.why),
-        ];
-        stream.focus = Some(execution.steps.len() as u64);
+        let mut conclusion = match (&outcome, Question::of_trace(&trace)) {
+            (Outcome::Impossible(error), _) => format!("{} (line {})", error.reason, error.line),
+            (Outcome::NoLongerOccurs, _) => {
+                format!("the violation no longer occurs: “{property}” holds after {steps}")
+            }
+            _ if trace.property().is_ok() => {
+                format!("the violation of “{property}” still occurs, after {steps}")
+            }
+            (_, None) => format!("after {steps}, {}", logs_text(&execution)),
+            (_, Some(question)) => {
+                if let Some(explanation) = question.explain(&execution) {
+                    // The page of an answer says it, and opens at the state that shows it.
+                    let ending = question.ending(&explanation);
+                    let answer = answer(question, explanation.error.is_some(), &trace);
+                    stream.summary = vec![
+                        format!("{answer}: {}", trace.title),
+                        format!("In the end, {ending}."),
+                    ];
+                    stream.focus = Some(execution.steps.len() as u64);
+                    format!("after {steps}, {ending}")
+                } else {
+                    outcome = Outcome::NoLongerOccurs;
+                    "the steps are possible, but they no longer answer the question".into()
+                }
+            }
+        };
+
+        if outcome != Outcome::Reproduced {
+            if trace.stated_steps != Some(trace.steps.len()) {
+                conclusion += ". But the file may be incomplete: it has no `end` line with its number of steps";
+            }
+            // The title and the summary of the trace tell of what has not happened now.
+            stream.title = "This trace is not reproduced.".into();
+            stream.summary = vec![
+                stream.title.clone(),
+                format!("With this core, {conclusion}."),
+            ];
+        }
+        Ok(Replayed {
+            trace,
+            outcome,
+            conclusion,
+            stream,
+        })
     }
-    Ok((trace, stream))
+}
+
+/// Returns the answer that the `trace` of a `question` gives, in a few words.
+fn answer(question: Question, is_error: bool, trace: &Trace) -> String {
+    let answer = match question.quantifier {
+        _ if is_error => "This question ends in an error",
+        Quantifier::Sometimes => "Yes, this can happen",
+        Quantifier::Always => "No, this is not true in every state",
+    };
+    match gallery::named(trace.name("rule")) {
+        Some(rule) => format!("{answer} without the rule {}", rule.name),
+        None => answer.into(),
+    }
 }
 
 /// Prints as JSON whether a trace was reproduced, and returns the exit code.
-fn report_json(replayed: Result<Trace, TraceError>, context: &Context) -> u8 {
-    let is_reproduced = replayed.is_ok();
+fn report_json(replayed: Result<Replayed, TraceError>, context: &Context) -> u8 {
+    let is_reproduced = replayed
+        .as_ref()
+        .is_ok_and(|replayed| replayed.outcome == Outcome::Reproduced);
     let mut report = match replayed {
-        Ok(trace) => json!({
+        Ok(Replayed {
+            trace,
+            outcome,
+            conclusion,
+            ..
+        }) => json!({
             "rule": trace.name("rule"),
             "property": trace.name("violates"),
             "steps": trace.steps.len(),
+            "outcome": match outcome {
+                Outcome::Reproduced => "still occurs",
+                Outcome::NoLongerOccurs => "no longer occurs",
+                Outcome::Impossible(_) => "step not possible",
+            },
+            "error": (!is_reproduced).then_some(conclusion),
         }),
-        Err(error) => json!({"error": error.to_string()}),
+        Err(error) => json!({"outcome": "invalid", "error": error.to_string()}),
     };
     report["schema"] = "raftlab-replay/1".into();
     report["reproduced"] = is_reproduced.into();
@@ -133,12 +224,20 @@ fn select(stream: &mut Stream, args: &ReplayArgs) -> Result<(), Failure> {
 
 /// Returns the file to write, or `None` for stdout. Pages and pictures, which have an `extension`, are never written to
 /// a terminal unless `--output -` is given.
-fn output(args: &ReplayArgs, extension: Option<&str>) -> Option<PathBuf> {
+fn output(args: &ReplayArgs, extension: Option<&str>, drawn: &str) -> Option<PathBuf> {
     match &args.output {
         Some(path) => (path.as_os_str() != "-").then(|| path.clone()),
-        None if std::io::stdout().is_terminal() => {
-            Some(Path::new(args.file.file_name()?).with_extension(extension?))
-        }
+        None if std::io::stdout().is_terminal() => free_name(&args.file, extension?, drawn),
         None => None,
     }
+}
+
+/// Names a file after a `trace`. The user has not chosen that name, so it must be new, or already have this `text`.
+fn free_name(trace: &Path, extension: &str, text: &str) -> Option<PathBuf> {
+    let stem = trace.file_stem()?.to_string_lossy();
+    let mut paths =
+        written::numbered(&stem).map(|stem| PathBuf::from(format!("{stem}.{extension}")));
+    paths.find(|path| {
+        !written::exists(path) || std::fs::read(path).is_ok_and(|saved| saved == text.as_bytes())
+    })
 }

@@ -25,7 +25,7 @@ impl Start {
     /// Reads and replays a trace. `without` is the rule that the user has disabled.
     pub fn read(file: &Path, without: Option<&str>) -> Result<Start, Failure> {
         let trace = Trace::parse(&read_trace(file)?).map_err(|error| invalid(file, error))?;
-        let execution = trace.replay().map_err(|error| invalid(file, error))?;
+        let execution = trace.execute().map_err(|error| invalid(file, error))?;
         let setup = trace.setup().map_err(|error| invalid(file, error))?;
 
         let own = setup.weakening.and_then(gallery::of_weakening);

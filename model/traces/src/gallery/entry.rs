@@ -114,8 +114,7 @@ impl Counterexample {
 /// Checks that all keys are known, and that only `seen in` is repeated.
 fn check_facts(header: &Trace) -> Result<(), TraceError> {
     for (index, (key, value)) in header.facts.iter().enumerate() {
-        // The title is line 1, and the facts follow it.
-        let error = |reason: String| Err(TraceError::new(index + 2, reason));
+        let error = |reason: String| Err(TraceError::new(header.fact_lines[index], reason));
 
         if key == "seen in" {
             let (_, link) = columns(value);

@@ -74,7 +74,12 @@ fn without_lines(trace: Trace) -> Trace {
         .into_iter()
         .map(|step| Recorded { line: 0, ..step })
         .collect();
-    Trace { steps, ..trace }
+    Trace {
+        steps,
+        fact_lines: Vec::new(),
+        stated_steps: None,
+        ..trace
+    }
 }
 
 fn traces() -> &'static [String] {

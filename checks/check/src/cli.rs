@@ -422,7 +422,7 @@ pub struct ReplayArgs {
     #[arg(long, value_name = "KIND", value_parser = PossibleValuesParser::new(Body::NAMES))]
     pub only: Vec<String>,
     /// File to write, or - for standard output [default: standard output; on a terminal, TRACE.html for --html, and TRACE.svg
-    /// for --svg]
+    /// for --svg, with a number if another file has that name]
     #[arg(long, value_name = "FILE")]
     pub output: Option<PathBuf>,
     /// Output format; text by default.

@@ -12,10 +12,11 @@ mod weaken;
 use std::path::Path;
 
 use clap::CommandFactory;
-use raftlab_common::{Failure, Verdict, exit, text};
+use raftlab_common::{Failure, Verdict, exit, os, text};
 use raftlab_suites::search::{Cancellation, catching_panics};
 use raftlab_terminal::console::Console;
 use raftlab_terminal::rundir::RunDir;
+use raftlab_terminal::written::REPORT;
 use raftlab_terminal::{Common, WriteOut, help, random_seed};
 use raftlab_traces::gallery;
 use serde_json::Value;
@@ -147,7 +148,7 @@ impl Context {
         report["exit"] = exit.into();
 
         let json = format!("{report:#}\n");
-        dir.write("report.json", &json)?;
+        dir.write(REPORT, &json)?;
         self.print(WriteOut::Json, &json);
         Ok(exit)
     }
@@ -165,6 +166,17 @@ pub(crate) fn read_trace(path: &Path) -> Result<String, Failure> {
 /// Returns the failure for a file with invalid content.
 pub(crate) fn invalid(path: &Path, why: impl std::fmt::Display) -> Failure {
     Failure::data(format!("{}: {why}", path.display()))
+}
+
+/// Fails if writing the file `output` would replace the command's own `input`.
+fn keep_input(input: &Path, output: &Path, remedy: &str) -> Result<(), Failure> {
+    if os::is_same_file(input, output) {
+        let input = input.display();
+        return Err(Failure::usage(format!(
+            "this would replace {input}, which the command reads: {remedy}"
+        )));
+    }
+    Ok(())
 }
 
 fn write(path: &Path, text: &str) -> Result<(), Failure> {

@@ -387,7 +387,7 @@ fn save(
     if !args.no_shrink {
         (plan, problem) = shrink(plan, problem);
     }
-    let dir = RunDir::create(common.dir.as_deref(), "random")?;
+    let dir = RunDir::create(common.dir.as_deref(), "random", &[])?;
     let file = dir.write(&format!("seed-{}.scenario", plan.seed), &plan.text())?;
 
     print_problem(&problem, console);

@@ -6,6 +6,7 @@
 pub mod console;
 pub mod help;
 pub mod rundir;
+pub mod written;
 
 use std::fmt::{self, Display};
 use std::hash::{BuildHasher, RandomState};

@@ -9,10 +9,9 @@ use std::time::UNIX_EPOCH;
 
 use clap::Command;
 use clap::builder::{PathBufValueParser, TypedValueParser};
-use raftlab_common::{Failure, os};
+use raftlab_common::{Failure, os, text};
 
-/// File that marks a directory as created and named by raftlab. It contains that name.
-pub const MARK: &str = ".raftlab";
+use crate::written::{self, LIST, MARK, PAGE, Written};
 
 /// Link to the newest run. Where links cannot be made, it is a file that contains their target.
 const LATEST: &str = "runs/latest";
@@ -28,16 +27,24 @@ impl RunDir {
     /// Creates the directory `given`. If that is `None`, creates `runs/<utc>-<command>-<process id>`, and links
     /// `runs/latest` to it.
     ///
+    /// Scripts look for some `outputs` by their names, so these files cannot be given others.
+    ///
     /// # Errors
     ///
-    /// Fails if the directory cannot be created or written.
-    pub fn create(given: Option<&Path>, command: &str) -> Result<RunDir, Failure> {
+    /// Fails if the directory cannot be created or written, or if a file of the user has the name of an output.
+    pub fn create(
+        given: Option<&Path>,
+        command: &str,
+        outputs: &[&str],
+    ) -> Result<RunDir, Failure> {
         let dir = given.map_or_else(|| fresh(command), Path::to_path_buf);
-        let probe = dir.join(format!(".probe-{}", std::process::id()));
-        let written = fs::create_dir_all(&dir)
-            .and_then(|()| fs::write(&probe, ""))
-            .and_then(|()| fs::remove_file(&probe));
-        written.map_err(|error| Failure::at(&dir, &error))?;
+        fs::create_dir_all(&dir).map_err(|error| Failure::at(&dir, &error))?;
+
+        let written = Written::in_dir(&dir);
+        if let Some(name) = outputs.iter().find(|name| !written.is_free(name)) {
+            return Err(written::in_the_way(&dir.join(name), "choose another --dir"));
+        }
+        written.save().map_err(|error| Failure::at(&dir, &error))?;
 
         if given.is_none()
             && let Some(name) = dir.file_name()
@@ -49,15 +56,37 @@ impl RunDir {
         Ok(RunDir(dir))
     }
 
-    /// Writes a file into the directory and returns its path.
+    /// Writes a file into the directory and returns its path. If a file of the user has its name, it gets a number.
     ///
     /// # Errors
     ///
     /// Fails if the file cannot be written.
     pub fn write(&self, name: &str, text: &str) -> Result<PathBuf, Failure> {
-        let path = self.0.join(name);
-        fs::write(&path, text).map_err(|error| Failure::at(&path, &error))?;
-        Ok(path)
+        let (stem, extension) = name.rsplit_once('.').unwrap_or((name, ""));
+        self.write_together(stem, &[(extension, text)])
+    }
+
+    /// Writes files whose names differ only in their extensions, such as a trace and its page. Returns the path of the first.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a file cannot be written.
+    pub fn write_together(&self, stem: &str, files: &[(&str, &str)]) -> Result<PathBuf, Failure> {
+        let written = Written::in_dir(&self.0);
+        let is_free = |stem: &String| {
+            let mut names = files
+                .iter()
+                .map(|(extension, _)| format!("{stem}.{extension}"));
+            names.all(|name| written.is_free(&name))
+        };
+        let stem = written::numbered(stem).find(is_free).unwrap_or_default();
+
+        for (extension, text) in files {
+            let name = format!("{stem}.{extension}");
+            written::write(&self.0, &name, text)
+                .map_err(|error| Failure::at(&self.0.join(name), &error))?;
+        }
+        Ok(self.0.join(format!("{stem}.{}", files[0].0)))
     }
 
     /// Returns the path of the directory.
@@ -71,7 +100,15 @@ impl RunDir {
 pub fn link_latest(to: &Path) {
     let _ = fs::create_dir_all("runs");
     let link = Path::new(LATEST);
-    if link.is_symlink() || target_in_file(link).is_some() {
+    // A link of the user leads to something that raftlab has not made.
+    let has_run = || {
+        [LIST, MARK, "record.jsonl"]
+            .iter()
+            .any(|name| link.join(name).exists())
+            || written::looks_generated(&link.join(PAGE))
+    };
+    let is_own_link = link.is_symlink() && (!link.exists() || has_run());
+    if is_own_link || target_in_file(link).is_some() {
         let _ = fs::remove_file(link);
     }
     if os::link_dir(to, link).is_err()
@@ -105,7 +142,7 @@ pub fn follow_latest(path: PathBuf) -> PathBuf {
 }
 
 fn target_in_file(link: &Path) -> Option<PathBuf> {
-    let text = fs::read_to_string(link.components().as_path()).ok()?;
+    let text = text::read(link.components().as_path()).ok()?;
     let target = text.lines().next()?.strip_prefix(LINK_PREFIX)?;
     Some(link.parent()?.join(target))
 }

@@ -65,6 +65,7 @@ use self::core_thread::{Core, Disk};
 use self::disk_thread::Log;
 pub use self::error::{ChaosError, EndError, Rejected, StartError};
 use self::inbox::Inbox;
+pub(crate) use self::initial_members::{ADDRESSES_FILE, REMOVED_FILE};
 use self::inputs::Inputs;
 pub(crate) use self::quota::needed_space;
 pub use self::shared::Shared;

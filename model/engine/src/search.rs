@@ -120,6 +120,9 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
         if let Some(spill) = &self.settings.spill {
             self.states.allow_spill(&spill.directory)?;
         }
+        if let Some((directory, _)) = &self.settings.checkpoint {
+            checkpoint::check_replaceable(directory)?;
+        }
         let remaining = if let Some(directory) = &self.settings.resume {
             self.load(directory)?
         } else {

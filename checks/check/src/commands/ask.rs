@@ -8,6 +8,7 @@ use raftlab_suites::guided::Covered;
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::{columns, labeled_command, wrap_words};
 use raftlab_terminal::rundir::RunDir;
+use raftlab_terminal::written::REPORT;
 use raftlab_traces::trace::NO_RULE;
 use serde_json::{Map, Value, json};
 
@@ -15,6 +16,9 @@ use super::Context;
 use crate::cli::{ASK_GUIDE, AskArgs, BoundsArgs};
 use crate::report::{answer, enumerated, guided, labeled, picture, replay_command};
 use crate::search::Search;
+
+/// Name of the file with an example.
+const ANSWER: &str = "answer.trace";
 
 /// A number of servers that no world has.
 const SERVERS_UNSET: usize = 10;
@@ -40,7 +44,10 @@ pub(super) fn ask(args: &AskArgs, context: &Context) -> Result<u8, Failure> {
     let question = search
         .question
         .ok_or_else(|| Failure::internal("the search has no question"))?;
-    let dir = RunDir::create(context.common.dir.as_deref(), "ask")?;
+    if let Some((from, dir)) = args.from.as_ref().zip(context.common.dir.as_ref()) {
+        super::keep_input(from, &dir.join(ANSWER), "choose another --dir")?;
+    }
+    let dir = RunDir::create(context.common.dir.as_deref(), "ask", &[REPORT, ANSWER])?;
 
     if let Some(time) = args.time {
         context.cancellation.cancel_after(time);
@@ -68,7 +75,7 @@ pub(super) fn ask(args: &AskArgs, context: &Context) -> Result<u8, Failure> {
     report["answer"] = printed.headline.to_lowercase().into();
     report["exit"] = printed.exit.into();
     let json = format!("{report:#}\n");
-    dir.write("report.json", &json)?;
+    dir.write(REPORT, &json)?;
 
     // An answer without a rule is not about Raft, so the last line must not pass for one.
     context.print(WriteOut::Table, &printed.text);
@@ -95,7 +102,7 @@ fn print_example(
         |error| Failure::internal(format!("the replay of the example failed: {error}"));
     let trace = question.trace(example, rule).map_err(unreplayable)?;
     let execution = trace.replay().map_err(unreplayable)?;
-    let path = dir.write("answer.trace", &trace.to_string())?;
+    let path = dir.write(ANSWER, &trace.to_string())?;
 
     // The execution is an example if the expression should sometimes be true, and a counterexample if it should always
     // be true. An error in the evaluation answers neither question.

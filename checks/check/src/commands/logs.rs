@@ -11,6 +11,7 @@ use raftlab_logs::{
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::{columns, wrap_words};
 use raftlab_terminal::rundir::RunDir;
+use raftlab_terminal::written::REPORT;
 use raftlab_traces::trace::Trace;
 use serde_json::{Value, json};
 
@@ -24,7 +25,7 @@ const CONFLICTS: u64 = 50_000;
 /// servers can win the next election, and which entries can still be lost (the *outlook*).
 pub(super) fn logs(args: &LogsArgs, context: &Context) -> Result<u8, Failure> {
     let picture = Picture::parse(&args.logs, &args.down, args.leader.as_deref())?;
-    let dir = RunDir::create(context.common.dir.as_deref(), "logs")?;
+    let dir = RunDir::create(context.common.dir.as_deref(), "logs", &[REPORT])?;
     context.print(WriteOut::Table, &grid(&picture));
 
     // `CONFLICTS` limits the effort of each call of the SAT solver. `occurrence` must come first, because `outlook`
@@ -47,7 +48,7 @@ pub(super) fn logs(args: &LogsArgs, context: &Context) -> Result<u8, Failure> {
         "entries": outlook.as_ref().map(outlook_json),
         "traces": traces,
     });
-    dir.write("report.json", &format!("{report:#}\n"))?;
+    dir.write(REPORT, &format!("{report:#}\n"))?;
     context.print(WriteOut::Json, &format!("{report:#}\n"));
 
     // The exit code says whether the answers are final: either the logs are impossible, or each entry is known to be

@@ -13,6 +13,7 @@ use raftlab_prover::proof::Proof;
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::fit;
 use raftlab_terminal::rundir::RunDir;
+use raftlab_terminal::written::REPORT;
 use raftlab_traces::gallery;
 use rayon::prelude::*;
 use serde_json::json;
@@ -50,7 +51,7 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
     let without = args.without.as_deref().map(obligation_named).transpose()?;
     let solver = Solver::find(args.solver.as_deref(), context)?;
     let began = Instant::now();
-    let dir = RunDir::create(context.common.dir.as_deref(), "prove")?;
+    let dir = RunDir::create(context.common.dir.as_deref(), "prove", &[REPORT])?;
     let proof =
         Proof::new(without.map(|obligation| obligation.name)).map_err(|error| mistake(&error))?;
 

@@ -24,6 +24,7 @@ use raftlab_suites::second_opinion::SecondOpinion;
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::labeled_command;
 use raftlab_terminal::rundir::RunDir;
+use raftlab_terminal::written::{PAGE, REPORT};
 use raftlab_traces::execution::Violation;
 use raftlab_traces::trace::{NO_RULE, Trace};
 use raftlab_viewer::{BYTES_MAX, page_within};
@@ -158,7 +159,7 @@ fn search_worlds(
     let run = Run {
         context,
         search,
-        dir: RunDir::create(context.common.dir.as_deref(), "run")?,
+        dir: RunDir::create(context.common.dir.as_deref(), "run", &[REPORT, PAGE])?,
         is_whole,
         started: AtomicUsize::new(0),
         jobs: jobs.len(),
@@ -546,8 +547,8 @@ impl Run<'_> {
         let trace = Trace::new(rule, violation, bounds, &rerun.to_string())?;
         let page = page_within(trace.stream(&violation.execution), BYTES_MAX);
 
-        self.dir.write(&format!("{stem}.html"), &page)?;
-        self.dir.write(&format!("{stem}.trace"), &trace.to_string())
+        self.dir
+            .write_together(stem, &[("trace", &trace.to_string()), ("html", &page)])
     }
 
     /// Sorts the results of the jobs, which began at `start`, by their kind.
@@ -633,7 +634,7 @@ impl Run<'_> {
         let console = &context.console;
         let page = self
             .dir
-            .write("index.html", &results.page(damage.map(DamageReport::part)))?;
+            .write(PAGE, &results.page(damage.map(DamageReport::part)))?;
         context.print(WriteOut::Table, &results.summary(self.detail(), console));
         console.note(&format!("report  {}", page.display()));
 

@@ -7,13 +7,14 @@ use std::sync::OnceLock;
 
 use raftlab_actors::Setup;
 use raftlab_common::format::grouped;
-use raftlab_common::{Failure, Verdict};
+use raftlab_common::{Failure, Verdict, text};
 use raftlab_engine::Reductions;
 use raftlab_suites::experiment::Experiment;
 use raftlab_suites::search::{Engine, Plan, SearchResult, search};
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::{Console, fit, rerun};
 use raftlab_terminal::rundir::RunDir;
+use raftlab_terminal::written::{self, REPORT};
 use raftlab_traces::gallery::{self, Counterexample};
 use raftlab_traces::trace::{NO_RULE, Trace};
 use rayon::prelude::*;
@@ -26,6 +27,9 @@ use crate::report::{
     why_incomplete,
 };
 use crate::search::{ALL, Hint, Search};
+
+/// Name of the gallery's index.
+const INDEX: &str = "README.md";
 
 /// The two searches for one rule.
 struct Trial {
@@ -148,7 +152,7 @@ pub(super) fn weaken(args: &WeakenArgs, context: &Context) -> Result<u8, Failure
     if args.write {
         check_write(args, line)?;
     }
-    let dir = RunDir::create(common.dir.as_deref(), "weaken")?;
+    let dir = RunDir::create(common.dir.as_deref(), "weaken", &[REPORT])?;
 
     let results = run_experiments(&trials, &dir, context)?;
     let is_cut_short = results.len() < trials.len();
@@ -207,7 +211,19 @@ fn check_write(args: &WeakenArgs, line: &CommandLine) -> Result<(), Failure> {
             args.gallery.display()
         )));
     }
-    Ok(())
+
+    // Only its index shows that a directory is a gallery, whose files are there to be replaced.
+    let index = text::read(&args.gallery.join(INDEX)).unwrap_or_default();
+    let is_gallery = index.lines().next() == gallery::index(&[]).lines().next();
+    let traces = gallery::all().map(|entry| format!("{}.trace", entry.name));
+    let mut files = [INDEX.into()]
+        .into_iter()
+        .chain(traces)
+        .map(|name| args.gallery.join(name));
+    match files.find(|file| !is_gallery && written::exists(file)) {
+        Some(file) => Err(written::in_the_way(&file, "choose another --gallery")),
+        None => Ok(()),
+    }
 }
 
 /// Searches the world of each rule with and without that rule, and prints the results as they come.
@@ -459,9 +475,9 @@ fn write_gallery(dir: &Path, traces: &[Trace]) -> Result<(), Failure> {
             super::write(&path, &trace.to_string())?;
         } else if path.exists() {
             // An earlier command may have written this trace since the program was built.
-            let text = raftlab_common::text::read_input(&path)?;
+            let text = text::read_input(&path)?;
             all.push(Trace::parse(&text).map_err(|error| super::invalid(&path, error))?);
         }
     }
-    super::write(&dir.join("README.md"), &gallery::index(&all))
+    super::write(&dir.join(INDEX), &gallery::index(&all))
 }

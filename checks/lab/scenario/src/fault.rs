@@ -715,13 +715,6 @@ impl fmt::Display for Target {
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let one_way = |is_one_way| if is_one_way { " one-way" } else { "" };
-        let time = |name, ms, spelling: &Spelling| {
-            let time = millis(ms);
-            option(
-                name,
-                (!time.is_zero()).then(|| spelling.of(name, Time(time))),
-            )
-        };
 
         match self {
             Fault::Kill(server) => write!(f, "kill {server}"),
@@ -751,14 +744,9 @@ impl fmt::Display for Fault {
                 is_one_way,
                 spelling,
             } => {
-                let share =
-                    |name, share| option(name, (share > 0.0).then(|| spelling.of(name, share)));
-                let time = |name, ms| time(name, ms, spelling);
-                let shares = share("drop", fault.drop) + &share("duplicate", fault.duplicate);
-                let times = time("delay", fault.delay_ms) + &time("jitter", fault.jitter_ms);
-                let mtu = option("mtu", fault.mtu);
+                let options = link_options(fault, spelling);
                 let direction = one_way(*is_one_way);
-                write!(f, "link {from} {to}{shares}{times}{mtu}{direction}")
+                write!(f, "link {from} {to}{options}{direction}")
             }
             Fault::Disk {
                 server,
@@ -771,7 +759,7 @@ impl fmt::Display for Fault {
                 spelling,
             } => {
                 let delay = spelling.of("time", Time(millis(fault.sync_delay_ms)));
-                let jitter = time("jitter", fault.sync_jitter_ms, spelling);
+                let jitter = time_option("jitter", fault.sync_jitter_ms, spelling);
                 write!(f, "slow-disk {server} {delay}{jitter}")
             }
             Fault::FailWrite(server) => write!(f, "fail-write {server}"),
@@ -822,6 +810,28 @@ impl fmt::Display for Fault {
             Fault::Heal => f.write_str("heal"),
         }
     }
+}
+
+/// Formats the options of `link` whose value is not zero, each after a space.
+fn link_options(fault: &LinkFault, spelling: &Spelling) -> String {
+    let share = |name, share| option(name, (share > 0.0).then(|| spelling.of(name, share)));
+    let options = [
+        share("drop", fault.drop),
+        share("duplicate", fault.duplicate),
+        time_option("delay", fault.delay_ms, spelling),
+        time_option("jitter", fault.jitter_ms, spelling),
+        option("mtu", fault.mtu),
+    ];
+    options.concat()
+}
+
+/// Formats an option such as ` delay 5ms`, or nothing if its time is zero.
+fn time_option(name: &str, ms: f64, spelling: &Spelling) -> String {
+    let time = millis(ms);
+    option(
+        name,
+        (!time.is_zero()).then(|| spelling.of(name, Time(time))),
+    )
 }
 
 impl fmt::Display for Proposal {

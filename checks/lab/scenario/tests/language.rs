@@ -168,7 +168,7 @@ fn spaces_flags_and_comments_are_flexible() {
             "measure log: 8 clients for 1s reads 9:1 keys 16",
         ),
         ("wait 2m", "wait 120s"),
-        ("jump n1 5s", "jump n1 +5s"),
+        ("jump  n1 5s", "jump n1 5s"),
     ];
     for (written, canonical) in same {
         assert_eq!(parse(written).to_string(), canonical, "{written}");

@@ -4,11 +4,11 @@ use std::path::Path;
 
 use clap::Args;
 use fs_err as fs;
-use raftlab_common::{Failure, exit, format, os};
+use raftlab_common::{Failure, exit, format, os, text};
 use raftlab_terminal::console::Console;
-use raftlab_terminal::rundir::MARK;
+use raftlab_terminal::written::MARK;
 
-use crate::live::directory::{REPORT, entries, size};
+use crate::live::directory::{REPORT, entries, foreign_file, size};
 
 /// Arguments of `raftlab clean`.
 #[derive(Clone, Debug, Args)]
@@ -22,16 +22,27 @@ pub struct CleanArgs {
 }
 
 /// Deletes all runs in `runs/` except the newest ones. Runs that have not ended stay, and so do directories that a person
-/// named with `--dir`.
+/// has named with `--dir`, or has put a file into.
 pub fn clean(args: &CleanArgs, console: &Console) -> Result<u8, Failure> {
     let paths = entries(Path::new("runs")).map(|entry| entry.path());
     let mut runs: Vec<_> = paths
         .filter(|path| !path.is_symlink() && process(path).is_some())
         .collect();
-    // The names start with a timestamp, so sorting puts the newest runs last. Those are kept.
-    runs.sort();
+    runs.sort_by_cached_key(|run| age(run));
     runs.truncate(runs.len().saturating_sub(args.keep));
     runs.retain(|run| has_ended(run));
+    runs.retain(|run| {
+        let foreign = foreign_file(run);
+        if let Some(file) = &foreign {
+            console.print(&format!(
+                "{:>9}  {}: raftlab has not written {}\n",
+                "kept",
+                run.display(),
+                file.strip_prefix(run).unwrap_or(file).display()
+            ));
+        }
+        foreign.is_none()
+    });
 
     let mut total = 0;
     for run in &runs {
@@ -57,6 +68,14 @@ pub fn clean(args: &CleanArgs, console: &Console) -> Result<u8, Failure> {
     Ok(exit::OK)
 }
 
+/// Returns a key that sorts the oldest run first. A name begins with the second of the start, and the mark's time is exact.
+fn age(run: &Path) -> impl Ord + use<> {
+    let name = run.file_name().unwrap_or_default().to_string_lossy();
+    let second = name.split('-').next().map(String::from);
+    let marked = fs::metadata(run.join(MARK)).and_then(|mark| mark.modified());
+    (second, marked.ok(), process(run))
+}
+
 /// Returns whether a run has written its report, or its process is gone.
 fn has_ended(run: &Path) -> bool {
     run.join(REPORT).exists() || !process(run).is_some_and(os::is_running)
@@ -65,8 +84,9 @@ fn has_ended(run: &Path) -> bool {
 /// Returns the process that created a run, from the name of its directory, such as `20261231T235959Z-election-4711`.
 /// Returns `None` unless raftlab has created the directory under this very name.
 fn process(run: &Path) -> Option<u32> {
-    let name = fs::read_to_string(run.join(MARK)).ok()?;
-    if run.file_name()? != name.as_str() {
+    let name = text::read(&run.join(MARK)).ok()?;
+    let name = name.trim();
+    if run.file_name()? != name {
         return None;
     }
     name.rsplit('-').next()?.parse().ok()

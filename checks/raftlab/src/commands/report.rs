@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use raftlab_common::Failure;
-use raftlab_judge::journals::{self, IncarnationId, Journals, Options};
+use raftlab_judge::journals::{self, FindingKind, IncarnationId, Journals, Options};
 use raftlab_replica::telemetry::journal;
 use raftlab_terminal::console::{Console, fit, wrap_words};
 
@@ -74,6 +74,11 @@ fn check_journals(dir: PathBuf, killed: Vec<IncarnationId>, console: &Console) -
     let replayed = journals::judge(&Journals::Directory(dir), &options);
     for finding in &replayed.findings {
         console.print(&fit(&format!("✗ {finding}\n")));
+    }
+    if replayed.worst() == Some(FindingKind::Diverged) {
+        console.print(&fit(
+            "This counts only if the servers were built from the same Raft core as this program.\n",
+        ));
     }
     print_verdict(replayed.verdict, replayed.summary(), console)
 }

@@ -370,7 +370,7 @@ pub fn directory(common: &Common, name: &str) -> Result<PathBuf, Failure> {
         }
     }
 
-    let dir = dunce::canonicalize(RunDir::create(given, name)?.path())?;
+    let dir = dunce::canonicalize(RunDir::create(given, name, &[])?.path())?;
     if given.is_some() {
         rundir::link_latest(&dir);
     }

@@ -9,13 +9,13 @@
 //! | `report.json`, `index.html` | the [`Report`], for programs and for people |
 
 use std::io::{self, BufWriter, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use fs_err::{self as fs, DirEntry, File};
 use parking_lot::Mutex;
 use raftlab_common::untrusted::printable;
-use raftlab_common::{Failure, os, text};
+use raftlab_common::{Failure, Verdict, exit, os, text};
 use raftlab_judge::journals;
 use raftlab_monitoring::metrics;
 use raftlab_replica::network::peers::server_name;
@@ -23,9 +23,15 @@ use raftlab_replica::telemetry::event::Event;
 use raftlab_replica::telemetry::journal;
 use raftlab_runner::record::disk_log::Logs;
 use raftlab_runner::record::{Entry, Fact};
-use raftlab_runner::report::replay;
+use raftlab_runner::report::{Replay, replay};
 use raftlab_runner::{Journals, Record, Report, Run, simulated};
+use raftlab_terminal::written::{self, LIST, MARK, Written};
+pub use raftlab_terminal::written::{PAGE, REPORT};
 use rayon::prelude::*;
+use serde_json::{Value, json};
+
+use crate::live::processes::udp::KEY;
+use crate::live::{control, show};
 
 /// File with the record of a run.
 pub const RECORD: &str = "record.jsonl";
@@ -33,11 +39,8 @@ pub const RECORD: &str = "record.jsonl";
 /// Subdirectory for the servers' journals.
 pub const JOURNALS: &str = "journals";
 
-/// File with the report for programs.
-pub const REPORT: &str = "report.json";
-
-/// File with the report for people.
-pub const PAGE: &str = "index.html";
+/// File with the last metrics of all servers.
+const METRICS: &str = "metrics.prom";
 
 /// Total size of a run's journals in bytes above which they are compressed.
 const JOURNAL_BYTES_MAX: u64 = 4_000_000;
@@ -119,6 +122,50 @@ pub fn size(dir: &Path) -> u64 {
 /// Returns whether this is the directory of one run.
 pub(crate) fn is_run(dir: &Path) -> bool {
     dir.join(RECORD).exists()
+}
+
+/// Returns a file in the directory of a command that raftlab has not written, if there is one. The data directory of a
+/// server counts as written, with all that it contains.
+pub fn foreign_file(dir: &Path) -> Option<PathBuf> {
+    const OF_A_RUN: [&str; 7] = [
+        LIST,
+        MARK,
+        RECORD,
+        METRICS,
+        KEY,
+        control::FILE,
+        show::page::SHORTCUT,
+    ];
+    const OF_A_SERVER: [&str; 5] = ["", "log", "yaml", "strace", "copy"];
+
+    let written = Written::in_dir(dir);
+    entries(dir).find_map(|entry| {
+        let path = entry.path();
+        let name = entry.file_name().to_string_lossy().into_owned();
+        let (stem, extension) = name.split_once('.').unwrap_or((&name, ""));
+        let is_own = match name.as_str() {
+            JOURNALS => {
+                return entries(&path)
+                    .map(|file| file.path())
+                    .find(|file| !is_journal(file));
+            }
+            // `run all` and `compare` have a run in each subdirectory.
+            _ if is_run(&path) && !path.join(LIST).exists() && !path.join(MARK).exists() => {
+                return foreign_file(&path);
+            }
+            REPORT | PAGE => written::looks_generated(&path),
+            _ if server_name(stem).is_ok() => OF_A_SERVER.contains(&extension),
+            _ => OF_A_RUN.contains(&name.as_str()) || written.has(&name),
+        };
+        (!is_own).then_some(path)
+    })
+}
+
+/// Returns whether a file has the name of a journal, or that of the writes of another system's server.
+fn is_journal(file: &Path) -> bool {
+    let name = file.file_name().unwrap_or_default().to_string_lossy();
+    let server = name.strip_suffix(".jsonl");
+    journal::named(&name).is_some() || server.is_some_and(|server| server_name(server).is_ok())
 }
 
 /// Reads the record of a run. It may still be running, or have been aborted.
@@ -220,11 +267,50 @@ pub(crate) fn disk_logs(dir: &Path) -> Result<Logs, Failure> {
 ///
 /// # Errors
 ///
-/// Those of [`load`] and [`journals()`].
+/// Those of [`load`] and [`journals()`]. Fails with the exit code of `INCOMPLETE` if this core cannot replay the journals.
 pub fn judge(dir: &Path) -> Result<Report, Failure> {
     let record = load(dir)?;
     let journals = journals(dir, &record)?;
-    Ok(Report::new(record, &journals))
+    let report = Report::new(record, &journals);
+
+    let saved = fs::read(dir.join(REPORT)).ok();
+    let saved = saved.and_then(|bytes| serde_json::from_str::<Value>(&text::decode(&bytes)).ok());
+    let Some(obstacle) = report.replay.as_ref().and_then(Replay::obstacle) else {
+        return Ok(report);
+    };
+
+    // Only the core that the servers ran can tell whether they have followed it. So an obstacle counts against them only
+    // if that core has met it, too. A missing or damaged journal accuses no server.
+    let kept = match &saved {
+        Some(saved)
+            if saved["checks"]
+                .as_array()
+                .is_some_and(|checks| checks.contains(&json!(obstacle))) =>
+        {
+            return Ok(report);
+        }
+        None if obstacle.verdict == Verdict::Error => return Ok(report),
+        Some(saved) => format!(
+            "The run keeps its report, with the verdict {}: {}",
+            saved["verdict"].as_str().unwrap_or_default(),
+            dir.join(PAGE).display()
+        ),
+        None => "No report was written".into(),
+    };
+    let cause = match obstacle.verdict {
+        Verdict::Error => format!(
+            "they are damaged, or another version has written them ({})",
+            obstacle.message
+        ),
+        _ => "its Raft core differs from the one that has written them".into(),
+    };
+    Err(Failure {
+        exit: exit::INCOMPLETE,
+        message: format!(
+            "this program cannot replay the journals of {}: {cause}. To check the run again, use the program that has made it. {kept}",
+            dir.display()
+        ),
+    })
 }
 
 /// Saves what a run leaves besides its record: the metrics, and for simulated servers their logs and journals.
@@ -234,7 +320,7 @@ pub fn judge(dir: &Path) -> Result<Report, Failure> {
 /// If a file cannot be written.
 pub fn save(dir: &Path, run: &Run) -> Result<(), Failure> {
     let record = &run.record;
-    fs::write(dir.join("metrics.prom"), metrics::together(&run.metrics))?;
+    fs::write(dir.join(METRICS), metrics::together(&run.metrics))?;
     // Real servers have written their logs and journals themselves.
     if !record.setup.is_simulated() {
         return Ok(());
@@ -274,8 +360,21 @@ fn simulated_log(record: &Record, server: &str) -> String {
 ///
 /// # Errors
 ///
-/// If a file cannot be written.
+/// If a file cannot be written, or if a file of the user has one of these names.
 pub(crate) fn save_report(dir: &Path, report: &Report) -> Result<(), Failure> {
+    let has_own_report = written::has_schema(&dir.join(REPORT), &["raftlab-run/"]);
+    for (name, is_own) in [
+        (REPORT, has_own_report),
+        (PAGE, written::looks_generated(&dir.join(PAGE))),
+    ] {
+        if !is_own && written::exists(&dir.join(name)) {
+            return Err(written::in_the_way(
+                &dir.join(name),
+                "move the run to a directory of its own",
+            ));
+        }
+    }
+
     // Remove the old files first, for two reasons. If this function is interrupted, no outdated verdict is left behind.
     // And if the directory comes from another person, a symbolic link in it cannot redirect the writes.
     for name in [REPORT, PAGE] {

@@ -7,7 +7,7 @@ use axum::response::{Html, IntoResponse, Json, Response};
 use fs_err as fs;
 use raftlab_common::text;
 use raftlab_course::Refused;
-use raftlab_runner::{Report, Verdict};
+use raftlab_runner::Verdict;
 use serde::{Deserialize, Serialize};
 
 use crate::live::directory::{self, PAGE, REPORT, is_run};
@@ -49,7 +49,7 @@ pub fn list(dir: &Path) -> Vec<(String, Option<Summary>)> {
         .collect()
 }
 
-/// Responds with the events of a run. If its journals were deleted, only its saved page has them.
+/// Responds with the events of a run. If its journals were deleted, or cannot be replayed, only its saved page has them.
 pub fn open(dir: &Path, name: &str) -> Result<Response, Refused> {
     // The name comes from a URL. Only its last component is used, so that it cannot lead out of the directory.
     let run = if is_run(dir) {
@@ -58,14 +58,13 @@ pub fn open(dir: &Path, name: &str) -> Result<Response, Refused> {
         dir.join(Path::new(name).file_name().unwrap_or_default())
     };
 
-    let record = directory::load(&run)?;
-    if record.is_trimmed() {
-        let page = fs::read(run.join(PAGE)).map_err(Refused::new)?;
-        // The directory may come from another person, so the page's scripts must not reach this server.
-        let headers = [(CONTENT_SECURITY_POLICY, "sandbox allow-scripts")];
-        return Ok((headers, Html(page)).into_response());
-    }
+    let failure = match directory::judge(&run) {
+        Ok(report) => return Ok(Json(report.stream()).into_response()),
+        Err(failure) => failure,
+    };
 
-    let journals = directory::journals(&run, &record)?;
-    Ok(Json(Report::new(record, &journals).stream()).into_response())
+    let page = fs::read(run.join(PAGE)).map_err(|_| failure)?;
+    // The directory may come from another person, so the page's scripts must not reach this server.
+    let headers = [(CONTENT_SECURITY_POLICY, "sandbox allow-scripts")];
+    Ok((headers, Html(page)).into_response())
 }

@@ -194,3 +194,9 @@ pub fn exec_until_end_of(parent: u32, program: &mut Command) -> io::Error {
     }
     program.exec()
 }
+
+/// Returns whether two paths lead to the same existing file.
+pub fn is_same_file(first: &Path, second: &Path) -> bool {
+    let identity = |path: &Path| path.metadata().ok().map(|file| (file.dev(), file.ino()));
+    identity(first).is_some_and(|first| Some(first) == identity(second))
+}

@@ -294,3 +294,9 @@ fn check(has_succeeded: i32) -> io::Result<()> {
         _ => Ok(()),
     }
 }
+
+/// Returns whether two paths lead to the same existing file. Two hard links count as different files.
+pub fn is_same_file(first: &Path, second: &Path) -> bool {
+    let identity = |path: &Path| fs::canonicalize(path).ok();
+    identity(first).is_some_and(|first| Some(first) == identity(second))
+}

@@ -89,7 +89,9 @@ pub use self::inspect::{Inspected, inspect};
 pub use self::recover::Record;
 pub(crate) use self::recover::verify;
 use self::recover::{Last, Recovered, Starts};
-use self::segment::{HEADER_BYTES, Header, UNFINISHED, marker_name, marker_number, segment_name};
+use self::segment::{
+    HEADER_BYTES, Header, UNFINISHED, is_unfinished, marker_name, marker_number, segment_name,
+};
 pub use self::segment::{segment_number, snapshot_index, snapshot_name};
 use self::spare::Spare;
 use crate::storage::amnesia::KnownWrites;
@@ -190,9 +192,8 @@ impl<D: Disk> Wal<D> {
 
         // Two kinds of files are left over. Recovery never reads unfinished files, so they can be removed at once. Old
         // segments and snapshots, which the last checkpoint has superseded, are removed below.
-        let (unfinished, superseded): (Vec<_>, Vec<_>) = leftovers
-            .into_iter()
-            .partition(|name| name.ends_with(UNFINISHED));
+        let (unfinished, superseded): (Vec<_>, Vec<_>) =
+            leftovers.into_iter().partition(|name| is_unfinished(name));
         remove(&disk, &unfinished)?;
 
         // Write the last segment again, with room for further records. A new log has no segment yet, and begins with a
@@ -591,12 +592,12 @@ impl<D: Disk> Wal<D> {
 ///
 /// Returns the disk's error.
 pub fn is_new(disk: &impl Disk) -> std::io::Result<bool> {
-    Ok(disk.names()?.iter().all(|name| name.ends_with(UNFINISHED)))
+    Ok(disk.names()?.iter().all(|name| is_unfinished(name)))
 }
 
 /// Returns whether a file is an old segment that waits for reuse.
 pub(crate) fn is_reusable(name: &str) -> bool {
-    name.ends_with(REUSABLE)
+    name.ends_with(REUSABLE) && is_unfinished(name)
 }
 
 /// Appends the payload of a record to `bytes`.

@@ -47,6 +47,9 @@ pub enum StartError {
     /// The disk is too small for the quota. The text says what to do.
     #[error("{0}")]
     NoRoom(String),
+    /// The data directory of a new server has a file that the server would replace.
+    #[error("{} was not written by a server, which needs a file of that name: move it, or choose another --data-dir", .0.display())]
+    ForeignFile(PathBuf),
     /// `--initial-cluster` differs from the first start.
     #[error(
         "--initial-cluster lists the members {now}, but at the first start it listed {first}: change it back. To \

@@ -18,6 +18,12 @@ use super::{Options, StartError};
 /// Name of the file in the data directory that contains the initial members. Existing directories depend on it.
 const FILE: &str = "founders";
 
+/// Name of the file in the data directory that lists the last known addresses.
+pub const ADDRESSES_FILE: &str = "addresses.json";
+
+/// Name of the empty file in the data directory of a server that was removed. Its log may lack that entry.
+pub const REMOVED_FILE: &str = "removed";
+
 /// Checks that the initial members are those of the first start. At the first start, saves them. `allow_others` accepts
 /// other members at later starts.
 ///
@@ -41,12 +47,23 @@ pub fn check(data_dir: &Path, config: &Config, allow_others: bool) -> Result<(),
     }
 }
 
-/// Checks that the flags do not make the server overlook a log in its data directory. Creates nothing.
+/// Checks that the flags do not make the server overlook a log in its data directory, or take over a file of the user.
+/// Creates nothing.
 ///
 /// # Errors
 ///
-/// Returns an error if the directory has a log, although `--wal-dir` names a directory without one.
+/// Returns an error if the directory has a log, although `--wal-dir` names a directory without one, or if it has
+/// the files of a server before any has run there.
 pub fn check_directories(options: &Options) -> Result<(), StartError> {
+    let has = |name: &&str| options.data_dir.join(name).exists();
+    let has_run = has(&FILE) || has(&super::incarnation::FILE);
+    if let Some(name) = [ADDRESSES_FILE, REMOVED_FILE]
+        .into_iter()
+        .find(|name| !has_run && has(name))
+    {
+        return Err(StartError::ForeignFile(options.data_dir.join(name)));
+    }
+
     let default_log_dir = options.data_dir.join("log");
     if has_log(&default_log_dir) && !has_log(&options.log_dir()) {
         return Err(StartError::OtherLogDir {

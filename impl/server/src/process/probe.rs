@@ -12,7 +12,7 @@ const SYNCS: usize = 32;
 /// Time after which the measurement stops early.
 const MEASURE_MAX: Duration = Duration::from_millis(500);
 
-/// Name of the test file. Recovery removes files with this extension, in case the server crashes here.
+/// Name of the test file. Recovery removes it, in case the server crashes here.
 const FILE: &str = "probe.tmp";
 
 /// Warns if the election timeout is too short for the disk or for the heartbeat interval. The disk is not measured if

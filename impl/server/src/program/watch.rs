@@ -11,7 +11,7 @@ use raftlab_replica::storage::disk::replace_file;
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 
-use crate::process::{Handle, Options};
+use crate::process::{ADDRESSES_FILE, Handle, Options, REMOVED_FILE};
 
 /// Time between two looks at the server.
 const INTERVAL: Duration = Duration::from_millis(100);
@@ -21,12 +21,6 @@ const PATIENCE_TIMEOUTS: u64 = 3;
 
 /// Section of the guide that says what to do if servers are down or have moved.
 const GUIDE: &str = "the section \"Recovery\" of impl/README.md";
-
-/// Name of the file in the data directory that lists the last known addresses.
-const ADDRESSES_FILE: &str = "addresses.json";
-
-/// Name of the empty file in the data directory of a server that was removed. Its log may lack that entry.
-const REMOVED_FILE: &str = "removed";
 
 /// Contents of [`ADDRESSES_FILE`].
 #[derive(Debug, Default, Serialize, Deserialize)]

@@ -14,9 +14,13 @@ use super::tally::Totals;
 use crate::api::error::Error;
 use crate::store::hash::{Domain, content_hash};
 
+/// Start of the first value in a checkpoint of any version.
+const KIND: &str = "raftlab-engine checkpoint";
 const FORMAT: &str = "raftlab-engine checkpoint 5";
 /// Name of the file in the checkpoint directory.
 pub(crate) const FILE: &str = "checkpoint";
+/// Name that the file has until it is complete.
+const UNFINISHED: &str = "raftlab-checkpoint.tmp";
 /// Reason why a search cannot be resumed if it has no file. Each number of processes has directories of its own.
 pub(crate) const MISSING: &str = "there is none, or it was made by another number of processes";
 
@@ -31,10 +35,11 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
     /// The previous checkpoint is replaced only when the new one is complete.
     pub(super) fn save(&mut self, directory: &Path, remaining: &[Range<u32>]) -> Result<(), Error> {
         self.pool.gather();
+        check_replaceable(directory)?;
 
         let save = || {
             fs::create_dir_all(directory)?;
-            let temporary = directory.join("next");
+            let temporary = directory.join(UNFINISHED);
             self.write(Writer::create(&temporary)?, remaining)?;
             os::rename(&temporary, directory.join(FILE))?;
             os::sync(directory)
@@ -143,6 +148,33 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
         }
         Ok(())
     }
+}
+
+/// Fails if saving a checkpoint in `directory` would replace a file that is none.
+pub(crate) fn check_replaceable(directory: &Path) -> Result<(), Error> {
+    let file = directory.join(FILE);
+    let format = Reader::open(&file).and_then(|mut from| from.get::<String>());
+    if file.symlink_metadata().is_err() || format.is_ok_and(|format| format.starts_with(KIND)) {
+        return Ok(());
+    }
+    let why =
+        format!("its file `{FILE}` is no checkpoint: move that file, or choose another directory");
+    Err(Error::checkpoint(directory, why))
+}
+
+/// Deletes the checkpoint in `directory`, and then the directory, unless it has other files.
+#[cfg(feature = "distributed")]
+pub(crate) fn remove(directory: &Path) -> io::Result<()> {
+    if check_replaceable(directory).is_ok() {
+        for name in [FILE, UNFINISHED]
+            .into_iter()
+            .filter(|name| directory.join(name).exists())
+        {
+            fs::remove_file(directory.join(name))?;
+        }
+        let _ = fs::remove_dir(directory);
+    }
+    Ok(())
 }
 
 /// Returns the hash of the running program's file.

@@ -151,13 +151,10 @@ fn print_found(found: &Found, settings: &Settings) -> Result<DamageReport, Failu
     let execution = trace
         .replay()
         .map_err(|error| Failure::internal(error.to_string()))?;
-    let page = format!("{FILE_STEM}.html");
-    settings
-        .dir
-        .write(&page, &page_within(trace.stream(&execution), BYTES_MAX))?;
+    let page = page_within(trace.stream(&execution), BYTES_MAX);
     let path = settings
         .dir
-        .write(&format!("{FILE_STEM}.trace"), &trace.to_string())?;
+        .write_together(FILE_STEM, &[("trace", &trace.to_string()), ("html", &page)])?;
 
     let conclusion = format!("This breaks {}", quoted_name(guarantee.name));
     let title = format!("{conclusion}: {}.", guarantee.statement);
@@ -177,7 +174,10 @@ fn print_found(found: &Found, settings: &Settings) -> Result<DamageReport, Failu
     report.json["bounds"] = json!(bounds);
     report.json["trace"] = json!(path);
     report.guarantee = Some(guarantee.name);
-    report.page = Some(page);
+    report.page = path
+        .with_extension("html")
+        .file_name()
+        .map(|name| name.display().to_string());
     Ok(report)
 }
 

@@ -6,6 +6,7 @@ use raftlab_suites::one_server::{ServerCheck, ServerResult};
 use raftlab_suites::search::Plan;
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::rundir::RunDir;
+use raftlab_terminal::written::REPORT;
 use serde_json::json;
 
 use super::damage::{self, BrokenInvariant};
@@ -38,7 +39,7 @@ pub(super) fn run(args: &RunArgs, context: &Context) -> Result<u8, Failure> {
     }
 
     let without = args.start.without.as_deref().map(core_rule).transpose()?;
-    let dir = RunDir::create(context.common.dir.as_deref(), ONE_SERVER)?;
+    let dir = RunDir::create(context.common.dir.as_deref(), ONE_SERVER, &[REPORT])?;
     let console = &context.console;
 
     let checks = ServerCheck::all(args.start.tier.unwrap_or_default());

@@ -85,6 +85,14 @@ impl Replay {
             .any(|result| result.verdict == Verdict::Violated)
     }
 
+    /// Returns the failed check if the replay has ended early, at a journal that is unusable or that the core does not follow.
+    pub fn obstacle(&self) -> Option<&CheckResult> {
+        let mut checks = self.checks.iter();
+        checks.rfind(|result| {
+            result.check == Check::Journals && !result.is_good() && self.writes.is_none()
+        })
+    }
+
     /// Returns whether the replay ended early, because a journal is missing or damaged.
     pub fn is_cut_short(&self) -> bool {
         let has_error = self

@@ -41,7 +41,7 @@ use crate::live::secret;
 use crate::serve;
 
 /// File in the run's directory that leads a browser to the page.
-const SHORTCUT: &str = "live.html";
+pub const SHORTCUT: &str = "live.html";
 
 /// The key that the page writes and reads.
 const KEY: &str = "x";

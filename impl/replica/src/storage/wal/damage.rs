@@ -5,7 +5,7 @@ use std::io;
 use serde::{Deserialize, Serialize};
 
 use super::frame::FREE;
-use super::segment::{HEADER_BYTES, UNFINISHED, segment_number, snapshot_index};
+use super::segment::{HEADER_BYTES, is_unfinished, segment_number, snapshot_index};
 use crate::storage::disk::{Disk, File, SECTOR_BYTES};
 
 /// Damage that recovery must notice by itself.
@@ -32,7 +32,7 @@ impl Damage {
     pub fn inject(self, disk: &impl Disk, random: usize) -> io::Result<Option<(String, usize)>> {
         // Find the file to damage: the newest snapshot, or else the last segment. A flipped bit may hit any of `names`.
         let mut names = disk.names()?;
-        names.retain(|name| !name.ends_with(UNFINISHED));
+        names.retain(|name| !is_unfinished(name));
         if self == Damage::Snapshot {
             let newest = names.iter().filter_map(|name| snapshot_index(name)).max();
             names.retain(|name| newest.is_some() && snapshot_index(name) == newest);

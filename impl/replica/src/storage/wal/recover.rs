@@ -8,8 +8,8 @@ use super::Identity;
 use super::error::{OpenError, Recovery, Torn};
 use super::frame::{self, Found};
 use super::segment::{
-    HEADER_BYTES, Header, UNFINISHED, marker_number, segment_name, segment_number, snapshot_index,
-    snapshot_name,
+    HEADER_BYTES, Header, is_unfinished, marker_number, segment_name, segment_number,
+    snapshot_index, snapshot_name,
 };
 use crate::storage::amnesia::KnownWrites;
 use crate::storage::disk::Disk;
@@ -146,7 +146,7 @@ fn is_leftover(name: &str, checkpoint: &Header) -> bool {
         segment_number(name).is_some_and(|number| number < checkpoint.entries_from);
     let is_other_snapshot =
         snapshot_index(name).is_some() && name != snapshot_name(checkpoint.snapshot);
-    is_old_segment || is_other_snapshot || name.ends_with(UNFINISHED)
+    is_old_segment || is_other_snapshot || is_unfinished(name)
 }
 
 /// Checks that the file of a snapshot has the length and the checksum that the log has recorded.
@@ -181,13 +181,13 @@ pub fn verify(disk: &impl Disk, snapshot: &Snapshot) -> Result<(), OpenError> {
 fn new_log(names: Vec<String>) -> Result<Recovered, OpenError> {
     if let Some(snapshot) = names
         .iter()
-        .find(|name| name.starts_with("snapshot-") && !name.ends_with(UNFINISHED))
+        .find(|name| name.starts_with("snapshot-") && !is_unfinished(name))
     {
         return Err(OpenError::Missing(format!(
             "the log that belongs to {snapshot}"
         )));
     }
-    if let Some(foreign) = names.iter().find(|name| !name.ends_with(UNFINISHED)) {
+    if let Some(foreign) = names.iter().find(|name| !is_unfinished(name)) {
         return Err(OpenError::NoLog(foreign.clone()));
     }
 

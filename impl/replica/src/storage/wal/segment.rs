@@ -33,7 +33,7 @@ pub const FORMAT: u32 = 6;
 
 const MAGIC: &[u8; 8] = b"raftlog\n";
 
-/// Suffix of files that are still being written. The next start removes them.
+/// Suffix of files that are still being written. The next start removes those that [`is_unfinished`] knows.
 pub const UNFINISHED: &str = ".tmp";
 
 /// Header of a segment.
@@ -67,7 +67,8 @@ pub fn snapshot_name(last: LogId) -> String {
 
 /// Parses the file name of a snapshot into the index of its last entry.
 pub fn snapshot_index(name: &str) -> Option<Index> {
-    let (without_term, _) = name.rsplit_once('-')?;
+    let (without_term, term) = name.rsplit_once('-')?;
+    number_after("", term)?;
     number_after("snapshot-", without_term).map(Index)
 }
 
@@ -84,6 +85,14 @@ pub fn segment_number(name: &str) -> Option<u64> {
 /// Parses the file name of a marker into the number of its segment.
 pub fn marker_number(name: &str) -> Option<u64> {
     number_after("newest-", name)
+}
+
+/// Returns whether a server gives this name to a file that it is still writing, or keeps only for its space.
+pub fn is_unfinished(name: &str) -> bool {
+    const STEMS: [&str; 5] = ["spare", "taking", "receiving", "probe", "disk-profile"];
+    name.strip_suffix(UNFINISHED).is_some_and(|stem| {
+        STEMS.contains(&stem) || segment_number(stem.trim_end_matches(".old")).is_some()
+    })
 }
 
 fn number_after(prefix: &str, name: &str) -> Option<u64> {

@@ -496,7 +496,7 @@ impl<const W: usize, S: Distributable<W>> Process<'_, W, S> {
         // The other checkpoints are deleted only now, when every process has the new one.
         for other in checkpoints(&directory)? {
             if other != number {
-                let deleted = fs::remove_dir_all(numbered(&directory, other));
+                let deleted = checkpoint::remove(&numbered(&directory, other));
                 deleted.map_err(|error| Error::checkpoint(&directory, error))?;
             }
         }

@@ -5,10 +5,12 @@ mod claims;
 mod command;
 mod damage;
 mod explorer;
+mod files;
 mod prove;
 mod random;
 mod random_flags;
 mod readme;
+mod replay;
 mod report;
 mod search;
 

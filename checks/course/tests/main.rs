@@ -12,6 +12,7 @@ mod notices;
 mod reasons;
 mod searches;
 mod sessions;
+mod stored;
 mod tasks;
 
 // For its allocator.

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use raftlab_terminal::rundir::MARK;
+use raftlab_terminal::written::MARK;
 
 /// Returns the names in a directory, in order.
 fn names(dir: &Path) -> Vec<String> {
@@ -38,7 +38,7 @@ fn only_old_runs_are_deleted() {
         } else {
             "record.jsonl"
         };
-        fs::write(runs.join(name).join(file), "").unwrap();
+        fs::write(runs.join(name).join(file), r#"{"schema":"raftlab-run/2"}"#).unwrap();
         fs::write(runs.join(name).join(MARK), name).unwrap();
     }
 
@@ -76,4 +76,53 @@ fn only_old_runs_are_deleted() {
     expected.retain(|name| !name.contains("killed") && !name.contains("old"));
     assert_eq!(names(&runs), expected);
     assert!(home.join("elsewhere/report.json").exists());
+}
+
+#[test]
+fn the_newest_run_stays_and_so_does_each_with_a_file_of_the_user() {
+    let home = tempfile::TempDir::new().unwrap();
+    let lab = |arguments: &str| {
+        let output = crate::lab()
+            .current_dir(&home)
+            .args(arguments.split(' '))
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{output:?}");
+    };
+    let runs = home.path().join("runs");
+    let mut made = Vec::new();
+    fs::write(home.path().join("z.scenario"), "up 1\nput x 1\nwait 1s\n").unwrap();
+    fs::copy(
+        home.path().join("z.scenario"),
+        home.path().join("a.scenario"),
+    )
+    .unwrap();
+
+    // All runs get the same second in their names, so that the newest one comes first in the alphabet.
+    for (number, command) in [
+        "run z.scenario",
+        "run z.scenario",
+        "compare z.scenario a.scenario",
+        "run a.scenario",
+    ]
+    .iter()
+    .enumerate()
+    {
+        lab(command);
+        let name = format!("20260101T000000Z-{}-999999999", 9 - number);
+        let run = raftlab_terminal::rundir::follow_latest(runs.join("latest"));
+        fs::rename(fs::canonicalize(run).unwrap(), runs.join(&name)).unwrap();
+        fs::write(runs.join(&name).join(MARK), &name).unwrap();
+        let marked = std::time::UNIX_EPOCH + std::time::Duration::from_millis(number as u64);
+        let mark = fs::File::options()
+            .write(true)
+            .open(runs.join(&name).join(MARK));
+        mark.unwrap().set_modified(marked).unwrap();
+        made.push(runs.join(name));
+    }
+    fs::write(made[0].join("notes.txt"), "mine").unwrap();
+
+    lab("clean");
+    let kept: Vec<_> = made.iter().map(|run| run.exists()).collect();
+    assert_eq!(kept, [true, false, false, true]);
 }

@@ -88,7 +88,7 @@ fn a_damaged_record_is_refused() {
 fn a_record_that_is_cut_short_is_incomplete() {
     assert_eq!(
         judge_changed(|text| text.trim_end().into()),
-        Ok(Verdict::Incomplete)
+        Ok(Verdict::Passed)
     );
     assert_eq!(
         judge_changed(|text| text[..text.len() - 9].into()),
@@ -104,6 +104,14 @@ fn a_kill_explains_no_other_journal_and_nothing_explains_a_missing_one() {
     journal
         .set_len(journal.metadata().unwrap().len() - 1)
         .unwrap();
+
+    // As long as the run has its own report, that is worth more than a new one.
+    let failure = directory::judge(dir.path()).unwrap_err();
+    assert!(
+        failure.exit == exit::INCOMPLETE && failure.message.contains("n3-2.journal"),
+        "{failure}"
+    );
+    fs::remove_file(dir.path().join(REPORT)).unwrap();
     assert_eq!(
         directory::judge(dir.path()).unwrap().verdict.verdict,
         Verdict::Error

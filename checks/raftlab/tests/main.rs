@@ -13,6 +13,7 @@ mod random;
 mod serve;
 mod shown;
 mod simulated;
+mod stored;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -116,6 +116,7 @@ fn the_page_of_a_run_ends_where_its_journals_end() {
     for file in journals.filter(|file| file.file_name().to_string_lossy().starts_with("n2")) {
         std::fs::remove_file(file.path()).unwrap();
     }
+    std::fs::remove_file(run.join("report.json")).unwrap();
     lab(&["report", run.to_str().unwrap()]);
     assert!(!page().contains("client: write y = new") && page().contains("the story ends early"));
 }
@@ -370,7 +371,7 @@ fn impossible_commands_are_errors_and_stop_no_server() {
     );
     assert_eq!(
         run_lines("flags", "restart all --read-mode leese"),
-        Some(70)
+        Some(65)
     );
     assert_eq!(
         run_lines("nobody", "stop n1\nstop n2\nstop n3\nrestart all"),
@@ -439,6 +440,7 @@ fn a_run_leaves_its_record_and_its_report() {
         .unwrap()
         .map(|file| file.unwrap().file_name().into_string().unwrap());
     let expected = [
+        ".raftlab-files",
         "index.html",
         "journals",
         "metrics.prom",

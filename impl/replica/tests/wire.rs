@@ -366,7 +366,11 @@ fn a_key_file_must_be_private() {
     };
     let digits = "0f".repeat(32);
     assert_eq!(format!("{:?}", write(&digits).unwrap()), "Key(..)");
-    assert!(write(&format!("{digits}\r\n")).is_ok());
+    let token = Key::read(&path).unwrap().fault_token();
+    for (form, bytes) in raftlab_testing::saved_forms(&format!("{digits}\n")) {
+        std::fs::write(&path, bytes).unwrap();
+        assert_eq!(Key::read(&path).expect(form).fault_token(), token, "{form}");
+    }
     wording(write(&digits[1..]).unwrap_err());
 
     let public = std::env::var_os("ComSpec").unwrap_or("/bin/sh".into());

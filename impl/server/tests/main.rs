@@ -15,6 +15,7 @@ mod program;
 mod promises;
 mod quota;
 mod refusals;
+mod stored;
 mod support;
 
 use std::process::Command;

@@ -1,6 +1,7 @@
 // The other parts of the page that need no browser.
 
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
@@ -73,6 +74,22 @@ test("tabs share the seed and the solutions", () => {
   secondTab.solve("level-1", "timeout n1");
   assert.ok(secondTab.hasSolved("write") && !secondTab.hasSolved("election"));
   assert.equal(firstTab.answerTo("level-1"), "timeout n1");
+});
+
+test("the progress of version 0.7.0 opens", () => {
+  const file = new URL("../stored/0.7.0/raftlab-progress.json", import.meta.url);
+  const items = new Map([["raftlab-progress", readFileSync(file, "utf8")]]);
+  const storage = {
+    getItem: (key) => items.get(key) ?? null,
+    setItem: (key, value) => items.set(key, value),
+  };
+  const learner = new Learner(() => storage, assert.fail);
+
+  learner.solve("election");
+  assert.equal(learner.seed, 66543865);
+  assert.ok(learner.hasSolved("write") && learner.hasSolved("figure-8"));
+  assert.match(learner.answerTo("level-1"), /^timeout n/);
+  assert.equal(learner.roundOf("vote"), 2);
 });
 
 test("without storage, solutions last as long as the page, and the learner is told once", () => {

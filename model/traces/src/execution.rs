@@ -9,7 +9,7 @@ use raftlab_actors::{
 };
 use raftlab_common::format::counted;
 use raftlab_core::{Command, Flow, Index, Raft, Role, ServerId, Standing, Timer};
-use raftlab_viewer::stream::EntryKind;
+use raftlab_viewer::stream::{EntryKind, Meaning};
 use stateright::Model;
 
 pub use self::damage::Damage;
@@ -23,8 +23,8 @@ pub struct Execution {
     pub initial: State,
     /// Steps in order.
     pub steps: Vec<Transition>,
-    /// Returns the kind and the text of a command, for the viewer. The model's own commands are text already.
-    pub describe: fn(&Command) -> (EntryKind, String),
+    /// Returns the kind, the text and the meaning of a command, for the viewer.
+    pub describe: fn(&Command) -> (EntryKind, String, Meaning),
     /// True if the bounds allow membership changes. Each step then shows the configuration of its server.
     pub changes_configuration: bool,
 }
@@ -100,6 +100,11 @@ pub struct Violation {
 }
 
 impl Execution {
+    /// Returns the number of steps that are not the loss of a message.
+    pub fn steps_of_servers(&self) -> usize {
+        self.steps.iter().filter(|step| step.at.is_some()).count()
+    }
+
     /// Returns the name of the proof obligation that the last step breaks, if `property` is the one that stands for all.
     pub fn broken_obligation(&self, property: &Property) -> Option<&'static str> {
         let servers = self.steps.last()?.after.servers();
@@ -113,7 +118,7 @@ impl Execution {
     /// Creates an execution without steps that starts in `initial`.
     pub fn at(model: &RaftModel, initial: State) -> Execution {
         let changes_configuration = model.setup().bounds.max_config_changes > 0;
-        let describe = |command: &Command| (EntryKind::Command, command.to_string());
+        let describe = crate::stream::model_command;
         Execution {
             initial,
             steps: Vec::new(),

@@ -13,8 +13,8 @@ use raftlab_common::format::counted;
 use raftlab_core::{self as core, AppendResult, Body, Command, Entry, Payload, ServerId};
 use raftlab_viewer::decision;
 use raftlab_viewer::stream::{
-    Badge, Detail, Disk, EntryKind, Event, Kind, LogEntry, Mark, Message, Progress, Role, SCHEMA,
-    ServerState, Stream, Violation,
+    Badge, Detail, Disk, EntryKind, Event, Kind, LogEntry, Mark, Meaning, Members, Message,
+    Progress, Role, SCHEMA, ServerState, Stream, Violation,
 };
 
 use crate::execution::{Damage, Execution, server};
@@ -254,7 +254,7 @@ pub fn explained(reasons: &[Reason]) -> Event {
 pub fn recent_state(
     server: &Server,
     entries_max: usize,
-    describe: impl Fn(&Command) -> (EntryKind, String),
+    describe: impl Fn(&Command) -> (EntryKind, String, Meaning),
 ) -> ServerState {
     let raft = server.raft();
     let name = |id: ServerId| id.to_string();
@@ -275,10 +275,14 @@ pub fn recent_state(
 
     let log_entry = |entry: &Entry| {
         let durable = server.observed().has_durable(entry);
-        let (kind, value) = match &entry.payload {
+        let (kind, value, meaning) = match &entry.payload {
             Payload::Command(command) => describe(command),
-            Payload::Noop => (EntryKind::NoOp, entry.payload.to_string()),
-            Payload::Membership(members) => (EntryKind::Configuration, members.to_string()),
+            Payload::Noop => (EntryKind::NoOp, entry.payload.to_string(), Meaning::Other),
+            Payload::Membership(next) => (
+                EntryKind::Configuration,
+                next.to_string(),
+                Meaning::Members(members(next).into()),
+            ),
         };
         LogEntry {
             index: entry.id.index.0,
@@ -287,6 +291,7 @@ pub fn recent_state(
             value,
             durable,
             change: None,
+            meaning,
         }
     };
 
@@ -321,11 +326,35 @@ pub fn recent_state(
         snapshot_members: raft
             .snapshot()
             .map(|snapshot| snapshot.membership.to_string()),
+        snapshot_servers: raft
+            .snapshot()
+            .map(|snapshot| members(&snapshot.membership)),
         learners: raft.membership().learners().map(name).collect(),
         members: Some(raft.membership().to_string()),
         voters: raft.membership().voters().iter().map(name).collect(),
         ..ServerState::default()
     }
+}
+
+/// Returns the names of the servers in a configuration.
+pub fn members(membership: &core::Membership) -> Members {
+    let name = |id: ServerId| id.to_string();
+    Members {
+        voters: membership.voters().iter().map(name).collect(),
+        learners: membership.learners().map(name).collect(),
+    }
+}
+
+/// Returns the kind, the text and the meaning of one of the model's own commands, whose bytes are `key=value`.
+pub fn model_command(command: &Command) -> (EntryKind, String, Meaning) {
+    let meaning = match str::from_utf8(&command.0)
+        .ok()
+        .and_then(|bytes| bytes.split_once('='))
+    {
+        Some((key, _)) => Meaning::Put(key.into()),
+        None => Meaning::Other,
+    };
+    (EntryKind::Command, command.to_string(), meaning)
 }
 
 /// Returns the newest `entries_max` entries of the log. If the first uncommitted entry is older than these, it comes

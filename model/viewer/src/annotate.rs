@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use raftlab_common::format::counted;
 
 use crate::decision;
-use crate::stream::{EntryKind, Event, Kind, LogEntry, MemberChange, ServerState, Stream};
+use crate::stream::{Event, Kind, LogEntry, Meaning, MemberChange, Members, ServerState, Stream};
 
 /// Highest index of a snapshot whose data is shown. It limits the memory that a long run needs.
 const HISTORY_MAX: u64 = 1000;
@@ -73,9 +73,13 @@ impl Annotator {
     fn annotate_state(&mut self, state: &mut ServerState, before: Option<&ServerState>) {
         // The configuration before an entry may be in no log: it can be the first one, or be compacted. But the server
         // that appends the entry has used it until now.
-        let mut previous = before
-            .and_then(|before| before.members.as_ref())
-            .or(state.snapshot_members.as_ref());
+        let used = before
+            .filter(|before| before.members.is_some())
+            .map(|before| Members {
+                voters: before.voters.clone(),
+                learners: before.learners.clone(),
+            });
+        let mut previous = used.as_ref().or(state.snapshot_servers.as_ref());
 
         for entry in &mut state.log {
             if entry.index <= state.commit.min(HISTORY_MAX) {
@@ -83,12 +87,12 @@ impl Annotator {
                     .entry(entry.index)
                     .or_insert_with(|| entry.clone());
             }
-            if entry.kind == EntryKind::Configuration {
+            if let Meaning::Members(members) = &entry.meaning {
                 let known = self.changes.entry((entry.index, entry.term));
-                let change = known
-                    .or_insert_with(|| difference(previous.unwrap_or(&entry.value), &entry.value));
+                let change =
+                    known.or_insert_with(|| difference(previous.unwrap_or(members), members));
                 entry.change = Some(Box::new(change.clone()));
-                previous = Some(&entry.value);
+                previous = Some(members);
             }
         }
 
@@ -104,33 +108,29 @@ impl Annotator {
         let mut writes = BTreeMap::new();
         for index in (1..=last).rev() {
             let entry = self.history.get(&index)?;
-            if let Some((key, _)) = entry.value.split_once('=') {
-                writes.entry(key).or_insert(entry.write());
-            } else if let Some(key) = entry.value.strip_prefix("delete-") {
-                writes.entry(key).or_insert(None);
-            }
+            match &entry.meaning {
+                Meaning::Put(key) => writes.entry(key).or_insert(entry.write()),
+                Meaning::Delete(key) => writes.entry(key).or_insert(None),
+                Meaning::Members(_) | Meaning::Other => continue,
+            };
         }
         Some(writes.into_values().flatten().collect())
     }
 }
 
-/// Describes the change between two configurations, which are written as `{voters | learners}`. For example, from
-/// `{n1 n2 | n3}` to `{n1 n2 n3}`, the text is "promote n3", and the detail is "2 → 3 voters".
-///
-/// etcd's entries have no such list, but name their change, as in `add learner n4`. That name is then used.
-fn difference(previous: &str, configuration: &str) -> MemberChange {
-    let Some((voters, learners)) = members(configuration) else {
-        return named_change(configuration);
-    };
-    let (old_voters, old_learners) = members(previous).unwrap_or_default();
+/// Describes the change between two configurations. If the learner n3 becomes the third voter, for example, the text is
+/// "promote n3", and the detail is "2 → 3 voters".
+fn difference(previous: &Members, next: &Members) -> MemberChange {
+    let Members { voters, learners } = next.clone();
+    let (old_voters, old_learners) = (previous.voters.clone(), &previous.learners);
     let new_members = [&voters[..], &learners].concat();
-    let old_members = [&old_voters[..], &old_learners].concat();
+    let old_members = [&old_voters[..], old_learners].concat();
 
     // A server that is new counts only as added, and not also as promoted or demoted.
     let added = without(&new_members, &old_members);
     let removed = without(&old_members, &new_members);
     let promoted = without(&without(&voters, &old_voters), &added);
-    let demoted = without(&without(&learners, &old_learners), &added);
+    let demoted = without(&without(&learners, old_learners), &added);
     let actions: Vec<_> = [
         ("add", &added),
         ("promote", &promoted),
@@ -162,27 +162,6 @@ fn difference(previous: &str, configuration: &str) -> MemberChange {
     }
 }
 
-fn named_change(text: &str) -> MemberChange {
-    let (verb, rest) = text.split_once(' ').unwrap_or((text, ""));
-    let (detail, server) = rest.rsplit_once(' ').unwrap_or(("", rest));
-    let server_if = |wanted| Vec::from_iter((verb == wanted).then(|| server.to_string()));
-    MemberChange {
-        text: format!("{verb} {server}"),
-        detail: detail.into(),
-        added: server_if("add"),
-        removed: server_if("remove"),
-        voters: None,
-    }
-}
-
-/// Returns the voters and the learners of a configuration such as `{n1 n2 | n3}`.
-fn members(configuration: &str) -> Option<(Vec<String>, Vec<String>)> {
-    let inside = configuration.strip_prefix('{')?.strip_suffix('}')?;
-    let (voters, learners) = inside.split_once('|').unwrap_or((inside, ""));
-    let names = |text: &str| text.split_whitespace().map(String::from).collect();
-    Some((names(voters), names(learners)))
-}
-
 fn without(servers: &[String], others: &[String]) -> Vec<String> {
     servers
         .iter()
@@ -193,13 +172,16 @@ fn without(servers: &[String], others: &[String]) -> Vec<String> {
 
 #[test]
 fn a_configuration_reads_as_the_change_that_it_makes() {
-    for (configuration, words) in [
-        ("{n1 n2 | n3 n4}", "add n4: learner"),
-        ("{n1 n2 n3}", "promote n3: 2 → 3 voters"),
-        ("{n1 | n3}", "remove n2: 2 → 1 voter"),
-        ("add learner n4", "add n4: learner"),
+    let members = |voters: &str, learners: &str| Members {
+        voters: voters.split_whitespace().map(String::from).collect(),
+        learners: learners.split_whitespace().map(String::from).collect(),
+    };
+    for (next, words) in [
+        (members("n1 n2", "n3 n4"), "add n4: learner"),
+        (members("n1 n2 n3", ""), "promote n3: 2 → 3 voters"),
+        (members("n1", "n3"), "remove n2: 2 → 1 voter"),
     ] {
-        let change = difference("{n1 n2 | n3}", configuration);
+        let change = difference(&members("n1 n2", "n3"), &next);
         assert_eq!(format!("{}: {}", change.text, change.detail), words);
     }
 }

@@ -388,6 +388,9 @@ pub struct ServerState {
     /// Configuration inside the snapshot, in the notation of `members`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub snapshot_members: Option<String>,
+    /// The servers of that configuration, for annotations.
+    #[serde(skip)]
+    pub snapshot_servers: Option<Members>,
     /// Last write to each key inside the snapshot. Empty if that is unknown.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub snapshot_data: Vec<String>,
@@ -486,6 +489,43 @@ pub struct LogEntry {
     /// For a configuration: its difference from the one before it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub change: Option<Box<MemberChange>>,
+    /// What `value` stands for. Only annotations read it, so the page does not get it.
+    #[serde(skip)]
+    pub meaning: Meaning,
+}
+
+/// What a log entry does, as far as a picture depends on that.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Meaning {
+    /// Nothing that a picture shows.
+    #[default]
+    Other,
+    /// It writes to this key.
+    Put(String),
+    /// It deletes this key.
+    Delete(String),
+    /// It is this configuration.
+    Members(Box<Members>),
+}
+
+/// The servers of a configuration.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Members {
+    /// Voters.
+    pub voters: Vec<String>,
+    /// Learners.
+    pub learners: Vec<String>,
+}
+
+impl Members {
+    /// Writes the configuration for a sentence: `{n1 n2 and the learners n3}`.
+    pub fn in_words(&self) -> String {
+        let voters = self.voters.join(" ");
+        match &self.learners[..] {
+            [] => format!("{{{voters}}}"),
+            learners => format!("{{{voters} and the learners {}}}", learners.join(" ")),
+        }
+    }
 }
 
 /// The difference between two configurations.

@@ -10,8 +10,8 @@ use raftlab_core::{
 };
 use raftlab_traces::explain::{Weight, describe, explain};
 use raftlab_traces::gallery::{Code, suspects_of_input, suspects_of_property, suspects_of_restart};
-use raftlab_traces::stream::{Origin, fields, informative, recent_state};
-use raftlab_viewer::stream::{self, EntryKind, ServerState, Stream};
+use raftlab_traces::stream::{Origin, fields, informative, members, recent_state};
+use raftlab_viewer::stream::{self, EntryKind, Meaning, ServerState, Stream};
 
 use super::host::Host;
 use super::{Broken, Event, FAR, ME};
@@ -176,7 +176,7 @@ impl StepsViolation {
 }
 
 fn state(host: &Host) -> BTreeMap<String, ServerState> {
-    let describe = |_: &Command| (EntryKind::Command, "a command".to_string());
+    let describe = |_: &Command| (EntryKind::Command, "a command".to_string(), Meaning::Other);
     let state = recent_state(&host.as_server(), usize::MAX, describe);
     BTreeMap::from([(ME.to_string(), state)])
 }
@@ -202,9 +202,13 @@ fn sentence(host: &Host, event: &Event) -> String {
                 "{ME} is asked to promote {learner} after a round of catching up, which had to reach index {through}"
             )
         }
-        Event::Input(Input::Reconfigure(change)) => {
-            format!("an operator asks {ME} to {}", with_learners(change))
+        Event::Input(Input::Reconfigure(Change::To(next))) => {
+            format!(
+                "an operator asks {ME} to change to {}",
+                members(next).in_words()
+            )
         }
+        Event::Input(Input::Reconfigure(change)) => format!("an operator asks {ME} to {change}"),
         Event::Input(Input::Compact { through, .. }) => {
             format!("{ME} has taken a snapshot up to index {through}")
         }
@@ -294,7 +298,7 @@ fn effects_in_words(effects: &Effects, output: &Output) -> Vec<String> {
             chunk.last.term,
             chunk.offset,
             counted(chunk.data.len(), "byte"),
-            with_learners(&chunk.membership)
+            members(&chunk.membership).in_words()
         ));
     }
     for chunk in &output.chunks_to_send {
@@ -321,11 +325,6 @@ fn effects_in_words(effects: &Effects, output: &Output) -> Vec<String> {
         lines.push(format!("… and {omitted} more"));
     }
     lines
-}
-
-/// Spells out the bar that separates the voters of a configuration from its learners.
-fn with_learners(members: &impl ToString) -> String {
-    members.to_string().replace('|', "and the learners")
 }
 
 /// Names the optional features that are on.

@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 use raftlab_common::format::counted;
 
 use super::{Frame, frames, has_log, initial, log, named_ending, survived, wrap};
-use crate::stream::{EntryKind, LogEntry, Progress, Role, ServerState, Stream};
+use crate::stream::{EntryKind, LogEntry, Meaning, Progress, Role, ServerState, Stream};
 
 /// Width of the column with step numbers.
 const STEP: usize = 7;
@@ -327,12 +327,16 @@ fn log_in_words(server: &ServerState) -> String {
             "entry {} of term {} ({})",
             only.index, only.term, only.value
         ),
-        [only] => format!(
-            "entry {} of term {} (members {})",
-            only.index,
-            only.term,
-            only.value.replace('|', "and the learners")
-        ),
+        [only] => {
+            let members = match &only.meaning {
+                Meaning::Members(members) => members.in_words(),
+                _ => only.value.clone(),
+            };
+            format!(
+                "entry {} of term {} (members {members})",
+                only.index, only.term
+            )
+        }
         _ => format!(
             "entries {} to {} of term {}",
             run[0].index,

@@ -17,7 +17,7 @@ use raftlab_replica::store::{self, Operation};
 use raftlab_traces::explain::{self, Reason};
 use raftlab_traces::stream;
 use raftlab_viewer::stream::{
-    EntryKind, Event, Kind, Mark, Message, ServerState, Stream, Violation,
+    EntryKind, Event, Kind, Mark, Meaning, Message, ServerState, Stream, Violation,
 };
 
 use super::periods::Periods;
@@ -777,15 +777,28 @@ pub fn readable(text: String) -> String {
     result
 }
 
-/// Returns the kind of a command, and its text, such as `x=1`.
-pub fn describe_command(command: &Command) -> (EntryKind, String) {
-    match store::Command::decode(command) {
-        Ok(open @ store::Command::Open) => (EntryKind::Session, command_text(&open)),
-        Ok(decoded) if is_named(command) => (EntryKind::Command, command_text(&decoded)),
-        Ok(write @ store::Command::Execute { .. }) => (EntryKind::Routine, command_text(&write)),
-        Ok(decoded) => (EntryKind::Bookkeeping, command_text(&decoded)),
-        Err(_) => (EntryKind::Command, command.to_string()),
-    }
+/// Returns the kind of a command, its text, such as `x=1`, and its meaning.
+pub fn describe_command(command: &Command) -> (EntryKind, String, Meaning) {
+    let Ok(decoded) = store::Command::decode(command) else {
+        return stream::model_command(command);
+    };
+    let kind = match decoded {
+        store::Command::Open => EntryKind::Session,
+        _ if is_named(command) => EntryKind::Command,
+        store::Command::Execute { .. } => EntryKind::Routine,
+        _ => EntryKind::Bookkeeping,
+    };
+    let name = |key: &store::Bytes| String::from_utf8_lossy(&key.0).into_owned();
+    let meaning = match &decoded {
+        store::Command::Execute { operation, .. } => match operation {
+            Operation::Put { key, .. } | Operation::CompareAndSwap { key, .. } => {
+                Meaning::Put(name(key))
+            }
+            Operation::Delete { key } => Meaning::Delete(name(key)),
+        },
+        _ => Meaning::Other,
+    };
+    (kind, command_text(&decoded), meaning)
 }
 
 fn command_text(command: &store::Command) -> String {

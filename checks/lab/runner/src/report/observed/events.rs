@@ -10,7 +10,8 @@ use raftlab_replica::telemetry::role::Role;
 use raftlab_traces::explain::Reason;
 use raftlab_traces::stream::explained;
 use raftlab_viewer::stream::{
-    self, Disk, EntryKind, Event, Kind, LogEntry, Mark, Progress, ServerState,
+    self, Disk, EntryKind, Event, Kind, LogEntry, Mark, Meaning, MemberChange, Progress,
+    ServerState,
 };
 
 use super::log::{Entry, EntryId, Log};
@@ -375,13 +376,37 @@ fn shown_role(role: Role) -> stream::Role {
     }
 }
 
+/// Converts an entry of a stored run, which has it as text: `x=1`, `delete x`, or a change such as `add learner n4`.
 fn shown_entry(entry: &Entry<'_>) -> LogEntry {
+    let meaning = match (
+        entry.value.split_once('='),
+        entry.value.strip_prefix("delete "),
+    ) {
+        (Some((key, _)), _) => Meaning::Put(key.into()),
+        (None, Some(key)) => Meaning::Delete(key.into()),
+        (None, None) => Meaning::Other,
+    };
+    let is_change = entry.kind == EntryKind::Configuration;
     LogEntry {
         index: entry.id.index,
         term: entry.id.term,
         kind: entry.kind,
         value: entry.value.to_string(),
         durable: true,
-        change: None,
+        change: is_change.then(|| named_change(entry.value).into()),
+        meaning,
+    }
+}
+
+fn named_change(text: &str) -> MemberChange {
+    let (verb, rest) = text.split_once(' ').unwrap_or((text, ""));
+    let (detail, server) = rest.rsplit_once(' ').unwrap_or(("", rest));
+    let server_if = |wanted| Vec::from_iter((verb == wanted).then(|| server.to_string()));
+    MemberChange {
+        text: format!("{verb} {server}"),
+        detail: detail.into(),
+        added: server_if("add"),
+        removed: server_if("remove"),
+        voters: None,
     }
 }

@@ -16,7 +16,7 @@ mod sync;
 mod visited;
 
 use chunks::{CHUNKS, locate};
-use hash::mix;
+use raftlab_common::random::mix;
 use visited::Visited;
 
 #[test]

@@ -11,7 +11,6 @@ mod world;
 
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread::{self, Scope};
 use std::time::Duration;
@@ -21,7 +20,7 @@ use percent_encoding::percent_decode_str;
 use raftlab_common::Failure;
 use raftlab_common::untrusted::foreign;
 use raftlab_engine::{Limit, Progress};
-use raftlab_suites::search::{self, Plan};
+use raftlab_search::Cancellation;
 use raftlab_traces::browse;
 use serde::Serialize;
 use serde_json::json;
@@ -30,6 +29,8 @@ use self::http::{Request, Response};
 pub use self::page::Files;
 use self::question::{Asked, Outcome};
 pub use self::world::World;
+use crate::plan::Plan;
+use crate::run::{Activity, Event, run};
 
 /// Maximum duration of the search that starts by itself when a page opens.
 const FIRST_SEARCH_TIME: Duration = Duration::from_secs(3);
@@ -48,6 +49,8 @@ pub struct Explorer {
     /// Host name in the address that was asked for.
     hosts: Vec<String>,
     files: Files,
+    /// Plan of the command, from which those of the searches follow.
+    plan: Plan,
     /// Lock that a request holds while it starts a search.
     starting: Mutex<()>,
     /// The search for the latest question.
@@ -86,8 +89,8 @@ impl Status {
 struct Tab {
     world: World,
     status: Mutex<Status>,
-    /// True if the search must end, because no page waits for it any more.
-    is_abandoned: Arc<AtomicBool>,
+    /// Signal that ends the latest search, because no page waits for it any more.
+    cancellation: Mutex<Cancellation>,
 }
 
 /// All worlds that a page has opened.
@@ -102,7 +105,7 @@ impl Tab {
         Arc::new(Tab {
             status: Mutex::new(Status::new(&world)),
             world,
-            is_abandoned: Arc::default(),
+            cancellation: Mutex::default(),
         })
     }
 }
@@ -111,7 +114,7 @@ impl Tabs {
     /// Ends all searches of whole worlds.
     fn abandon(&self) {
         for tab in self.all.lock().iter() {
-            tab.is_abandoned.store(true, Ordering::Relaxed);
+            tab.cancellation.lock().cancel();
         }
     }
 
@@ -147,7 +150,7 @@ impl Explorer {
     /// # Errors
     ///
     /// If the address cannot be used.
-    pub fn bind(address: &str, files: Files) -> Result<Explorer, Failure> {
+    pub fn bind(address: &str, files: Files, plan: Plan) -> Result<Explorer, Failure> {
         let listener = TcpListener::bind(address).map_err(|error| {
             Failure::io(format!(
                 "cannot listen on {address}: {error}; try another port, such as --addr 127.0.0.1:3001"
@@ -160,6 +163,7 @@ impl Explorer {
             address: listener.local_addr()?,
             listener,
             files,
+            plan,
             starting: Mutex::new(()),
             question: Mutex::default(),
         })
@@ -170,9 +174,8 @@ impl Explorer {
         self.address
     }
 
-    /// Answers requests until the process ends. Each world is at `/NAME/`, and the first one also at `/`. The tables of
-    /// a search may take up to `bytes_max`.
-    pub fn serve(&self, worlds: Vec<World>, bytes_max: u64) {
+    /// Answers requests until the process ends. Each world is at `/NAME/`, and the first one also at `/`.
+    pub fn serve(&self, worlds: Vec<World>) {
         // The threads below capture these by `move`, so they get references, which they can copy.
         let tabs = &Tabs {
             examples: worlds.len(),
@@ -197,7 +200,7 @@ impl Explorer {
                     return Response::Foreign;
                 }
                 let _ = notify_watchdog.send(());
-                self.respond(request, tabs, bytes_max, scope)
+                self.respond(request, tabs, scope)
             };
 
             // Each connection has a thread of its own, so whatever goes wrong with it affects no other.
@@ -215,20 +218,9 @@ impl Explorer {
     }
 
     /// Answers a request of the page. A search that the request starts runs on a new thread of `scope`.
-    fn respond<'s>(
-        &self,
-        request: &Request,
-        tabs: &Tabs,
-        bytes_max: u64,
-        scope: &'s Scope<'s, '_>,
-    ) -> Response {
+    fn respond<'s>(&self, request: &Request, tabs: &Tabs, scope: &'s Scope<'s, '_>) -> Response {
         let (tab, file) = tabs.route(&request.path);
-        let plan = |timeout| Plan {
-            timeout,
-            max_memory: Some(bytes_max),
-            cancellation: Arc::clone(&tab.is_abandoned).into(),
-            ..Plan::default()
-        };
+        let plan = |time| self.plan.search_in_explorer(tab.world.setup.clone(), time);
 
         // The buttons of the page send POST requests.
         if request.method == "POST" {
@@ -264,9 +256,11 @@ impl Explorer {
         }
 
         tabs.abandon();
-        tab.is_abandoned.store(false, Ordering::Relaxed);
+        let cancellation = Cancellation::default();
+        *tab.cancellation.lock() = cancellation.clone();
         let searched = Arc::clone(tab);
-        let started = thread::Builder::new().spawn_scoped(scope, move || search(&searched, &plan));
+        let started = thread::Builder::new()
+            .spawn_scoped(scope, move || search(&searched, &plan, &cancellation));
         status.is_searching = started.is_ok();
     }
 
@@ -282,7 +276,7 @@ impl Explorer {
         tabs.abandon();
         let asked = self.cancel_question();
         let expression = percent_decode_str(query).decode_utf8_lossy();
-        let reply = match question::ask(world, &expression, prefix.as_ref(), &asked) {
+        let reply = match question::ask(&self.plan, world, &expression, prefix.as_ref(), &asked) {
             Outcome::Example(world) => json!({"world": tabs.add_answer(*world)}),
             Outcome::Reply(reply) => json!(reply),
         };
@@ -292,7 +286,7 @@ impl Explorer {
     /// Ends the search for the latest question. Returns the handle for the next one.
     fn cancel_question(&self) -> Arc<Asked> {
         let mut asked = self.question.lock();
-        asked.is_cancelled.store(true, Ordering::Relaxed);
+        asked.cancellation.cancel();
         *asked = Arc::default();
         Arc::clone(&asked)
     }
@@ -327,7 +321,7 @@ impl Explorer {
 }
 
 /// Searches until the first violation or a limit, and keeps `status` up to date.
-fn search(tab: &Tab, plan: &Plan) {
+fn search(tab: &Tab, plan: &Plan, cancellation: &Cancellation) {
     let Tab { world, status, .. } = tab;
     let show_progress = |progress: &Progress| {
         let mut status = status.lock();
@@ -336,12 +330,12 @@ fn search(tab: &Tab, plan: &Plan) {
         status.max_depth = progress.depth;
         status.progress_text = "searching".into();
     };
-    let result = search::search(
-        &world.name,
-        world.setup.clone().with_situations(),
-        plan,
-        &show_progress,
-    );
+    let results = run(plan, cancellation, &|event| {
+        if let Event::Working(_, Activity::Exploring(_, progress)) = event {
+            show_progress(progress);
+        }
+    });
+    let result = results.and_then(|mut results| results.worlds.swap_remove(0).result);
 
     // Show the final counts. `show_progress` locks the status, so this must come before the lock below.
     if let Ok(result) = &result {

@@ -1,30 +1,46 @@
-//! The program `check`: arguments and printing for [`raftlab_suites`], which explores every reachable state of small
-//! Raft clusters.
+//! The program `check`, which explores every reachable state of small Raft clusters. A command that searches passes
+//! through four stages, of which none imports a later one:
 //!
-//! `cli` is the command line, and `search` turns it into one description of a search. [`commands`] has one file for each
-//! command, and [`report`] formats their results. `explorer` is the web server behind stateright's Explorer.
+//! ```text
+//! arguments ─▶ request ─▶ plan ─▶ results ─▶ text, JSON, page
+//!   cli         request    plan     run        report
+//! ```
+//!
+//! `commands` leads each command through them, and prints. `explorer` is the web server behind stateright's Explorer.
 
-mod cli;
-pub mod commands;
+pub mod cli;
+mod commands;
 mod explorer;
+pub mod plan;
 pub mod report;
-mod search;
+pub mod request;
+pub mod run;
 
+use std::error::Error;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches};
-use raftlab_common::{exit, os};
-use raftlab_suites::search::Cancellation;
+use raftlab_common::{Failure, exit, os};
+use raftlab_search::Cancellation;
 use raftlab_terminal::{console, rundir};
 
-use crate::cli::{Cli, CommandLine};
+use crate::cli::Cli;
 
 /// Runs the program, and returns its exit code. The first argument is the program's name.
 pub fn main(arguments: Vec<OsString>) -> ExitCode {
     let program = rundir::following_latest(Cli::command());
-    let matches = program.get_matches_from(arguments);
-    let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+    let parsed = program
+        .try_get_matches_from(arguments)
+        .and_then(|matches| Cli::from_arg_matches(&matches));
+    let cli = match parsed {
+        Ok(cli) => cli,
+        // The failure of an unknown name has said all that clap would.
+        Err(error) => match error.source().and_then(|source| source.downcast_ref()) {
+            Some(failure) => return report_failure(failure),
+            None => error.exit(),
+        },
+    };
     console::log_to_stderr(&cli.common);
 
     // The first Ctrl-C stops the search and prints the results so far. The second one ends the program.
@@ -37,13 +53,15 @@ pub fn main(arguments: Vec<OsString>) -> ExitCode {
         on_ctrl_c.cancel();
     });
 
-    let line = CommandLine::of(&matches);
-    let exit = commands::dispatch(cli, line, cancellation).unwrap_or_else(|failure| {
-        console::print_error(&failure.message);
-        if failure.exit == exit::USAGE {
-            eprintln!("\nFor more information, try '--help'.");
-        }
-        failure.exit
-    });
-    exit.into()
+    commands::dispatch(&cli, cancellation)
+        .map_or_else(|failure| report_failure(&failure), ExitCode::from)
+}
+
+/// Prints a failure, and returns its exit code.
+fn report_failure(failure: &Failure) -> ExitCode {
+    console::print_error(&failure.message);
+    if failure.exit == exit::USAGE {
+        eprintln!("\nFor more information, try '--help'.");
+    }
+    failure.exit.into()
 }

@@ -9,11 +9,12 @@ use crate::{json_report, run};
 fn the_exit_code_and_the_report_tell_the_answers_apart() {
     for (arguments, exit, answer) in [
         ("ask 'a.leader'", 0, "yes"),
-        ("ask 'a.term < 0' --for 1s", 3, "undecided"),
+        ("ask 'a.term < 0' --for 100ms", 3, "undecided"),
+        ("ask 'a.term < 0' --budget 1 --threads 1", 3, "not found"),
         ("ask --always 'a.follower'", 12, "not always"),
         ("ask 'a.log[1].term == 1'", 65, "error"),
         (
-            "ask 'message.held > 0' --max-compactions 0 --for 1s",
+            "ask 'message.held > 0' --max-compactions 0 --budget 1",
             65,
             "error",
         ),
@@ -57,7 +58,7 @@ fn the_last_line_names_the_disabled_rule() {
         "ask 'a.leader' --without one-vote-per-term",
         "ask 'a.leader' --without one-vote-per-term -w simple",
         "ask 'a.leader && b.leader && a.term == b.term' --from double-vote",
-        "ask 'a.term < 0' --from double-vote --for 1s",
+        "ask 'a.term < 0' --from double-vote --budget 1",
     ] {
         let text = String::from_utf8(run("ask-last-line", arguments).stdout).expect("text");
         let last = text.lines().last().expect("a line");
@@ -70,7 +71,7 @@ fn the_last_line_names_the_disabled_rule() {
 
 #[test]
 fn a_search_in_vain_names_its_limits_and_what_it_has_skipped() {
-    let question = "ask 'message.term > 3' --servers 2 --max-term 3 --for 2s";
+    let question = "ask 'message.term > 3' --servers 2 --max-term 3 --budget 1";
     let text = String::from_utf8(run("ask-limits", question).stdout).expect("text");
     let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
     for part in [
@@ -173,7 +174,7 @@ fn an_answer_from_a_saved_trace_begins_with_it_and_sees_only_what_follows() {
 
 #[test]
 fn the_world_of_the_given_bounds_is_searched_first() {
-    let question = "ask 'a.term > 1' --max-term 1 --servers 2 --for 1s";
+    let question = "ask 'a.term > 1' --max-term 1 --servers 2 --budget 1";
     let (_, report) = json_report("ask-first-world", question);
     let first = &report["search"]["complete_worlds"][0]["bounds"];
     let limits = ["servers", "max_term", "max_commands"].map(|limit| &first[limit]);

@@ -35,8 +35,7 @@ fn only_a_search_that_adds_no_step_speaks_of_lengths() {
     assert!(unreduced.contains("All executions of up to 5 steps"));
 
     for (option, is_shortest) in [("", false), (" --unreduced", true)] {
-        let command =
-            format!("weaken commit-never-falls --disk buffered --for 20s -w json{option}");
+        let command = format!("weaken commit-never-falls --disk buffered -w json{option}");
         let rule = &json(&line(&command))["rules"][0];
         assert_eq!(rule["violated"], true);
         assert_eq!(rule["shortest"], is_shortest, "{command}");
@@ -111,11 +110,11 @@ fn a_feature_counts_as_covered_only_if_it_was_used() {
 
 #[test]
 fn a_random_world_without_changes_has_no_servers_outside_the_cluster() {
-    // The world of the given bounds is searched first. It must be small, or no other would be drawn in time.
+    // The world of the given bounds is searched first. It must be small, or the budget would not reach any other.
     let (_, text) = outcome(
-        "ask a.voters.size()<5 --servers 5 --max-changes 0 --max-term 1 --max-timeouts 1 --for 4s",
+        "ask a.voters.size()<5 --servers 5 --max-changes 0 --max-term 1 --max-timeouts 1 --budget 2",
     );
-    assert!(text.contains("There is no example so far"), "{text}");
+    assert!(text.contains("NOT FOUND"), "{text}");
 }
 
 #[test]

@@ -6,6 +6,7 @@ mod command;
 mod damage;
 mod explorer;
 mod files;
+mod plan;
 mod prove;
 mod random;
 mod random_flags;

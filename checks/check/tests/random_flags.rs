@@ -3,7 +3,7 @@
 use std::process::Output;
 
 use raftlab_actors::Property;
-use raftlab_engine::walk::Rng;
+use raftlab_common::random::Rng;
 use raftlab_suites::catalogue::SUITES;
 use raftlab_traces::gallery;
 use serde_json::{Value, json};

@@ -29,7 +29,7 @@ fn progress_tolerates_counters_that_change_while_they_are_read() {
 
 #[test]
 fn success_needs_all_parts_and_at_least_one() {
-    use raftlab_check::report::overall;
+    use raftlab_check::run::overall;
     use raftlab_common::Verdict::{Incomplete, Vacuous, Verified};
 
     assert_eq!(overall([Verified], false), Verified);

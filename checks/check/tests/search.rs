@@ -1,4 +1,4 @@
-//! The command line describes one search: each flag changes only what it names, and a verdict claims only what was tested.
+//! A search of one world: its verdict claims only what was tested.
 
 use serde_json::Value;
 
@@ -9,66 +9,6 @@ fn worlds(command: &str) -> Vec<Value> {
     let output = line(&format!("{command} -w json"));
     assert_ne!(exit(&output), 2, "{command}: {}", stderr(&output));
     json(&output)["checks"].as_array().unwrap().clone()
-}
-
-#[test]
-fn only_a_name_chooses_the_starting_world() {
-    let of_suite = "5 servers · terms <= 1 · timeouts <= 1 · commands <= 1";
-    for (command, expected) in [
-        (
-            "run replication-5 --max-states 1 --without persist-vote --property log-matching",
-            of_suite,
-        ),
-        (
-            "run --max-states 1 --without commit-own-term --property election-safety",
-            "3 servers · terms <= 2 · commands <= 1",
-        ),
-        (
-            "run --max-states 1 --property guarantees --max-term 3",
-            "3 servers · terms <= 3 · commands <= 1",
-        ),
-        (
-            "run election-safety --max-states 1 --without commit-own-term --property exactly-once",
-            "5 servers · terms <= 2 · timeouts <= 2 · crashes <= 1",
-        ),
-        (
-            "run no-panic --max-states 1",
-            "3 servers · terms <= 2 · commands <= 1",
-        ),
-    ] {
-        let world = worlds(command).remove(0);
-        assert_eq!(world["world"], expected, "{command}");
-    }
-}
-
-#[test]
-fn a_flag_changes_only_what_it_names() {
-    for start in [
-        "run growth --world 2 --max-states 1",
-        "run election-safety --max-states 1",
-    ] {
-        let mut expected = worlds(start).remove(0)["bounds"].clone();
-        assert_eq!(
-            worlds(&format!("{start} --unreduced"))[0]["bounds"],
-            expected,
-            "{start}"
-        );
-
-        expected["max_heartbeats"] = 7.into();
-        assert_eq!(
-            worlds(&format!("{start} --max-heartbeats 7"))[0]["bounds"],
-            expected,
-            "{start}"
-        );
-    }
-
-    let rule = &json(&line(
-        "weaken commit-own-term --servers 3 --max-states 1 -w json",
-    ))["rules"][0];
-    assert_eq!(rule["bounds"]["max_term"], 4);
-
-    let world = &worlds("run growth --world 1 --max-states 1 --stable-leader=off")[0];
-    assert_eq!(world["bounds"]["has_stable_leader"], false);
 }
 
 #[test]

@@ -6,7 +6,7 @@
 mod cases;
 mod server;
 
-use raftlab_engine::walk::Rng;
+use raftlab_common::random::Rng;
 use raftlab_viewer::decision::Decision;
 use serde::Serialize;
 

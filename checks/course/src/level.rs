@@ -8,7 +8,7 @@ use std::iter::zip;
 use std::sync::LazyLock;
 
 use raftlab_actors::{Bounds, NetworkKind, Property, RaftModel, Server, Setup, State};
-use raftlab_suites::search::{SearchResult, search};
+use raftlab_search::{SearchResult, search};
 use raftlab_traces::browse;
 use raftlab_traces::execution::{Execution, Transition};
 use raftlab_traces::gallery::{self, Counterexample};
@@ -16,7 +16,7 @@ use raftlab_viewer::stream::Stream;
 use serde::{Deserialize, Serialize};
 
 use crate::puzzle::Puzzle;
-use crate::search::{ShownExecution, continued, plan, show, violated};
+use crate::search::{ShownExecution, continued, method, show, violated};
 use crate::{Cancel, Refused};
 
 /// All levels, the easiest first.
@@ -51,7 +51,7 @@ pub struct Level {
     pub given: usize,
     /// A sentence about that position.
     position: &'static str,
-    /// The plan of a win, which comes with the second hint.
+    /// The method of a win, which comes with the second hint.
     idea: &'static str,
     /// Length of the shortest counterexample from there. A test compares it with a search.
     pub par: usize,
@@ -227,8 +227,8 @@ impl Game {
             position: Some(position.clone()),
             ..self.setup.clone()
         };
-        let plan = plan(&setup, cancel);
-        let result = search(self.level.title, setup, &plan, &|_| ())?;
+        let method = method(&setup, cancel);
+        let result = search(self.level.title, setup, &method, &|_| ())?;
         if result.violation.is_none() && !result.is_complete() {
             return Err(Refused::new(
                 "The search has ended early, so it cannot tell whether you can still win. Try again.",

@@ -15,7 +15,7 @@ use raftlab_judge::journals::{self, decode_commands, describe_command};
 use raftlab_runner::Journals;
 use raftlab_runner::record::Samples;
 use raftlab_runner::report::replay;
-use raftlab_suites::search::{Plan, search};
+use raftlab_search::{Method, search};
 use raftlab_traces::execution::Execution;
 use raftlab_traces::gallery::{self, Counterexample};
 use raftlab_traces::trace::Trace;
@@ -123,8 +123,8 @@ pub fn violation(
 ) -> Result<Searched, Refused> {
     let entry = gallery::find(rule)?;
     let setup = start_after(scenario, entry.setup(), cancel)?;
-    let plan = plan(&setup, cancel);
-    let result = search(entry.name, setup.clone(), &plan, &|so_far| {
+    let method = method(&setup, cancel);
+    let result = search(entry.name, setup.clone(), &method, &|so_far| {
         progress(so_far.states);
     })?;
 
@@ -212,14 +212,14 @@ fn model(scenario: &str, rule: &str, cancel: &Cancel) -> Result<RaftModel, Refus
 }
 
 /// Returns the settings of a search in the lab.
-pub(crate) fn plan(setup: &Setup, cancel: &Cancel) -> Plan {
+pub(crate) fn method(setup: &Setup, cancel: &Cancel) -> Method {
     // The tables do not include the logs in the states of servers, so they must be smaller if the logs are long.
     let bytes_max = BYTES_MAX / (1 + longest_history(&setup.start) / 64) as u64;
-    Plan {
+    Method {
         timeout: Some(DURATION_MAX),
         max_memory: Some(bytes_max),
         cancellation: cancel.clone().into(),
-        ..Plan::default()
+        ..Method::default()
     }
 }
 

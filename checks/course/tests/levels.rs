@@ -2,9 +2,9 @@
 
 use std::sync::atomic::AtomicBool;
 
+use raftlab_common::random::Rng;
 use raftlab_course::Cancel;
 use raftlab_course::level::{Game, Hint, LEVELS, Level};
-use raftlab_engine::walk::Rng;
 use raftlab_suites::main_checks::MAIN_CHECKS;
 
 /// Returns the levels that can be won, each with its number.

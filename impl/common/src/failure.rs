@@ -57,6 +57,11 @@ impl Failure {
         }
     }
 
+    /// Creates an error for a file with invalid content, which begins with its path.
+    pub fn in_file(path: &Path, why: impl std::fmt::Display) -> Failure {
+        Failure::data(format!("{}: {why}", path.display()))
+    }
+
     /// Creates an error for a file, directory or port that cannot be used.
     pub fn io(message: impl Into<String>) -> Failure {
         Failure {

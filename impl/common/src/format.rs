@@ -59,3 +59,17 @@ pub fn seconds(us: u64) -> String {
 pub fn float(count: u64) -> f64 {
     count as f64
 }
+
+/// Joins items as in a sentence: `a, b and c`.
+pub fn enumerated(items: impl IntoIterator<Item = impl ToString>) -> String {
+    joined(items, " and ")
+}
+
+/// Joins items with commas, but puts other words `before_last`, such as `" or "`.
+pub fn joined(items: impl IntoIterator<Item = impl ToString>, before_last: &str) -> String {
+    let items: Vec<_> = items.into_iter().map(|item| item.to_string()).collect();
+    match items.split_last() {
+        Some((last, others @ [_, ..])) => [&others.join(", "), before_last, last].concat(),
+        _ => items.concat(),
+    }
+}

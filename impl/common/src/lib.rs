@@ -1,12 +1,13 @@
 //! Code that all programs share. They parse and [format](mod@format) durations and numbers in the same way.
 //! They also share the defences against [`untrusted`] input, suggestions for mistyped names ([`suggest`]), commands
 //! for a [`shell`], and the two ways in which a program ends, each with its exit code: a [`Verdict`] or a [`Failure`].
-//! What differs between operating systems is in [`os`], [`text`] reads text files, and [`shrink`] shortens a failing
-//! test case.
+//! What differs between operating systems is in [`os`], [`text`] reads text files, [`random`] draws repeatable numbers,
+//! and [`shrink`] shortens a failing test case.
 
 mod failure;
 pub mod format;
 pub mod os;
+pub mod random;
 pub mod shell;
 pub mod shrink;
 pub mod suggest;
@@ -15,6 +16,8 @@ pub mod untrusted;
 mod verdict;
 
 use std::time::Duration;
+
+use bytesize::ByteSize;
 
 pub use self::failure::{Failure, exit};
 pub use self::verdict::Verdict;
@@ -48,7 +51,8 @@ pub fn duration_or_seconds(text: &str) -> Result<Duration, String> {
         .map_err(|_| format!("{text} is out of range for a duration"))
 }
 
-/// Converts a number with a unit to seconds.
+/// Converts a number with a unit to seconds. `humantime` would refuse the `.5s` of a stored scenario, and take `10M` for
+/// ten months.
 fn seconds(text: &str) -> Result<f64, String> {
     const FORM: &str = "write a duration as 100ms, 1.5s or 2m";
 
@@ -73,29 +77,11 @@ fn seconds(text: &str) -> Result<f64, String> {
 ///
 /// Returns an error if the text has another form, or if the size does not fit 64 bits.
 pub fn size(text: &str) -> Result<u64, String> {
-    let digits = text.trim_end_matches(char::is_alphabetic);
-    let unit = match &text[digits.len()..] {
-        "" | "B" => 1,
-        "KB" => 1_000,
-        "MB" => 1_000_000,
-        "GB" => 1_000_000_000,
-        "KiB" => 1 << 10,
-        "MiB" => 1 << 20,
-        "GiB" => 1 << 30,
-        unit => {
-            return Err(format!(
-                "`{unit}` is not a unit of size; use KB, MB, GB, KiB, MiB or GiB"
-            ));
-        }
-    };
-
-    let count: u64 = digits
-        .trim()
-        .parse()
-        .map_err(|_| format!("`{text}` is not a size such as 512MiB or 8GiB"))?;
-    count
-        .checked_mul(unit)
-        .ok_or_else(|| format!("`{text}` is too large"))
+    match text.parse() {
+        Ok(ByteSize(u64::MAX)) => Err(format!("`{text}` is too large")),
+        Ok(ByteSize(bytes)) => Ok(bytes),
+        Err(_) => Err(format!("`{text}` is not a size such as 512MiB or 8GiB")),
+    }
 }
 
 /// Parses the value of a switch: `on` or `true`, and `off` or `false`.

@@ -83,7 +83,7 @@ fn sizes_are_parsed_with_their_units() {
         ]
         .map(Ok)
     );
-    for invalid in ["", "MiB", "-1", "1.5MB", "1kb", "1µ", "99999999999GiB"] {
+    for invalid in ["", "MiB", "-1", "1XB", "1µ", "99999999999GiB"] {
         assert!(raftlab_common::size(invalid).is_err(), "{invalid}");
     }
 }

@@ -35,7 +35,8 @@
 //! | `property/` | liveness, the proof obligations, and inputs that a server must ignore |
 //! | `condition.rs` | conditions that are chosen at run time, such as a user's question |
 //! | `witness.rs` | the list of all situations that a search must reach, or its result means nothing |
-//! | `coverage.rs` | the features of a real cluster: whether a world allows them, and whether a step uses them |
+//! | `features.rs` | the table of features: how a world allows or gets each, and how a search sees that it is used |
+//! | `coverage.rs` | sets of those features, and the situations that are worth looking for in a world |
 //! | `weakening.rs`, `host_bug.rs` | ways to break Raft on purpose, which show that the properties can fail |
 //! | `dead.rs`, `symmetry.rs`, `term_order.rs` | three reductions of the state space; `adapter/shortcuts.rs` has two more |
 //! | `engine.rs`, `meters.rs` | the connection to `raftlab-engine`; counters of a search |
@@ -63,8 +64,8 @@ mod coverage;
 mod dead;
 mod engine;
 mod event;
+pub mod features;
 mod host_bug;
-mod listed;
 pub mod main_properties;
 mod meters;
 mod property;
@@ -83,9 +84,10 @@ pub use adapter::{ServerActor, StepOutput, actor_id, server_id};
 pub use bounds::{Bounds, BoundsPart, Disk, FEATURES, NetworkKind, ParseBoundsError};
 pub use budgets::UnreachedBound;
 pub use condition::{Advance, Closeness, Condition, LastStep, Moment, Progress};
-pub use coverage::{Evidence, FeaturePairs, FeatureSet, TakenStep};
+pub use coverage::{FeaturePairs, FeatureSet};
 pub use dead::{Kept, Lifetime};
 pub use event::{Action, Event, Fault, Label, Reconfiguration, Sent, Tick};
+pub use features::{Evidence, TakenStep};
 pub use host_bug::{HostBug, replaces};
 pub use meters::{Counters, Kind};
 pub use property::{

@@ -13,12 +13,14 @@ use raftlab_actors::{
     Server, ServerActor, Setup, State, StepOutput, WITNESSES, Weakening, Witness, actor_id,
     is_dead, server_id,
 };
+use raftlab_common::random::Rng;
 use raftlab_core::{
     Answer, Body, Command, Config, Driver, Durable, Effects, Index, Input, LogId, Message, Names,
     Raft, Rule, ServerId, Term, Time, Timer,
 };
 use raftlab_engine::Permutation;
 use raftlab_testing::{Share, long_test};
+use strum::VariantArray;
 
 /// A function that renames a server. The audit must detect wrong ones.
 type Rename = fn(&Renaming, &Server) -> Server;
@@ -214,7 +216,7 @@ impl Audit {
     /// Checks the worlds on random walks.
     fn walk(&mut self, walks: u64, steps_max: usize) -> Result<(), String> {
         for seed in 0..walks {
-            let mut random = Random(seed);
+            let mut random = Rng::for_walk(seed, 0);
             let mut state = self.model.initial();
             for _ in 0..steps_max {
                 self.check(&state)
@@ -310,19 +312,6 @@ fn digest<T: Hash>(value: &T) -> u64 {
     let mut hasher = DefaultHasher::new();
     value.hash(&mut hasher);
     hasher.finish()
-}
-
-/// The generator `splitmix64`, which is small and portable.
-struct Random(u64);
-
-impl Random {
-    fn below(&mut self, end: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        usize::try_from((mixed ^ (mixed >> 31)) % end as u64).expect("below a usize")
-    }
 }
 
 /// Takes `n1` through all roles, and returns the effects of each step. Every server name in the inputs is first
@@ -500,7 +489,7 @@ fn weakenings() -> impl Iterator<Item = Weakening> {
         .iter()
         .copied()
         .map(Weakening::Rule)
-        .chain(HostBug::ALL.map(Weakening::HostBug))
+        .chain(HostBug::VARIANTS.iter().copied().map(Weakening::HostBug))
 }
 
 /// Audits every weakened world, and returns the properties that were violated. If `focus` is given, other step

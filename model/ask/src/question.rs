@@ -7,8 +7,8 @@ use raftlab_actors::{
 };
 use raftlab_common::Failure;
 use raftlab_common::suggest::similar;
-use raftlab_suites::guided::{Covered, Found, Guided, OneWorld};
-use raftlab_suites::search::Plan;
+use raftlab_guided::{Covered, Found, Guided, OneWorld};
+use raftlab_search::Method;
 use raftlab_traces::execution::{Execution, Violation};
 use raftlab_traces::trace::{QUESTION, REMARK, Trace, TraceError};
 
@@ -229,13 +229,13 @@ impl Question {
     /// # Errors
     ///
     /// Fails if the model or the engine has a bug.
-    pub fn answer_in(&self, world: &Setup, plan: &Plan) -> Result<Answer<OneWorld>, Failure> {
+    pub fn answer_in(&self, world: &Setup, method: &Method) -> Result<Answer<OneWorld>, Failure> {
         let guided = Guided {
             weakening: world.weakening,
             situations: vec![PANIC],
-            ..Guided::new(vec![self.property], plan.clone())
+            ..Guided::new(vec![self.property], method.clone())
         };
-        let mut result = guided.search_one_world(world.bounds.clone(), plan)?;
+        let mut result = guided.search_one_world(world.bounds.clone(), method)?;
         if let Some(violation) = result.violation.take() {
             return self.found(world.bounds.clone(), violation);
         }

@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use raftlab_actors::{Event, LastStep, RaftModel, Server, Setup, actor_id, at};
 use raftlab_ask::{Answer, Quantifier, Question};
-use raftlab_engine::walk::Rng;
+use raftlab_common::random::Rng;
 use stateright::Model;
 
 use crate::answer_in;

@@ -5,10 +5,10 @@ mod mistakes;
 mod sequences;
 mod unknown;
 
-use raftlab_actors::{Bounds, Setup, WITNESSES};
+use raftlab_actors::{Setup, WITNESSES};
 use raftlab_ask::{Answer, Example, NotFound, Quantifier, Question};
-use raftlab_suites::guided::{Covered, DEFAULT_BUDGET, GivenBounds, Guided, OneWorld};
-use raftlab_suites::search::Plan;
+use raftlab_guided::{Covered, DEFAULT_BUDGET, Guided, OneWorld, Only};
+use raftlab_search::Method;
 use raftlab_traces::trace::{NO_RULE, Trace};
 
 fn question(text: &str) -> Question {
@@ -24,7 +24,7 @@ fn sequence(texts: &[&str]) -> Question {
 fn answer(question: Question, percent: u64) -> Answer<Covered> {
     let guided = Guided {
         budget: DEFAULT_BUDGET / 100 * percent,
-        ..Guided::new(Vec::new(), Plan::default())
+        ..Guided::new(Vec::new(), Method::default())
     };
     confirmed(question, question.answer(guided, &|_| ()).unwrap())
 }
@@ -34,28 +34,16 @@ fn answer_in(question: Question, bounds: &str) -> Answer<OneWorld> {
     let setup = Setup::new(bounds.parse().unwrap());
     confirmed(
         question,
-        question.answer_in(&setup, &Plan::default()).unwrap(),
+        question.answer_in(&setup, &Method::default()).unwrap(),
     )
 }
 
 /// Answers a question by a few random steps in one world.
 fn answer_at_random_in(question: Question, bounds: &str) -> Answer<Covered> {
-    struct Only(Bounds);
-
-    impl GivenBounds for Only {
-        fn applied_to(&self, _: &Bounds) -> Option<Bounds> {
-            Some(self.0.clone())
-        }
-
-        fn allows(&self, _: &Bounds) -> bool {
-            false
-        }
-    }
-
     let guided = Guided {
-        given: &Only(bounds.parse().unwrap()),
+        given: std::sync::Arc::new(Only(bounds.parse().unwrap())),
         budget: DEFAULT_BUDGET / 2000,
-        ..Guided::new(Vec::new(), Plan::default())
+        ..Guided::new(Vec::new(), Method::default())
     };
     confirmed(question, question.answer(guided, &|_| ()).unwrap())
 }

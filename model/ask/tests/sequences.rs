@@ -6,8 +6,8 @@ use std::collections::HashSet;
 
 use raftlab_actors::{Event, LastStep, Server, Tick};
 use raftlab_ask::{Answer, Quantifier, Question};
+use raftlab_common::random::Rng;
 use raftlab_core::{AppendResult, Body, Message};
-use raftlab_engine::walk::Rng;
 
 use crate::generated::Graph;
 use crate::{answer_at_random_in, answer_in};

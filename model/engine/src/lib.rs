@@ -5,7 +5,7 @@
 //! options: limits, threads, checkpoints, the disk and several processes.
 //!
 //! A search is breadth first, and uses all cores. Without reductions, it visits the same states as a naive search of
-//! stateright's model, which the tests verify on random systems and on published ones.
+//! stateright's model, which the tests verify on random systems.
 //!
 //! # Why it is fast
 //!
@@ -36,10 +36,8 @@
 //!
 //! | layer | purpose |
 //! |---|---|
-//! | `logs` | properties of replicated logs |
 //! | `actors` | explores a model of actors, by looking up its steps in tables |
 //! | `compile` | builds those tables from the model's code |
-//! | `walk` | random numbers for walks, which are the same on every machine |
 //! | `search` | breadth-first search of any kind of model: threads, limits, checkpoints, disk, several processes |
 //! | `api` | what a caller declares and configures, and the results |
 //! | `watchdog` | names the model's code that does not return |
@@ -51,13 +49,11 @@
 mod actors;
 mod api;
 mod compile;
-pub mod logs;
 mod panics;
 mod platform;
 mod search;
 mod sort;
 mod store;
-pub mod walk;
 mod watchdog;
 
 #[cfg(target_family = "wasm")]

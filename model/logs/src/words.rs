@@ -3,6 +3,8 @@
 use raftlab_traces::execution::log_text;
 use serde::Serialize;
 
+use raftlab_common::format::{enumerated, joined};
+
 use crate::inquiry::ELECTIONS_AHEAD;
 use crate::picture::{Ballot, Entry, Obstacle, Picture, Refusals};
 use crate::{Loss, Occurrence, Outlook, Round, Server};
@@ -269,7 +271,7 @@ fn future(picture: &Picture, outlook: &Outlook) -> Vec<Claim> {
         let reason = format!(
             "Every future leader needs a vote from {}. These servers vote only for candidates that have these entries \
              (§5.4.1), and no such leader can overwrite their logs in a way that changes this.",
-            list(outlook.guards.iter().copied().map(name).collect(), "or")
+            joined(outlook.guards.iter().copied().map(name), " or ")
         );
         claims.push(Claim::new(
             format!("Safe: {}.", entries_text(&safe)),
@@ -412,7 +414,7 @@ fn entries_text(entries: &[Entry]) -> String {
             run[0].term
         )
     };
-    list(runs.map(run_text).collect(), "and")
+    enumerated(runs.map(run_text))
 }
 
 fn range_text(first: usize, last: usize) -> String {
@@ -437,14 +439,5 @@ pub fn name(server: Server) -> String {
 }
 
 fn names(servers: &[Server]) -> String {
-    list(servers.iter().copied().map(name).collect(), "and")
-}
-
-fn list(mut items: Vec<String>, conjunction: &str) -> String {
-    let last = items.pop().unwrap_or_default();
-    if items.is_empty() {
-        last
-    } else {
-        format!("{} {conjunction} {last}", items.join(", "))
-    }
+    enumerated(servers.iter().copied().map(name))
 }

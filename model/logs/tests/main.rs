@@ -5,7 +5,7 @@ mod enumeration;
 use std::collections::BTreeSet;
 
 use raftlab_actors::{RaftModel, Setup};
-use raftlab_engine::walk::Rng;
+use raftlab_common::random::Rng;
 use raftlab_logs::{Inquiry, Log, Obstacle, Occurrence, Outlook, Picture, Refusals, Round, replay};
 use raftlab_suites::walk::walk;
 use raftlab_testing::Share;

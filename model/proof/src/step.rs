@@ -10,6 +10,7 @@ mod words;
 
 use std::cell::{Cell, OnceCell};
 
+use raftlab_common::format::joined;
 use raftlab_core::{
     Chunk, ChunkToSend, Durable, Effects, Input, LeaseState, Message, Raft, Role, ServerId,
     Snapshot, Time, Write,
@@ -228,11 +229,10 @@ impl<'a> Transition<'a> {
         }
 
         let id = self.before.id();
-        match &actions[..] {
-            [] => format!("{id} changes none of its variables, and sends nothing"),
-            [only] => format!("{id} {only}"),
-            [others @ .., last] => format!("{id} {}, and {last}", others.join(", ")),
+        if actions.is_empty() {
+            return format!("{id} changes none of its variables, and sends nothing");
         }
+        format!("{id} {}", joined(actions, ", and "))
     }
 
     /// Says what a new snapshot contains. If the server has taken it, also says what its log had at that index.

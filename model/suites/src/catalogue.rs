@@ -15,7 +15,6 @@
 //! "five servers elect one leader". If a bug gets through, first ask which
 //! property of [one server](crate::one_server) it breaks: that check has all features on at once, and no world has.
 
-mod features;
 mod liveness;
 pub mod replaced;
 

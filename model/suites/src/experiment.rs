@@ -5,14 +5,14 @@ use raftlab_common::Verdict;
 use raftlab_traces::gallery::{Counterexample, End, Searched, first_violated};
 use raftlab_traces::trace::Trace;
 
-use crate::search::SearchResult;
+use raftlab_search::SearchResult;
 
 /// Results of the two searches for one rule.
 pub struct Experiment<'a> {
     /// Entry of the gallery.
     pub entry: &'a Counterexample,
     /// Result of the search of [`Counterexample::setup`].
-    pub without_rule: SearchResult,
+    pub without_rule: &'a SearchResult,
     /// Result of the search of [`Counterexample::with_rule`], which several entries can share.
     pub with_rule: &'a SearchResult,
 }
@@ -59,7 +59,7 @@ impl Experiment<'_> {
             };
             facts.push((key.clone(), value));
         }
-        facts.push(("found".into(), figures(&self.without_rule).to_string()));
+        facts.push(("found".into(), figures(self.without_rule).to_string()));
         facts.push(("rule on".into(), figures(self.with_rule).to_string()));
 
         let trace = Trace {

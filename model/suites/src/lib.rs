@@ -1,8 +1,8 @@
 //! The model checker for the Raft core: explores every reachable state of small clusters, and finds a short
 //! execution that violates a property. The program `check` is its command line.
 //!
-//! This crate decides what to search, and [`raftlab_traces`] explains the executions that a search finds. Start with
-//! [`catalogue`], which lists what is explored.
+//! This crate decides what to search. [`raftlab_search`] and [`raftlab_guided`] do the searching, and [`raftlab_traces`]
+//! explains the executions that they find. Start with [`catalogue`], which lists what is explored.
 //!
 //! | module | subject |
 //! |---|---|
@@ -11,17 +11,13 @@
 //! | [`main_checks`] | the searches behind the four rows of `check` |
 //! | [`second_opinion`] | the same four properties, checked by stateright's own checker |
 //! | [`experiment`] | one world, searched without a rule and with it |
-//! | [`search`] | the exhaustive search of one world |
-//! | [`guided`] | the random search that draws its own worlds |
 //! | [`samples`] | the short random searches in every run of `check` |
 //! | [`walk`] | plain random walks, for tests |
 
 pub mod catalogue;
 pub mod experiment;
-pub mod guided;
 pub mod main_checks;
 pub mod one_server;
 pub mod samples;
-pub mod search;
 pub mod second_opinion;
 pub mod walk;

@@ -9,8 +9,8 @@ use raftlab_engine::Reductions;
 use raftlab_traces::gallery::{self, Counterexample};
 
 use crate::catalogue::Tier;
-use crate::guided::without_needless_steps;
-use crate::search::{Engine, Plan, SearchResult, search};
+use raftlab_guided::without_needless_steps;
+use raftlab_search::{Engine, Method, SearchResult, search};
 
 /// A main property, with the rule that it needs.
 #[derive(Debug)]
@@ -97,13 +97,13 @@ impl MainCheck {
     /// # Errors
     ///
     /// Fails if the search has a bug, or if the core no longer follows the gallery's trace.
-    pub fn refute(&self, world: &Bounds, plan: &Plan) -> Result<SearchResult, Failure> {
+    pub fn refute(&self, world: &Bounds, method: &Method) -> Result<SearchResult, Failure> {
         let entry = gallery::find(self.rule)?;
         let mut setup = entry.setup();
 
-        if plan.engine != Engine::Raftlab {
+        if method.engine != Engine::Raftlab {
             setup.unreduced = true;
-            return self.search_after_prefix(entry, setup, plan);
+            return self.search_after_prefix(entry, setup, method);
         }
 
         // None of the four violations needs a crash, so the executions without one are searched.
@@ -113,12 +113,12 @@ impl MainCheck {
         };
 
         // Where the search for a shortest execution takes long, take any, and remove the steps that it does not need.
-        let plan = Plan {
+        let method = Method {
             reductions: Reductions::ALL,
             takes_any_violation: self.prefix > 0,
-            ..plan.clone()
+            ..method.clone()
         };
-        let mut result = search(self.rule, setup, &plan, &|_| ())?;
+        let mut result = search(self.rule, setup, &method, &|_| ())?;
         result.setup.bounds = world.clone();
         if let Some(violation) = &mut result.violation
             && let Some(shorter) = without_needless_steps(result.setup.clone(), violation)?
@@ -150,7 +150,7 @@ impl MainCheck {
         &self,
         entry: &Counterexample,
         setup: Setup,
-        plan: &Plan,
+        method: &Method,
     ) -> Result<SearchResult, Failure> {
         let mut execution = raftlab_traces::gallery::opening(
             entry.trace,
@@ -161,7 +161,7 @@ impl MainCheck {
             position: Some(execution.last().clone()),
             ..setup.clone()
         };
-        let mut result = search(self.rule, resumed, plan, &|_| ())?;
+        let mut result = search(self.rule, resumed, method, &|_| ())?;
 
         if let Some(violation) = &mut result.violation {
             execution.steps.append(&mut violation.execution.steps);

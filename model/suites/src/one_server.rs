@@ -23,7 +23,7 @@ mod violation;
 use std::fmt;
 use std::time::{Duration, Instant};
 
-use raftlab_actors::LongLogs;
+use raftlab_actors::{Class, LongLogs, Property};
 use raftlab_common::Verdict;
 use raftlab_core::{Features, Lease, Limits, ReadMode, Rule, ServerId, Span};
 use serde::Serialize;
@@ -34,7 +34,7 @@ pub use self::host::Broken;
 use self::sample::Campaign;
 pub use self::violation::StepsViolation;
 use crate::catalogue::Tier;
-use crate::search::Plan;
+use raftlab_search::Method;
 
 /// The server under test.
 const ME: ServerId = ServerId(1);
@@ -138,12 +138,12 @@ impl ServerCheck {
         short.iter().copied().chain(campaigns).collect()
     }
 
-    /// Runs the check, optionally with a disabled rule of the core. It obeys the plan's timeout and interrupt. The limit
+    /// Runs the check, optionally with a disabled rule of the core. It obeys the method's timeout and interrupt. The limit
     /// on states also limits the steps of a sample.
-    pub fn run(self, without: Option<Rule>, plan: &Plan) -> ServerResult {
+    pub fn run(self, without: Option<Rule>, method: &Method) -> ServerResult {
         let start = Instant::now();
         let must_stop =
-            |count| plan.must_stop(start) || plan.max_states.is_some_and(|max| count >= max);
+            |count| method.must_stop(start) || method.max_states.is_some_and(|max| count >= max);
 
         let (count, ending) = match self {
             ServerCheck::Sample(campaign) => campaign.run(without, &must_stop),
@@ -189,6 +189,18 @@ fn check_long_logs(without: Option<Rule>, must_stop: MustStop) -> (u64, Ending) 
 }
 
 impl ServerResult {
+    /// Returns the most informative violation. A guarantee comes first. A property comes before a proof obligation, because
+    /// its message describes this particular case.
+    pub fn worst(&self) -> Option<&Broken> {
+        let rank = |broken: &&Broken| {
+            (
+                broken.class() != Class::Guarantee,
+                Property::named(broken.name).is_none(),
+            )
+        };
+        self.broken().iter().min_by_key(rank)
+    }
+
     /// Returns the verdict.
     pub fn verdict(&self) -> Verdict {
         match self.ending {

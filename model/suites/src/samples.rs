@@ -3,6 +3,8 @@
 //! A sample that passes shows little unless it could have failed. So it must reach its witnesses, and it must find a broken
 //! guarantee when it is repeated without its rule.
 
+use std::sync::Arc;
+
 use raftlab_actors::witness::{
     COMMAND_COMMITTED, COMMIT_SURVIVED_CRASH, ELECTED_AFTER_GROWTH, LEARNER_JOINED,
     LEARNER_PROMOTED, OLDER_TERM_NOT_COMMITTED,
@@ -11,9 +13,9 @@ use raftlab_actors::{Bounds, Property, Witness};
 use raftlab_common::{Failure, Verdict};
 use raftlab_traces::gallery;
 
-use crate::guided::{DEFAULT_BUDGET, GivenBounds, Guided, Work};
 use crate::one_server::SHIPPED_FEATURES;
-use crate::search::Plan;
+use raftlab_guided::{Aim, DEFAULT_BUDGET, GivenBounds, Guided, Work};
+use raftlab_search::Method;
 
 /// Further work that a sample may do until it has reached its witnesses, or has failed without its rule. Otherwise bad
 /// luck would make it vacuous.
@@ -30,8 +32,7 @@ pub struct Sample {
     pub witnesses: &'static [&'static Witness],
     /// Name of a rule without which it must find a broken guarantee.
     pub rule: Option<&'static str>,
-    /// See [`Guided::waypoints`].
-    waypoints: &'static [&'static Witness],
+    aim: Aim,
     budget: Work,
 }
 
@@ -53,7 +54,7 @@ pub static SAMPLES: [Sample; 3] = [
         subject: Subject::PairsOfFeatures,
         witnesses: &[],
         rule: None,
-        waypoints: &[],
+        aim: Aim::Pairs,
         budget: DEFAULT_BUDGET / 18,
     },
     Sample {
@@ -65,7 +66,10 @@ pub static SAMPLES: [Sample; 3] = [
             OLDER_TERM_NOT_COMMITTED,
         ],
         rule: Some("commit-own-term"),
-        waypoints: &[],
+        aim: Aim::Situations {
+            patience: PATIENCE,
+            waypoints: &[],
+        },
         budget: DEFAULT_BUDGET / 80,
     },
     Sample {
@@ -73,27 +77,28 @@ pub static SAMPLES: [Sample; 3] = [
         subject: Subject::Growth,
         witnesses: &[ELECTED_AFTER_GROWTH],
         rule: Some("one-server-at-a-time"),
-        waypoints: &[
-            LEARNER_JOINED,
-            LEARNER_PROMOTED,
-            LEARNER_JOINED,
-            LEARNER_PROMOTED,
-        ],
+        aim: Aim::Situations {
+            patience: PATIENCE,
+            waypoints: &[
+                LEARNER_JOINED,
+                LEARNER_PROMOTED,
+                LEARNER_JOINED,
+                LEARNER_PROMOTED,
+            ],
+        },
         budget: DEFAULT_BUDGET / 60,
     },
 ];
 
 impl Sample {
-    /// Returns the search, with the seed, the threads and the cancellation of `plan`.
-    pub fn guided(&self, plan: Plan) -> Guided<'_> {
+    /// Returns the search, with the seed, the threads and the cancellation of `method`.
+    pub fn guided(&self, method: Method) -> Guided {
         Guided {
-            given: &self.subject,
+            given: Arc::new(self.subject),
             situations: self.witnesses.to_vec(),
-            waypoints: self.waypoints,
             budget: self.budget,
-            patience: PATIENCE,
-            covers_pairs: self.subject == Subject::PairsOfFeatures,
-            ..Guided::new(Vec::new(), plan)
+            aim: self.aim,
+            ..Guided::new(Vec::new(), method)
         }
     }
 
@@ -102,7 +107,7 @@ impl Sample {
     /// # Errors
     ///
     /// Fails if the search has a bug.
-    pub fn refute(&self, plan: Plan) -> Result<Verdict, Failure> {
+    pub fn refute(&self, method: Method) -> Result<Verdict, Failure> {
         let Some(rule) = self.rule else {
             return Ok(Verdict::Verified);
         };
@@ -111,7 +116,7 @@ impl Sample {
             focus: Property::guarantees().collect(),
             situations: Vec::new(),
             budget: self.budget + PATIENCE,
-            ..self.guided(plan)
+            ..self.guided(method)
         };
 
         let (found, covered) = weakened.search(&|_| ())?;

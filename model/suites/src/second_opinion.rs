@@ -11,7 +11,7 @@ use raftlab_engine::Reductions;
 use raftlab_traces::gallery;
 
 use crate::main_checks::MainCheck;
-use crate::search::{Engine, Plan, SearchResult, search};
+use raftlab_search::{Engine, Method, SearchResult, search};
 
 /// The results of both checkers for one main property.
 #[derive(Clone, Copy, Debug)]
@@ -51,12 +51,12 @@ pub enum Answer {
 }
 
 impl SecondOpinion {
-    /// Searches the small world of a main property with both checkers, within the limits of `plan`.
+    /// Searches the small world of a main property with both checkers, within the limits of `method`.
     ///
     /// # Errors
     ///
     /// Fails if a search has a bug.
-    pub fn run(check: &'static MainCheck, plan: &Plan) -> Result<SecondOpinion, Failure> {
+    pub fn run(check: &'static MainCheck, method: &Method) -> Result<SecondOpinion, Failure> {
         let bounds = check.small.parse::<Bounds>();
         let bounds =
             bounds.map_err(|error| Failure::internal(format!("{}: {error}", check.small)))?;
@@ -82,8 +82,8 @@ impl SecondOpinion {
 
         Ok(SecondOpinion {
             check,
-            with_rule: Answers::of(&with_rule, plan)?,
-            without_rule: Answers::of(&without_rule, plan)?,
+            with_rule: Answers::of(&with_rule, method)?,
+            without_rule: Answers::of(&without_rule, method)?,
         })
     }
 
@@ -120,24 +120,25 @@ impl SecondOpinion {
 
 impl Answers {
     /// Searches the world of `setup` four times: once with stateright, and three times with our engine.
-    fn of(setup: &Setup, plan: &Plan) -> Result<Answers, Failure> {
-        let answer = |setup: &Setup, plan: &Plan| {
-            search("second opinion", setup.clone(), plan, &|_| ()).map(|result| Answer::of(&result))
+    fn of(setup: &Setup, method: &Method) -> Result<Answers, Failure> {
+        let answer = |setup: &Setup, method: &Method| {
+            search("second opinion", setup.clone(), method, &|_| ())
+                .map(|result| Answer::of(&result))
         };
 
-        // The plan chooses the reductions of the engine. Without them, our engine visits the same states as stateright.
-        let plain_plan = Plan {
+        // The method chooses the reductions of the engine. Without them, our engine visits the same states as stateright.
+        let plain_plan = Method {
             without_symmetry: true,
             reductions: Reductions::NONE,
-            ..plan.clone()
+            ..method.clone()
         };
-        let stateright_plan = Plan {
+        let stateright_plan = Method {
             engine: Engine::StaterightBfs,
             ..plain_plan.clone()
         };
-        let reducing_plan = Plan {
+        let reducing_plan = Method {
             reductions: Reductions::ALL,
-            ..plan.clone()
+            ..method.clone()
         };
         // The setup chooses the reductions of the model itself, such as dropping messages that can have no effect.
         let unreduced_setup = Setup {

@@ -1,7 +1,7 @@
-//! A plain random walk, for tests that need ordinary executions. [`guided`](crate::guided) is the search for bugs.
+//! A plain random walk, for tests that need ordinary executions. [`raftlab_guided`] is the search for bugs.
 
 use raftlab_actors::{Action, Kind, RaftModel};
-use raftlab_engine::walk::Rng;
+use raftlab_common::random::Rng;
 use stateright::Model;
 
 /// Takes up to `max_steps` random steps that each change the state, and returns them. The `number` determines the walk.

@@ -6,13 +6,14 @@ use raftlab_actors::witness::LEADER_CRASHED;
 use raftlab_actors::{Disk, NetworkKind, Property, RaftModel, Seen, Setup, WITNESSES};
 use raftlab_common::Verdict;
 use raftlab_core::Index;
+use raftlab_search::{Method, search};
 use raftlab_suites::catalogue::{
     DEFAULT, Place, SERVER_DEFAULTS, SUITES, Scope, Suite, Tier, named, replaced,
 };
 use raftlab_suites::main_checks::MAIN_CHECKS;
 use raftlab_suites::one_server::SHIPPED_FEATURES;
 use raftlab_suites::samples::SAMPLES;
-use raftlab_suites::search::{Plan, search};
+use strum::VariantArray;
 
 #[test]
 fn bounds_are_valid_and_in_standard_form() {
@@ -44,7 +45,7 @@ fn every_check_has_both_tiers_and_all_kinds_of_worlds_are_covered() {
             .iter()
             .all(|check| !check.quick.is_empty() && !check.deep.is_empty())
     );
-    for network in NetworkKind::ALL {
+    for &network in NetworkKind::VARIANTS {
         assert!(
             scopes().any(|scope| scope.bounds().network == network),
             "{network}"
@@ -122,7 +123,7 @@ fn a_world_without_a_second_election_lacks_its_replaced_leader() {
     let verdict = |max_timeouts| {
         let mut setup = scope.setup();
         setup.bounds.max_timeouts = Some(max_timeouts);
-        search("", setup, &Plan::default(), &|_| ())
+        search("", setup, &Method::default(), &|_| ())
             .unwrap()
             .verdict()
     };

@@ -4,33 +4,33 @@
 use raftlab_actors::{Bounds, Setup, WITNESSES, Witness};
 use raftlab_common::Verdict;
 use raftlab_engine::{Mode, PROPERTIES_MAX};
+use raftlab_search::{Engine, Method, SearchResult, search};
 use raftlab_suites::catalogue::{SUITES, Scope};
 use raftlab_suites::main_checks::MAIN_CHECKS;
-use raftlab_suites::search::{Engine, Plan, SearchResult, search};
 use raftlab_suites::second_opinion::{Answer, Answers, SecondOpinion};
 use raftlab_testing::{Share, long_test};
 use raftlab_traces::gallery;
 
-fn searched(scope: &Scope, plan: &Plan) -> SearchResult {
+fn searched(scope: &Scope, method: &Method) -> SearchResult {
     let setup = Setup {
         liveness: Vec::new(),
         ..scope.setup()
     };
-    search(scope.bounds, setup, plan, &|_| ())
+    search(scope.bounds, setup, method, &|_| ())
         .unwrap_or_else(|error| panic!("{}: {error}", scope.bounds))
 }
 
 /// Returns the small worlds with stateright's results. The engine, which is faster, finds out which worlds are small.
 fn worlds(share: Share) -> Vec<(&'static Scope, SearchResult)> {
     let states_max = if share == Share::All { 100_000 } else { 15_000 };
-    let quick = Plan {
+    let quick = Method {
         max_states: Some(states_max),
         without_symmetry: true,
-        ..Plan::default()
+        ..Method::default()
     };
-    let plan = Plan {
+    let method = Method {
         engine: Engine::StaterightBfs,
-        ..Plan::default()
+        ..Method::default()
     };
     let scopes = share.of(SUITES.iter().flat_map(|suite| suite.quick));
     let small: Vec<_> = scopes
@@ -43,7 +43,7 @@ fn worlds(share: Share) -> Vec<(&'static Scope, SearchResult)> {
     );
     small
         .into_iter()
-        .map(|scope| (scope, searched(scope, &plan)))
+        .map(|scope| (scope, searched(scope, &method)))
         .collect()
 }
 
@@ -78,15 +78,15 @@ fn both_engines_agree(share: Share) {
     for (scope, expected) in &worlds(share) {
         let bounds = scope.bounds;
         for threads in [1, 2] {
-            let plan = Plan {
+            let method = Method {
                 threads,
-                ..Plan::default()
+                ..Method::default()
             };
 
             // Without symmetry reduction, the engine takes the very same steps as stateright.
-            let without_symmetry = Plan {
+            let without_symmetry = Method {
                 without_symmetry: true,
-                ..plan.clone()
+                ..method.clone()
             };
             let full = searched(scope, &without_symmetry);
             assert_eq!(found(&full), found(expected), "{bounds}");
@@ -94,16 +94,16 @@ fn both_engines_agree(share: Share) {
             assert_eq!(action_counts(&full), action_counts(expected), "{bounds}");
 
             // With symmetry reduction, it finds the same, and needs fewer states if two servers are interchangeable.
-            let reduced = searched(scope, &plan);
+            let reduced = searched(scope, &method);
             assert_eq!(found(&reduced), found(expected), "{bounds}");
             let is_symmetric = has_twins(&scope.setup().bounds) && !scope.unreduced;
             let has_fewer_states = reduced.report.progress.states < expected.report.progress.states;
             assert_eq!(has_fewer_states, is_symmetric, "{bounds}");
 
             // It also finds the same if it stores only a hash of each state.
-            let with_fingerprints = Plan {
+            let with_fingerprints = Method {
                 mode: Mode::Fingerprints { seed: 1 },
-                ..plan
+                ..method
             };
             let hashed = searched(scope, &with_fingerprints);
             assert_eq!(found(&hashed), found(expected), "{bounds}");
@@ -127,7 +127,7 @@ fn a_world_can_have_more_properties_than_the_engine_takes() {
             witnesses: witnesses.to_vec(),
             ..entry.setup()
         };
-        let violation = search("", setup, &Plan::default(), &|_| ())
+        let violation = search("", setup, &Method::default(), &|_| ())
             .expect("a search")
             .violation;
         violation.map(|violation| (violation.property.name, violation.execution.steps.len()))
@@ -143,7 +143,7 @@ fn a_world_can_have_more_properties_than_the_engine_takes() {
 /// takes a real one that passes, and falsifies one part of it at a time.
 #[test]
 fn a_second_opinion_passes_only_if_all_searches_agree() {
-    let real = SecondOpinion::run(&MAIN_CHECKS[3], &Plan::default()).expect("eight searches");
+    let real = SecondOpinion::run(&MAIN_CHECKS[3], &Method::default()).expect("eight searches");
     assert_eq!(real.verdict(), Verdict::Verified, "{real:?}");
 
     // It is an error if one search has another number of states, finds a violation, or never exercises the property.

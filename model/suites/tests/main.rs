@@ -2,8 +2,8 @@
 
 mod catalogue;
 mod engines;
-mod guided;
 mod one_server;
 mod outcomes;
 mod own_properties;
 mod sampler;
+mod samples;

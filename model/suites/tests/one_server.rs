@@ -6,12 +6,12 @@ use raftlab_core::{
     Raft, Rule, ServerId, Term, Time, Timer, Voters,
 };
 use raftlab_proof::OBLIGATIONS;
+use raftlab_search::Method;
 use raftlab_suites::catalogue::Tier;
 use raftlab_suites::one_server::{Ending, ServerCheck, ServerResult};
-use raftlab_suites::search::Plan;
 
 fn run(check: ServerCheck, without: Option<Rule>) -> ServerResult {
-    check.run(without, &Plan::default())
+    check.run(without, &Method::default())
 }
 
 /// Returns the first violation that the checks of the quick tier find without a guard.

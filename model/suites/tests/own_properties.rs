@@ -4,7 +4,7 @@ use raftlab_actors::{Check, CheckResult, Observed, Property, RaftModel, Setup, T
 use raftlab_common::Verdict;
 use raftlab_core::{Body, Input, ServerId};
 use raftlab_engine::Reductions;
-use raftlab_suites::search::{Plan, SearchResult, catching_panics, search};
+use raftlab_search::{Method, SearchResult, catching_panics, search};
 use stateright::{Checker, HasDiscoveries, Model};
 
 const TWO_TERMS: &str = "3 servers · terms <= 2 · timeouts <= 2";
@@ -72,12 +72,12 @@ fn search_with(
 ) -> SearchResult {
     let mut setup = Setup::new(bounds.parse().unwrap());
     setup.focus = setup.judged().chain([property]).collect();
-    let plan = Plan {
+    let method = Method {
         reductions: Reductions::ALL,
         separate_states_max,
-        ..Plan::default()
+        ..Method::default()
     };
-    search("", setup, &plan, &|_| ()).unwrap()
+    search("", setup, &method, &|_| ()).unwrap()
 }
 
 #[test]

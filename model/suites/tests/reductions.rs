@@ -12,8 +12,8 @@ use raftlab_actors::{
 use raftlab_common::Verdict;
 use raftlab_core::{Body, Message, Rule, ServerId, Term};
 use raftlab_engine::{Error, Reductions, System, explore};
+use raftlab_search::{Engine, Method, SearchResult, search};
 use raftlab_suites::catalogue::SUITES;
-use raftlab_suites::search::{Engine, Plan, SearchResult, search};
 use raftlab_testing::{Share, long_test};
 use raftlab_traces::gallery;
 use raftlab_traces::trace::Trace;
@@ -39,7 +39,7 @@ static RECORDER: Witness = Witness {
 /// Searches with a witness that records states, and returns the result with what it has put into `record`.
 fn recorded<T>(
     setup: &Setup,
-    plan: &Plan,
+    method: &Method,
     recorder: &'static Witness,
     record: &Mutex<HashSet<T>>,
 ) -> (SearchResult, HashSet<T>) {
@@ -49,7 +49,7 @@ fn recorded<T>(
         witnesses: [&setup.witnesses[..], &[recorder]].concat(),
         ..setup.clone()
     };
-    let result = search("", setup, plan, &|_| ()).expect("a search");
+    let result = search("", setup, method, &|_| ()).expect("a search");
     (result, std::mem::take(&mut record.lock().unwrap()))
 }
 
@@ -57,10 +57,10 @@ fn recorded<T>(
 fn reached(setup: &Setup, reductions: Reductions) -> (SearchResult, HashSet<Vec<Server>>) {
     recorded(
         setup,
-        &Plan {
+        &Method {
             reductions,
             without_symmetry: true,
-            ..Plan::default()
+            ..Method::default()
         },
         &RECORDER,
         &REACHED,
@@ -96,11 +96,11 @@ fn verdicts(result: &SearchResult) -> (Verdict, Vec<bool>) {
 
 /// Returns whether all states of a world can be recorded. With symmetry and without recording, that is found out quickly.
 fn is_small(setup: &Setup) -> bool {
-    let plan = Plan {
+    let method = Method {
         max_states: Some(STATES_MAX / 4),
-        ..Plan::default()
+        ..Method::default()
     };
-    let report = search("", setup.clone(), &plan, &|_| ())
+    let report = search("", setup.clone(), &method, &|_| ())
         .expect("a search")
         .report;
     report.is_complete() && report.full_states <= STATES_MAX
@@ -242,22 +242,22 @@ fn large_worlds_have_the_same_verdicts_and_servers(share: Share) {
     for setup in share.of_many(setups()) {
         let bounds = &setup.bounds;
         let model = RaftModel::new(setup.clone());
-        let plan = Plan {
+        let method = Method {
             max_states,
             threads: 2,
-            ..Plan::default()
+            ..Method::default()
         };
-        let (full, expected) = recorded(&setup, &plan, &SERVER_RECORDER, &SERVERS);
+        let (full, expected) = recorded(&setup, &method, &SERVER_RECORDER, &SERVERS);
         if !full.is_complete() {
             println!("too large for the full search: {bounds}");
             continue;
         }
 
-        let plan = Plan {
+        let method = Method {
             reductions: Reductions::ALL,
-            ..plan
+            ..method
         };
-        let (reduced, servers) = recorded(&setup, &plan, &SERVER_RECORDER, &SERVERS);
+        let (reduced, servers) = recorded(&setup, &method, &SERVER_RECORDER, &SERVERS);
         assert_eq!(verdicts(&reduced), verdicts(&full), "{bounds}");
 
         // Term order makes a server forget earlier terms, and may move the server into a later term without any
@@ -336,11 +336,11 @@ fn a_broken_premise_leads_to_the_search_without_term_order() {
         (setup.weakening, setup.why_not_in_term_order()),
         (Some(Weakening::Rule(Rule::AcksOfThisTerm)), None)
     );
-    let plan = Plan {
+    let method = Method {
         reductions: Reductions::ALL,
-        ..Plan::default()
+        ..Method::default()
     };
-    let result = search("", setup, &plan, &|_| ()).expect("a search");
+    let result = search("", setup, &method, &|_| ()).expect("a search");
     assert_eq!(result.report.reductions, Reductions::REPLIES);
 }
 
@@ -359,24 +359,24 @@ fn a_dead_message_that_does_harm_leads_to_the_shortest_counterexample() {
         let setup = entry.setup();
         let shortest = Trace::parse(entry.trace).expect("a trace").steps.len();
 
-        let engine = Plan::default();
-        let reduced = Plan {
+        let engine = Method::default();
+        let reduced = Method {
             reductions: Reductions::ALL,
-            ..Plan::default()
+            ..Method::default()
         };
-        let stateright = Plan {
+        let stateright = Method {
             engine: Engine::StaterightBfs,
-            ..Plan::default()
+            ..Method::default()
         };
-        for plan in [engine, reduced, stateright] {
-            let result = search("", setup.clone(), &plan, &|_| ()).expect("a search");
+        for method in [engine, reduced, stateright] {
+            let result = search("", setup.clone(), &method, &|_| ()).expect("a search");
             let violation = result
                 .violation
-                .unwrap_or_else(|| panic!("{name}: {plan:?}"));
+                .unwrap_or_else(|| panic!("{name}: {method:?}"));
             assert_eq!(
                 violation.execution.steps.len(),
                 shortest,
-                "{name}: {plan:?}"
+                "{name}: {method:?}"
             );
             Trace::new(name, &violation, &setup.bounds, "").expect("the trace replays");
         }
@@ -410,12 +410,12 @@ fn a_dead_message_that_does_no_harm_is_kept_and_no_violation() {
 
 /// Otherwise the verdicts would still be right, but the searches much longer.
 fn our_core_ignores_all_dead_messages(share: Share) {
-    let plan = Plan {
+    let method = Method {
         max_states: Some(STATES_MAX),
-        ..Plan::default()
+        ..Method::default()
     };
     for setup in share.of_many(setups()) {
-        let result = search("", setup, &plan, &|_| ()).expect("a search");
+        let result = search("", setup, &method, &|_| ()).expect("a search");
         assert_eq!(
             result.setup.kept,
             Kept::default(),
@@ -434,9 +434,9 @@ fn a_reduced_search_reports_the_shortest_counterexample_if_that_is_cheap() {
         let result = search(
             "",
             entry.setup(),
-            &Plan {
+            &Method {
                 reductions,
-                ..Plan::default()
+                ..Method::default()
             },
             &|_| (),
         );
@@ -454,14 +454,14 @@ fn the_premises_are_checked_on_a_sample_or_in_every_case() {
             .expect("bounds"),
     );
     let [(sampled, all), audited] = [false, true].map(|all_premises| {
-        let plan = Plan {
+        let method = Method {
             reductions: Reductions {
                 all_premises,
                 ..Reductions::ALL
             },
-            ..Plan::default()
+            ..Method::default()
         };
-        search("", setup.clone(), &plan, &|_| ())
+        search("", setup.clone(), &method, &|_| ())
             .expect("a search")
             .report
             .premise_pairs

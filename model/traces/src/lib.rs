@@ -1,5 +1,5 @@
 //! Executions of the Raft model: takes their steps, explains them, and reads and writes their files. This crate never
-//! searches; `raftlab-suites` does.
+//! searches; `raftlab-search` does.
 //!
 //! Start with [`execution`].
 //!

@@ -2,9 +2,9 @@
 
 use raftlab_actors::{Bounds, BoundsPart};
 use raftlab_ask::{Answer, Example, Missing, NotFound, Quantifier, Question};
-use raftlab_common::format::counted;
+use raftlab_common::format::{counted, enumerated};
 use raftlab_common::{Failure, Verdict, exit};
-use raftlab_suites::guided::Covered;
+use raftlab_guided::Covered;
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::{columns, labeled_command, wrap_words};
 use raftlab_terminal::rundir::RunDir;
@@ -12,10 +12,12 @@ use raftlab_terminal::written::REPORT;
 use raftlab_traces::trace::NO_RULE;
 use serde_json::{Map, Value, json};
 
-use super::Context;
-use crate::cli::{ASK_GUIDE, AskArgs, BoundsArgs};
-use crate::report::{answer, enumerated, guided, labeled, picture, replay_command};
-use crate::search::Search;
+use super::context::{Context, keep_input};
+use crate::cli::{BoundsArgs, QuestionArgs};
+use crate::plan::Plan;
+use crate::report::text::{labeled, picture, replay_command};
+use crate::report::{answer, guided};
+use crate::request::Task;
 
 /// Name of the file with an example.
 const ANSWER: &str = "answer.trace";
@@ -33,35 +35,20 @@ struct Printed {
     json: Value,
 }
 
-/// Answers the question of the command line. Without one, prints how to write it.
-pub(super) fn ask(args: &AskArgs, context: &Context) -> Result<u8, Failure> {
-    if args.question.is_none() {
-        context.console.print(&format!("{ASK_GUIDE}\n"));
-        return Ok(exit::OK);
-    }
-
-    let search = context.search(&context.line)?;
-    let question = search
-        .question
-        .ok_or_else(|| Failure::internal("the search has no question"))?;
+/// Answers the question of a plan, which was typed as `args`.
+pub(super) fn ask(plan: &Plan, args: &QuestionArgs, context: &Context) -> Result<u8, Failure> {
     if let Some((from, dir)) = args.from.as_ref().zip(context.common.dir.as_ref()) {
-        super::keep_input(from, &dir.join(ANSWER), "choose another --dir")?;
+        keep_input(from, &dir.join(ANSWER), "choose another --dir")?;
     }
     let dir = RunDir::create(context.common.dir.as_deref(), "ask", &[REPORT, ANSWER])?;
 
-    if let Some(time) = args.time {
-        context.cancellation.cancel_after(time);
-    }
-    let settings = search.random.guided(Vec::new());
-    let watch = |covered: &Covered| {
-        context
-            .console
-            .progress(|| guided::progress(covered, &settings));
-    };
-
-    let printed = match question.answer(settings.clone(), &watch)? {
-        Answer::Found(example) => print_example(question, &example, &search, &dir, context)?,
-        Answer::NotFound(searched) => print_not_found(question, &searched, &search, context),
+    let (question, answer) = context
+        .run(plan)?
+        .answer
+        .ok_or_else(|| Failure::internal("the plan has no question"))?;
+    let printed = match answer {
+        Answer::Found(example) => print_example(question, &example, plan, &dir, context)?,
+        Answer::NotFound(searched) => print_not_found(question, &searched, plan, context),
     };
 
     let mut report = printed.json;
@@ -71,7 +58,7 @@ pub(super) fn ask(args: &AskArgs, context: &Context) -> Result<u8, Failure> {
     report["then"] = texts[1..].into();
     report["from"] = json!(args.from);
     report["always"] = args.always.into();
-    report["without"] = search.without.map(|rule| rule.name).into();
+    report["without"] = plan.without.map(|rule| rule.name).into();
     report["answer"] = printed.headline.to_lowercase().into();
     report["exit"] = printed.exit.into();
     let json = format!("{report:#}\n");
@@ -80,7 +67,7 @@ pub(super) fn ask(args: &AskArgs, context: &Context) -> Result<u8, Failure> {
     // An answer without a rule is not about Raft, so the last line must not pass for one.
     context.print(WriteOut::Table, &printed.text);
     let mut conclusion = printed.headline.to_string();
-    if let Some(rule) = search.without {
+    if let Some(rule) = plan.without {
         conclusion = format!("{conclusion}, without the rule {}", rule.name);
         context.print(WriteOut::Table, &format!("\nAnswer: {conclusion}.\n"));
     }
@@ -93,11 +80,11 @@ pub(super) fn ask(args: &AskArgs, context: &Context) -> Result<u8, Failure> {
 fn print_example(
     question: Question,
     example: &Example,
-    search: &Search,
+    plan: &Plan,
     dir: &RunDir,
     context: &Context,
 ) -> Result<Printed, Failure> {
-    let rule = search.without.map_or(NO_RULE, |rule| rule.name);
+    let rule = plan.without.map_or(NO_RULE, |rule| rule.name);
     let unreplayable =
         |error| Failure::internal(format!("the replay of the example failed: {error}"));
     let trace = question.trace(example, rule).map_err(unreplayable)?;
@@ -126,7 +113,7 @@ fn print_example(
         .map(|(name, value)| vec![format!("  {name}"), value.to_string()]);
     let text = [
         format!("{steps}\n"),
-        labeled("needs", &needs(example, &search.given)),
+        labeled("needs", &needs(example, &plan.request.subject.bounds)),
         replay_command(&path),
         format!(
             "\n{painted}  {}\n",
@@ -230,11 +217,11 @@ fn in_words(part: BoundsPart) -> String {
 fn print_not_found(
     question: Question,
     not_found: &NotFound<Covered>,
-    search: &Search,
+    plan: &Plan,
     context: &Context,
 ) -> Printed {
     let covered = &not_found.searched;
-    let seed = search.random.plan.seed;
+    let seed = plan.request.seed.unwrap_or(0);
     let mut text = guided::coverage(covered, seed);
     if let Some(progress) = answer::progress(question, not_found) {
         text += &labeled("reached", &progress);
@@ -245,9 +232,7 @@ fn print_not_found(
             text += &labeled("warning", &warning);
         }
     }
-    let longer = search
-        .random
-        .longer(search.line.clone(), covered.elapsed.as_secs());
+    let longer = plan.longer(covered.elapsed);
     text += &labeled_command("longer", &longer.to_string());
 
     let wanted = match question.quantifier {
@@ -255,9 +240,9 @@ fn print_not_found(
         Quantifier::Always => "counterexample",
     };
     // A saved trace has settled the number of servers.
-    let options = match search.random.from {
-        Some(_) => "--max-term",
-        None => "--servers and --max-term",
+    let options = match &plan.request.task {
+        Task::Ask(QuestionArgs { from: Some(_), .. }) => "--max-term",
+        _ => "--servers and --max-term",
     };
     let extent = format!(
         "with {}. To try more, raise {options}",

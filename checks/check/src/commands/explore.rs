@@ -1,43 +1,50 @@
 //! `check explore`: stateright's web Explorer, with our step labels and our pictures.
 
 use std::net::ToSocketAddrs;
+use std::path::Path;
 use std::process::{Command, Stdio};
 
 use raftlab_actors::Setup;
 use raftlab_common::Failure;
-use raftlab_common::os::{self, memory};
+use raftlab_common::os;
 use raftlab_terminal::console::{labeled_command, open_for_person};
 use raftlab_traces::browse;
 use raftlab_traces::trace::Trace;
 
-use super::{Context, invalid};
-use crate::cli::{CommandLine, ExploreArgs};
+use super::context::Context;
+use crate::cli::ADDRESS;
 use crate::explorer::{Explorer, Files, World};
-use crate::search::Search;
+use crate::plan::Plan;
+use crate::request::{Request, Task, read_trace};
 
 /// Environment variable that marks the child process of [`files_from_child`].
 const IS_CHILD: &str = "RAFTLAB_EXPLORER_CHILD";
 
-/// Starts the web server, which runs until the process ends.
-pub(super) fn explore(args: &ExploreArgs, context: &Context) -> Result<(), Failure> {
+/// Starts the web server on an `address`, to run until the process ends. The page opens `at` the end of a trace, if there
+/// is one.
+pub(super) fn explore(
+    plan: &Plan,
+    address: &str,
+    at: Option<&Path>,
+    context: &Context,
+) -> Result<(), Failure> {
     if std::env::var_os(IS_CHILD).is_some() {
         println!("{}", serde_json::json!(Files::download()?));
         return Ok(());
     }
 
-    let worlds = worlds(args, context)?;
-    let address = match args.addr.parse::<u16>() {
+    let worlds = worlds(plan, at, context)?;
+    let full_address = match address.parse::<u16>() {
         Ok(port) => format!("127.0.0.1:{port}"),
-        Err(_) => args.addr.clone(),
+        Err(_) => address.into(),
     };
-    if address.to_socket_addrs().is_err() {
+    if full_address.to_socket_addrs().is_err() {
         return Err(Failure::usage(format!(
-            "--addr {}: this is neither a port nor an address such as 127.0.0.1:3000",
-            args.addr
+            "--addr {address}: this is neither a port nor an address such as {ADDRESS}"
         )));
     }
 
-    let explorer = Explorer::bind(&address, files_from_child()?)?;
+    let explorer = Explorer::bind(&full_address, files_from_child()?, plan.clone())?;
     if let [only] = &worlds[..] {
         let bounds = &only.model.setup().bounds;
         context.console.print(&format!("{bounds}\n"));
@@ -50,7 +57,7 @@ pub(super) fn explore(args: &ExploreArgs, context: &Context) -> Result<(), Failu
     // The first Ctrl-C normally only gives this signal, but the Explorer's searches have their own. If it has been
     // given already, Ctrl-C ends the program.
     context.cancellation.cancel();
-    explorer.serve(worlds, memory::sensible_limit().unwrap_or(u64::MAX));
+    explorer.serve(worlds);
     Ok(())
 }
 
@@ -69,38 +76,51 @@ fn files_from_child() -> Result<Files, Failure> {
         .map_err(|_| Failure::io("cannot get the Explorer's page from stateright: try again"))
 }
 
-/// Returns the worlds to browse: that of the trace, that of the search, or else those of the four main properties.
-fn worlds(args: &ExploreArgs, context: &Context) -> Result<Vec<World>, Failure> {
-    if let Some(file) = &args.at {
+/// Returns the worlds to browse: that of the trace, that of the plan, or else those of the four main properties.
+fn worlds(plan: &Plan, at: Option<&Path>, context: &Context) -> Result<Vec<World>, Failure> {
+    let request = &plan.request;
+    if let Some(file) = at {
         let trace =
-            Trace::parse(&super::read_trace(file)?).map_err(|error| invalid(file, error))?;
-        let mut setup = trace.setup().map_err(|error| invalid(file, error))?;
-        setup.bounds = args.subject.bounds.over(&setup.bounds)?;
+            Trace::parse(&read_trace(file)?).map_err(|error| Failure::in_file(file, error))?;
+        let mut setup = trace
+            .setup()
+            .map_err(|error| Failure::in_file(file, error))?;
+        setup.bounds = request.subject.bounds.over(&setup.bounds)?;
         return Ok(vec![
-            at_end_of(&trace, setup).map_err(|why| invalid(file, why))?,
+            at_end_of(&trace, setup).map_err(|why| Failure::in_file(file, why))?,
         ]);
     }
 
-    let line = &context.line;
-    if line.name.is_none() && line.options().all(|option| option == "addr") {
+    let choices = Request {
+        start: request.start.clone(),
+        subject: request.subject.clone(),
+        ..Request::default()
+    };
+    let has_chosen = choices.start.name.is_some() || choices.flags().first.is_some();
+    let Some(job) = plan.worlds().next().filter(|_| has_chosen) else {
         return World::of_main_properties();
-    }
+    };
 
-    let mut search = Search::new(line, context.seed)?;
-    let mut setup = search.worlds.swap_remove(0).setup;
+    let mut setup = job.world.setup.clone();
     setup.witnesses.clear();
     setup.situations.clear();
 
-    let Some(rule) = search.without else {
+    let Some(rule) = plan.without else {
         return Ok(vec![World::new(setup)]);
     };
     // As in `check weaken`, the steps go on until the property fails that the rule protects.
-    if search.properties.is_empty() {
+    if request.properties().is_empty() {
         setup.focus = vec![rule.property()];
     }
     let world = World::without(rule, setup);
     if !world.is_violated {
-        let own_world = CommandLine::new("explore", None).with("at", rule.name);
+        let own_world = Request {
+            task: Task::Explore {
+                address: ADDRESS.into(),
+                at: Some(rule.name.into()),
+            },
+            ..Request::default()
+        };
         context
             .console
             .note("The known counterexample of this rule does not fit into this world.");

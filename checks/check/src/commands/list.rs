@@ -9,9 +9,8 @@ use raftlab_terminal::console::{self, text_width};
 use raftlab_traces::gallery;
 use serde_json::{Value, json};
 
-use super::Context;
-use crate::cli::Listed;
-use crate::search::ONE_SERVER;
+use super::context::Context;
+use crate::cli::{Listed, ONE_SERVER};
 
 /// Minimum width for all columns of a list. In a narrower terminal, the last one is left out.
 const WIDTH_FOR_ALL: usize = 100;

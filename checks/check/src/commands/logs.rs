@@ -15,7 +15,7 @@ use raftlab_terminal::written::REPORT;
 use raftlab_traces::trace::Trace;
 use serde_json::{Value, json};
 
-use super::Context;
+use super::context::Context;
 use crate::cli::LogsArgs;
 
 /// Maximum number of conflicts in one call of the SAT solver, which takes several seconds.

@@ -20,7 +20,7 @@ use serde_json::json;
 
 use self::example::Values;
 use self::solver::{Answer, Solver};
-use super::Context;
+use super::context::Context;
 use crate::cli::ProveArgs;
 
 const MEANING: &str = "the obligations are proved to suffice for any number of servers, terms and entries
@@ -178,30 +178,17 @@ fn obligation_named(name: &str) -> Result<&'static ProofObligation, Failure> {
         .iter()
         .find(|obligation| obligation.guards.contains(&name)));
     let known = OBLIGATIONS.iter().map(|obligation| obligation.name);
-    obligation.ok_or_else(|| unknown_name("proof obligation", name, known))
+    obligation.ok_or_else(|| {
+        Failure::usage(match gallery::named(name) {
+            Some(_) => format!("`{name}` is not a proof obligation: try `check weaken {name}`"),
+            None => suggest::unknown("proof obligation", name, known),
+        })
+    })
 }
 
 /// Returns the failure for a mistake in the obligations or in the proof.
 fn mistake(error: &language::Error) -> Failure {
     Failure::data(error.to_string())
-}
-
-/// Returns the failure for a name that is not among the `known` ones of a `kind`. If another command knows it, says which.
-pub(super) fn unknown_name(
-    kind: &str,
-    name: &str,
-    known: impl Iterator<Item = &'static str> + Clone,
-) -> Failure {
-    let command = if gallery::named(name).is_some() {
-        "weaken"
-    } else if ProofObligation::named(name).is_some() {
-        "prove --without"
-    } else {
-        return Failure::usage(suggest::unknown(kind, name, known));
-    };
-    Failure::usage(format!(
-        "`{name}` is not a {kind}: try `check {command} {name}`"
-    ))
 }
 
 /// Gives all queries of the proof to the solver. If it cannot prove one of them, saves that query in a file, and

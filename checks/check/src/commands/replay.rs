@@ -16,9 +16,10 @@ use raftlab_viewer::stream::Stream;
 use raftlab_viewer::{BYTES_MAX, page_within};
 use serde_json::json;
 
-use super::{Context, invalid};
+use super::context::{Context, keep_input, write};
 use crate::cli::{FormatArgs, ReplayArgs};
-use crate::report::{labeled, picture};
+use crate::report::text::{labeled, picture};
+use crate::request::read_trace;
 
 /// A trace, and what has come of its steps.
 struct Replayed {
@@ -36,9 +37,9 @@ pub(super) fn replay(args: &ReplayArgs, context: &Context) -> Result<u8, Failure
         common, console, ..
     } = context;
     if let Some(output) = &args.output {
-        super::keep_input(&args.file, output, "choose another --output")?;
+        keep_input(&args.file, output, "choose another --output")?;
     }
-    let replayed = Replayed::of(&super::read_trace(&args.file)?);
+    let replayed = Replayed::of(&read_trace(&args.file)?);
 
     // A JSON report is printed even if the trace is invalid, so this comes before the error is returned.
     let has_default_format = args.format == FormatArgs::default();
@@ -51,7 +52,7 @@ pub(super) fn replay(args: &ReplayArgs, context: &Context) -> Result<u8, Failure
         outcome,
         conclusion,
         mut stream,
-    } = replayed.map_err(|error| invalid(&args.file, error))?;
+    } = replayed.map_err(|error| Failure::in_file(&args.file, error))?;
     let steps = trace.steps.len();
     if let Some(to) = args.to
         && to > steps
@@ -73,7 +74,7 @@ pub(super) fn replay(args: &ReplayArgs, context: &Context) -> Result<u8, Failure
     };
     match output(args, file_extension, &drawn) {
         Some(path) => {
-            super::write(&path, &drawn)?;
+            write(&path, &drawn)?;
             console.print(&format!("{}\n", path.display()));
         }
         None => console.print(&drawn),

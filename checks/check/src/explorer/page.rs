@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use stateright::Model;
 
-use super::World;
+use super::world::World;
 
 /// Returns the files of the page, each with the text that we append to it. The viewer draws the logs.
 fn additions() -> [(&'static str, String); 4] {

@@ -2,14 +2,14 @@
 
 use raftlab_actors::witness::{ENTRY_COMMITTED, ENTRY_REPLICATED, LEADER_STEPPED_DOWN};
 use raftlab_actors::{Property, Witness, label};
+use raftlab_search::SearchResult;
 use raftlab_suites::main_checks::MAIN_CHECKS;
-use raftlab_suites::search::SearchResult;
 use raftlab_traces::browse;
 use raftlab_traces::execution::Execution;
 use stateright::Expectation;
 
-use super::World;
 use super::steps::first_violation;
+use super::world::World;
 
 /// Situations that are too ordinary to be listed.
 const ORDINARY: [&Witness; 3] = [ENTRY_REPLICATED, ENTRY_COMMITTED, LEADER_STEPPED_DOWN];

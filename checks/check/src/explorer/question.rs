@@ -1,42 +1,28 @@
 //! Questions that are asked in the Explorer. They get the search of `check ask`.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 
-use raftlab_actors::{Bounds, Setup};
+use raftlab_actors::Setup;
 use raftlab_ask::{Answer, Example, NotFound, Quantifier, Question};
 use raftlab_common::Failure;
 use raftlab_common::format::{counted, grouped};
-use raftlab_suites::guided::{Covered, GivenBounds, Guided};
+use raftlab_guided::Covered;
+use raftlab_search::Cancellation;
 use raftlab_traces::browse;
 use raftlab_traces::execution::Execution;
-use serde::Serialize;
 
-use super::World;
+use super::world::{Reply, World};
+use crate::plan::Plan;
 use crate::report::{answer, guided};
-use crate::search::RandomSearch;
-
-/// A search in one world gets this part of the usual budget, which is meant for thousands of worlds.
-const FROM_HERE_DIVISOR: u64 = 10;
+use crate::run::{Activity, Event, run};
 
 /// The search for an answer, as other requests see it.
 #[derive(Default)]
 pub struct Asked {
-    /// Flag that ends the search.
-    pub is_cancelled: Arc<AtomicBool>,
+    /// Signal that ends the search.
+    pub cancellation: Cancellation,
     /// Part of its budget that the search has spent, in percent.
     pub percent: AtomicU64,
-}
-
-/// An answer, as the page expects it.
-#[derive(Clone, Default, Serialize)]
-pub struct Reply {
-    /// The answer in one or two words.
-    headline: &'static str,
-    /// The sentences that follow the headline.
-    text: String,
-    /// If the question has a mistake: the question on one line, and the start and the end of the wrong part.
-    mistake: Option<(String, usize, usize)>,
 }
 
 /// The result of a question.
@@ -47,26 +33,18 @@ pub enum Outcome {
     Reply(Reply),
 }
 
-/// Bounds that a search must keep as they are.
-struct Fixed<'a>(&'a Bounds);
-
-impl GivenBounds for Fixed<'_> {
-    fn applied_to(&self, _: &Bounds) -> Option<Bounds> {
-        Some(self.0.clone())
-    }
-
-    fn allows(&self, lower: &Bounds) -> bool {
-        lower == self.0
-    }
-}
-
 /// Searches for an execution after which the `expression` is true, with the disabled rule of a `world`.
 ///
 /// If there is a `prefix`, the execution begins with it, and keeps the bounds of that world. Otherwise the search draws
 /// its own worlds.
-pub fn ask(world: &World, expression: &str, prefix: Option<&Execution>, asked: &Asked) -> Outcome {
-    let earlier_steps = prefix.iter().flat_map(|prefix| &prefix.steps);
-    let skipped_steps = earlier_steps.filter(|step| step.at.is_some()).count();
+pub fn ask(
+    plan: &Plan,
+    world: &World,
+    expression: &str,
+    prefix: Option<&Execution>,
+    asked: &Asked,
+) -> Outcome {
+    let skipped_steps = prefix.map_or(0, Execution::steps_of_servers);
     let question =
         match Question::parse_sequence(&[expression], Quantifier::Sometimes, skipped_steps) {
             Ok(question) => question,
@@ -78,7 +56,7 @@ pub fn ask(world: &World, expression: &str, prefix: Option<&Execution>, asked: &
             }
         };
 
-    let reply = match search(world, question, prefix, asked) {
+    let reply = match search(plan, world, question, prefix, asked) {
         Ok(Answer::Found(example)) => return found(world, question, &example, prefix.is_some()),
         Ok(Answer::NotFound(searched)) => Reply::not_found(&searched, prefix.is_some()),
         Err(failure) => Reply::error(failure.message),
@@ -87,45 +65,25 @@ pub fn ask(world: &World, expression: &str, prefix: Option<&Execution>, asked: &
 }
 
 fn search(
+    plan: &Plan,
     world: &World,
     question: Question,
     prefix: Option<&Execution>,
     asked: &Asked,
 ) -> Result<Answer<Covered>, Failure> {
-    let answer = |guided: Guided| {
-        let budget = guided.budget;
-        question.answer(guided, &|covered| {
-            let percent = covered.work * 100 / budget;
-            asked.percent.store(percent, Ordering::Relaxed);
-        })
-    };
-
-    let mut search = RandomSearch {
-        servers_min: question.servers(),
-        without: world.disabled,
-        ..RandomSearch::default()
-    };
-    search.plan.cancellation = Arc::clone(&asked.is_cancelled).into();
-    let anywhere = search.guided(Vec::new());
-    if prefix.is_none() {
-        return answer(anywhere);
-    }
-
-    let bounds = &world.setup.bounds;
-    if bounds.servers < question.servers() {
-        let servers = counted(bounds.servers, "server");
-        return Err(Failure::usage(format!(
-            "this world has only {servers}, but the question names more."
-        )));
-    }
-    let from_here = Guided {
-        given: &Fixed(bounds),
-        first_world: Some(bounds.clone()),
-        prefix,
-        budget: anywhere.budget / FROM_HERE_DIVISOR,
-        ..anywhere
-    };
-    answer(from_here)
+    let after = prefix.map(|execution| (&world.setup, execution));
+    let plan = plan.question_in_explorer(question, world.disabled, after)?;
+    let results = run(&plan, &asked.cancellation, &|event| {
+        if let Event::Working(_, Activity::Sampling(search, covered)) = event {
+            asked
+                .percent
+                .store(covered.work * 100 / search.budget, Ordering::Relaxed);
+        }
+    })?;
+    let (_, answer) = results
+        .answer
+        .ok_or_else(|| Failure::internal("the plan has no question"))?;
+    Ok(answer)
 }
 
 /// Returns the world of an example for a question that was asked in the world `origin`.

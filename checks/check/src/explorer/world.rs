@@ -7,8 +7,7 @@ use raftlab_suites::main_checks::MAIN_CHECKS;
 use raftlab_traces::browse;
 use raftlab_traces::gallery::{self, Counterexample};
 use raftlab_traces::trace::Trace;
-
-use super::question::Reply;
+use serde::Serialize;
 
 /// Name of the world for free play. With a disabled rule, a hyphen and the name of that rule follow.
 pub const FREE_PLAY: &str = "play";
@@ -35,6 +34,17 @@ pub struct World {
     pub is_free: bool,
     /// The question that this path answers, and the answer.
     pub answer: Option<(String, Reply)>,
+}
+
+/// An answer, as the page expects it.
+#[derive(Clone, Default, Serialize)]
+pub struct Reply {
+    /// The answer in one or two words.
+    pub headline: &'static str,
+    /// The sentences that follow the headline.
+    pub text: String,
+    /// If the question has a mistake: the question on one line, and the start and the end of the wrong part.
+    pub mistake: Option<(String, usize, usize)>,
 }
 
 impl World {

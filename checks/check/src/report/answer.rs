@@ -1,10 +1,8 @@
 //! Sentences about the answer to a question, for `check ask` and for the Explorer.
 
 use raftlab_ask::{Example, Missing, NotFound, Quantifier, Question};
-use raftlab_common::format::counted;
-use raftlab_suites::guided::Covered;
-
-use super::enumerated;
+use raftlab_common::format::{counted, enumerated};
+use raftlab_guided::Covered;
 
 /// Says in a sentence or two what happens at the end of an example.
 pub(crate) fn ending(question: Question, example: &Example) -> String {
@@ -18,7 +16,7 @@ pub(crate) fn ending(question: Question, example: &Example) -> String {
         .servers
         .iter()
         .map(|(name, id)| format!("{name} = {id}"));
-    let with = match enumerated(names.collect()) {
+    let with = match enumerated(names) {
         names if names.is_empty() => names,
         names => format!(" for {names}"),
     };
@@ -30,7 +28,7 @@ pub(crate) fn ending(question: Question, example: &Example) -> String {
                 .iter()
                 .copied()
                 .chain([example.execution.steps.len()]);
-            let steps = enumerated(steps.map(|step| step.to_string()).collect());
+            let steps = enumerated(steps);
             format!("The expressions are true after steps {steps}{with}. The last one reads:")
         }
         (Some(error), _) if question.texts().len() > 1 => {
@@ -91,7 +89,7 @@ pub(crate) fn all_skipped<Searched>(searched: &NotFound<Searched>) -> Option<Str
 }
 
 fn in_backticks(names: &[&str]) -> String {
-    enumerated(names.iter().map(|name| format!("`{name}`")).collect())
+    enumerated(names.iter().map(|name| format!("`{name}`")))
 }
 
 /// Names the largest numbers of servers and terms that a search has tried.

@@ -1,178 +1,155 @@
 //! The result of a guided random search, as text and as JSON.
 
-use std::path::PathBuf;
+use std::path::Path;
 
 use raftlab_actors::{FeaturePairs, Property};
 use raftlab_common::Verdict;
-use raftlab_common::format::{counted, grouped};
+use raftlab_common::format::{counted, enumerated, grouped};
 use raftlab_engine::Limit;
-use raftlab_suites::guided::{Covered, DEFAULT_BUDGET, Found, Guided};
+use raftlab_guided::{Aim, Covered, DEFAULT_BUDGET, Found, Guided};
 use raftlab_suites::samples::{Sample, Subject};
 use raftlab_terminal::console::{Console, fit};
 use raftlab_viewer::overview::Part;
 use serde_json::{Value, json};
 
-use super::{counterexample, enumerated, labeled, listed, quoted_name};
-use crate::search::Search;
+use super::text::{STEP_BY_STEP, counterexample, labeled, link, listed, quoted_name, trace_of};
+use crate::plan::Plan;
+use crate::run::GuidedResult;
 
-/// The result of `check run --random`, or of a sample in a run of all suites.
-pub(crate) struct SampleReport {
-    pub covered: Covered,
-    pub seed: u64,
-    /// Violation after shrinking, and the path of its trace.
-    pub found: Option<(Found, PathBuf)>,
-    /// The sample, unless this is the search of `--random`. A sample only adds to exhaustive searches, so it need not
-    /// make the verdict INCOMPLETE.
-    pub sample: Option<&'static Sample>,
-    /// Result of [`Sample::refute`].
-    pub without_rule: Verdict,
+/// Says why a sample proves too little, if it does.
+fn why_vacuous(result: &GuidedResult) -> Option<String> {
+    let Sample { name, rule, .. } = result
+        .job
+        .sample
+        .filter(|_| result.verdict() == Verdict::Vacuous)?;
+    Some(match result.covered.unreached.first() {
+        Some(witness) => format!(
+            "no violation, but this never happened in the sample “{name}”: {}",
+            witness.name
+        ),
+        None => format!(
+            "no violation, but the sample “{name}” finds none without the rule {} either",
+            (*rule)?
+        ),
+    })
 }
 
-impl SampleReport {
-    pub fn verdict(&self) -> Verdict {
-        if self.found.is_some() {
-            Verdict::Violated
-        } else if self.sample.is_none() || self.covered.stopped_by.is_some() {
-            Verdict::Incomplete
-        } else if self.covered.unreached.is_empty() {
-            self.without_rule
-        } else {
-            Verdict::Vacuous
+/// Explains the verdict in one sentence.
+pub(crate) fn explanation(result: &GuidedResult) -> String {
+    match (&result.found, undecided(&result.covered)) {
+        (Some(Found { violation, .. }), _) => format!(
+            "“{}” is violated in step {}",
+            violation
+                .execution
+                .broken_obligation(violation.property)
+                .unwrap_or(violation.property.name),
+            violation.execution.steps.len()
+        ),
+        (None, Some(why)) => format!("undecided: no violation so far, but {why}"),
+        (None, None) => why_vacuous(result).unwrap_or_else(|| {
+            "no violation in this sample. A random search cannot cover all states".into()
+        }),
+    }
+}
+
+/// Returns the result as text for people. `trace` is the path of the run's counterexample.
+pub(crate) fn text(
+    result: &GuidedResult,
+    plan: &Plan,
+    trace: Option<&Path>,
+    console: &Console,
+) -> String {
+    let without = plan
+        .without
+        .map(|rule| labeled("without", rule.name))
+        .unwrap_or_default();
+    let Some((Found { bounds, violation }, trace)) = result.found.as_ref().zip(trace) else {
+        let warning = unexercised_warning(&result.covered, &plan.request.properties());
+        return without + &coverage(&result.covered, result.seed()) + &warning;
+    };
+    let heading = format!(
+        "{}\n{without}{}\n",
+        listed("world", &[bounds.to_string()]),
+        listed("search", &effort(&result.covered, result.seed()))
+    );
+    format!(
+        "{}{}trace   {}\n",
+        fit(&heading),
+        counterexample(&violation.execution, violation.property, console),
+        trace.display()
+    )
+}
+
+/// Says what a sample has searched in vain, for the summary of a run of all suites.
+pub(crate) fn summary(result: &GuidedResult) -> Option<String> {
+    let worlds = result.covered.worlds;
+    Some(match result.job.sample?.subject {
+        Subject::PairsOfFeatures => format!(
+            "safety in {worlds} random worlds of 1 to 5 servers, with {}, such as snapshots, leases and slow disks",
+            pairs(&result.covered)
+        ),
+        Subject::ServerDefaults => {
+            format!("safety in {worlds} larger worlds with the servers' default settings")
         }
-    }
+        Subject::Growth => "growing from 3 to 5 voters is safe, also when leaders change".into(),
+    })
+}
 
-    /// Says why a sample proves too little, if it does.
-    fn why_vacuous(&self) -> Option<String> {
-        let Sample { name, rule, .. } =
-            self.sample.filter(|_| self.verdict() == Verdict::Vacuous)?;
-        Some(match self.covered.unreached.first() {
-            Some(witness) => format!(
-                "no violation, but this never happened in the sample “{name}”: {}",
-                witness.name
-            ),
-            None => format!(
-                "no violation, but the sample “{name}” finds none without the rule {} either",
-                (*rule)?
-            ),
-        })
-    }
+/// Returns one line for `-w simple`.
+pub(crate) fn line(result: &GuidedResult) -> String {
+    let Covered {
+        worlds,
+        steps,
+        elapsed,
+        ..
+    } = &result.covered;
+    let seconds = elapsed.as_secs_f64();
+    format!(
+        "{}\trandom\t{worlds} worlds\t{steps}\t{seconds:.1}\n",
+        result.verdict()
+    )
+}
 
-    /// Explains the verdict in one sentence.
-    pub fn explanation(&self) -> String {
-        match (&self.found, undecided(&self.covered)) {
-            (Some((Found { violation, .. }, _)), _) => format!(
-                "“{}” is violated in step {}",
-                violation
-                    .execution
-                    .broken_obligation(violation.property)
-                    .unwrap_or(violation.property.name),
-                violation.execution.steps.len()
-            ),
-            (None, Some(why)) => format!("undecided: no violation so far, but {why}"),
-            (None, None) => self.why_vacuous().unwrap_or_else(|| {
-                "no violation in this sample. A random search cannot cover all states".into()
-            }),
-        }
+/// Returns the part of the run's page.
+pub(crate) fn part(result: &GuidedResult, trace: Option<&Path>) -> Part {
+    Part {
+        title: format!(
+            "{}: random executions, in worlds that the search has drawn",
+            result.job.sample.map_or("random", |sample| sample.name)
+        ),
+        verdict: Some(result.verdict()),
+        text: vec![format!("Result: {}.", explanation(result))],
+        evidence: coverage(&result.covered, result.seed())
+            .lines()
+            .map(String::from)
+            .collect(),
+        has_columns: true,
+        links: Vec::from_iter(link(STEP_BY_STEP, trace_of(result.verdict(), trace))),
+        ..Part::default()
     }
+}
 
-    /// Returns the result of a `search` as text for people.
-    pub fn text(&self, search: &Search, console: &Console) -> String {
-        let without = search
-            .without
-            .map(|rule| labeled("without", rule.name))
-            .unwrap_or_default();
-        let Some((Found { bounds, violation }, trace)) = &self.found else {
-            let warning = unexercised_warning(&self.covered, &search.properties);
-            return without + &coverage(&self.covered, self.seed) + &warning;
-        };
-        let heading = format!(
-            "{}\n{without}{}\n",
-            listed("world", &[bounds.to_string()]),
-            listed("search", &effort(&self.covered, self.seed))
+pub(crate) fn result_json(result: &GuidedResult, trace: Option<&Path>) -> Value {
+    let mut json = json(&result.covered, result.seed());
+    json["verdict"] = json!(result.verdict());
+    if let Some(sample) = result.job.sample {
+        json["name"] = json!(sample.name);
+        json["fails_without"] = json!(
+            sample
+                .rule
+                .filter(|_| result.verdict() == Verdict::Verified)
         );
-        format!(
-            "{}{}trace   {}\n",
-            fit(&heading),
-            counterexample(&violation.execution, violation.property, console),
-            trace.display()
-        )
     }
-
-    /// Says what a sample has searched in vain, for the summary of a run of all suites.
-    pub fn summary(&self) -> Option<String> {
-        let worlds = self.covered.worlds;
-        Some(match self.sample?.subject {
-            Subject::PairsOfFeatures => format!(
-                "safety in {worlds} random worlds of 1 to 5 servers, with {}, such as snapshots, leases and slow disks",
-                pairs(&self.covered)
-            ),
-            Subject::ServerDefaults => {
-                format!("safety in {worlds} larger worlds with the servers' default settings")
-            }
-            Subject::Growth => {
-                "growing from 3 to 5 voters is safe, also when leaders change".into()
-            }
-        })
+    if let Some((Found { bounds, violation }, trace)) = result.found.as_ref().zip(trace) {
+        json["violation"] = json!({
+            "property": violation.property.name,
+            "world": bounds.to_string(),
+            "bounds": bounds,
+            "steps": violation.execution.steps.len(),
+            "trace": trace,
+        });
     }
-
-    /// Returns one line for `-w simple`.
-    pub fn line(&self) -> String {
-        let Covered {
-            worlds,
-            steps,
-            elapsed,
-            ..
-        } = &self.covered;
-        let seconds = elapsed.as_secs_f64();
-        format!(
-            "{}\trandom\t{worlds} worlds\t{steps}\t{seconds:.1}\n",
-            self.verdict()
-        )
-    }
-
-    /// Returns the part of the run's page.
-    pub fn part(&self) -> Part {
-        let link = |(_, trace): &(Found, PathBuf)| {
-            let page = trace.with_extension("html");
-            let file = page.file_name()?.display().to_string();
-            Some(("what went wrong, step by step".to_string(), file))
-        };
-        Part {
-            title: format!(
-                "{}: random executions, in worlds that the search has drawn",
-                self.sample.map_or("random", |sample| sample.name)
-            ),
-            verdict: Some(self.verdict()),
-            text: vec![format!("Result: {}.", self.explanation())],
-            evidence: coverage(&self.covered, self.seed)
-                .lines()
-                .map(String::from)
-                .collect(),
-            has_columns: true,
-            links: self.found.iter().filter_map(link).collect(),
-            ..Part::default()
-        }
-    }
-
-    pub fn json(&self) -> Value {
-        let mut json = json(&self.covered, self.seed);
-        json["verdict"] = json!(self.verdict());
-        if let Some(sample) = self.sample {
-            json["name"] = json!(sample.name);
-            json["fails_without"] =
-                json!(sample.rule.filter(|_| self.verdict() == Verdict::Verified));
-        }
-        if let Some((Found { bounds, violation }, trace)) = &self.found {
-            json["violation"] = json!({
-                "property": violation.property.name,
-                "world": bounds.to_string(),
-                "bounds": bounds,
-                "steps": violation.execution.steps.len(),
-                "trace": trace,
-            });
-        }
-        json
-    }
+    json
 }
 
 /// Says how far a search has come.
@@ -181,7 +158,11 @@ pub(crate) fn progress(covered: &Covered, guided: &Guided) -> String {
         "{} s · {} % of the {}budget · {} random steps in {} worlds",
         covered.elapsed.as_secs(),
         covered.work * 100 / guided.budget,
-        if guided.is_open_ended { "default " } else { "" },
+        if matches!(guided.aim, Aim::OpenEnded) {
+            "default "
+        } else {
+            ""
+        },
         grouped(covered.steps),
         grouped(covered.worlds)
     )
@@ -247,7 +228,7 @@ pub(crate) fn unexercised_warning(covered: &Covered, properties: &[&'static Prop
     let names = unexercised(covered, properties)
         .into_iter()
         .map(quoted_name);
-    match enumerated(names.collect()) {
+    match enumerated(names) {
         names if names.is_empty() => names,
         names => labeled("warning", &format!("The search did not exercise {names}.")),
     }

@@ -6,15 +6,16 @@ use raftlab_actors::Bounds;
 use raftlab_common::Verdict;
 use raftlab_common::format::{counted, grouped};
 use raftlab_proof::OBLIGATIONS;
+use raftlab_search::Engine;
 use raftlab_suites::catalogue::SERVER_DEFAULTS;
 use raftlab_suites::main_checks::MainCheck;
-use raftlab_suites::search::{Engine, SearchResult};
 use raftlab_suites::second_opinion::{Answer, Answers, SecondOpinion};
 use raftlab_terminal::console::wrap_list;
 use serde_json::{Value, json};
 
-use super::{RunReport, SampleReport};
+use super::guided;
 use crate::cli::engine_name;
+use crate::run::{MainResult, Results, WorldResult};
 
 /// Column in which the features of a row start.
 const FEATURES_COLUMN: usize = 57;
@@ -44,88 +45,42 @@ impl Extent {
     }
 }
 
-/// Result for a main property: whether it holds in its world, and whether it fails without its rule.
-#[derive(Clone)]
-pub(crate) struct MainResult {
-    pub check: &'static MainCheck,
-    bounds: Bounds,
-    /// Checker that has searched without the rule.
-    engine: Engine,
-    /// World of the search without the rule.
-    refuted_in: Bounds,
-    /// Property that fails without the rule, and after how many steps. `None` if none was found to fail.
-    failure: Option<(&'static str, usize)>,
-    /// VACUOUS if the property holds even without its rule, because it then proves nothing about that rule.
-    pub verdict: Verdict,
+/// Returns the row, which starts with `mark`.
+pub(crate) fn row(main: &MainResult, mark: &str) -> String {
+    let outcome = match main.failure {
+        Some((property, steps)) => format!("{property} fails in {steps} steps"),
+        None if main.verdict == Verdict::Vacuous => "it does not fail".into(),
+        None => "the search has not finished".into(),
+    };
+    let other_world = if main.refuted_in == main.bounds {
+        String::new()
+    } else {
+        format!(
+            "    {:22}{}\n",
+            "in a smaller world:",
+            cells(&main.refuted_in)
+        )
+    };
+
+    let MainCheck { property, rule, .. } = main.check;
+    format!(
+        "{mark} {:24}{}\n    without the rule {rule}, {outcome}\n{other_world}",
+        property.name,
+        cells(&main.bounds)
+    )
 }
 
-impl MainResult {
-    /// Combines the search of a `world` that shows the property to hold with the search without its rule.
-    pub fn new(
-        check: &'static MainCheck,
-        world: &SearchResult,
-        engine: Engine,
-        refutation: &SearchResult,
-    ) -> MainResult {
-        let violation = refutation.violation.as_ref();
-        let failure = violation
-            .filter(|_| check.is_violated_in(refutation))
-            .map(|violation| (violation.property.name, violation.execution.steps.len()));
-        let verdict = if failure.is_some() {
-            Verdict::Verified
-        } else if violation.is_some() || refutation.is_complete() {
-            Verdict::Vacuous
-        } else {
-            Verdict::Incomplete
-        };
-
-        MainResult {
-            check,
-            bounds: world.setup.bounds.clone(),
-            engine,
-            refuted_in: refutation.setup.bounds.clone(),
-            failure,
-            verdict,
-        }
-    }
-
-    /// Returns the row, which starts with `mark`.
-    pub fn row(&self, mark: &str) -> String {
-        let outcome = match self.failure {
-            Some((property, steps)) => format!("{property} fails in {steps} steps"),
-            None if self.verdict == Verdict::Vacuous => "it does not fail".into(),
-            None => "the search has not finished".into(),
-        };
-        let other_world = if self.refuted_in == self.bounds {
-            String::new()
-        } else {
-            format!(
-                "    {:22}{}\n",
-                "in a smaller world:",
-                cells(&self.refuted_in)
-            )
-        };
-
-        let MainCheck { property, rule, .. } = self.check;
-        format!(
-            "{mark} {:24}{}\n    without the rule {rule}, {outcome}\n{other_world}",
-            property.name,
-            cells(&self.bounds)
-        )
-    }
-
-    pub(super) fn json(&self) -> Value {
-        json!({
-            "name": self.check.property.name,
-            "holds_in": self.bounds,
-            "rule": self.check.rule,
-            "fails_in": self.refuted_in,
-            "fails": self.failure.map(|(property, _)| property),
-            "fails_after": self.failure.map(|(_, steps)| steps),
-            "engine": engine_name(self.engine),
-            "given_steps": self.check.given_steps(self.engine),
-        })
-    }
+pub(super) fn json(main: &MainResult) -> Value {
+    json!({
+        "name": main.check.property.name,
+        "holds_in": main.bounds,
+        "rule": main.check.rule,
+        "fails_in": main.refuted_in,
+        "fails": main.failure.map(|(property, _)| property),
+        "fails_after": main.failure.map(|(_, steps)| steps),
+        "engine": engine_name(main.engine),
+        "given_steps": main.check.given_steps(main.engine),
+    })
 }
 
 /// Returns the cells of a world in the table, from its servers to its features.
@@ -232,76 +187,70 @@ pub(super) fn opinion_json(opinion: &SecondOpinion) -> Value {
     })
 }
 
-impl RunReport<'_> {
-    /// Returns a sentence about each result of a verified run besides the main properties.
-    pub(super) fn other_results(&self) -> Vec<(Extent, String)> {
-        let bounds: Vec<_> = self.worlds.iter().map(|world| &world.bounds).collect();
-        let with_defaults = self
-            .worlds
-            .iter()
-            .filter(|world| world.suite.name == SERVER_DEFAULTS);
-        let stateright_states = self.second_opinions.iter().map(SecondOpinion::states).sum();
-        let exhaustive = [
-            format!(
-                "safety in {} worlds. {}",
-                bounds.len(),
-                largest_clusters(&bounds)
-            ),
-            format!(
-                "safety in {} with the servers' default settings (pre-vote, check-quorum), each with a new leader and a crash",
-                counted(with_defaults.count(), "world")
-            ),
-            format!(
-                "stateright agrees on the 4 properties, in {} states",
-                grouped(stateright_states)
-            ),
-        ];
+/// Returns a sentence about each result of a verified run besides the main properties.
+pub(super) fn other_results(run: &Results) -> Vec<(Extent, String)> {
+    let bounds: Vec<_> = run.worlds.iter().map(WorldResult::bounds).collect();
+    let with_defaults = run
+        .worlds
+        .iter()
+        .filter(|world| world.suite().name == SERVER_DEFAULTS);
+    let stateright_states = run.second_opinions.iter().map(SecondOpinion::states).sum();
+    let exhaustive = [
+        format!(
+            "safety in {} worlds. {}",
+            bounds.len(),
+            largest_clusters(&bounds)
+        ),
+        format!(
+            "safety in {} with the servers' default settings (pre-vote, check-quorum), each with a new leader and a crash",
+            counted(with_defaults.count(), "world")
+        ),
+        format!(
+            "stateright agrees on the 4 properties, in {} states",
+            grouped(stateright_states)
+        ),
+    ];
 
-        let mut with_liveness = self.results();
-        with_liveness.retain(|result| result.setup.checks_liveness());
-        let mut sampled: Vec<_> = self
-            .samples
-            .iter()
-            .filter_map(SampleReport::summary)
-            .collect();
-        sampled.extend([
-            format!(
-                "liveness, on fixed schedules from each state of {} worlds",
-                with_liveness.len()
-            ),
-            format!(
-                "one server with any input meets our {} proof obligations",
-                OBLIGATIONS.len()
-            ),
-        ]);
+    let mut with_liveness = run.searches();
+    with_liveness.retain(|result| result.setup.checks_liveness());
+    let mut sampled: Vec<_> = run.samples.iter().filter_map(guided::summary).collect();
+    sampled.extend([
+        format!(
+            "liveness, on fixed schedules from each state of {} worlds",
+            with_liveness.len()
+        ),
+        format!(
+            "one server with any input meets our {} proof obligations",
+            OBLIGATIONS.len()
+        ),
+    ]);
 
-        let exhaustive = exhaustive
-            .into_iter()
-            .map(|text| (Extent::Exhaustive, text));
-        let sampled = sampled.into_iter().map(|text| (Extent::Sample, text));
-        exhaustive.chain(sampled).collect()
+    let exhaustive = exhaustive
+        .into_iter()
+        .map(|text| (Extent::Exhaustive, text));
+    let sampled = sampled.into_iter().map(|text| (Extent::Sample, text));
+    exhaustive.chain(sampled).collect()
+}
+
+/// Returns a sentence about the counterexamples of the rows, if stateright has found them.
+pub(super) fn finder_of_failures(run: &Results) -> Option<String> {
+    let engine = run.main.first()?.engine;
+    if engine == Engine::Raftlab {
+        return None;
     }
 
-    /// Returns a sentence about the counterexamples of the rows, if stateright has found them.
-    pub(super) fn finder_of_failures(&self) -> Option<String> {
-        let engine = self.main.first()?.engine;
-        if engine == Engine::Raftlab {
-            return None;
+    let mut line = format!(
+        "{} found the four failures, without reductions",
+        engine_name(engine)
+    );
+    for MainResult { check, .. } in &run.main {
+        let given = check.given_steps(engine);
+        if given > 0 {
+            line = format!(
+                "{line}; it was given the first {given} steps of counterexamples/rules/{}.trace",
+                check.rule
+            );
         }
-
-        let mut line = format!(
-            "{} found the four failures, without reductions",
-            engine_name(engine)
-        );
-        for MainResult { check, .. } in &self.main {
-            let given = check.given_steps(engine);
-            if given > 0 {
-                line = format!(
-                    "{line}; it was given the first {given} steps of counterexamples/rules/{}.trace",
-                    check.rule
-                );
-            }
-        }
-        Some(line)
     }
+    Some(line)
 }

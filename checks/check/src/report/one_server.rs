@@ -1,16 +1,15 @@
 //! Results of the checks of one server, as text and as JSON.
 
-use raftlab_actors::{Class, Property};
 use raftlab_common::format::grouped;
 use raftlab_suites::one_server::{
-    Broken, CaseViolation, Ending, ServerCheck, ServerResult, StepsViolation,
+    CaseViolation, Ending, ServerCheck, ServerResult, StepsViolation,
 };
 use raftlab_terminal::console::{Console, fit, text_width, wrap_words};
 use raftlab_traces::gallery::suspects_of_property;
 use raftlab_viewer::draw;
 use serde_json::{Value, json};
 
-use super::{mark, noun, places};
+use super::text::{mark, noun, places};
 
 /// Column in which the events and the ending of a violation start.
 const EVENT_COLUMN: usize = 8;
@@ -42,7 +41,7 @@ pub(crate) fn text(result: &ServerResult, console: &Console) -> String {
     };
 
     let mut text = String::new();
-    if let (Some(headline), Some(worst)) = (headline(result), worst(result)) {
+    if let (Some(headline), Some(worst)) = (headline(result), result.worst()) {
         text.extend([&wrap_words(&sentence(&headline), 0), "\n\n", &story, "\n"]);
         text.extend([
             "     ",
@@ -61,7 +60,7 @@ pub(crate) fn headline(result: &ServerResult) -> Option<String> {
         return Some(format!("never reached: {situation}"));
     }
 
-    let broken = worst(result)?;
+    let broken = result.worst()?;
     let subject = match result.check {
         ServerCheck::LongLogs => "a cluster of three",
         ServerCheck::Sample(_) => "a single server",
@@ -72,18 +71,6 @@ pub(crate) fn headline(result: &ServerResult) -> Option<String> {
         noun(broken.class()),
         broken.name
     ))
-}
-
-/// Returns the most informative violation. A guarantee comes first. A property comes before a proof obligation, because
-/// its message describes this particular case.
-pub(crate) fn worst(result: &ServerResult) -> Option<&Broken> {
-    let rank = |broken: &&Broken| {
-        (
-            broken.class() != Class::Guarantee,
-            Property::named(broken.name).is_none(),
-        )
-    };
-    result.broken().iter().min_by_key(rank)
 }
 
 /// Says what is wrong, in whole sentences.

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use raftlab_common::format::grouped;
-use raftlab_suites::search::{Assumption, SearchResult};
+use raftlab_search::{Assumption, SearchResult};
 use raftlab_terminal::console::wrap_words;
 
-use super::TEXT_COLUMN;
+use super::text::TEXT_COLUMN;
 
 /// Returns the lines for these searches, which are all verified. No other verdict depends on a premise.
 pub(super) fn lines(results: &[&SearchResult]) -> Vec<String> {

@@ -3,12 +3,12 @@
 use raftlab_actors::main_properties::SINGLE_STEP_MEMBERSHIP;
 use raftlab_actors::witness::READ_AT_REPLACED_LEADER;
 use raftlab_actors::{Property, Tolerates, UnreachedBound};
+use raftlab_search::SearchResult;
 use raftlab_suites::main_checks::MainCheck;
-use raftlab_suites::search::SearchResult;
 use raftlab_terminal::console::Console;
 use serde_json::{Value, json};
 
-use super::{Detail, listed};
+use super::text::{Detail, listed, missing_features};
 
 /// Returns the lines for a search that has found no violation. `named` are the properties that the user has asked for.
 pub(super) fn lines(
@@ -29,7 +29,7 @@ pub(super) fn lines(
         if detail == Detail::Verbose {
             lines.extend(situations(result));
         }
-        lines.push(super::missing_features(result.features(), detail));
+        lines.push(missing_features(result.features(), detail));
     }
 
     if result.is_complete() {

@@ -6,7 +6,7 @@
 
 use std::iter::zip;
 
-use raftlab_engine::walk::Rng;
+use raftlab_common::random::Rng;
 
 use super::{Case, DecisionInput, Terms};
 

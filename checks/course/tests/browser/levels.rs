@@ -1,7 +1,7 @@
 //! The levels, played with nothing but what the page shows.
 
+use raftlab_common::random::Rng;
 use raftlab_course::level::LEVELS;
-use raftlab_engine::walk::Rng;
 use serde_json::json;
 
 use crate::in_window;

@@ -1,7 +1,7 @@
 //! Metrics in Prometheus' text format: a parser, and the pages of several servers combined into one.
 //!
-//! The parser is our own, because a run on real servers parses a page per server every 200 ms. It borrows from the text;
-//! `prometheus-parse`, the usual library, runs regular expressions and copies every label.
+//! `prometheus-parse`, the usual library, cuts the value of a label at a comma. It also runs regular expressions on every
+//! line, and a run on real servers reads a few values from a page per server every 200 ms.
 
 use std::collections::BTreeMap;
 use std::iter;

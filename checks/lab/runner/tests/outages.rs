@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use raftlab_engine::walk::Rng;
+use raftlab_common::random::Rng;
 use raftlab_runner::{Report, Verdict};
 
 use crate::{built_in, judge, run};

@@ -6,8 +6,8 @@
 //! A message is well-formed if its entries are contiguous, and their terms neither fall nor exceed its own. Nothing else
 //! is assumed: it may contradict the server's log, other messages, or what is committed.
 
+use raftlab_common::random::Rng;
 use raftlab_core::{Body, Command, Index, Input, LogId, Message, Raft, ServerId, Term};
-use raftlab_engine::walk::Rng;
 
 /// Commands of clients. The first two belong to one session, and the last fills a small message by itself.
 const COMMANDS: [&[u8]; 5] = [b"a1", b"a2", b"b1", b"c1", b"LARGE-VALUE"];

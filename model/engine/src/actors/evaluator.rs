@@ -4,7 +4,7 @@ use crate::compile::machine::Machine;
 use crate::panics;
 use crate::search::candidate::StepId;
 use crate::search::facts::PropertySet;
-use crate::store::hash::mix;
+use raftlab_common::random::mix;
 
 /// Number of slots in each of a thread's caches.
 const SLOTS: usize = 1 << 17;

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 
 use crate::search::candidate::Candidate;
 use crate::search::known::table_key;
-use crate::store::hash::mix;
+use raftlab_common::random::mix;
 
 /// Number of candidates that a thread collects before their owners are asked. Every exchange wakes several threads in
 /// each process, so small batches are slow.

@@ -2,6 +2,7 @@
 
 use std::hash::Hash;
 
+use raftlab_common::random::mix;
 use siphasher::sip128::{Hasher128, SipHasher13};
 
 /// Type of a hashed value. Values of different types get unrelated hashes.
@@ -34,14 +35,4 @@ pub(crate) fn content_hash<T: Hash + ?Sized>(sort: Domain, value: &T) -> u128 {
 #[expect(clippy::cast_possible_truncation, reason = "both halves are used")]
 pub(crate) fn fold(sum: u128, seed: u64) -> u64 {
     mix((sum as u64) ^ mix((sum >> 64) as u64 ^ seed))
-}
-
-/// Mixes 64 bits: a bijection in which every output bit depends on every input bit (the finalizer of `SplitMix64`).
-#[inline]
-pub(crate) fn mix(mut x: u64) -> u64 {
-    x ^= x >> 30;
-    x = x.wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    x ^= x >> 27;
-    x = x.wrapping_mul(0x94d0_49bb_1331_11eb);
-    x ^ (x >> 31)
 }

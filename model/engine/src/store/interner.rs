@@ -5,8 +5,8 @@ use std::hash::Hasher;
 use hashbrown::HashTable;
 
 use super::chunks::Chunks;
-use super::hash::mix;
 use super::sync::{AtomicU32, Mutex, OnceLock, Ordering};
+use raftlab_common::random::mix;
 
 const SHARDS: usize = 64;
 

@@ -6,10 +6,10 @@
 //!
 //! To fit, these worlds start from a stable leader. `model/actors/src/stable.rs` says what that leaves out.
 
+use raftlab_actors::features::{VARIANTS, Variant};
 use raftlab_actors::witness::PRE_VOTE_WON;
 use raftlab_actors::{Bounds, Seen, Witness};
 
-pub use super::features::{FEATURES, Feature};
 use super::{Scope, Suite};
 
 /// Name of the check.
@@ -32,35 +32,35 @@ pub(super) fn suite() -> Suite {
     }
 }
 
-fn named(names: &[&str]) -> Vec<&'static Feature> {
-    let is_named = |feature: &&Feature| names.contains(&feature.name);
-    FEATURES.iter().filter(is_named).collect()
+fn named(names: &[&str]) -> Vec<&'static Variant> {
+    let is_named = |feature: &&Variant| names.contains(&feature.name);
+    VARIANTS.iter().copied().filter(is_named).collect()
 }
 
 /// Returns the bounds of the world in which two features meet, or `None` if they cannot be in one world. `first` must
-/// come before `second` in [`FEATURES`].
-pub fn bounds_of_pair(first: &Feature, second: &Feature) -> Option<Bounds> {
+/// come before `second` in [`VARIANTS`].
+pub fn bounds_of_pair(first: &Variant, second: &Variant) -> Option<Bounds> {
     can_meet(first, second).then(|| bounds(&[first, second]))
 }
 
-fn can_meet(first: &Feature, second: &Feature) -> bool {
+fn can_meet(first: &Variant, second: &Variant) -> bool {
     !(first.is_read_mode && second.is_read_mode)
 }
 
 /// Returns every two features that can be in one world.
-fn pairs() -> Vec<[&'static Feature; 2]> {
+fn pairs() -> Vec<[&'static Variant; 2]> {
     let mut pairs = Vec::new();
-    for (position, first) in FEATURES.iter().enumerate() {
-        let partners = FEATURES[position + 1..]
+    for (position, first) in VARIANTS.iter().enumerate() {
+        let partners = VARIANTS[position + 1..]
             .iter()
             .filter(|second| can_meet(first, second));
-        pairs.extend(partners.map(|second| [first, second]));
+        pairs.extend(partners.map(|second| [*first, *second]));
     }
     pairs
 }
 
 /// Returns the bounds in which the second term has one election.
-fn bounds(features: &[&Feature]) -> Bounds {
+fn bounds(features: &[&Variant]) -> Bounds {
     let mut bounds = Bounds {
         has_stable_leader: true,
         max_term: 2,
@@ -75,7 +75,7 @@ fn bounds(features: &[&Feature]) -> Bounds {
 }
 
 /// Returns a world whose witness is a state with two leaders, in which all these features are at work.
-fn world(features: &[&Feature]) -> Scope {
+fn world(features: &[&Variant]) -> Scope {
     let bounds = bounds(features);
 
     // Once two servers have moved on to the last term, none is left to ask for pre-votes. So that has its own witness.

@@ -23,11 +23,11 @@ use std::fmt;
 use std::sync::Arc;
 
 use raftlab_common::format::grouped;
+use raftlab_common::random::Rng;
 use raftlab_core::{
     Compaction, Config, DiskIo, Entry, Features, Input, Lease, Limits, Options, Raft, ReadMode,
     Rule, ServerId, Span, Timer, Timing, Voters,
 };
-use raftlab_engine::walk::Rng;
 
 use self::bursts::{Burst, INPUTS_MAX, VOTERS_MAX};
 pub use self::events::Generator;

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 
 use raftlab_common::format::counted;
+use raftlab_common::random::Rng;
 use raftlab_common::shrink::shrink;
 use raftlab_core::{Index, Request, Sequence, SessionId, SessionOutcome, Sessions};
-use raftlab_engine::walk::Rng;
 use raftlab_engine::{catch_panic, located_panic_message};
 
 use super::{Broken, CaseViolation, Ending, FAR, MustStop, survives_saving};

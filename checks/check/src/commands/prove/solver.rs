@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use raftlab_common::{Failure, exit};
-use raftlab_suites::search::Cancellation;
+use raftlab_search::Cancellation;
 
-use crate::commands::Context;
+use crate::commands::context::Context;
 
 /// Time for each attempt at a query, in seconds. Another seed helps more often than more time.
 const ATTEMPTS: [u64; 5] = [2, 2, 2, 5, 15];

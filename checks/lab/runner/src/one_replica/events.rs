@@ -2,11 +2,11 @@
 
 use std::num::NonZeroUsize;
 
+use raftlab_common::random::Rng;
 use raftlab_core::{
     Body, Change, Chunk, Compaction, Config, DiskIo, Features, Index, Input, Limits, Message,
     Payload, Raft, ReadMode, Request as InSession, Sequence, ServerId, Span, Term, Timing, Voters,
 };
-use raftlab_engine::walk::Rng;
 use raftlab_replica::replica::{ReplicaLimits, Request, Settings};
 use raftlab_replica::storage::disk::Fault;
 use raftlab_replica::storage::wal::Damage;

@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_common::format::float;
+use raftlab_common::format::{enumerated, float};
 use raftlab_common::micros;
 use raftlab_core::ServerId;
 use raftlab_monitoring::Span;
@@ -132,15 +132,7 @@ pub(super) fn names(record: &Record, changes: &[usize]) -> String {
             names.push(name);
         }
     }
-    listed(&names)
-}
-
-/// Joins words with commas and an "and".
-pub(super) fn listed(words: &[String]) -> String {
-    match words {
-        [first @ .., last] if !first.is_empty() => format!("{} and {last}", first.join(", ")),
-        _ => words.concat(),
-    }
+    enumerated(names)
 }
 
 impl<'a> Faults<'a> {

@@ -1,7 +1,7 @@
 //! Consequences of each fault: the next leader, the time until a restarted server answers, a new configuration. And the
 //! results of the whole run.
 
-use raftlab_common::format::{duration, float, grouped, latency, seconds};
+use raftlab_common::format::{duration, enumerated, float, grouped, latency, seconds};
 use raftlab_monitoring::roles::{Leadership, leader_at};
 use raftlab_monitoring::{EventLine, Span};
 use raftlab_replica::telemetry::event::EventKind;
@@ -9,7 +9,7 @@ use raftlab_scenario::{Command, Expect, Expected, ExpectedOutcome, Fault, Propos
 use raftlab_viewer::stream::Kind;
 use raftlab_workload::operation::Action;
 
-use super::causes::{Cause, Effect, Faults, listed, names};
+use super::causes::{Cause, Effect, Faults, names};
 use super::failovers::Failover;
 use super::phases::Requests;
 use super::{Analysis, Replay};
@@ -244,7 +244,7 @@ fn absent_voters(record: &Record, analysis: &Analysis) -> Option<String> {
     Some(format!(
         "After {}, the cluster works without {}",
         names(record, &faults),
-        listed(&voters)
+        enumerated(voters)
     ))
 }
 

@@ -12,7 +12,6 @@ use std::hash::{DefaultHasher, Hasher};
 
 use raftlab_common::Verdict;
 use raftlab_common::format::grouped;
-use raftlab_engine::logs::{self, Placed};
 use raftlab_judge::history::LoggedWrite;
 use raftlab_judge::journals::{Commit, Figures, ServerFigures, write_fingerprint};
 use raftlab_monitoring::Sample;
@@ -160,52 +159,53 @@ fn double_vote(logs: &Logs) -> Option<String> {
 /// Checks Log Matching on every entry that a server ever wrote. Returns a message if two servers have entries with the
 /// same index and term, but with different contents or different predecessors.
 fn mismatch(logs: &Logs) -> Option<String> {
-    let mut held = Vec::new();
+    // This is the induction step of §5.3: index and term determine an entry, and the term of the previous one.
+    let mut known = BTreeMap::new();
     for (server, writes) in logs {
         let mut log = Log::default();
         for write in writes {
             log.apply(write);
-            if let DiskWrite::Entry {
+            let DiskWrite::Entry {
                 index,
                 term,
                 digest,
                 ..
             } = *write
-            {
-                let previous_term = log.term_at(index.saturating_sub(1));
-                held.push((
-                    server,
-                    Placed {
-                        index,
-                        term,
-                        previous_term,
-                        value: digest,
-                    },
+            else {
+                continue;
+            };
+
+            let previous = log.term_at(index.saturating_sub(1));
+            let (first, first_digest, first_previous) = known
+                .entry((index, term))
+                .or_insert((server, digest, previous));
+            // A snapshot may have replaced the previous entry of the first copy.
+            *first_previous = first_previous.or(previous);
+            if *first_digest != digest || (previous.is_some() && previous != *first_previous) {
+                return Some(format!(
+                    "{first} and {server} disagree about entry {index} of term {term}"
                 ));
             }
         }
     }
-
-    let ([first, second], Placed { index, term, .. }) = logs::log_matching(held).err()?;
-    Some(format!(
-        "{first} and {second} disagree about entry {index} of term {term}"
-    ))
+    None
 }
 
 /// Names two servers that committed different entries with the same index, if there are any. Entries with the same index
 /// and term are compared by [`mismatch`].
 fn conflicting_commits(logs: &Logs) -> Option<String> {
-    let mut committed = Vec::new();
+    let mut known = BTreeMap::new();
     for (server, writes) in logs {
-        for id in ever_committed(writes) {
-            committed.push((server, id.index, id.term));
+        for EntryId { index, term } in ever_committed(writes) {
+            let (first, first_term) = *known.entry(index).or_insert((server, term));
+            if first_term != term {
+                return Some(format!(
+                    "{first} and {server} committed different entries with index {index}"
+                ));
+            }
         }
     }
-
-    let ([first, second], index) = logs::state_machine_safety(committed).err()?;
-    Some(format!(
-        "{first} and {second} committed different entries with index {index}"
-    ))
+    None
 }
 
 /// Returns all entries that a server has ever known to be committed.

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use raftlab_common::format::{duration, float, grouped};
+use raftlab_common::format::{duration, float, grouped, joined};
 use raftlab_monitoring::EventLine;
 use raftlab_replica::telemetry::event::EventKind;
 use raftlab_runner::{Record, Report, Verdict};
@@ -285,12 +285,8 @@ pub fn conclusion(runs: &[Vec<Figure>; 2], places: [&str; 2]) -> String {
     }
 
     // The clauses describe the second run, compared with the first.
-    if let Some((last, others)) = clauses.split_last() {
-        let list = if others.is_empty() {
-            last.clone()
-        } else {
-            format!("{}, and {last}", others.join(", "))
-        };
+    if !clauses.is_empty() {
+        let list = joined(clauses, ", and ");
         sentences.push(format!("{}, {list}.", capitalized(places[1])));
     }
 

@@ -27,7 +27,8 @@ use crate::compile::local::{Event, Local, Transition};
 use crate::panics::catch;
 use crate::search::facts::PropertySet;
 use crate::sort::sort_short;
-use crate::store::hash::{Domain, content_hash, mix};
+use crate::store::hash::{Domain, content_hash};
+use raftlab_common::random::mix;
 
 /// Number of reactions that are all tested against the symmetries. Of later ones, only one in [`SAMPLE_EVERY`] is
 /// tested. Histories are tested until there are more global states than this.

@@ -10,11 +10,11 @@ use std::fmt;
 use std::sync::Arc;
 
 use raftlab_common::format::grouped;
+use raftlab_common::random::Rng;
 use raftlab_core::{
     AppendResult, Body, Change, Command, Entry, Index, Input, LogId, Membership, Payload, ReadId,
     Role, ServerId, Span, Term, Timer,
 };
-use raftlab_engine::walk::Rng;
 
 use crate::one_server::host::{Host, receive, reference};
 use crate::one_server::{Event, ME};

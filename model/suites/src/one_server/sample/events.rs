@@ -1,9 +1,9 @@
 //! Random events for one server: those of its host, and the inputs that each feature's specification draws.
 
 use raftlab_actors::{DrawInput, INPUT_KINDS, InputGenerator, RoleWeights};
+use raftlab_common::random::Rng;
 use raftlab_core::{Features, Index, Input, Raft, ReadId, ReadMode, Role, ServerId, Time};
 use raftlab_engine::catch_panic;
-use raftlab_engine::walk::Rng;
 
 use crate::one_server::driver_checks::{LOADING_MAX, STUCK_AFTER};
 use crate::one_server::host::{Host, reference};

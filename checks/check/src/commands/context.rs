@@ -1,0 +1,132 @@
+//! What all commands share: their options, the console, and the way from a request to its results.
+
+use std::path::Path;
+
+use parking_lot::Mutex;
+use raftlab_common::{Failure, Verdict, exit, os};
+use raftlab_search::Cancellation;
+use raftlab_terminal::console::Console;
+use raftlab_terminal::rundir::RunDir;
+use raftlab_terminal::written::REPORT;
+use raftlab_terminal::{Common, WriteOut};
+use serde_json::Value;
+
+use crate::plan::Plan;
+use crate::report::progress::{self, Rows};
+use crate::report::trial;
+use crate::request::{Environment, Request};
+use crate::run::{Event, Results, run};
+
+/// Options, console and seed that all commands share.
+pub(super) struct Context {
+    pub common: Common,
+    pub console: Console,
+    /// Seed from the command line, or a random one.
+    pub seed: u64,
+    /// Signal that Ctrl-C and `--for` give.
+    pub cancellation: Cancellation,
+}
+
+impl Context {
+    /// Returns the plan of a request on this machine, and starts the clock of `--for`.
+    pub fn plan(&self, request: &Request) -> Result<Plan, Failure> {
+        let plan = Plan::new(request, &Environment::read(request)?)?;
+        if let Some(dir) = request
+            .exhaustive
+            .resume
+            .as_ref()
+            .filter(|dir| !dir.is_dir())
+        {
+            return Err(Failure::io(format!(
+                "{}: directory not found; --resume needs a directory that --checkpoint has written",
+                dir.display()
+            )));
+        }
+
+        // `--for` limits the whole command, whereas the timeout of a method limits only one search.
+        if let Some(time) = request.time {
+            self.cancellation.cancel_after(time);
+        }
+        Ok(plan)
+    }
+
+    /// Runs a plan, and shows its progress.
+    pub fn run<'p>(&self, plan: &'p Plan) -> Result<Results<'p>, Failure> {
+        let console = &self.console;
+        let has_details = self.shows_details_of_trial(plan);
+        let rows = Mutex::new(Rows::default());
+        run(plan, &self.cancellation, &|event| match event {
+            Event::Working(started, activity) => {
+                console.progress(|| progress::line(activity, started, plan.jobs.len()));
+            }
+            Event::Main(result) => {
+                // The lock keeps the rows in their order.
+                let mut rows = rows.lock();
+                self.print(WriteOut::Table, &rows.add(result, console));
+            }
+            Event::WithoutRule(trial, result) if has_details => {
+                console.print(&trial::outcome_without_rule(trial, result, console));
+            }
+            Event::Tried(result) if !has_details && self.common.write_out != WriteOut::Json => {
+                console.print(&trial::line(result.trial, &result.experiment(), console));
+            }
+            Event::WithoutRule(..) | Event::Tried(_) => {}
+        })
+    }
+
+    /// Returns whether the trial of a rule gets a drawing of its counterexample. Several rules get one line each.
+    pub fn shows_details_of_trial(&self, plan: &Plan) -> bool {
+        plan.jobs.len() == 1 && self.common.write_out == WriteOut::Table
+    }
+
+    /// Prints text if the output has this format.
+    pub fn print(&self, format: WriteOut, text: &str) {
+        if self.common.write_out == format {
+            self.console.print(text);
+        }
+    }
+
+    /// Adds verdict and exit code to a report, saves it, and prints it if JSON is asked for. Returns the exit code.
+    pub fn finish(&self, dir: &RunDir, report: Value, verdict: Verdict) -> Result<u8, Failure> {
+        let allows_incomplete = false;
+        self.finish_allowing(dir, report, verdict, allows_incomplete)
+    }
+
+    /// Like [`Context::finish`], but with `allows_incomplete`, an incomplete search exits with 0.
+    pub fn finish_allowing(
+        &self,
+        dir: &RunDir,
+        mut report: Value,
+        verdict: Verdict,
+        allows_incomplete: bool,
+    ) -> Result<u8, Failure> {
+        let exit = if verdict == Verdict::Incomplete && allows_incomplete {
+            exit::OK
+        } else {
+            verdict.exit()
+        };
+        report["verdict"] = verdict.to_string().into();
+        report["exit"] = exit.into();
+
+        let json = format!("{report:#}\n");
+        dir.write(REPORT, &json)?;
+        self.print(WriteOut::Json, &json);
+        Ok(exit)
+    }
+}
+
+/// Fails if writing the file `output` would replace the command's own `input`.
+pub(super) fn keep_input(input: &Path, output: &Path, remedy: &str) -> Result<(), Failure> {
+    if os::is_same_file(input, output) {
+        let input = input.display();
+        return Err(Failure::usage(format!(
+            "this would replace {input}, which the command reads: {remedy}"
+        )));
+    }
+    Ok(())
+}
+
+/// Writes a file, and names it in a failure.
+pub(super) fn write(path: &Path, text: &str) -> Result<(), Failure> {
+    std::fs::write(path, text).map_err(|error| Failure::at(path, &error))
+}

@@ -1,0 +1,26 @@
+//! The second stage: the jobs that a request stands for. [`Plan::new`] is a pure function, so a test can tell what a
+//! command will search without searching.
+//!
+//! | file | decides |
+//! |---|---|
+//! | `planner.rs` | which kind of plan a request gets; start here |
+//! | `jobs.rs` | nothing: it has the types |
+//! | `run.rs`, `weaken.rs`, `random.rs` | the jobs of `check` and `check run`, of `check weaken`, and the guided searches |
+//! | `worlds.rs`, `bounds.rs`, `start.rs` | the worlds: from a name, with the given bounds, or after a saved trace |
+//! | `method.rs` | engine, threads, reductions and limits |
+//! | `hints.rs` | the requests that are suggested after a result |
+
+mod bounds;
+mod hints;
+mod jobs;
+mod method;
+mod planner;
+mod random;
+mod run;
+mod start;
+mod weaken;
+mod worlds;
+
+pub use self::hints::Hint;
+pub use self::jobs::{GuidedJob, Job, Plan, Trial, World, WorldJob};
+pub(crate) use self::worlds::is_same_search;

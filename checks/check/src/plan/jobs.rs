@@ -1,0 +1,150 @@
+//! A plan, and its jobs.
+
+use raftlab_actors::Setup;
+use raftlab_ask::Question;
+use raftlab_core::Rule;
+use raftlab_guided::Guided;
+use raftlab_search::Method;
+use raftlab_suites::catalogue::{Place, Suite};
+use raftlab_suites::main_checks::MainCheck;
+use raftlab_suites::one_server::ServerCheck;
+use raftlab_suites::samples::Sample;
+use raftlab_traces::gallery::Counterexample;
+
+use crate::request::{Environment, Request};
+
+/// The suite of a world that is not from the catalogue.
+const OWN_WORLD: &Suite = &Suite {
+    name: "custom",
+    explores: "the world of the given bounds",
+    why: "a safety property is violated",
+    quick: &[],
+    deep: &[],
+};
+
+/// All searches of a command.
+#[derive(Clone)]
+pub struct Plan {
+    /// The request that repeats these searches.
+    pub request: Request,
+    /// The rule that is disabled in all jobs: that of `--without`, or of the trace of `--from`.
+    pub without: Option<&'static Counterexample>,
+    /// The jobs, in the order in which they start.
+    pub jobs: Vec<Job>,
+    /// Number of the first jobs that run side by side. The others then run one after another.
+    pub side_by_side: usize,
+    /// Number of jobs that can run side by side at any moment.
+    pub workers: usize,
+    pub(super) environment: Environment,
+}
+
+/// One piece of work.
+#[derive(Clone)]
+pub enum Job {
+    /// The search of all states of one world.
+    World(Box<WorldJob>),
+    /// A guided search for a violation.
+    Guided(Box<GuidedJob>),
+    /// A guided search for an answer.
+    Question(Question, Box<Guided>),
+    /// The two searches for one rule of `check weaken`.
+    Trial(Box<Trial>),
+    /// A test of a single server, which may lack a rule.
+    OneServer(ServerCheck, Option<Rule>, Method),
+    /// The comparison of our engine with stateright's, in the [small world](MainCheck::small) of a main property. It
+    /// chooses its own reductions.
+    SecondOpinion(&'static MainCheck, Method),
+}
+
+/// A world, with what is checked in it.
+#[derive(Clone)]
+pub struct World {
+    /// Place of the starting world in the catalogue, if it is from there.
+    pub place: Option<Place>,
+    /// Bounds, disabled rule, properties and witnesses. If it is `unreduced`, no reduction of a method applies.
+    pub setup: Setup,
+}
+
+/// The search of all states of one world, and the searches that follow if it finds no violation.
+#[derive(Clone)]
+pub struct WorldJob {
+    /// The world.
+    pub world: World,
+    /// Its position among the worlds of the plan, in the order of reports.
+    pub position: usize,
+    /// Engine, reductions and limits.
+    pub method: Method,
+    /// The main property that this world shows to hold, and how to search for its violation without its rule.
+    pub refutation: Option<(&'static MainCheck, Method)>,
+    /// The search for the property that the disabled rule protects, if the first one leaves that out. If it holds, too,
+    /// then the world says nothing about the rule. It is skipped once another world has shown the violation.
+    pub control: Option<(Setup, Method)>,
+}
+
+/// A guided search for a violation.
+#[derive(Clone)]
+pub struct GuidedJob {
+    /// Properties, limits on the worlds, and budget.
+    pub search: Guided,
+    /// The sample of a run of all suites that this is, if any. It is then [repeated](Sample::refute) without its rule.
+    pub sample: Option<&'static Sample>,
+}
+
+/// The two searches for one rule.
+#[derive(Clone)]
+pub struct Trial {
+    /// The request for only this rule.
+    pub request: Request,
+    /// Entry of the gallery, with the bounds of this search.
+    pub entry: Counterexample,
+    /// World and properties of the first search.
+    pub without_rule: Setup,
+    /// World and properties of the second search. Trials in which they are the same share its result.
+    pub with_rule: Setup,
+    /// Engine, reductions and limits of both.
+    pub method: Method,
+}
+
+impl Plan {
+    /// Returns the jobs that search all states of a world.
+    pub fn worlds(&self) -> impl Iterator<Item = &WorldJob> {
+        self.jobs.iter().filter_map(|job| match job {
+            Job::World(job) => Some(&**job),
+            _ => None,
+        })
+    }
+
+    /// Returns whether all suites run as they are, with the jobs that belong to no world.
+    pub fn is_whole(&self) -> bool {
+        self.worlds().any(|job| job.refutation.is_some())
+    }
+
+    /// Returns the plan with only this `job`.
+    pub(super) fn with_only(&self, job: Job) -> Plan {
+        Plan {
+            jobs: vec![job],
+            side_by_side: 0,
+            ..self.clone()
+        }
+    }
+}
+
+impl World {
+    /// Returns the suite under which reports list this world.
+    pub fn suite(&self) -> &'static Suite {
+        self.place.map_or(OWN_WORLD, |place| place.suite)
+    }
+}
+
+impl WorldJob {
+    /// Returns the job of a single search, which no other one follows.
+    pub(super) fn new(world: World, method: Method) -> WorldJob {
+        WorldJob {
+            world,
+            position: 0,
+            method,
+            refutation: None,
+            control: None,
+        }
+    }
+}

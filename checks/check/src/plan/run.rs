@@ -1,0 +1,219 @@
+//! The jobs of plain `check`, and of `check run` without `--random`.
+
+use raftlab_actors::Setup;
+use raftlab_common::Failure;
+use raftlab_core::Rule;
+use raftlab_search::{Engine, Method};
+use raftlab_suites::catalogue::{Place, Tier};
+use raftlab_suites::main_checks::{MAIN_CHECKS, MainCheck};
+use raftlab_suites::one_server::ServerCheck;
+use raftlab_suites::samples::SAMPLES;
+use raftlab_traces::gallery::Counterexample;
+
+use super::bounds::Refusal;
+use super::jobs::{GuidedJob, Job, Plan, World, WorldJob};
+use super::{method, worlds};
+use crate::cli::{Name, ONE_SERVER, StartArgs};
+use crate::request::{Request, Task};
+
+/// Number of states at which plain `check` leaves a world unfinished, and goes on with the others. No world of the quick
+/// tier has a quarter as many, but an edit of the core can make them many times larger, or endless.
+const QUICK_STATES_MAX: u64 = 2_000_000;
+
+/// Number of states at which a run of several worlds gives up on the separate search of one. That search uses few
+/// reductions, so most worlds would take minutes.
+const SEPARATE_STATES_MAX: u64 = 100_000;
+
+/// Adds the jobs of plain `check`. They are those of `check run all`, with a limit on states.
+pub fn add_plain(plan: &mut Plan) -> Result<(), Refusal> {
+    plan.request.task = Task::Run;
+    plan.request.start.name = Some(Name::All);
+    let method = Method {
+        threads: 1,
+        max_states: Some(QUICK_STATES_MAX),
+        separate_states_max: Some(SEPARATE_STATES_MAX),
+        ..method::of(plan)
+    };
+
+    let worlds = worlds::of(&plan.request, None)?;
+    let worlds = world_jobs(worlds, &method, None);
+    let [main, extra, others] = all_suites(worlds, Tier::Quick, &method);
+    plan.jobs = [main, extra, others].concat();
+    plan.side_by_side = plan.jobs.len();
+    Ok(())
+}
+
+/// Adds a job for each world of the request. A run of all suites as they are gets some more.
+pub fn add_worlds(plan: &mut Plan) -> Result<(), Refusal> {
+    let request = &plan.request;
+    let worlds = worlds::of(request, plan.without)?;
+    method::check(request, worlds.len())?;
+
+    let mut method = method::of(plan);
+    let uses_own_engine = method.engine == Engine::Raftlab;
+    let is_standard = uses_own_engine
+        && !request.has_own_bounds()
+        && plan.without.is_none()
+        && request.properties().is_empty();
+
+    // Several worlds at once pay if they are small, and so keep only one thread busy, or with stateright's engines, which
+    // use one by default. A large world needs all threads and all memory. With one of these options, the user expects one.
+    let args = &request.exhaustive;
+    let expects_large = request.threads.is_some() || args.max_memory.is_some() || args.unreduced;
+    let are_small = is_standard && request.tier() == Tier::Quick && !expects_large;
+    let do_worlds_overlap = worlds.len() > 1 && (are_small || !uses_own_engine);
+    if do_worlds_overlap && uses_own_engine {
+        method.threads = 1;
+    }
+    if worlds.len() > 1 && args.max_states.is_none() {
+        method.separate_states_max = Some(SEPARATE_STATES_MAX);
+    }
+
+    // The extra jobs have fixed bounds and properties, so they would ignore the user's changes. They always overlap.
+    let worlds = world_jobs(worlds, &method, plan.without);
+    let [main, extra, others] = match request.start.name {
+        Some(Name::All) if is_standard => all_suites(worlds, request.tier(), &method),
+        _ => [
+            Vec::new(),
+            Vec::new(),
+            worlds.into_iter().map(Job::World).collect(),
+        ],
+    };
+    if do_worlds_overlap {
+        plan.jobs = [main, extra, others].concat();
+        plan.side_by_side = plan.jobs.len();
+    } else {
+        plan.side_by_side = extra.len();
+        plan.jobs = [extra, main, others].concat();
+    }
+    Ok(())
+}
+
+/// Adds the tests of a single server, which have neither a world nor a method.
+pub fn add_one_server(plan: &mut Plan) -> Result<(), Failure> {
+    let request = &plan.request;
+    let without_effect = Request {
+        start: StartArgs {
+            world: request.start.world,
+            ..StartArgs::default()
+        },
+        subject: request.subject.clone(),
+        is_random: request.is_random,
+        exhaustive: request.exhaustive.clone(),
+        ..Request::default()
+    };
+    if let Some(option) = without_effect.flags().first {
+        return Err(Failure::usage(format!(
+            "--{option} has no effect with {ONE_SERVER}: remove it"
+        )));
+    }
+
+    let of_core = |Counterexample { name, .. }: &Counterexample| {
+        Rule::named(name).ok_or_else(|| {
+            Failure::usage(format!(
+                "`{name}` is not a rule of the core: try `check weaken {name}`"
+            ))
+        })
+    };
+    let without = plan.without.map(of_core).transpose()?;
+    for check in ServerCheck::all(request.tier()) {
+        plan.jobs
+            .push(Job::OneServer(check, without, Method::default()));
+    }
+    plan.side_by_side = plan.jobs.len();
+    Ok(())
+}
+
+/// Returns the jobs that search these `worlds`, which lack the rule `without`.
+#[expect(clippy::vec_box, reason = "`Job` takes them in their boxes")]
+fn world_jobs(
+    worlds: Vec<World>,
+    method: &Method,
+    without: Option<&'static Counterexample>,
+) -> Vec<Box<WorldJob>> {
+    let job = |(position, world): (usize, World)| WorldJob {
+        position,
+        control: without.and_then(|rule| control(rule, &world.setup, method)),
+        ..WorldJob::new(world, method.clone())
+    };
+    worlds
+        .into_iter()
+        .enumerate()
+        .map(job)
+        .map(Box::new)
+        .collect()
+}
+
+/// Returns the search for the property that a disabled `rule` protects, unless the search of `setup` checks that already.
+fn control(rule: &Counterexample, setup: &Setup, method: &Method) -> Option<(Setup, Method)> {
+    let is_checked = setup
+        .judged()
+        .any(|property| property.name == rule.property);
+    if is_checked || !worlds::can_show(rule, &setup.bounds) {
+        return None;
+    }
+
+    let setup = Setup {
+        focus: vec![rule.property()],
+        situations: Vec::new(),
+        ..setup.clone()
+    };
+    // A checkpoint and the other processes belong to the first search.
+    let method = Method {
+        takes_any_violation: true,
+        checkpoint: None,
+        resume: None,
+        cluster: None,
+        ..method.clone()
+    };
+    Some((setup, method))
+}
+
+/// Returns the jobs of a run of all suites in three groups: the worlds of the main properties, which come first so that
+/// their rows appear soon, the jobs that belong to no world, and the other worlds.
+#[expect(clippy::vec_box, reason = "`Job` takes them in their boxes")]
+fn all_suites(mut worlds: Vec<Box<WorldJob>>, tier: Tier, method: &Method) -> [Vec<Job>; 3] {
+    let on_one_thread = Method {
+        threads: 1,
+        ..method.clone()
+    };
+
+    // The deep tier has time to let stateright find the whole counterexample.
+    let refuting = Method {
+        engine: match tier {
+            Tier::Quick => Engine::Raftlab,
+            Tier::Deep => Engine::StaterightBfs,
+        },
+        ..on_one_thread.clone()
+    };
+    let mut main = Vec::new();
+    for check in &MAIN_CHECKS {
+        let is_its_world = |job: &mut Box<WorldJob>| is_world_of(check, job.world.place);
+        if let Some(mut job) = worlds.extract_if(.., is_its_world).next() {
+            job.refutation = Some((check, refuting.clone()));
+            main.push(Job::World(job));
+        }
+    }
+
+    // One server comes first, because it finds the most bugs.
+    let mut extra = Vec::new();
+    for check in ServerCheck::all(tier) {
+        extra.push(Job::OneServer(check, None, on_one_thread.clone()));
+    }
+    for check in &MAIN_CHECKS {
+        extra.push(Job::SecondOpinion(check, on_one_thread.clone()));
+    }
+    for sample in &SAMPLES {
+        let job = GuidedJob {
+            search: sample.guided(on_one_thread.clone()),
+            sample: Some(sample),
+        };
+        extra.push(Job::Guided(job.into()));
+    }
+    [main, extra, worlds.into_iter().map(Job::World).collect()]
+}
+
+/// Returns whether the world at this `place` is the one in which a main property is shown to hold.
+fn is_world_of(check: &MainCheck, place: Option<Place>) -> bool {
+    place.is_some_and(|place| place.scope().bounds == check.world(place.tier))
+}

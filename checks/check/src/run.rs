@@ -1,0 +1,12 @@
+//! The third stage: carries out the jobs of a plan. It yields [`Results`], tells an observer of each [`Event`], and prints
+//! nothing.
+
+mod events;
+mod outcomes;
+mod results;
+mod runner;
+
+pub use self::events::{Activity, Event};
+pub use self::outcomes::{GuidedResult, MainResult, TrialResult, WorldResult};
+pub use self::results::{Results, overall};
+pub use self::runner::run;

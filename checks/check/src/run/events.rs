@@ -1,0 +1,40 @@
+//! What a run tells its observer.
+
+use raftlab_engine::Progress;
+use raftlab_guided::{Covered, Guided};
+use raftlab_search::SearchResult;
+use raftlab_suites::main_checks::MainCheck;
+use raftlab_suites::one_server::ServerCheck;
+
+use super::outcomes::{MainResult, TrialResult};
+use crate::plan::Trial;
+
+/// Progress, or a result that is worth showing before the run ends.
+#[derive(Clone, Copy)]
+pub enum Event<'a> {
+    /// A job is at work. Jobs overlap, so the number counts all that have started.
+    Working(usize, Activity<'a>),
+    /// A main property has its result.
+    Main(&'a MainResult),
+    /// The first search of a trial has ended. The one with the rule can take much longer.
+    WithoutRule(&'a Trial, &'a SearchResult),
+    /// Both searches of a trial have ended.
+    Tried(&'a TrialResult<'a>),
+}
+
+/// What a job is doing.
+#[derive(Clone, Copy)]
+pub enum Activity<'a> {
+    /// It tests a single server.
+    OneServer(ServerCheck),
+    /// It lets stateright's own checker search.
+    SecondOpinion,
+    /// It searches for the violation of a main property without its rule.
+    Refuting(&'a MainCheck),
+    /// It searches all states of a world, under this name.
+    Exploring(&'a str, &'a Progress),
+    /// It takes random steps.
+    Sampling(&'a Guided, &'a Covered),
+    /// It makes a counterexample short.
+    Shrinking,
+}

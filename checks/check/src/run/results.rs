@@ -1,0 +1,217 @@
+//! The results of a run, and the verdict that they give together.
+
+use std::time::Duration;
+
+use raftlab_actors::{Class, Property};
+use raftlab_ask::{Answer, Question};
+use raftlab_common::Verdict;
+use raftlab_engine::Limit;
+use raftlab_guided::Covered;
+use raftlab_search::SearchResult;
+use raftlab_suites::one_server::ServerResult;
+use raftlab_suites::second_opinion::SecondOpinion;
+use raftlab_traces::execution::Violation;
+use raftlab_traces::gallery::Counterexample;
+
+use super::outcomes::{GuidedResult, MainResult, Outcome, TrialResult, WorldResult};
+use crate::plan::{Hint, Plan};
+
+/// The outcomes of the jobs of a plan, by their kind. Apart from those of trials, at most one is a violation.
+pub struct Results<'p> {
+    /// The plan.
+    pub plan: &'p Plan,
+    /// Worlds, in the order of the catalogue.
+    pub worlds: Vec<WorldResult<'p>>,
+    /// Main properties.
+    pub main: Vec<MainResult>,
+    /// Checks of one server.
+    pub servers: Vec<ServerResult>,
+    /// Comparisons with stateright's own checker.
+    pub second_opinions: Vec<SecondOpinion>,
+    /// Guided searches for a violation.
+    pub samples: Vec<GuidedResult<'p>>,
+    /// Trials of rules.
+    pub trials: Vec<TrialResult<'p>>,
+    /// The question with its answer, if the plan has one.
+    pub answer: Option<(Question, Answer<Covered>)>,
+    /// True if the run has ended before all its jobs were done.
+    pub is_cut_short: bool,
+    /// Duration of the run.
+    pub seconds: f64,
+}
+
+impl<'p> Results<'p> {
+    pub(super) fn new(
+        plan: &'p Plan,
+        outcomes: Vec<Outcome<'p>>,
+        elapsed: Duration,
+    ) -> Results<'p> {
+        let mut results = Results {
+            plan,
+            worlds: Vec::new(),
+            main: Vec::new(),
+            servers: Vec::new(),
+            second_opinions: Vec::new(),
+            samples: Vec::new(),
+            trials: Vec::new(),
+            answer: None,
+            is_cut_short: outcomes.len() < plan.jobs.len(),
+            seconds: elapsed.as_secs_f64(),
+        };
+
+        for outcome in outcomes {
+            match outcome {
+                Outcome::World(world) => {
+                    results.main.extend(world.main.clone());
+                    results.worlds.push(*world);
+                }
+                Outcome::Guided(sample) => results.samples.push(*sample),
+                Outcome::Answer(question, answer) => results.answer = Some((question, *answer)),
+                Outcome::Trial(trial) => results.trials.push(*trial),
+                Outcome::Server(result) => results.servers.push(result),
+                Outcome::SecondOpinion(opinion) => results.second_opinions.push(opinion),
+            }
+        }
+        results.worlds.sort_by_key(|world| world.job.position);
+        results
+    }
+
+    /// Returns the worst verdict of all parts of the run. A run that was cut short is at best INCOMPLETE.
+    pub fn verdict(&self) -> Verdict {
+        let of_worlds = self.worlds.iter().map(WorldResult::verdict);
+        let of_servers = self.servers.iter().map(ServerResult::verdict);
+        let of_main = self.main.iter().map(|result| result.verdict);
+        let of_opinions = self.second_opinions.iter().map(SecondOpinion::verdict);
+        let verdicts = of_worlds
+            .chain(of_servers)
+            .chain(of_main)
+            .chain(of_opinions)
+            .chain(self.samples.iter().map(GuidedResult::verdict))
+            .chain(self.trials.iter().map(|trial| trial.experiment().verdict()));
+
+        match overall(verdicts, self.is_cut_short) {
+            Verdict::Verified if self.unexercised().is_some() => Verdict::Vacuous,
+            Verdict::Verified if self.unnoticed_rule().is_some() => {
+                let mut controls = self.worlds.iter().map(|world| world.control);
+                if controls.any(|control| control == Some(Verdict::Incomplete)) {
+                    Verdict::Incomplete
+                } else {
+                    Verdict::Vacuous
+                }
+            }
+            verdict => verdict,
+        }
+    }
+
+    /// Returns whether some world has put a property to the test, or `None` if it has no witness to tell.
+    pub fn has_exercised(&self, property: &Property) -> Option<bool> {
+        let witness = property.witness?;
+        let mut results = self.searches().into_iter();
+        Some(results.any(|result| result.has_verified(property) && result.has_reached(witness)))
+    }
+
+    /// Returns a property that the user has named, and that no world has put to the test. If a name stands for several
+    /// properties, it is enough that one of them was.
+    pub fn unexercised(&self) -> Option<&'static Property> {
+        self.plan
+            .request
+            .property_names()
+            .into_iter()
+            .find_map(|name| {
+                let mut properties = name.properties;
+                properties.retain(|property| property.witness.is_some());
+                let is_exercised =
+                    |property: &&Property| self.has_exercised(property) == Some(true);
+                properties
+                    .first()
+                    .copied()
+                    .filter(|_| !properties.iter().any(is_exercised))
+            })
+    }
+
+    /// Returns the disabled rule, unless a world is known to show what it protects. A core that lacks a rule must not be
+    /// called verified, only because these worlds are too small to show the damage.
+    pub fn unnoticed_rule(&self) -> Option<&'static Counterexample> {
+        let mut controls = self.worlds.iter().map(|world| world.control);
+        let is_noticed = controls.any(|control| control == Some(Verdict::Violated));
+        self.plan.without.filter(|_| !is_noticed)
+    }
+
+    /// Returns whether a world was stopped by the limit on states, and nothing worse has happened.
+    pub fn has_only_outgrown_the_state_limit(&self) -> bool {
+        let results = self.searches();
+        let is_too_large = |result: &&SearchResult| result.report.limit == Some(Limit::States);
+        self.verdict() == Verdict::Incomplete
+            && results.iter().any(is_too_large)
+            && !results.iter().any(|result| result.is_endless)
+    }
+
+    /// Returns the searches of the worlds that have not failed.
+    pub fn searches(&self) -> Vec<&SearchResult> {
+        self.worlds.iter().flat_map(|world| &world.result).collect()
+    }
+
+    /// Returns the violation that a search of a cluster has found, if there is one.
+    pub fn violation(&self) -> Option<&Violation> {
+        let of_worlds = self
+            .searches()
+            .into_iter()
+            .flat_map(|result| &result.violation);
+        let sampled = self.samples.iter().flat_map(|sample| &sample.found);
+        of_worlds
+            .chain(sampled.map(|found| &found.violation))
+            .next()
+    }
+
+    /// Returns the class and the name of what was found to be broken, if anything was.
+    pub fn broken(&self) -> Option<(Class, &'static str)> {
+        let of_server = self.servers.iter().find_map(ServerResult::worst);
+        let of_cluster = self.violation().map(|found| {
+            let obligation = found.execution.broken_obligation(found.property);
+            (
+                found.property.class,
+                obligation.unwrap_or(found.property.name),
+            )
+        });
+        of_server
+            .map(|broken| (broken.class(), broken.name))
+            .or(of_cluster)
+    }
+
+    /// Returns the requests that may help with one `world`.
+    pub fn hints_for(&self, world: &WorldResult) -> Vec<Hint> {
+        let result = world.result.iter();
+        result
+            .flat_map(|result| self.plan.hints_for_world(world.job, result))
+            .collect()
+    }
+
+    /// Returns the requests that may help: with an unfinished world, or with worlds that were too small for the named
+    /// properties or for the disabled rule.
+    pub fn hints(&self) -> Vec<Hint> {
+        if !matches!(self.verdict(), Verdict::Verified | Verdict::Vacuous) {
+            // Hints for the first unfinished world are enough to go on.
+            let mut hints = self.worlds.iter().map(|world| self.hints_for(world));
+            return hints.find(|hints| !hints.is_empty()).unwrap_or_default();
+        }
+        if let Some(rule) = self.unnoticed_rule() {
+            return self.plan.hints_for_rule(rule);
+        }
+
+        let lacks_test = |property: &&Property| self.has_exercised(property) == Some(false);
+        let mut names = self.plan.request.property_names();
+        names.retain(|name| name.properties.iter().any(lacks_test));
+        names
+            .into_iter()
+            .map(|name| self.plan.hint_for_property(name))
+            .collect()
+    }
+}
+
+/// Returns the verdict of a command from those of its parts. It is a success only if there are parts, all of them have
+/// succeeded, and the command was not cut short before others.
+pub fn overall(parts: impl IntoIterator<Item = Verdict>, is_cut_short: bool) -> Verdict {
+    let of_missing = is_cut_short.then_some(Verdict::Incomplete);
+    let worst = parts.into_iter().chain(of_missing).reduce(Verdict::worse);
+    worst.unwrap_or(Verdict::Vacuous)
+}

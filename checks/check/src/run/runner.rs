@@ -1,0 +1,237 @@
+//! Runs the jobs of a plan.
+
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Instant;
+
+use raftlab_actors::Setup;
+use raftlab_common::{Failure, Verdict, exit};
+use raftlab_guided::Guided;
+use raftlab_search::{Cancellation, Method, SearchResult, catching_panics, search};
+use raftlab_suites::second_opinion::SecondOpinion;
+use rayon::ThreadPoolBuilder;
+use rayon::prelude::*;
+
+use super::events::{Activity, Event};
+use super::outcomes::{GuidedResult, MainResult, Outcome, TrialResult, WorldResult};
+use super::results::Results;
+use crate::plan::{GuidedJob, Job, Plan, Trial, WorldJob, is_same_search};
+
+/// Everything that the jobs of one run share.
+struct Runner<'a> {
+    plan: &'a Plan,
+    observer: &'a (dyn Fn(Event) + Sync),
+    /// Signal that stops all jobs.
+    cancellation: Cancellation,
+    /// Number of jobs that have started.
+    started: AtomicUsize,
+    /// True once a world has shown what the disabled rule protects.
+    is_rule_noticed: AtomicBool,
+    /// For each job that is a trial, the result of its search with the rule.
+    with_rule: Vec<OnceLock<Result<Arc<SearchResult>, Failure>>>,
+}
+
+/// Carries out a plan, until one job [decides](Outcome::decides) the run, or the `cancellation` stops it.
+///
+/// # Errors
+///
+/// Fails if a job cannot use a file or another process. The failure is internal if a search has a bug.
+pub fn run<'p>(
+    plan: &'p Plan,
+    cancellation: &Cancellation,
+    observer: &(dyn Fn(Event) + Sync),
+) -> Result<Results<'p>, Failure> {
+    let runner = Runner {
+        plan,
+        observer,
+        cancellation: cancellation.child(),
+        started: AtomicUsize::new(0),
+        is_rule_noticed: AtomicBool::new(false),
+        with_rule: vec![OnceLock::new(); plan.jobs.len()],
+    };
+    let start = Instant::now();
+    let attempt = |(position, job)| Some(runner.attempt(job)?.map(|outcome| (position, outcome)));
+    let jobs = || plan.jobs.iter().enumerate();
+
+    let mut outcomes: Vec<(usize, Outcome)> = Vec::new();
+    if plan.side_by_side > 0 {
+        let pool = ThreadPoolBuilder::new().num_threads(plan.workers).build();
+        let pool = pool.map_err(|error| Failure::io(format!("cannot start threads: {error}")))?;
+
+        // `par_bridge` starts the jobs in their order, unlike `par_iter`, but returns the outcomes in any order.
+        let overlapping = jobs().take(plan.side_by_side).par_bridge();
+        outcomes = pool.install(|| overlapping.filter_map(attempt).collect::<Result<_, _>>())?;
+        outcomes.sort_by_key(|(position, _)| *position);
+    }
+    for outcome in jobs().skip(plan.side_by_side).filter_map(attempt) {
+        outcomes.push(outcome?);
+    }
+
+    drop_cut_short(&mut outcomes);
+    let outcomes = outcomes.into_iter().map(|(_, outcome)| outcome);
+    Ok(Results::new(plan, outcomes.collect(), start.elapsed()))
+}
+
+/// Keeps only the outcome that has decided the run and the verified ones, if some job has decided it.
+fn drop_cut_short(outcomes: &mut Vec<(usize, Outcome)>) {
+    // If several jobs have ended the run at once, a violation says more than an endless search does.
+    let deciding = outcomes.iter().filter(|(_, outcome)| outcome.decides());
+    let first = deciding.min_by_key(|(_, outcome)| outcome.verdict() != Verdict::Violated);
+    if let Some(&(decisive, _)) = first {
+        outcomes.retain(|(position, outcome)| {
+            *position == decisive || outcome.verdict() == Verdict::Verified
+        });
+    }
+}
+
+impl Runner<'_> {
+    /// Carries out a job, and stops the others if it decides the run. After a cancellation, it is left out, unless the
+    /// report needs its outcome.
+    fn attempt<'p>(&self, job: &'p Job) -> Option<Result<Outcome<'p>, Failure>> {
+        let is_needed = self.plan.jobs.len() == 1 || matches!(job, Job::Trial(_));
+        if self.cancellation.is_cancelled() && !is_needed {
+            return None;
+        }
+
+        self.started.fetch_add(1, Ordering::Relaxed);
+        let outcome = catching_panics(|| self.carry_out(job));
+        if outcome.as_ref().map_or(true, Outcome::decides) {
+            self.cancellation.cancel();
+        }
+        Some(outcome)
+    }
+
+    fn carry_out<'p>(&self, job: &'p Job) -> Result<Outcome<'p>, Failure> {
+        Ok(match job {
+            Job::World(job) => Outcome::World(self.explore(job)?.into()),
+            Job::Guided(job) => Outcome::Guided(self.sample(job)?.into()),
+            Job::Trial(trial) => Outcome::Trial(self.try_rule(trial)?.into()),
+            Job::Question(question, search) => {
+                let search = self.stoppable_guided(search);
+                let watch = |covered: &_| self.tell(Activity::Sampling(&search, covered));
+                Outcome::Answer(*question, question.answer(search.clone(), &watch)?.into())
+            }
+            Job::OneServer(check, without, method) => {
+                self.tell(Activity::OneServer(*check));
+                Outcome::Server(check.run(*without, &self.stoppable(method)))
+            }
+            Job::SecondOpinion(main, method) => {
+                self.tell(Activity::SecondOpinion);
+                Outcome::SecondOpinion(SecondOpinion::run(main, &self.stoppable(method))?)
+            }
+        })
+    }
+
+    /// Searches all states of a world, and makes the searches that follow from its result.
+    fn explore<'p>(&self, job: &'p WorldJob) -> Result<WorldResult<'p>, Failure> {
+        let name = job.world.suite().name;
+        let mut world = WorldResult {
+            job,
+            result: self.search(name, &job.world.setup, &job.method),
+            control: None,
+            main: None,
+        };
+        let result = match &world.result {
+            Ok(result) => result,
+            // An internal error becomes the verdict of this world, and the run goes on. Any other failure would also end
+            // the next search, so it ends the run.
+            Err(failure) if failure.exit == exit::INTERNAL => return Ok(world),
+            Err(failure) => return Err(failure.clone()),
+        };
+
+        if let Some((setup, method)) = &job.control
+            && result.verdict() == Verdict::Verified
+            && !self.is_rule_noticed.load(Ordering::Relaxed)
+        {
+            let verdict = self.search(name, setup, method)?.verdict();
+            self.is_rule_noticed
+                .fetch_or(verdict == Verdict::Violated, Ordering::Relaxed);
+            world.control = Some(verdict);
+        }
+
+        if let Some((check, method)) = &job.refutation
+            && result.has_verified(check.property)
+            && result.verdict() != Verdict::Vacuous
+        {
+            self.tell(Activity::Refuting(check));
+            let refutation = check.refute(&result.setup.bounds, &self.stoppable(method))?;
+            let main = MainResult::new(check, result, method.engine, &refutation);
+            (self.observer)(Event::Main(&main));
+            world.main = Some(main);
+        }
+        Ok(world)
+    }
+
+    /// Makes a guided search. It shrinks a violation, and repeats a sample that has found none without its rule.
+    fn sample<'p>(&self, job: &'p GuidedJob) -> Result<GuidedResult<'p>, Failure> {
+        let search = self.stoppable_guided(&job.search);
+        let watch = |covered: &_| self.tell(Activity::Sampling(&search, covered));
+        let (first, covered) = search.search(&watch)?;
+
+        let mut result = GuidedResult {
+            job,
+            covered,
+            found: None,
+            without_rule: Verdict::Verified,
+        };
+        if let Some(first) = first {
+            self.tell(Activity::Shrinking);
+            result.found = Some(search.shrink(first, &|_| true)?);
+        } else if let Some(sample) = job.sample {
+            result.without_rule = sample.refute(search.method)?;
+        }
+        Ok(result)
+    }
+
+    /// Searches the world of a rule without it, and with it.
+    fn try_rule<'p>(&self, trial: &'p Trial) -> Result<TrialResult<'p>, Failure> {
+        let without_rule = self.search(trial.entry.name, &trial.without_rule, &trial.method)?;
+        (self.observer)(Event::WithoutRule(trial, &without_rule));
+
+        // The first trial that needs a shared search runs it.
+        let is_shared = |job: &Job| matches!(job, Job::Trial(other) if is_same_search(&other.with_rule, &trial.with_rule));
+        let first_sharing = self
+            .plan
+            .jobs
+            .iter()
+            .position(is_shared)
+            .unwrap_or_default();
+        let with_rule = self.with_rule[first_sharing].get_or_init(|| {
+            let result = self.search("all rules enabled", &trial.with_rule, &trial.method);
+            result.map(Arc::new)
+        });
+
+        let result = TrialResult {
+            trial,
+            without_rule,
+            with_rule: with_rule.clone()?,
+        };
+        (self.observer)(Event::Tried(&result));
+        Ok(result)
+    }
+
+    fn search(&self, name: &str, setup: &Setup, method: &Method) -> Result<SearchResult, Failure> {
+        let watch = |progress: &_| self.tell(Activity::Exploring(name, progress));
+        search(name, setup.clone(), &self.stoppable(method), &watch)
+    }
+
+    fn tell(&self, activity: Activity) {
+        let started = self.started.load(Ordering::Relaxed);
+        (self.observer)(Event::Working(started, activity));
+    }
+
+    /// Returns a `method` that obeys the cancellation of this run.
+    fn stoppable(&self, method: &Method) -> Method {
+        Method {
+            cancellation: self.cancellation.clone(),
+            ..method.clone()
+        }
+    }
+
+    fn stoppable_guided(&self, search: &Guided) -> Guided {
+        Guided {
+            method: self.stoppable(&search.method),
+            ..search.clone()
+        }
+    }
+}

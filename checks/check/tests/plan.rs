@@ -1,0 +1,243 @@
+//! Requests and their plans. Nothing here searches.
+
+use clap::{Arg, CommandFactory, Parser};
+use raftlab_actors::{Bounds, Setup};
+use raftlab_check::cli::Cli;
+use raftlab_check::plan::{Job, Plan, WorldJob};
+use raftlab_check::request::{Environment, Request};
+use raftlab_common::random::Rng;
+use raftlab_engine::{Mode, Reductions};
+use raftlab_guided::{Aim, DEFAULT_BUDGET};
+
+/// Values for options that list none. Each option refuses most of them.
+#[rustfmt::skip]
+const VALUES: [&str; 24] = [
+    "0", "1", "2", "7", "90", "1.5", "250ms", "0.25ms", "2h", "1000", "3GB", "8GiB", "1.5MiB", "unlimited", "ordered", "all",
+    "election", "Election Safety", "guarantees", "persist-vote", "one-server", "a.leader && b.role == 'leader'", "-1 < a.term", "my dir",
+];
+
+fn request(words: &[impl AsRef<str>]) -> Option<Request> {
+    Request::of(&Cli::try_parse_from(words.iter().map(AsRef::as_ref)).ok()?)
+}
+
+fn plan(command: &str) -> Plan {
+    let environment = Environment {
+        cores: 4,
+        ..Environment::default()
+    };
+    let request = request(&crate::words(command)).expect(command);
+    Plan::new(&request, &environment).expect(command)
+}
+
+fn first_world(command: &str) -> WorldJob {
+    plan(command).worlds().next().expect(command).clone()
+}
+
+/// Returns the word of a command line that gives `argument` a random value.
+fn random_word(argument: &Arg, rng: &mut Rng) -> String {
+    let listed = argument.get_possible_values();
+    let listed: Vec<_> = listed
+        .iter()
+        .map(|value| value.get_name().to_string())
+        .collect();
+    let value = match listed.len() {
+        0 => rng.one_of(&VALUES),
+        count => &listed[rng.below(count)],
+    };
+    match argument.get_long() {
+        Some(name) if argument.get_action().takes_values() => format!("--{name}={value}"),
+        Some(name) => format!("--{name}"),
+        None => value.into(),
+    }
+}
+
+/// The options come from their definitions, so a new one fails this test until a request prints it.
+#[test]
+fn a_printed_request_parses_back_to_the_same_request() {
+    let program = Cli::command();
+    let is_in_request = |argument: &&Arg| !argument.is_global_set() || argument.get_id() == "seed";
+    let mut rng = Rng::for_walk(1, 0);
+
+    // Each of `--hosts` and `--process` needs the other, so no single word can add them.
+    let shared = "--hosts=file --process=1";
+    for (name, first_words) in [
+        ("", ""),
+        ("run", shared),
+        ("weaken", &format!("all {shared}")),
+        ("ask", ""),
+        ("explore", ""),
+    ] {
+        let command = program.find_subcommand(name).unwrap_or(&program);
+        let arguments: Vec<_> = command.get_arguments().filter(is_in_request).collect();
+        let mut untried: Vec<_> = arguments.iter().map(|argument| argument.get_id()).collect();
+        untried.retain(|id| !["hosts", "process"].contains(&id.as_str()));
+
+        for round in 0..20 {
+            let start = format!("check {name} {first_words}");
+            let start = start.trim_end_matches(if round == 0 { " " } else { shared });
+
+            // Keep each random word that the command accepts.
+            let mut words: Vec<_> = start.split_whitespace().map(String::from).collect();
+            for _ in 0..3 * arguments.len() {
+                let argument = rng.one_of(&arguments);
+                let mut longer = words.clone();
+                longer
+                    .retain(|word| name != "weaken" || !argument.is_positional() || word != "all");
+                longer.push(random_word(argument, &mut rng));
+                if command
+                    .clone()
+                    .try_get_matches_from(&longer[usize::from(!name.is_empty())..])
+                    .is_ok()
+                {
+                    words = longer;
+                    untried.retain(|id| *id != argument.get_id());
+                }
+            }
+
+            let typed = request(&words).unwrap();
+            let printed = request(&typed.words()).unwrap_or_else(|| panic!("{typed}"));
+            assert!(
+                format!("{printed:?}") == format!("{typed:?}"),
+                "{words:?} became {typed}"
+            );
+        }
+        assert!(untried.is_empty(), "{name}: {untried:?}");
+    }
+
+    let with_dash = ["check", "ask", "--always", "--", "-1 < a.term"];
+    assert_eq!(request(&with_dash).unwrap().words(), with_dash);
+}
+
+#[test]
+fn only_a_name_chooses_the_starting_world() {
+    for (command, expected) in [
+        (
+            "check run replication-5 --without persist-vote --property log-matching",
+            "5 servers · terms <= 1 · timeouts <= 1 · commands <= 1",
+        ),
+        (
+            "check run --without commit-own-term --property election-safety",
+            "3 servers · terms <= 2 · commands <= 1",
+        ),
+        (
+            "check run --property guarantees --max-term 3",
+            "3 servers · terms <= 3 · commands <= 1",
+        ),
+        (
+            "check run election-safety --without commit-own-term --property exactly-once",
+            "5 servers · terms <= 2 · timeouts <= 2 · crashes <= 1",
+        ),
+        (
+            "check run no-panic",
+            "3 servers · terms <= 2 · commands <= 1",
+        ),
+    ] {
+        assert_eq!(
+            first_world(command).world.setup.bounds.to_string(),
+            expected,
+            "{command}"
+        );
+    }
+}
+
+#[test]
+fn a_flag_changes_only_what_it_names() {
+    let bounds = |command: &str| first_world(command).world.setup.bounds;
+    for start in ["check run growth --world 2", "check run election-safety"] {
+        assert_eq!(bounds(&format!("{start} --unreduced")), bounds(start));
+        let expected = Bounds {
+            max_heartbeats: 7,
+            ..bounds(start)
+        };
+        assert_eq!(bounds(&format!("{start} --max-heartbeats 7")), expected);
+    }
+    assert!(!bounds("check run growth --world 1 --stable-leader=off").has_stable_leader);
+
+    let [Job::Trial(trial)] = &plan("check weaken commit-own-term --servers 3").jobs[..] else {
+        panic!("one trial");
+    };
+    assert_eq!(trial.without_rule.bounds.max_term, 4);
+}
+
+#[test]
+fn the_reductions_follow_from_the_request() {
+    let audited = Reductions {
+        all_premises: true,
+        ..Reductions::ALL
+    };
+    for (command, expected) in [
+        ("check run", Reductions::ALL),
+        ("check run --max-depth 9", Reductions::NONE),
+        ("check run --without persist-vote", audited),
+        ("check weaken persist-vote", Reductions::NONE),
+        ("check weaken persist-vote --max-commands 1", audited),
+    ] {
+        let reductions = match &plan(command).jobs[0] {
+            Job::World(job) => job.method.reductions,
+            Job::Trial(trial) => trial.method.reductions,
+            _ => panic!("{command}"),
+        };
+        assert_eq!(reductions, expected, "{command}");
+    }
+    assert_ne!(
+        first_world("check run crash --tier deep").method.mode,
+        Mode::Exact
+    );
+}
+
+#[test]
+fn every_command_obeys_its_threads() {
+    for (command, workers, of_first_job) in [
+        ("check", 4, 1),
+        ("check --threads 3", 3, 1),
+        ("check run", 4, 4),
+        ("check run election --threads 3", 3, 3),
+        ("check run --random --threads 3", 3, 3),
+        ("check run one-server --threads 3", 3, 0),
+        ("check weaken all", 4, 1),
+        ("check ask a.leader --threads 3", 3, 3),
+    ] {
+        let plan = plan(command);
+        let method = match &plan.jobs[0] {
+            Job::World(job) => &job.method,
+            Job::Guided(job) => &job.search.method,
+            Job::Question(_, search) => &search.method,
+            Job::Trial(trial) => &trial.method,
+            Job::OneServer(.., method) | Job::SecondOpinion(_, method) => method,
+        };
+        assert_eq!(
+            (plan.workers, method.threads),
+            (workers, of_first_job),
+            "{command}"
+        );
+    }
+
+    let in_explorer =
+        plan("check explore --threads 3").search_in_explorer(Setup::new(Bounds::default()), None);
+    assert_eq!(in_explorer.worlds().next().unwrap().method.threads, 3);
+}
+
+#[test]
+fn only_unchanged_suites_get_the_jobs_that_belong_to_no_world() {
+    let others = |plan: Plan| plan.jobs.len() - plan.worlds().count();
+    assert!(others(plan("check")) > 0);
+    assert_eq!(others(plan("check run all")), others(plan("check")));
+    assert_eq!(others(plan("check run all --without persist-vote")), 0);
+}
+
+#[test]
+fn the_search_for_the_damage_begins_in_the_world_of_the_given_bounds() {
+    let first = plan("check run --max-crashes 1 --for 1m --seed 5");
+    let [Job::Guided(job)] = &first.damage().unwrap().jobs[..] else {
+        panic!("one guided search");
+    };
+    let world = &first.worlds().next().unwrap().world;
+    assert_eq!(job.search.first_world.as_ref(), Some(&world.setup.bounds));
+    assert!(matches!(job.search.aim, Aim::OpenEnded));
+    assert_eq!(
+        (job.search.budget, job.search.method.seed),
+        (DEFAULT_BUDGET, 5)
+    );
+
+    assert!(plan("check --no-damage-search").damage().is_none());
+}

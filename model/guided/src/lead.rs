@@ -1,0 +1,71 @@
+//! Leads: what a world needs for a clue to appear.
+
+use raftlab_actors::Bounds;
+
+use crate::cluster::{Cluster, Position};
+use crate::judge::{Clue, Mistakes};
+use crate::story::{Story, replay, shortened};
+use crate::{Guided, Work};
+
+/// A clue, with a short execution that reaches it, and the bounds that this execution needs.
+pub(crate) struct Lead {
+    pub clue: Clue,
+    pub bounds: Bounds,
+    pub story: Story,
+}
+
+/// Identity of a lead: the hash of the clue, and the number of servers.
+pub(crate) type LeadKey = (u64, usize);
+
+impl Lead {
+    /// Returns the lead for the clue of a `position`, and the work that this has taken outside the `cluster`. The
+    /// cluster's judge checks the `suspected` invariants.
+    ///
+    /// The world loses every feature that the clue does not need. Otherwise later worlds would inherit them all.
+    pub fn new(
+        position: &Position,
+        cluster: &mut Cluster,
+        guided: &Guided,
+        suspected: Mistakes,
+    ) -> (Lead, Work) {
+        let clue = position.clue;
+        let has_clue = |position: &Position| position.clue == clue;
+        let lead_to = |end: &Position, cluster: &Cluster| Lead {
+            clue,
+            bounds: cluster.used_bounds(end),
+            story: Story::of_path(&end.path, cluster),
+        };
+
+        let shorter = shortened(cluster, &position.path, &has_clue);
+        let mut lead = lead_to(shorter.as_ref().unwrap_or(position), cluster);
+        let mut work = 0;
+
+        let mut worlds = lead.bounds.lowered();
+        while let Some(bounds) = worlds.pop() {
+            if bounds.servers < lead.bounds.servers || bounds.trivial().is_some() {
+                continue;
+            }
+
+            let mut lower = guided.cluster(bounds, suspected);
+            let path = lead.story.path_in(&mut lower);
+            if let Some(start) = lower.start()
+                && let Some(end) = replay(&mut lower, &start, &path, &has_clue)
+            {
+                lead = lead_to(&end, &lower);
+                worlds = lead.bounds.lowered();
+            }
+            // Setting up a world takes about as long as these few steps.
+            work += 2 * lower.work_of_steps();
+        }
+        (lead, work)
+    }
+
+    pub fn key(&self) -> LeadKey {
+        (self.clue.key(), self.bounds.servers)
+    }
+
+    /// Returns a measure of how much the world has: the number of ways in which it could have less.
+    pub fn complexity(&self) -> usize {
+        self.bounds.lowered().len()
+    }
+}

@@ -1,0 +1,220 @@
+//! The search within one world.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use raftlab_actors::{Bounds, FeaturePairs, FeatureSet, Witness};
+use raftlab_common::Failure;
+use raftlab_common::random::Rng;
+
+use crate::cluster::{EventId, Position};
+use crate::judge::Mistakes;
+use crate::lead::{Lead, LeadKey};
+use crate::planner::VISIT_WORK_MIN;
+use crate::rounds::Rounds;
+use crate::story::{Story, take_similar};
+use crate::{Aim, Found, Guided, Work};
+use raftlab_search::Method;
+
+/// Maximum number of new leads from one visit.
+const NEW_LEADS_MAX: usize = 2;
+
+/// A planned search of one world.
+pub(crate) struct Visit {
+    pub number: u64,
+    pub bounds: Bounds,
+    pub strategy: Strategy,
+    /// Situations to watch for.
+    pub situations: Vec<&'static Witness>,
+    pub rng: Rng,
+}
+
+/// The way in which a world is searched.
+pub(crate) enum Strategy {
+    Random(RandomSteps),
+    Exhaustive { max_states: u64 },
+}
+
+/// The settings of a visit that takes random steps.
+pub(crate) struct RandomSteps {
+    /// Work after which the visit ends, unless it has a clue.
+    pub work_without_clue: Work,
+    /// Strength that such a clue must have.
+    pub strength_needed: u32,
+    /// Work after which it ends in any case.
+    pub work: Work,
+    /// Internal invariants to check. All of them together double the cost of a step.
+    pub suspected: Mistakes,
+    /// Features that one execution should use together.
+    pub wanted: FeatureSet,
+    /// Execution to repeat first, as far as this world allows. It may be empty.
+    pub opening: Story,
+    /// Leads that the search has already.
+    pub known_leads: BTreeSet<LeadKey>,
+}
+
+/// The result of a visit.
+#[derive(Default)]
+pub(crate) struct Visited {
+    pub found: Option<Found>,
+    /// Work without the evaluations of a question.
+    pub work: Work,
+    /// Those evaluations, each with a key and its work. The question caches them, so only the first with a key costs any.
+    pub evaluations: Vec<(u64, Work)>,
+    /// The world, unless no execution is possible in it.
+    pub world: Option<Bounds>,
+    /// Number of random steps.
+    pub steps: u64,
+    /// The world and its number of states, if it was searched completely.
+    pub complete: Option<(Bounds, u64)>,
+    pub leads: Vec<Lead>,
+    pub pairs: FeaturePairs,
+    /// Names of the situations that were reached.
+    pub reached: Vec<&'static str>,
+    /// Highest number of stages of a sequence that an execution has met.
+    pub stages_met: usize,
+}
+
+impl Visit {
+    pub fn run(&self, guided: &Guided) -> Result<Visited, Failure> {
+        match &self.strategy {
+            Strategy::Random(steps) => self.take_random_steps(guided, steps),
+            Strategy::Exhaustive { max_states } => self.search_all_states(guided, *max_states),
+        }
+    }
+
+    fn take_random_steps(&self, guided: &Guided, steps: &RandomSteps) -> Result<Visited, Failure> {
+        let mut cluster = guided.cluster(self.bounds.clone(), steps.suspected);
+        cluster.judge.wanted = steps.wanted;
+        cluster.judge.unreached.clone_from(&self.situations);
+        let mut rounds = Rounds::new(cluster, self.rng.clone());
+
+        let mut visited = Visited::default();
+        let opening = steps.opening.path_in(&mut rounds.cluster);
+        let violating = explore(&mut rounds, &opening, |rounds, position| {
+            visited.pairs.insert_all(position.used);
+            let has_clue = rounds.archive.strongest_clue() >= steps.strength_needed;
+            let limit = if has_clue {
+                steps.work
+            } else {
+                steps.work_without_clue
+            };
+            rounds.cluster.estimated_work() < limit && !guided.method.is_interrupted()
+        });
+
+        let cluster = &rounds.cluster;
+        if let Some(position) = violating
+            && let Some(property) = position.violated
+        {
+            visited.found = Some(Found {
+                bounds: self.bounds.clone(),
+                violation: cluster.confirm(&position.path, property)?,
+            });
+        }
+
+        visited.reached = cluster.judge.reached(&self.situations);
+        visited.stages_met = cluster.judge.stages_met();
+        visited.steps = cluster.steps;
+        visited.world = (cluster.steps > 0).then(|| self.bounds.clone());
+
+        // The use of features is no reason to come back to a world.
+        if visited.found.is_none() && !matches!(guided.aim, Aim::Pairs) {
+            for position in worth_a_lead(&mut rounds, steps) {
+                let (lead, work) =
+                    Lead::new(&position, &mut rounds.cluster, guided, steps.suspected);
+                visited.leads.push(lead);
+                visited.work += work;
+            }
+        }
+        // A world in which the prefix is not possible must cost something, too.
+        visited.work += rounds.cluster.work().max(VISIT_WORK_MIN / 10);
+        let question = rounds.cluster.judge.question;
+        visited.evaluations = question
+            .map(|question| question.evaluations)
+            .unwrap_or_default();
+        Ok(visited)
+    }
+
+    fn search_all_states(&self, guided: &Guided, max_states: u64) -> Result<Visited, Failure> {
+        let guided = Guided {
+            situations: self.situations.clone(),
+            ..guided.clone()
+        };
+        // One thread always stops at the same state.
+        let method = Method {
+            max_states: Some(max_states),
+            cancellation: guided.method.cancellation.clone(),
+            ..Method::default()
+        };
+        let result = guided.search_one_world(self.bounds.clone(), &method)?;
+
+        let is_complete = result.limit.is_none() && result.violation.is_none() && result.states > 0;
+        Ok(Visited {
+            work: result.work,
+            world: (result.states > 0).then(|| self.bounds.clone()),
+            complete: is_complete.then(|| (self.bounds.clone(), result.states)),
+            reached: result.reached,
+            stages_met: result.stages_met,
+            found: result.violation.map(|violation| Found {
+                bounds: self.bounds.clone(),
+                violation,
+            }),
+            ..Visited::default()
+        })
+    }
+}
+
+/// Returns the positions that become leads: those with the strongest new clues. A visit that has gone on for a clue also
+/// renews a known one, because this execution may be simpler, or lead further.
+fn worth_a_lead(rounds: &mut Rounds, steps: &RandomSteps) -> Vec<Position> {
+    let servers = rounds.cluster.bounds().servers;
+    let is_known =
+        |position: &&Position| steps.known_leads.contains(&(position.clue.key(), servers));
+    let (known, mut chosen): (Vec<_>, Vec<_>) = rounds.archive.clues().partition(is_known);
+
+    chosen.sort_by_key(|position| Reverse(position.clue.strength()));
+    chosen.dedup_by_key(|position| position.clue);
+    chosen.truncate(NEW_LEADS_MAX);
+
+    if !known.is_empty() && rounds.archive.strongest_clue() >= steps.strength_needed {
+        chosen.push(rounds.rng.one_of(&known));
+    }
+    chosen.into_iter().cloned().collect()
+}
+
+/// Plays a few rounds at a time from positions of the archive, and returns the first position with a violation.
+///
+/// The archive begins with the positions along the `opening`. `goes_on` gets the position at which each attempt has
+/// ended, and returns whether to make another one.
+pub(crate) fn explore(
+    rounds: &mut Rounds,
+    opening: &[EventId],
+    mut goes_on: impl FnMut(&Rounds, &Position) -> bool,
+) -> Option<Position> {
+    let mut position = rounds.cluster.start()?;
+    rounds
+        .archive
+        .offer(&position, &rounds.cluster, &mut rounds.rng);
+    for id in opening {
+        take_similar(&mut rounds.cluster, &mut position, *id);
+        if position.violated.is_some() {
+            break;
+        }
+        rounds
+            .archive
+            .offer(&position, &rounds.cluster, &mut rounds.rng);
+    }
+
+    while position.violated.is_none() {
+        if !goes_on(rounds, &position) || !rounds.archive.keep_fresh(&mut rounds.rng) {
+            return None;
+        }
+        position = rounds.archive.choose(&mut rounds.rng);
+        for _ in 0..=rounds.rng.below(4) {
+            if position.violated.is_none() {
+                rounds.play(&mut position);
+            }
+        }
+    }
+    Some(position)
+}

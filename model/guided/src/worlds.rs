@@ -1,0 +1,119 @@
+//! Draws worlds: mostly three servers with one to three features. Many features at once would dilute the search.
+
+use raftlab_actors::features::DRAWS;
+use raftlab_actors::features::draws::{add_clocks, commands, crashes, heartbeats, reads};
+use raftlab_actors::{Bounds, Kind};
+use raftlab_common::random::Rng;
+use strum::VariantArray;
+
+/// Returns an endless series of worlds as the search draws them.
+pub fn drawn_worlds(seed: u64) -> impl Iterator<Item = Bounds> {
+    let mut rng = Rng::for_walk(seed, 0);
+    std::iter::repeat_with(move || fresh(&mut rng))
+}
+
+/// Draws a world that owes nothing to earlier ones.
+pub(crate) fn fresh(rng: &mut Rng) -> Bounds {
+    let mut bounds = Bounds {
+        servers: servers(rng),
+        max_term: terms(rng),
+        ..Bounds::default()
+    };
+
+    // Commands and heartbeats are the daily work of every cluster, so many worlds have them besides their features.
+    for add in [commands, heartbeats] {
+        if rng.one_in(3) {
+            add(&mut bounds, rng);
+        }
+    }
+
+    let count = rng.one_of(&[0, 1, 1, 2, 2, 2, 3, 3, 3, 4, 4, 6, 10]);
+    add_features(&mut bounds, count, rng);
+    bounds
+}
+
+/// Draws a world of three servers, with this `count` of features.
+pub(crate) fn plain(count: usize, rng: &mut Rng) -> Bounds {
+    let mut bounds = Bounds {
+        max_term: terms(rng),
+        ..Bounds::default()
+    };
+    add_features(&mut bounds, count, rng);
+    bounds
+}
+
+/// Draws a world that has what a `lead` has needed, and room for more to happen.
+pub(crate) fn around(lead: &Bounds, rng: &mut Rng) -> Bounds {
+    let mut bounds = lead.clone();
+
+    // A mistake often needs fewer servers than its damage does.
+    if rng.one_in(3) {
+        bounds.servers = rng.one_of(&[2, 3, 3, 3, 4, 4, 5, 5]);
+        bounds.initial_voters = None;
+    }
+
+    bounds.max_term = terms(rng)
+        .max(lead.max_term + rng.one_of(&[0, 1, 1]))
+        .min(7);
+    for &kind in Kind::VARIANTS {
+        if let Some(limit) = bounds.limit_mut(kind).filter(|limit| **limit > 0) {
+            *limit = (*limit + rng.one_of(&[0, 1, 2])).min(6);
+        }
+    }
+    if let Some(lease) = bounds.lease() {
+        add_clocks(&mut bounds, lease, rng);
+    }
+
+    // A mistake about what is on disk does harm only in a crash, and one about who leads may show only in a read.
+    for add in [crashes, reads] {
+        if rng.one_in(4) {
+            add(&mut bounds, rng);
+        }
+    }
+
+    let count = rng.one_of(&[0, 0, 1, 1, 1, 2, 2, 3]);
+    add_features(&mut bounds, count, rng);
+    bounds
+}
+
+/// Returns the world of a `lead` with three servers or more, and with room for two more elections.
+pub(crate) fn deeper(lead: &Bounds) -> Bounds {
+    Bounds {
+        servers: lead.servers.max(3),
+        max_term: lead.max_term + 2,
+        ..lead.clone()
+    }
+}
+
+/// Draws a world that may be small enough for an exhaustive search: that of the `lead`, with one more feature.
+pub(crate) fn small(lead: &Bounds, rng: &mut Rng) -> Bounds {
+    let mut needed = lead.clone();
+    let mut bounds = lead.clone();
+    add_features(&mut bounds, rng.below(2), rng);
+
+    for &kind in Kind::VARIANTS {
+        if let Some((limit, needed)) = bounds.limit_mut(kind).zip(needed.limit_mut(kind)) {
+            *limit = (*limit).min((*needed).max(1));
+        }
+    }
+    bounds.max_term = (lead.max_term + rng.one_of(&[0, 1, 1, 2])).clamp(2, 4);
+    bounds.max_timeouts = u32::try_from(bounds.max_term + rng.one_of(&[0, 1])).ok();
+    bounds
+}
+
+fn servers(rng: &mut Rng) -> usize {
+    rng.one_of(&[1, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 4, 5, 5])
+}
+
+fn terms(rng: &mut Rng) -> u64 {
+    rng.one_of(&[2, 3, 3, 4, 4, 5, 6])
+}
+
+fn add_features(bounds: &mut Bounds, count: usize, rng: &mut Rng) {
+    for _ in 0..count {
+        let weights = DRAWS.iter().map(|draw| draw.weight);
+        if let Some(index) = rng.weighted_index(weights) {
+            (DRAWS[index].add)(bounds, rng);
+        }
+    }
+}

@@ -13,18 +13,17 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::protocols::paxos::paxos;
-use crate::protocols::raft::{Annotated, raft};
-use crate::protocols::single_copy::single_copy;
+use crate::support::bag;
+use crate::support::counter::Counter;
+use crate::support::lottery::{FEW_VOTES, Lottery, lottery};
 use crate::support::random_system::for_each_system;
+use crate::support::symmetric::Symmetric;
 use crate::term_order::{BROKEN_PREMISES, Flaw, election};
 use proptest::prelude::TestCaseError;
 use proptest::prop_assert_eq;
-use raftlab_engine::{
-    Cluster, Error, Limit, Mode, Permutation, Reductions, Report, System, explore,
-};
-use stateright::Expectation;
-use stateright::actor::{Actor, ActorModel, Id, Network, Out, model_timeout};
+use raftlab_engine::{Cluster, Error, Limit, Mode, Reductions, Report, System, explore};
+use serde::{Deserialize, Serialize};
+use stateright::actor::{Actor, ActorModel, Id, LossyNetwork, Out, model_timeout};
 
 /// Environment variable with the job of a child process.
 const JOB: &str = "RAFTLAB_DISTRIBUTED_JOB";
@@ -32,7 +31,7 @@ const JOB: &str = "RAFTLAB_DISTRIBUTED_JOB";
 const TIMEOUT: Duration = Duration::from_secs(40);
 
 /// The task of one process.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct Job {
     model: String,
     process: usize,
@@ -61,62 +60,12 @@ impl Job {
         }
     }
 
-    fn write(&self) -> String {
-        let option =
-            |number: Option<u64>| number.map_or(String::new(), |number| number.to_string());
-        let path =
-            |path: Option<&PathBuf>| path.map_or(String::new(), |path| path.display().to_string());
-        [
-            self.model.clone(),
-            self.process.to_string(),
-            self.hosts.join(","),
-            self.threads.to_string(),
-            self.split_at.to_string(),
-            option(self.max_depth.map(u64::from)),
-            option(self.max_states),
-            self.keeps_going.to_string(),
-            path(self.checkpoints.as_ref()),
-            self.resume.to_string(),
-            option(self.abort_at.map(u64::from)),
-            path(Some(&self.result)),
-        ]
-        .join(";")
-    }
-
-    fn read(text: &str) -> Job {
-        let words: Vec<&str> = text.split(';').collect();
-        Job {
-            model: words[0].into(),
-            process: words[1].parse().unwrap(),
-            hosts: words[2].split(',').map(Into::into).collect(),
-            threads: words[3].parse().unwrap(),
-            split_at: words[4].parse().unwrap(),
-            max_depth: words[5].parse().ok(),
-            max_states: words[6].parse().ok(),
-            keeps_going: words[7].parse().unwrap(),
-            checkpoints: Some(words[8])
-                .filter(|path| !path.is_empty())
-                .map(Into::into),
-            resume: words[9].parse().unwrap(),
-            abort_at: words[10].parse().ok(),
-            result: words[11].into(),
-        }
-    }
-
     /// Runs the job. Without hosts, the process explores alone.
     fn run(&self) -> Result<String, Error> {
         match self.model.as_str() {
-            "paxos" => self.explore(&paxos(2, 3, Network::new_unordered_nonduplicating([]))),
-            "raft" => self.explore(&Annotated(raft(
-                3,
-                Network::new_unordered_nonduplicating([]),
-            ))),
-            "copies" => self.explore(&single_copy(
-                3,
-                2,
-                Network::new_unordered_nonduplicating([]),
-            )),
-            "gossip" => self.explore(&Gossip::new(4)),
+            "finite" => self.explore(&finite()),
+            "large" => self.explore(&lottery(4, false, bag())),
+            "symmetric" => self.explore(&Symmetric(&lottery(3, false, bag()), 0..3)),
             other => panic!("unknown model {other}"),
         }
     }
@@ -127,8 +76,6 @@ impl Job {
         let abort_at = self.abort_at;
         let mut exploration = explore(model)
             .threads(self.threads)
-            // With symmetry, the Raft model could end before a test has killed one of its processes.
-            .symmetry(self.model != "raft")
             .mode(Mode::Fingerprints { seed: 7 })
             .on_progress(move |progress| {
                 // Simulate a crash of this process in the middle of the search.
@@ -192,73 +139,11 @@ fn outcome<S: System>(report: &Report<S>) -> String {
     )
 }
 
-/// Actors that count, and send their count to each other. They are interchangeable, and store no ids.
-struct Gossip(ActorModel<Gossiper>, usize);
-
-#[derive(Clone)]
-struct Gossiper(usize);
-
-impl Gossip {
-    fn new(actors: usize) -> Gossip {
-        let model = ActorModel::new((), ())
-            .actors((0..actors).map(|_| Gossiper(actors)))
-            .init_network(Network::new_unordered_nonduplicating([]))
-            .property(
-                Expectation::Always,
-                "no actor has counted to two",
-                |_, state| state.actor_states.iter().all(|count| **count < 2),
-            )
-            .property(
-                Expectation::Sometimes,
-                "an actor has counted",
-                |_, state| state.actor_states.iter().any(|count| **count > 0),
-            );
-        Gossip(model, actors)
-    }
-}
-
-impl Actor for Gossiper {
-    type Msg = u8;
-    type State = u8;
-    type Timer = ();
-    type Random = ();
-    type Storage = ();
-
-    fn on_start(&self, _: Id, _: &Option<()>, out: &mut Out<Self>) -> u8 {
-        out.set_timer((), Duration::ZERO..Duration::ZERO);
-        0
-    }
-
-    fn on_msg(&self, _: Id, count: &mut Cow<u8>, _: Id, received: u8, _: &mut Out<Self>) {
-        if received > **count {
-            *count.to_mut() = received;
-        }
-    }
-
-    fn on_timeout(&self, id: Id, count: &mut Cow<u8>, (): &(), out: &mut Out<Self>) {
-        *count.to_mut() += 1;
-        for peer in (0..self.0).map(Id::from).filter(|&peer| peer != id) {
-            out.send(peer, **count);
-        }
-    }
-}
-
-impl System for Gossip {
-    type Actor = Gossiper;
-    type Config = ();
-    type History = ();
-
-    fn model(&self) -> &ActorModel<Gossiper> {
-        &self.0
-    }
-
-    fn has_boundary(&self) -> bool {
-        false
-    }
-
-    fn symmetries(&self) -> Vec<Permutation> {
-        Permutation::all_of(0..self.1, self.1)
-    }
+/// Returns a model whose states a test can visit all.
+fn finite() -> Lottery {
+    lottery(3, false, bag())
+        .max_crashes(0)
+        .lossy_network(LossyNetwork::No)
 }
 
 /// Returns free ports below the range that the system assigns on its own. Each is returned only once.
@@ -324,7 +209,7 @@ impl Process {
         let mut command = Command::new(program);
         command
             .args(["--exact", "distributed::child_process", "--nocapture"])
-            .env(JOB, job.write());
+            .env(JOB, serde_json::to_string(job).unwrap());
         Process(
             command
                 .stdout(Stdio::null())
@@ -401,7 +286,7 @@ fn assert_same_result(job: &Job, processes: usize) {
 #[test]
 fn child_process() {
     let Ok(job) = std::env::var(JOB) else { return };
-    let job = Job::read(&job);
+    let job: Job = serde_json::from_str(&job).unwrap();
     let found = job.run().unwrap_or_else(|error| format!("error: {error}"));
     let temporary = job.result.with_extension("tmp");
     fs::write(&temporary, found).unwrap();
@@ -409,9 +294,8 @@ fn child_process() {
 }
 
 #[test]
-fn paxos_with_two_and_three_processes() {
-    let job = Job::of("paxos");
-    assert!(job.run().unwrap().starts_with("(16668, 32971, 16668, 20)"));
+fn all_states_with_two_and_three_processes() {
+    let job = Job::of("finite");
     assert_same_result(&job, 2);
     assert_same_result(
         &Job {
@@ -430,10 +314,10 @@ fn paxos_with_two_and_three_processes() {
 }
 
 #[test]
-fn raft_up_to_a_depth() {
+fn states_up_to_a_depth() {
     let job = Job {
-        max_depth: Some(7),
-        ..Job::of("raft")
+        max_depth: Some(4),
+        ..Job::of("large")
     };
     assert_same_result(&job, 2);
     assert_same_result(
@@ -450,9 +334,9 @@ fn raft_up_to_a_depth() {
 fn violation_ends_all_processes_at_the_same_depth() {
     let job = Job {
         keeps_going: false,
-        ..Job::of("copies")
+        ..Job::of("finite")
     };
-    assert!(job.run().unwrap().contains("linearizable"));
+    assert!(job.run().unwrap().contains(FEW_VOTES));
     assert_same_result(&job, 2);
     assert_same_result(
         &Job {
@@ -474,7 +358,7 @@ fn violation_ends_all_processes_at_the_same_depth() {
 fn symmetric_model() {
     let job = Job {
         max_depth: Some(6),
-        ..Job::of("gossip")
+        ..Job::of("symmetric")
     };
     assert_same_result(&job, 2);
     assert_same_result(&Job { threads: 2, ..job }, 3);
@@ -511,14 +395,18 @@ fn limit_in_one_process_ends_all_and_they_can_resume() {
         checkpoints,
         split_at: 100,
         max_states: Some(4_000),
-        ..Job::of("paxos")
+        ..Job::of("finite")
     };
 
     // An earlier search had a clock that was far ahead. Its checkpoints must not be taken for those of this one.
     for process in ["0-of-2", "1-of-2"] {
         let stale = scratch.0.join(format!("saves/{process}/{}", u64::MAX));
-        fs::create_dir_all(&stale).unwrap();
-        fs::write(stale.join("checkpoint"), "of another search").unwrap();
+        let other = lottery(2, false, bag());
+        explore(&other)
+            .max_states(10)
+            .checkpoint(stale, TIMEOUT)
+            .run()
+            .unwrap();
     }
 
     let mut jobs = jobs(&job, 2, &scratch.0);
@@ -526,7 +414,7 @@ fn limit_in_one_process_ends_all_and_they_can_resume() {
         assert!(found.contains("Some(States)"), "{found}");
     }
 
-    let expected = Job::of("paxos").run().unwrap();
+    let expected = Job::of("finite").run().unwrap();
     for job in &mut jobs {
         job.max_states = None;
         job.resume = true;
@@ -539,7 +427,7 @@ fn limit_in_one_process_ends_all_and_they_can_resume() {
 #[test]
 fn checkpoints_of_two_runs_are_not_resumed_together() {
     let scratch = Scratch::new();
-    let model = paxos(2, 3, Network::new_unordered_nonduplicating([]));
+    let model = finite();
     let search = |cluster| {
         let alone = explore(&model).mode(Mode::Fingerprints { seed: 7 });
         alone.distributed(cluster)
@@ -572,11 +460,11 @@ fn killed_process_ends_all_and_they_can_resume_from_the_last_checkpoint() {
     let job = Job {
         checkpoints,
         split_at: 100,
-        max_depth: Some(8),
-        ..Job::of("raft")
+        max_depth: Some(5),
+        ..Job::of("large")
     };
     let mut jobs = jobs(&job, 3, &scratch.0);
-    jobs[1].abort_at = Some(7);
+    jobs[1].abort_at = Some(4);
 
     let found = run_all(&jobs);
     assert_eq!(found[1], "no result");
@@ -592,8 +480,8 @@ fn killed_process_ends_all_and_they_can_resume_from_the_last_checkpoint() {
         job.resume = true;
     }
     let expected = Job {
-        max_depth: Some(8),
-        ..Job::of("raft")
+        max_depth: Some(5),
+        ..Job::of("large")
     }
     .run()
     .unwrap();
@@ -608,7 +496,7 @@ fn a_slow_process_names_the_killed_one_and_not_those_that_ended_because_of_it() 
     let saves = scratch.0.join("saves");
     let job = Job {
         checkpoints: Some(saves.clone()),
-        ..Job::of("raft")
+        ..Job::of("large")
     };
     let jobs = jobs(&job, 5, &scratch.0);
     let mut processes: Vec<_> = jobs.iter().map(Process::start).collect();
@@ -636,7 +524,7 @@ fn a_slow_process_names_the_killed_one_and_not_those_that_ended_because_of_it() 
 #[test]
 fn processes_with_different_options_are_rejected() {
     let scratch = Scratch::new();
-    let mut jobs = jobs(&Job::of("paxos"), 2, &scratch.0);
+    let mut jobs = jobs(&Job::of("finite"), 2, &scratch.0);
     jobs[1].max_depth = Some(3);
     for found in run_all(&jobs) {
         assert!(
@@ -648,7 +536,7 @@ fn processes_with_different_options_are_rejected() {
 
 #[test]
 fn missing_process_causes_a_timeout() {
-    let model = single_copy(2, 1, Network::new_unordered_nonduplicating([]));
+    let model = finite();
     let cluster = Cluster::new(0, hosts(2)).connect_timeout(Duration::from_millis(200));
     let error = explore(&model)
         .distributed(cluster)
@@ -792,29 +680,6 @@ fn a_message_that_one_process_drops_is_tested_in_the_states_of_another() {
                 matches!(error, Some(Error::NotDead(_))),
                 "seed {seed}: {error:?}"
             );
-        }
-    }
-}
-
-/// An actor that counts to 40. Four of them have 2.8 million states, but only few actor states.
-struct Counter;
-
-impl Actor for Counter {
-    type Msg = ();
-    type State = u8;
-    type Timer = ();
-    type Random = ();
-    type Storage = ();
-
-    fn on_start(&self, _: Id, _: &Option<()>, out: &mut Out<Self>) -> u8 {
-        out.set_timer((), model_timeout());
-        0
-    }
-
-    fn on_timeout(&self, _: Id, count: &mut Cow<u8>, (): &(), out: &mut Out<Self>) {
-        *count.to_mut() += 1;
-        if **count < 40 {
-            out.set_timer((), model_timeout());
         }
     }
 }

@@ -5,25 +5,48 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use crate::protocols::raft::{Annotated, RaftActor, raft};
-use crate::support::explored::WithoutProperties;
-use raftlab_engine::{Exploration, Limit, Mode, PANIC, Progress, Report, System, explore};
+use crate::support::bag;
+use crate::support::lottery::{FEW_VOTES, Lottery, lottery};
+use crate::support::survey::survey;
+use raftlab_engine::{Exploration, Limit, Mode, Progress, Property, Report, System, explore};
 use stateright::Expectation;
-use stateright::actor::{ActorModel, Network};
+use stateright::actor::ActorModel;
 
-type Raft = ActorModel<RaftActor>;
+/// Number of states of [`four_players`] within 0 steps, 1 step and so on, as a naive search counts them.
+const STATES_WITHIN: [u64; 7] = [1, 29, 393, 3_413, 21_821, 111_189, 474_931];
 
-/// Creates Raft with three servers. It has 73,408 states within 7 steps, and 1,062,112 within 9.
-fn raft_with_three_servers() -> Raft {
-    raft(3, Network::new_unordered_nonduplicating([]))
+/// A model without its properties and its boundary, so that no whole states are built.
+struct WithoutProperties<S>(S);
+
+impl<S: System> System for WithoutProperties<S> {
+    type Actor = S::Actor;
+    type Config = S::Config;
+    type History = S::History;
+
+    fn model(&self) -> &ActorModel<S::Actor, S::Config, S::History> {
+        self.0.model()
+    }
+
+    fn has_boundary(&self) -> bool {
+        false
+    }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        Vec::new()
+    }
+}
+
+/// Creates a model with more states than any test can visit.
+fn four_players() -> Lottery {
+    lottery(4, false, bag())
 }
 
 fn run<S: System>(exploration: &Exploration<S>) -> Report<S> {
     exploration.run().expect("an exploration")
 }
 
-fn without_properties() -> WithoutProperties<Raft> {
-    WithoutProperties(raft_with_three_servers())
+fn without_properties() -> WithoutProperties<Lottery> {
+    WithoutProperties(four_players())
 }
 
 /// Compares the finished levels with known counts.
@@ -35,9 +58,20 @@ fn assert_levels<S: System>(report: &Report<S>) {
         sums.push(total);
     }
 
-    for (steps, states) in [(5, 5_332), (7, 73_408), (8, 277_096), (9, 1_062_112)] {
-        assert!(sums.get(steps).is_none_or(|&sum| sum == states), "{sums:?}");
-    }
+    let known = sums.len().min(STATES_WITHIN.len());
+    assert_eq!(sums[..known], STATES_WITHIN[..known]);
+}
+
+#[test]
+#[ignore = "takes a minute and a gigabyte"]
+fn the_known_counts_are_those_of_a_naive_search_in_all_cases() {
+    let naive = survey(&four_players(), Some(6));
+    let mut total = 0;
+    let sums = naive.levels.iter().map(|(states, _)| {
+        total += states;
+        total
+    });
+    assert_eq!(sums.collect::<Vec<_>>(), STATES_WITHIN);
 }
 
 #[test]
@@ -56,29 +90,22 @@ fn max_states() {
 
 #[test]
 fn max_depth_checks_the_last_level() {
-    let model = raft_with_three_servers();
+    let model = four_players();
     let within = |steps| run(&explore(&model).max_depth(steps));
 
-    let seven = within(7);
+    let five = within(5);
     assert_eq!(
-        (seven.limit, seven.depth, seven.progress.states),
-        (Some(Limit::Depth), 7, 73_408)
+        (five.limit, five.depth, five.progress.states),
+        (Some(Limit::Depth), 5, STATES_WITHIN[5])
     );
-    assert!(seven.discovery("Election Safety").is_none());
+    assert!(five.discovery(FEW_VOTES).is_none());
 
-    // Two leaders are elected after eight steps, in the last level here.
-    let eight = within(8);
-    assert_eq!(eight.limit, Some(Limit::Violation));
+    // The violation is in the last level here.
+    let six = within(6);
+    assert_eq!(six.limit, Some(Limit::Violation));
+    assert_eq!(six.discovery(FEW_VOTES).expect("two votes").path.len(), 6);
     assert_eq!(
-        eight
-            .discovery("Election Safety")
-            .expect("two leaders")
-            .path
-            .len(),
-        8
-    );
-    assert_eq!(
-        run(&explore(&model).keep_going().max_depth(8)).limit,
+        run(&explore(&model).keep_going().max_depth(6)).limit,
         Some(Limit::Depth)
     );
 
@@ -117,17 +144,14 @@ fn interrupt() {
 
 #[test]
 fn violation_ends_the_search_unless_keep_going() {
-    let model = raft_with_three_servers();
+    let model = four_players();
     let report = run(&explore(&model));
     assert_eq!(report.limit, Some(Limit::Violation));
     let violation = report.violations().next().expect("a violation");
-    assert_eq!(
-        (violation.property, violation.path.len()),
-        ("Election Safety", 8)
-    );
+    assert_eq!((violation.property, violation.path.len()), (FEW_VOTES, 6));
     // The level with the violation was completed, so the report does not depend on the number of threads.
-    assert_eq!(report.levels.last().expect("levels").depth, 8);
-    assert_eq!(report.progress.states, 277_096);
+    assert_eq!(report.levels.last().expect("levels").depth, 6);
+    assert_eq!(report.progress.states, STATES_WITHIN[6]);
 }
 
 #[test]
@@ -156,11 +180,11 @@ fn max_memory() {
 /// limit, this test puts the limit right at the end of a small state space.
 #[test]
 fn limit_reached_after_the_last_state_is_not_reported() {
-    // A single server with its own message and two timers has a finite state space.
-    let single_server = raft(1, Network::new_unordered_nonduplicating([])).max_crashes(0);
-    let all = run(&explore(&single_server));
+    // Without crashes, and if only one of two players heeds a greeting, each execution ends soon.
+    let small = lottery(2, true, bag()).max_crashes(0);
+    let all = run(&explore(&small));
     assert!(all.is_complete());
-    let assert_complete = |exploration: Exploration<Raft>| {
+    let assert_complete = |exploration: Exploration<Lottery>| {
         let report = run(&exploration);
         assert_eq!(
             (report.limit, report.progress.states),
@@ -169,24 +193,24 @@ fn limit_reached_after_the_last_state_is_not_reported() {
     };
 
     // The limit on the depth.
-    assert_complete(explore(&single_server).max_depth(all.depth + 1));
+    assert_complete(explore(&small).max_depth(all.depth + 1));
     // Whether the last level has successors is only known after expanding it.
     assert_eq!(
-        run(&explore(&single_server).max_depth(all.depth)).limit,
+        run(&explore(&small).max_depth(all.depth)).limit,
         Some(Limit::Depth)
     );
 
     // The limit on the number of states.
-    assert_complete(explore(&single_server).max_states(all.progress.states + 1));
+    assert_complete(explore(&small).max_states(all.progress.states + 1));
     // Likewise, a search that stops at the last state has not expanded that state.
     assert_eq!(
-        run(&explore(&single_server).max_states(all.progress.states)).limit,
+        run(&explore(&small).max_states(all.progress.states)).limit,
         Some(Limit::States)
     );
 
     // An interrupt and a timeout, both due from the start. A model without actors has only one state, so nothing is
     // left when the search notices them.
-    let empty = raft(0, Network::new_unordered_nonduplicating([]));
+    let empty = lottery(0, false, bag());
     let interrupted = AtomicBool::new(true);
     assert_eq!(
         run(&explore(&empty)
@@ -196,12 +220,16 @@ fn limit_reached_after_the_last_state_is_not_reported() {
         None
     );
 
-    // A violation in the last state, which has neither a message nor a timer. A violation counts as a limit unless
-    // `keep_going` is set.
-    let fails_at_end = raft(1, Network::new_unordered_nonduplicating([]))
-        .max_crashes(0)
+    // A violation in the last state, in which a vote has come and gone. A violation counts as a limit unless `keep_going`
+    // is set.
+    let fails_at_end = small
+        .clone()
         .property(Expectation::Always, "has successors", |_, state| {
-            state.network.len() > 0 || state.timers_set[0].iter().next().is_some()
+            state.history.is_empty()
+                || state
+                    .actor_states
+                    .iter()
+                    .any(|player| !player.votes.is_empty())
         });
     let violated = run(&explore(&fails_at_end));
     assert_eq!(
@@ -216,7 +244,7 @@ fn limit_reached_after_the_last_state_is_not_reported() {
 fn progress_is_monotonic() {
     let model = without_properties();
     let seen = Mutex::new(Vec::<Progress>::new());
-    let exploration = explore(&model).keep_going().max_depth(9);
+    let exploration = explore(&model).keep_going().max_depth(7);
     let report =
         run(&exploration.on_progress(|progress| seen.lock().expect("seen").push(progress.clone())));
 
@@ -261,7 +289,7 @@ fn peak() -> Option<usize> {
 fn reported_memory_matches_used_memory() {
     let model = without_properties();
     let before = peak().expect("peak memory");
-    let report = run(&explore(&model).keep_going().max_depth(9));
+    let report = run(&explore(&model).keep_going().max_depth(7));
     let used = peak().expect("peak memory") - before;
     println!(
         "{} B reported, {used} B used: {:.2}",
@@ -269,22 +297,4 @@ fn reported_memory_matches_used_memory() {
         used as f64 / report.peak_bytes as f64
     );
     assert!(used < report.peak_bytes * 3 / 2 + (32 << 20));
-}
-
-#[test]
-#[ignore = "ten million states, 1 GB"]
-fn raft_panics_after_twelve_steps() {
-    let model = Annotated(raft_with_three_servers());
-    let exploration = explore(&model)
-        .keep_going()
-        .mode(Mode::Fingerprints { seed: 1 })
-        .max_depth(12);
-    let report = exploration.run().expect("an exploration");
-    let panic = report.discovery(PANIC).expect("a panic of the leader");
-    println!(
-        "{} steps: {}",
-        panic.path.len(),
-        panic.message.as_deref().unwrap_or("")
-    );
-    assert_eq!(panic.path.len(), 12);
 }

@@ -1,15 +1,10 @@
 //! Tests that take long to build and to run: the engine against naive searches and stateright, and at its limits.
 
-mod annotated;
-mod complete;
 #[cfg(feature = "distributed")]
 mod distributed;
 mod equality;
 mod limits;
 mod model_faults;
-mod network_laws;
-mod protocols;
-mod protocols_equal;
 mod random_systems;
 mod spill;
 mod support;

@@ -3,12 +3,12 @@
 use std::fs;
 use std::path::PathBuf;
 
-use crate::protocols::paxos;
-use crate::protocols::raft::{Annotated, raft};
-use crate::protocols::single_copy::single_copy;
-use crate::support::explored::WithoutProperties;
+use crate::support::bag;
+use crate::support::counter::Counter;
+use crate::support::lottery::{FEW_VOTES, lottery};
+use crate::support::symmetric::Symmetric;
 use raftlab_engine::{Error, Exploration, Limit, Mode, Report, Spill, Spilled, System, explore};
-use stateright::actor::Network;
+use stateright::actor::ActorModel;
 
 /// Returns an empty directory for one test.
 fn directory(name: &str) -> PathBuf {
@@ -91,18 +91,12 @@ fn compare<'a, S: System + 'a>(
 }
 
 #[test]
-fn paxos_has_the_same_result_with_spilling() {
-    let model = paxos::paxos(2, 3, Network::new_unordered_nonduplicating([]));
-    compare("paxos", [0, 8 * 1024], || explore(&model));
-}
-
-#[test]
-#[ignore = "takes long without optimization"]
-fn raft_has_the_same_result_with_spilling_and_symmetry_in_all_cases() {
-    let model = Annotated(raft(3, Network::new_unordered_nonduplicating([])));
-    for symmetry in [false, true] {
-        let spilled = compare("raft", [8 * 1024, 16 * 1024], || {
-            explore(&model).symmetry(symmetry).max_depth(8)
+fn the_result_is_the_same_with_and_without_symmetry() {
+    let model = lottery(3, false, bag());
+    let system = Symmetric(&model, 0..3);
+    for (symmetry, depth) in [(false, 6), (true, 8)] {
+        let spilled = compare("lottery", [8 * 1024, 0], || {
+            explore(&system).symmetry(symmetry).max_depth(depth)
         });
         assert!(spilled.runs > 2, "{spilled:?}");
     }
@@ -111,21 +105,10 @@ fn raft_has_the_same_result_with_spilling_and_symmetry_in_all_cases() {
 /// Reconstructs a path whose states are on disk, except for the last levels.
 #[test]
 fn counterexamples_can_use_links_on_disk() {
-    let model = single_copy(3, 2, Network::new_unordered_nonduplicating([]));
-    let directory = directory("links");
-    let report = run(&explore(&model)
-        .keep_going()
-        .spill(Spill::new(&directory).slots_max(0)));
-    let found = report.discovery("linearizable").expect("a stale read");
-    let expected = run(&explore(&model).keep_going());
-    assert_eq!(
-        found.path.len(),
-        expected
-            .discovery("linearizable")
-            .expect("a stale read")
-            .path
-            .len()
-    );
+    let model = lottery(3, false, bag());
+    let report = run(&explore(&model).spill(Spill::new(directory("links")).slots_max(0)));
+    let found = report.discovery(FEW_VOTES).expect("two votes");
+    assert_eq!(found.path.len(), 6);
     assert!(found.is_violation && report.spilled.is_some_and(|spilled| spilled.runs > 3));
 }
 
@@ -133,22 +116,18 @@ fn counterexamples_can_use_links_on_disk() {
 #[test]
 fn spilling_stays_within_the_memory_limit() {
     // The levels of this model are small compared to all states. A level must fit into memory.
-    let model = WithoutProperties(paxos::paxos(
-        3,
-        3,
-        Network::new_unordered_nonduplicating([]),
-    ));
+    let model = ActorModel::new((), ()).actors((0..4).map(|_| Counter));
     let fingerprints = Mode::Fingerprints { seed: 0 };
     let configure = || {
         explore(&model)
             .keep_going()
             .threads(2)
             .mode(fingerprints)
-            .max_depth(18)
+            .max_depth(65)
     };
     let full = run(&configure());
 
-    let budget = full.peak_bytes / 16 * 15;
+    let budget = full.peak_bytes / 3 * 2;
     let configure = || configure().max_memory(budget);
     assert_eq!(run(&configure()).limit, Some(Limit::Memory));
 
@@ -167,10 +146,10 @@ fn spilling_stays_within_the_memory_limit() {
 /// Limits work as in memory, and leave correct counts for finished levels.
 #[test]
 fn limits_apply_while_spilling() {
-    let model = Annotated(raft(3, Network::new_unordered_nonduplicating([])));
+    let model = lottery(4, false, bag());
     let directory = directory("limits");
     let configure = || explore(&model).symmetry(false).keep_going().threads(2);
-    let full = run(&configure().max_depth(8));
+    let full = run(&configure().max_depth(5));
     let configure = || configure().spill(Spill::new(&directory).slots_max(8 * 1024));
 
     let limited = run(&configure().max_states(100_000));
@@ -197,7 +176,7 @@ fn limits_apply_while_spilling() {
 
 #[test]
 fn unsupported_combinations_are_rejected() {
-    let model = single_copy(2, 2, Network::new_unordered_nonduplicating([]));
+    let model = lottery(2, false, bag());
     let spill = || Spill::new(directory("refused"));
     let refused = |exploration: Exploration<_>| matches!(exploration.run(), Err(Error::Spill(..)));
     assert!(refused(explore(&model).spill(spill()).mode(Mode::Exact)));

@@ -8,16 +8,12 @@ use std::fmt::Debug;
 use std::hash::Hash;
 use std::time::Duration;
 
-use crate::protocols::register::History;
-use crate::protocols::{paxos, raft};
-use crate::support::lottery::lottery;
-use crate::support::symmetric::Symmetric;
+use crate::support::lottery::{Forget, History, Lottery, Message, Player, State, lottery};
+use crate::support::symmetric::{Symmetric, rewrite};
 use crate::support::{bag, queues, set};
 use raftlab_engine::{
-    Error, Exploration, Limit, Mode, Msg, Permutation, Property, Reads, Report, State, System,
-    explore,
+    Error, Exploration, Limit, Mode, Permutation, Property, Reads, Report, System, explore,
 };
-use stateright::actor::register::{RegisterActor, RegisterActorState, RegisterMsg};
 use stateright::actor::{
     Actor, ActorModel, ActorModelState, Envelope, Id, LossyNetwork, Network, RandomChoices, Timers,
 };
@@ -191,28 +187,16 @@ where
 }
 
 #[test]
-fn raft_on_every_network() {
-    compare(&raft::raft(3, bag()), 6);
-    compare(&raft::raft(3, queues()), 5);
-    compare(&raft::raft(3, set()), 5);
-}
-
-#[test]
-fn raft_with_four_servers_or_message_loss() {
-    compare(&raft::raft(4, bag()), 4);
-    compare(
-        &raft::raft(3, bag())
-            .lossy_network(LossyNetwork::Yes)
-            .max_crashes(2),
-        5,
-    );
-}
-
-#[test]
 fn ids_in_every_part_of_a_state() {
     compare(&lottery(3, false, bag()), 5);
     compare(&lottery(3, false, queues()), 5);
     compare(&lottery(2, false, set()), 7);
+    compare(
+        &lottery(4, false, bag())
+            .lossy_network(LossyNetwork::No)
+            .max_crashes(2),
+        4,
+    );
 }
 
 fn symmetry_error<S: System>(exploration: Exploration<S>) -> String {
@@ -248,9 +232,9 @@ fn symmetry_can_be_limited_to_some_actors() {
     );
 }
 
-/// Raft with a mistake in its symmetry.
+/// The lottery with a mistake in its symmetry.
 struct WithMistake {
-    system: raft::Annotated,
+    model: Lottery,
     mistake: Mistake,
 }
 
@@ -259,24 +243,24 @@ enum Mistake {
     /// Declares these permutations.
     Symmetries(Vec<Permutation>),
     /// Changes states in another way than by renaming.
-    State(fn(original: &raft::State, renamed: raft::State) -> raft::State),
+    State(fn(original: &State, renamed: State) -> State),
     /// Does not rename messages.
     Messages,
     /// Adds a property of each server.
-    One(fn(Id, &raft::State) -> bool),
+    One(fn(Id, &State) -> bool),
     /// Adds a property of each pair of servers.
-    Pair(fn([(Id, &raft::State); 2]) -> bool),
+    Pair(fn([(Id, &State); 2]) -> bool),
     /// Adds a property of all servers.
-    All(fn(&[&raft::State]) -> bool),
+    All(fn(&[&State]) -> bool),
 }
 
 impl System for WithMistake {
-    type Actor = raft::RaftActor;
+    type Actor = Player;
     type Config = ();
-    type History = ();
+    type History = History;
 
-    fn model(&self) -> &ActorModel<raft::RaftActor> {
-        self.system.model()
+    fn model(&self) -> &Lottery {
+        &self.model
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
@@ -296,29 +280,49 @@ impl System for WithMistake {
     fn symmetries(&self) -> Vec<Permutation> {
         match &self.mistake {
             Mistake::Symmetries(group) => group.clone(),
-            _ => self.system.symmetries(),
+            _ => Permutation::all_of(0..3, 3),
         }
     }
 
-    fn permute_state(&self, id: Id, state: &raft::State, by: &Permutation) -> raft::State {
-        let permuted = self.system.permute_state(id, state, by);
+    fn permute_state(&self, _: Id, state: &State, by: &Permutation) -> State {
+        let permuted = rewrite(state, by);
         match self.mistake {
             Mistake::State(change) => change(state, permuted),
             _ => permuted,
         }
     }
 
-    fn permute_message(&self, message: &raft::Message, by: &Permutation) -> raft::Message {
+    fn permute_message(&self, message: &Message, by: &Permutation) -> Message {
         match self.mistake {
-            Mistake::Messages => message.clone(),
-            _ => self.system.permute_message(message, by),
+            Mistake::Messages => *message,
+            _ => rewrite(message, by),
         }
+    }
+
+    fn permute_timer(&self, timer: &Forget, by: &Permutation) -> Forget {
+        rewrite(timer, by)
+    }
+
+    fn permute_random(&self, chosen: &Id, by: &Permutation) -> Id {
+        by.of(*chosen)
+    }
+
+    fn permute_storage(&self, stored: &Id, by: &Permutation) -> Id {
+        by.of(*stored)
+    }
+
+    fn permute_history(&self, history: &History, by: &Permutation) -> History {
+        rewrite(history, by)
+    }
+
+    fn has_boundary(&self) -> bool {
+        false
     }
 }
 
 fn with_mistake(mistake: Mistake) -> WithMistake {
     WithMistake {
-        system: raft::Annotated(raft::raft(3, bag())),
+        model: lottery(3, false, bag()),
         mistake,
     }
 }
@@ -329,21 +333,13 @@ fn error_of(mistake: Mistake) -> String {
 
 #[test]
 fn incomplete_renaming_is_detected() {
-    let mistakes: [fn(&raft::State, raft::State) -> raft::State; 4] = [
-        |original, renamed| raft::State {
-            voted_for: original.voted_for,
+    let mistakes: [fn(&State, State) -> State; 2] = [
+        |original, renamed| State {
+            favourite: original.favourite,
             ..renamed
         },
-        |original, renamed| raft::State {
+        |original, renamed| State {
             votes: original.votes.clone(),
-            ..renamed
-        },
-        |original, renamed| raft::State {
-            sent_length: original.sent_length.clone(),
-            ..renamed
-        },
-        |original, renamed| raft::State {
-            leader: original.leader,
             ..renamed
         },
     ];
@@ -356,7 +352,7 @@ fn incomplete_renaming_is_detected() {
 #[test]
 fn asymmetric_property_is_detected() {
     let error = error_of(Mistake::One(|id, state| {
-        id != Id::from(0) || state.term < raft::Term(1)
+        id != Id::from(0) || state.favourite.is_none()
     }));
     assert!(
         error.contains("distinguishes between the actors"),
@@ -364,13 +360,13 @@ fn asymmetric_property_is_detected() {
     );
 }
 
-/// The search visits only states in which the first server campaigns first, so it would miss these violations.
+/// The search visits only states in which certain players move first, so it could miss these violations.
 #[test]
 fn asymmetric_property_of_several_actors_is_detected() {
     let of_pair = Mistake::Pair(|[(first, _), (second, state)]| {
-        first != Id::from(1) || second != Id::from(2) || state.term < raft::Term(1)
+        first != Id::from(1) || second != Id::from(2) || state.favourite.is_none()
     });
-    let of_all = Mistake::All(|states| states[2].term <= states[0].term);
+    let of_all = Mistake::All(|states| states[2].votes.len() <= states[0].votes.len());
 
     for mistake in [of_pair, of_all] {
         let error = error_of(mistake);
@@ -408,64 +404,22 @@ fn invalid_symmetry_groups_are_rejected() {
         .max_depth(5)
         .run()
         .expect("a group");
-    assert_eq!((report.symmetry, report.full_states), (3, 5_332));
+    let all = explore(&lottery(3, false, bag()))
+        .max_depth(5)
+        .run()
+        .map(|all| all.progress.states);
+    assert_eq!((report.symmetry, Some(report.full_states)), (3, all.ok()));
     assert!(Permutation::new(vec![0, 3, 1]).is_none());
 }
 
-/// Paxos, with its servers incorrectly declared interchangeable.
-struct SymmetricPaxos(ActorModel<RegisterActor<paxos::PaxosActor>, (), History>);
-
-impl System for SymmetricPaxos {
-    type Actor = RegisterActor<paxos::PaxosActor>;
-    type Config = ();
-    type History = History;
-
-    fn model(&self) -> &ActorModel<Self::Actor, (), Self::History> {
-        &self.0
-    }
-
-    fn symmetries(&self) -> Vec<Permutation> {
-        Permutation::all_of(0..3, self.0.actors.len())
-    }
-
-    fn permute_state(&self, _: Id, state: &State<Self>, by: &Permutation) -> State<Self> {
-        let plan = RewritePlan::new(by.clone(), |id: &Id, by: &Permutation| by.of(*id));
-        match state {
-            RegisterActorState::Server(server) => RegisterActorState::Server(server.rewrite(&plan)),
-            client @ RegisterActorState::Client { .. } => client.clone(),
-        }
-    }
-
-    fn permute_message(&self, message: &Msg<Self>, by: &Permutation) -> Msg<Self> {
-        let plan = RewritePlan::new(by.clone(), |id: &Id, by: &Permutation| by.of(*id));
-        match message {
-            RegisterMsg::Internal(step) => RegisterMsg::Internal(step.rewrite(&plan)),
-            other => other.clone(),
-        }
-    }
-}
-
 #[test]
-fn paxos_symmetry_is_rejected() {
-    // Clients choose their servers by number.
-    let error = symmetry_error(explore(&SymmetricPaxos(paxos::paxos(2, 3, bag()))));
+fn an_asymmetric_initial_state_is_detected() {
+    let greeting = Envelope {
+        src: Id::from(0),
+        dst: Id::from(0),
+        msg: Message::Greeting,
+    };
+    let model = lottery(3, false, Network::new_unordered_nonduplicating([greeting]));
+    let error = symmetry_error(explore(&Symmetric(&model, 0..3)));
     assert!(error.contains("initial state"), "{error}");
-
-    // Even if the only client sends a write to every server, ballots are ordered by server.
-    let client = Id::from(3);
-    let requests = (0..3).map(|server| Envelope {
-        src: client,
-        dst: Id::from(server),
-        msg: RegisterMsg::Put(7, 'A'),
-    });
-    let model = paxos::paxos(0, 3, Network::new_unordered_nonduplicating(requests));
-    let model = model.actor(RegisterActor::Client {
-        put_count: 0,
-        server_count: 3,
-    });
-    let error = symmetry_error(explore(&SymmetricPaxos(model)));
-    assert!(
-        error.contains("initial state") || error.contains("an event"),
-        "{error}"
-    );
 }

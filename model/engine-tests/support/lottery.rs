@@ -12,6 +12,9 @@ use stateright::actor::{
 };
 use stateright::{Expectation, Rewrite, RewritePlan};
 
+/// Name of the property that fails after six steps: each of two players is greeted, chooses, and has its vote delivered.
+pub const FEW_VOTES: &str = "at most one vote";
+
 /// A player.
 #[derive(Clone, Debug)]
 pub struct Player {
@@ -45,12 +48,11 @@ pub struct Forget(pub Id);
 /// All players that ever received a vote.
 pub type History = BTreeSet<Id>;
 
+/// The system.
+pub type Lottery = ActorModel<Player, (), History>;
+
 /// Creates a model with this many players.
-pub fn lottery(
-    players: usize,
-    favours_low: bool,
-    network: Network<Message>,
-) -> ActorModel<Player, (), History> {
+pub fn lottery(players: usize, favours_low: bool, network: Network<Message>) -> Lottery {
     ActorModel::new((), History::new())
         .actors((0..players).map(|index| Player {
             peers: model_peers(index, players),
@@ -64,17 +66,17 @@ pub fn lottery(
             (is_vote && !history.contains(&envelope.dst))
                 .then(|| history.iter().copied().chain([envelope.dst]).collect())
         })
-        .property(Expectation::Always, "few votes", |_, state| {
+        .property(Expectation::Always, FEW_VOTES, |_, state| {
             state
                 .actor_states
                 .iter()
-                .all(|player| player.votes.len() < 3)
+                .all(|player| player.votes.len() < 2)
         })
-        .property(Expectation::Sometimes, "two votes", |_, state| {
+        .property(Expectation::Sometimes, "a vote", |_, state| {
             state
                 .actor_states
                 .iter()
-                .any(|player| player.votes.len() == 2)
+                .any(|player| player.votes.len() == 1)
         })
 }
 

@@ -1,7 +1,6 @@
 //! Common parts of the tests.
 
-pub mod complete;
-pub mod explored;
+pub mod counter;
 pub mod features;
 pub mod lottery;
 pub mod random_system;

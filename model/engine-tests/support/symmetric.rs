@@ -59,6 +59,7 @@ where
     }
 }
 
-fn rewrite<T: Rewrite<Id>>(value: &T, by: &Permutation) -> T {
+/// Renames the actors in a value.
+pub fn rewrite<T: Rewrite<Id>>(value: &T, by: &Permutation) -> T {
     value.rewrite(&RewritePlan::new(by, |id, by| by.of(*id)))
 }

@@ -3,6 +3,7 @@
 
 mod applied_log;
 mod cluster_checks;
+mod faults;
 mod figures;
 mod forge;
 mod helpers;
@@ -13,4 +14,3 @@ mod recorded_cluster;
 mod sent_messages;
 mod tampering;
 mod traces;
-mod weakened;

@@ -79,7 +79,7 @@ pub struct Guided {
     pub situations: Vec<&'static Witness>,
     /// Limits on the worlds.
     pub given: Arc<dyn GivenBounds>,
-    /// World that is searched breadth first before all others. If it is too large for that, it gets half of the random
+    /// World whose breadth-first search is the first visit. If it is too large for that, it gets half of the random
     /// visits, until half of the budget is spent.
     pub first_world: Option<Bounds>,
     /// Steps with which every execution begins. Only a question that skips them may have these.
@@ -308,7 +308,7 @@ impl Guided {
             .unwrap_or_default()
     }
 
-    /// Returns the setup of one world, without reductions: they only help a search that stores all states.
+    /// Returns the setup for random steps in one world. It has no reductions: they only help a search that stores all states.
     fn setup(&self, bounds: Bounds) -> Setup {
         let mut setup = Setup {
             weakening: self.weakening,

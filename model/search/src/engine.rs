@@ -191,7 +191,7 @@ fn first_violation<'a>(
     Ok(None)
 }
 
-/// Returns the method of a short search without reductions, for a violation that takes at most `steps`.
+/// Returns the method of a short search with [`Reductions::NONE`], for a violation that takes at most `steps`.
 fn shortening(method: &Method, steps: usize) -> Method {
     Method {
         threads: method.threads,

@@ -2,6 +2,20 @@
 //!
 //! There are several methods: our own engine, and those of stateright. All of them fill the same
 //! [`Report`], so that a verdict means the same with each of them.
+//!
+//! A [`Method`] asks for reductions, and a search uses those that are sound for its world and its properties. An
+//! [unreduced](Setup::unreduced) world gets none.
+//!
+//! | reduction | asked for by | ruled out by |
+//! |---|---|---|
+//! | immediate replies | [`Method::reductions`] | a network that does not duplicate |
+//! | term order | [`Method::reductions`] | [`Setup::why_not_in_term_order`] |
+//! | symmetry | default, unless [`Method::without_symmetry`] | [`Setup::tolerated`], or more than six servers |
+//! | dead messages | default | [`Setup::removes_dead`] |
+//! | skipped inputs | default | [`Setup::tolerated`] |
+//!
+//! If a reduction proves wrong for this core, the world is searched again without it. A violation that was found with one
+//! of the first two is followed by a search for a shortest one.
 
 mod cancellation;
 mod engine;

@@ -67,7 +67,7 @@ pub enum Tier {
     /// About a minute on two cores for everything.
     #[default]
     Quick,
-    /// About ten minutes and 2 GiB.
+    /// About 20 minutes and 2 GiB.
     Deep,
 }
 

@@ -115,7 +115,7 @@ pub enum Command {
     /// Disable a rule of Raft, and show a short counterexample
     ///
     /// The search starts from a small world that is known to expose the violation.
-    /// It checks the property that the rule protects, or those that you name. It is then repeated with the rule enabled. The
+    /// It checks the property that the rule protects, or those that you name. A second search has the rule enabled. The
     /// command exits with 0 if only the first search finds a violation, or with 3 if either search is incomplete.
     Weaken(Box<WeakenArgs>),
     /// Ask whether something can happen in Raft, and get an example

@@ -102,8 +102,8 @@ pub struct ExhaustiveArgs {
     /// Search engine
     #[arg(long, value_parser = one_of(ENGINES), default_value = "raftlab", hide_short_help = true)]
     pub engine: Engine,
-    /// Reductions that let the search visit fewer states. To use none at all, pass --unreduced [default: all, or dead with
-    /// --max-depth]
+    /// Reductions that let the search visit fewer states. To use none at all, pass --unreduced [default: all; dead with
+    /// --max-depth, and in `weaken` without bounds]
     #[arg(long, value_parser = one_of(REDUCTIONS), value_name = "WHICH", conflicts_with_all = ["unreduced"], hide_short_help = true)]
     pub reduce: Option<Reductions>,
     /// Stop at this many steps from the initial state

@@ -22,7 +22,7 @@ const OWN_WORLD: &Suite = &Suite {
     deep: &[],
 };
 
-/// All searches of a command.
+/// The jobs of a command.
 #[derive(Clone)]
 pub struct Plan {
     /// The request that repeats these searches.
@@ -72,7 +72,7 @@ pub struct WorldJob {
     pub world: World,
     /// Its position among the worlds of the plan, in the order of reports.
     pub position: usize,
-    /// Engine, reductions and limits.
+    /// Engine, reductions and limits. [`raftlab_search`] says which reductions then apply.
     pub method: Method,
     /// The main property that this world shows to hold, and how to search for its violation without its rule.
     pub refutation: Option<(&'static MainCheck, Method)>,

@@ -24,7 +24,8 @@ const QUICK_STATES_MAX: u64 = 2_000_000;
 /// reductions, so most worlds would take minutes.
 const SEPARATE_STATES_MAX: u64 = 100_000;
 
-/// Adds the jobs of plain `check`. They are those of `check run all`, with a limit on states.
+/// Adds the jobs of plain `check`. They are those of `check run all`, but have a limit on states, and always run side by
+/// side on one thread each.
 pub fn add_plain(plan: &mut Plan) -> Result<(), Refusal> {
     plan.request.task = Task::Run;
     plan.request.start.name = Some(Name::All);

@@ -55,7 +55,7 @@ fn trial(plan: &Plan, rule: &'static Counterexample) -> Result<Trial, Refusal> {
     let world = worlds::changed(&start, &request, Some(rule))?.setup;
     let entry = rule.within(world.bounds);
 
-    // The gallery's own worlds are small. Without partial-order reduction, one search finds a short execution.
+    // The gallery's own worlds are small. Without the reductions that add steps, one search finds a short execution.
     let mut method = method::of(plan);
     method.reductions.all_premises = true;
     if !request.has_own_bounds() && request.exhaustive.reduce.is_none() {

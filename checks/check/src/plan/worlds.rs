@@ -115,7 +115,7 @@ pub fn changed(
 pub fn focus(request: &Request) -> Vec<&'static Property> {
     let mut focus = request.properties();
 
-    // Always check for panics, too. A server that panics takes no further step, so every other property would hold there.
+    // A server that panics takes no further step, so the named properties would hold there.
     if !focus.is_empty() && focus.iter().all(|property| property.name != NO_PANIC) {
         focus.extend(Property::named(NO_PANIC));
     }

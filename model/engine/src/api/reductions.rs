@@ -105,7 +105,7 @@ impl Reductions {
         ..Reductions::ALL
     };
 
-    /// No reduction, which is the default.
+    /// None of these, which is the default. Symmetry, and what a system itself leaves out, do not depend on them.
     pub const NONE: Reductions = Reductions {
         replies_at_once: false,
         ..Reductions::REPLIES

@@ -12,8 +12,8 @@ use raftlab_core::{
     ServerId, Span, Term, Voters,
 };
 use serde::Serialize;
-use strum::VariantArray;
 
+use crate::listed::listed;
 use crate::meters::Kind;
 
 /// Limits of a search: the size of its world, how often each event may happen in one execution, at all servers
@@ -159,24 +159,16 @@ pub enum Disk {
     Buffered,
 }
 
-/// The network types of stateright.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr, VariantArray)]
-#[strum(serialize_all = "kebab-case")]
-pub enum NetworkKind {
-    /// A set of all messages ever sent. Each may arrive at any time, several times, or never.
-    #[strum(serialize = "duplicating")]
-    Set,
-    /// A multiset. Each message arrives at most once, in any order.
-    #[strum(serialize = "nonduplicating")]
-    Bag,
-    /// One queue for each sender and receiver. Messages arrive in order, but the first message of a queue may be lost.
-    Ordered,
-}
-
-impl NetworkKind {
-    /// Returns the name that tables and the command line use.
-    pub fn name(self) -> &'static str {
-        self.into()
+listed! {
+    /// The network types of stateright.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum NetworkKind {
+        /// A set of all messages ever sent. Each may arrive at any time, several times, or never.
+        Set = "duplicating",
+        /// A multiset. Each message arrives at most once, in any order.
+        Bag = "nonduplicating",
+        /// One queue for each sender and receiver. Messages arrive in order, but the first message of a queue may be lost.
+        Ordered = "ordered",
     }
 }
 
@@ -694,9 +686,8 @@ impl FromStr for NetworkKind {
     type Err = ParseBoundsError;
 
     fn from_str(name: &str) -> Result<NetworkKind, ParseBoundsError> {
-        let known = NetworkKind::VARIANTS
-            .iter()
-            .copied()
+        let known = NetworkKind::ALL
+            .into_iter()
             .find(|kind| kind.name() == name);
         known.ok_or_else(|| {
             ParseBoundsError(format!(

@@ -91,7 +91,7 @@ impl System for RaftModel {
     }
 
     fn kinds(&self) -> &'static [&'static str] {
-        <Kind as strum::VariantNames>::VARIANTS
+        Kind::NAMES
     }
 
     fn kind(&self, action: &Action<RaftModel>) -> usize {

@@ -152,18 +152,28 @@ pub(crate) const REFINEMENTS: [&str; 2] = [
     "removed servers that join again",
 ];
 
+const EACH_RANK_ONCE: &str = "the ranks count from 0, without a gap or a repetition";
+
 /// The draws of all features, by rank.
 pub static DRAWS: LazyLock<Vec<&Draw>> = LazyLock::new(|| {
-    let mut draws: Vec<_> = FEATURES.iter().flat_map(|row| row.draws).collect();
-    draws.sort_by_key(|draw| draw.rank);
-    draws
+    let draws = || FEATURES.iter().flat_map(|row| row.draws);
+    let ranked = |rank| {
+        draws()
+            .find(|draw| draw.rank == rank)
+            .expect(EACH_RANK_ONCE)
+    };
+    (0..draws().count()).map(ranked).collect()
 });
 
 /// The variants of all features, by rank.
 pub static VARIANTS: LazyLock<Vec<&Variant>> = LazyLock::new(|| {
-    let mut variants: Vec<_> = FEATURES.iter().flat_map(|row| row.variants).collect();
-    variants.sort_by_key(|variant| variant.rank);
-    variants
+    let variants = || FEATURES.iter().flat_map(|row| row.variants);
+    let ranked = |rank| {
+        variants()
+            .find(|variant| variant.rank == rank)
+            .expect(EACH_RANK_ONCE)
+    };
+    (0..variants().count()).map(ranked).collect()
 });
 
 impl TakenStep<'_> {

@@ -6,71 +6,74 @@
 use raftlab_core::{
     AppendResult, Body, Durable, Index, LogId, Message, Payload, Raft, ServerId, Write,
 };
-use strum::{EnumString, VariantArray, VariantNames};
 
-/// A bug in a server's host.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, EnumString, VariantArray, VariantNames)]
-pub enum HostBug {
-    /// The disk drops votes.
-    VoteNotPersisted,
-    /// The disk drops terms, and the votes stored with them.
-    TermNotPersisted,
-    /// A candidate sends RequestVote and counts its own vote before that vote is durable.
-    RequestVoteBeforeSync,
-    /// A follower acknowledges AppendEntries before the entries are durable.
-    AckBeforeSync,
-    /// A leader counts its own entries as durable once they are written, before they are synced.
-    LeaderCountsUnsynced,
-    /// A leader counts the no-op at the start of its term as durable once it is written, before it is synced.
-    NoopNotSynced,
-    /// A voter compares only the lengths of the logs, not their last terms.
-    VoteComparesIndexOnly,
-    /// A voter compares the logs when the request arrives, but grants the vote later, when its own log may have
-    /// grown.
-    VoteCheckTornFromGrant,
-    /// A follower acknowledges everything up to the end of its own log, including entries that the leader may not
-    /// have.
-    AckReportsLastIndex,
-    /// A rejection carries the end of the follower's log, and the leader mistakes it for an acknowledgement.
-    RejectionTakenForMatch,
-    /// A new leader assumes that all followers already have its whole log.
-    MatchSeeded,
-    /// An empty AppendEntries carries the end of the leader's log, and the follower accepts it without a check.
-    ProbeAdvancesMatch,
-    /// A failed write counts as durable.
-    WriteErrorSwallowed,
-    /// A leader drops an entry whose write failed, and reuses its index.
-    RewriteAfterError,
-    /// Truncating the log and appending to it are two separate writes. A crash can happen between them.
-    TruncateAppendTorn,
-    /// A restart treats a corrupt entry as the end of the log.
-    CorruptTailTruncated,
-    /// A server that lost its disk restarts under its old name.
-    WipedServerReturns,
-    /// A restart applies the whole log, committed or not.
-    RestartAppliesLog,
-    /// A read is answered at once, before the entries that it must reflect are applied.
-    AnswersBeforeApply,
-    /// The clock is read before the server waits for its next event, instead of after.
-    NowSampledBeforeReceive,
-    /// The clock stops while the server is paused.
-    ClockStopsInPause,
-    /// A leader sends the entries after a compacted prefix as if the log started with them. The receiver appends
-    /// them to the end of its own log.
-    PrevZeroAlwaysAccepted,
-    /// The log on disk is compacted before the snapshot is written.
-    CompactedBeforeSnapshot,
-    /// The state machine keeps no session table, and executes every command it receives.
-    NoSessions,
-    /// The effects of commands are durable, but lastApplied and the session table are not. A restart applies the
-    /// log again. (A durable session table would recognise the repeated commands.)
-    EffectsOutliveApplied,
-    /// A command that failed to execute counts as applied.
-    ApplyErrorSwallowed,
-    /// A restart counts all committed entries as applied, although the state machine is empty.
-    CommittedTakenForApplied,
-    /// A snapshot contains the effects of commands, but not the session table.
-    SnapshotWithoutSessions,
+use crate::listed::listed;
+
+listed! {
+    /// A bug in a server's host.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum HostBug {
+        /// The disk drops votes.
+        VoteNotPersisted,
+        /// The disk drops terms, and the votes stored with them.
+        TermNotPersisted,
+        /// A candidate sends RequestVote and counts its own vote before that vote is durable.
+        RequestVoteBeforeSync,
+        /// A follower acknowledges AppendEntries before the entries are durable.
+        AckBeforeSync,
+        /// A leader counts its own entries as durable once they are written, before they are synced.
+        LeaderCountsUnsynced,
+        /// A leader counts the no-op at the start of its term as durable once it is written, before it is synced.
+        NoopNotSynced,
+        /// A voter compares only the lengths of the logs, not their last terms.
+        VoteComparesIndexOnly,
+        /// A voter compares the logs when the request arrives, but grants the vote later, when its own log may have
+        /// grown.
+        VoteCheckTornFromGrant,
+        /// A follower acknowledges everything up to the end of its own log, including entries that the leader may not
+        /// have.
+        AckReportsLastIndex,
+        /// A rejection carries the end of the follower's log, and the leader mistakes it for an acknowledgement.
+        RejectionTakenForMatch,
+        /// A new leader assumes that all followers already have its whole log.
+        MatchSeeded,
+        /// An empty AppendEntries carries the end of the leader's log, and the follower accepts it without a check.
+        ProbeAdvancesMatch,
+        /// A failed write counts as durable.
+        WriteErrorSwallowed,
+        /// A leader drops an entry whose write failed, and reuses its index.
+        RewriteAfterError,
+        /// Truncating the log and appending to it are two separate writes. A crash can happen between them.
+        TruncateAppendTorn,
+        /// A restart treats a corrupt entry as the end of the log.
+        CorruptTailTruncated,
+        /// A server that lost its disk restarts under its old name.
+        WipedServerReturns,
+        /// A restart applies the whole log, committed or not.
+        RestartAppliesLog,
+        /// A read is answered at once, before the entries that it must reflect are applied.
+        AnswersBeforeApply,
+        /// The clock is read before the server waits for its next event, instead of after.
+        NowSampledBeforeReceive,
+        /// The clock stops while the server is paused.
+        ClockStopsInPause,
+        /// A leader sends the entries after a compacted prefix as if the log started with them. The receiver appends
+        /// them to the end of its own log.
+        PrevZeroAlwaysAccepted,
+        /// The log on disk is compacted before the snapshot is written.
+        CompactedBeforeSnapshot,
+        /// The state machine keeps no session table, and executes every command it receives.
+        NoSessions,
+        /// The effects of commands are durable, but lastApplied and the session table are not. A restart applies the
+        /// log again. (A durable session table would recognise the repeated commands.)
+        EffectsOutliveApplied,
+        /// A command that failed to execute counts as applied.
+        ApplyErrorSwallowed,
+        /// A restart counts all committed entries as applied, although the state machine is empty.
+        CommittedTakenForApplied,
+        /// A snapshot contains the effects of commands, but not the session table.
+        SnapshotWithoutSessions,
+    }
 }
 
 impl HostBug {

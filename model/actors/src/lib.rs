@@ -66,6 +66,7 @@ mod engine;
 mod event;
 pub mod features;
 mod host_bug;
+mod listed;
 pub mod main_properties;
 mod meters;
 mod property;

@@ -5,74 +5,69 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
 use raftlab_core::Features;
 use stateright::actor::ActorModelAction;
-use strum::VariantArray;
 
 use crate::bounds::{Bounds, Disk, NetworkKind};
 use crate::event::{Action, Fault, Tick};
+use crate::listed::listed;
 
-/// Kinds of actions. A search counts actions by kind, to enforce its bounds and to report coverage.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr, VariantArray, strum::VariantNames,
-)]
-#[strum(serialize_all = "kebab-case")]
-pub enum Kind {
-    /// A message arrives.
-    Deliver,
-    /// The first message of a queue is lost.
-    Lose,
-    /// An election timer fires.
-    Timeout,
-    /// A leader sends heartbeats.
-    Heartbeat,
-    /// A leader resends entries.
-    Retry,
-    /// A leader tells its followers of a commit.
-    Announce,
-    /// A follower's leader-contact timer fires.
-    #[strum(serialize = "lose-contact")]
-    Contact,
-    /// A leader checks whether it still hears from a majority.
-    #[strum(serialize = "check-quorum")]
-    Quorum,
-    /// A leader is asked to transfer leadership.
-    Transfer,
-    /// A leader abandons a leadership transfer.
-    #[strum(serialize = "abandon-transfer")]
-    Abandon,
-    /// A leader is asked to change the configuration.
-    Change,
-    /// A server takes a snapshot and compacts its log.
-    Compact,
-    /// A received chunk is stored.
-    Store,
-    /// A snapshot cannot be written.
-    FailSnapshot,
-    /// A client proposes a command.
-    Propose,
-    /// A client retries a command.
-    Resend,
-    /// A client reads.
-    Read,
-    /// A clock advances.
-    #[strum(serialize = "tick")]
-    Clock,
-    /// A disk finishes its pending writes.
-    Sync,
-    /// A host handles two inputs with one output.
-    Group,
-    /// A vote that was checked earlier is granted.
-    Grant,
-    /// A server crashes and restarts.
-    Crash,
-    /// A fault that only a host bug causes.
-    Fault,
+listed! {
+    /// Kinds of actions. A search counts actions by kind, to enforce its bounds and to report coverage.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum Kind {
+        /// A message arrives.
+        Deliver = "deliver",
+        /// The first message of a queue is lost.
+        Lose = "lose",
+        /// An election timer fires.
+        Timeout = "timeout",
+        /// A leader sends heartbeats.
+        Heartbeat = "heartbeat",
+        /// A leader resends entries.
+        Retry = "retry",
+        /// A leader tells its followers of a commit.
+        Announce = "announce",
+        /// A follower's leader-contact timer fires.
+        Contact = "lose-contact",
+        /// A leader checks whether it still hears from a majority.
+        Quorum = "check-quorum",
+        /// A leader is asked to transfer leadership.
+        Transfer = "transfer",
+        /// A leader abandons a leadership transfer.
+        Abandon = "abandon-transfer",
+        /// A leader is asked to change the configuration.
+        Change = "change",
+        /// A server takes a snapshot and compacts its log.
+        Compact = "compact",
+        /// A received chunk is stored.
+        Store = "store",
+        /// A snapshot cannot be written.
+        FailSnapshot = "fail-snapshot",
+        /// A client proposes a command.
+        Propose = "propose",
+        /// A client retries a command.
+        Resend = "resend",
+        /// A client reads.
+        Read = "read",
+        /// A clock advances.
+        Clock = "tick",
+        /// A disk finishes its pending writes.
+        Sync = "sync",
+        /// A host handles two inputs with one output.
+        Group = "group",
+        /// A vote that was checked earlier is granted.
+        Grant = "grant",
+        /// A server crashes and restarts.
+        Crash = "crash",
+        /// A fault that only a host bug causes.
+        Fault = "fault",
+    }
 }
 
 /// Counters of one search.
 #[derive(Debug)]
 pub struct Counters {
-    enabled: [AtomicU64; Kind::VARIANTS.len()],
-    taken: [AtomicU64; Kind::VARIANTS.len()],
+    enabled: [AtomicU64; Kind::ALL.len()],
+    taken: [AtomicU64; Kind::ALL.len()],
     violated: Vec<AtomicU32>,
     seen: Vec<AtomicU32>,
     /// Highest value of each budget in any state so far.
@@ -86,11 +81,6 @@ pub struct Counters {
 const NEVER: u32 = u32::MAX;
 
 impl Kind {
-    /// Returns the name that tables and the command line use.
-    pub fn name(self) -> &'static str {
-        self.into()
-    }
-
     /// Returns the kind of an action.
     pub fn of(action: &Action) -> Kind {
         match action {

@@ -3,7 +3,6 @@
 use proptest::prelude::*;
 use raftlab_actors::{Bounds, Disk, NetworkKind};
 use raftlab_core::{DiskIo, Features, Lease, ReadMode, Span};
-use strum::VariantArray;
 
 fn any_reads() -> impl Strategy<Value = ReadMode> {
     let lease = (any::<u64>(), any::<u64>());
@@ -27,7 +26,7 @@ fn any_bounds() -> impl Strategy<Value = Bounds> {
     let size = (servers, any::<u64>(), max_timeouts, message_sizes);
     let limits = prop::array::uniform12(any::<u32>());
     let disk = prop_oneof![Just(Disk::Atomic), Just(Disk::Buffered)];
-    let network = prop::sample::select(NetworkKind::VARIANTS.to_vec());
+    let network = prop::sample::select(NetworkKind::ALL.to_vec());
     let restart_reads = prop::option::of(any_reads());
     let features = any::<[bool; 3]>();
     let protocol = (features, any_reads(), restart_reads, any::<bool>());

@@ -20,7 +20,6 @@ use raftlab_core::{
 };
 use raftlab_engine::Permutation;
 use raftlab_testing::{Share, long_test};
-use strum::VariantArray;
 
 /// A function that renames a server. The audit must detect wrong ones.
 type Rename = fn(&Renaming, &Server) -> Server;
@@ -489,7 +488,7 @@ fn weakenings() -> impl Iterator<Item = Weakening> {
         .iter()
         .copied()
         .map(Weakening::Rule)
-        .chain(HostBug::VARIANTS.iter().copied().map(Weakening::HostBug))
+        .chain(HostBug::ALL.map(Weakening::HostBug))
 }
 
 /// Audits every weakened world, and returns the properties that were violated. If `focus` is given, other step

@@ -9,7 +9,6 @@ use std::collections::BTreeMap;
 use raftlab_actors::{Kind, Server};
 use raftlab_common::random::Rng;
 use raftlab_core::{LeaseState, LogId, Payload, Role};
-use strum::VariantArray;
 
 use crate::cluster::{Cluster, Map, Position};
 use crate::judge::{Clue, hash};
@@ -184,7 +183,7 @@ impl Archive {
         has_aspect[0] = !rng.one_in(4);
 
         let promising_percent = rng.one_of(&[20, 50, 80, 90]);
-        let noted_kinds = Kind::VARIANTS.iter().copied().filter(|_| rng.below(5) < 3);
+        let noted_kinds = Kind::ALL.into_iter().filter(|_| rng.below(5) < 3);
         Archive {
             has_aspect,
             promising_percent,

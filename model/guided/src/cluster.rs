@@ -24,7 +24,6 @@ use crate::judge::{Clue, Judge, Mistakes, hash};
 use crate::question::Moved;
 use crate::story::Story;
 use raftlab_search::{confirm, failed};
-use strum::VariantArray;
 
 /// Work of a step that the cache does not know.
 const REACTION_WORK: Work = 20;
@@ -492,7 +491,7 @@ impl Cluster {
     /// Returns the bounds of this world, with each limit lowered to what the way to `position` has used.
     pub fn used_bounds(&self, position: &Position) -> Bounds {
         let mut bounds = self.bounds().clone();
-        for &kind in Kind::VARIANTS {
+        for kind in Kind::ALL {
             if let Some(limit) = bounds.limit_mut(kind) {
                 let of_kind = |id: &&EventId| self.event(**id).kind == kind;
                 let count = self

@@ -8,7 +8,6 @@ use std::collections::VecDeque;
 
 use raftlab_actors::{Event, Kind, Tick};
 use raftlab_common::random::Rng;
-use strum::VariantArray;
 
 use crate::archive::Archive;
 use crate::cluster::{Cluster, EventId, Position};
@@ -25,7 +24,7 @@ pub(crate) struct Rounds {
     pub archive: Archive,
     pub rng: Rng,
     /// Weight of each kind of cause. Each visit has its own, so that some have many crashes, and others many timeouts.
-    weights: [usize; Kind::VARIANTS.len()],
+    weights: [usize; Kind::ALL.len()],
     /// Disk work that is left waiting in half of the rounds. Otherwise no disk would ever fall far behind.
     stall: Option<Stall>,
 }
@@ -41,8 +40,8 @@ enum Stall {
 
 impl Rounds {
     pub fn new(cluster: Cluster, mut rng: Rng) -> Rounds {
-        let weights = std::array::from_fn(|index| {
-            let usual = match Kind::VARIANTS[index] {
+        let weights = Kind::ALL.map(|kind| {
+            let usual = match kind {
                 Kind::Deliver | Kind::Timeout => 5,
                 _ => 2,
             };
@@ -80,14 +79,14 @@ impl Rounds {
     fn take_cause(&mut self, position: &mut Position) -> Option<(EventId, VecDeque<EventId>)> {
         self.cluster.charge(3);
         let offered = self.offered_causes(position);
-        let mut weights = [0; Kind::VARIANTS.len()];
+        let mut weights = [0; Kind::ALL.len()];
         let kinds = offered.iter().map(|id| self.cluster.event(*id).kind);
         for kind in kinds.chain([Kind::Deliver]) {
             weights[kind as usize] = self.weights[kind as usize];
         }
 
         loop {
-            let kind = Kind::VARIANTS[self.rng.weighted_index(weights.into_iter())?];
+            let kind = Kind::ALL[self.rng.weighted_index(weights.into_iter())?];
             weights[kind as usize] = 0;
 
             let mut candidates = offered.clone();

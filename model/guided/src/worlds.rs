@@ -4,7 +4,6 @@ use raftlab_actors::features::DRAWS;
 use raftlab_actors::features::draws::{add_clocks, commands, crashes, heartbeats, reads};
 use raftlab_actors::{Bounds, Kind};
 use raftlab_common::random::Rng;
-use strum::VariantArray;
 
 /// Returns an endless series of worlds as the search draws them.
 pub fn drawn_worlds(seed: u64) -> impl Iterator<Item = Bounds> {
@@ -55,7 +54,7 @@ pub(crate) fn around(lead: &Bounds, rng: &mut Rng) -> Bounds {
     bounds.max_term = terms(rng)
         .max(lead.max_term + rng.one_of(&[0, 1, 1]))
         .min(7);
-    for &kind in Kind::VARIANTS {
+    for kind in Kind::ALL {
         if let Some(limit) = bounds.limit_mut(kind).filter(|limit| **limit > 0) {
             *limit = (*limit + rng.one_of(&[0, 1, 2])).min(6);
         }
@@ -91,7 +90,7 @@ pub(crate) fn small(lead: &Bounds, rng: &mut Rng) -> Bounds {
     let mut bounds = lead.clone();
     add_features(&mut bounds, rng.below(2), rng);
 
-    for &kind in Kind::VARIANTS {
+    for kind in Kind::ALL {
         if let Some((limit, needed)) = bounds.limit_mut(kind).zip(needed.limit_mut(kind)) {
             *limit = (*limit).min((*needed).max(1));
         }

@@ -12,7 +12,6 @@ use raftlab_search::Method;
 use raftlab_traces::execution::Execution;
 use raftlab_traces::gallery;
 use raftlab_traces::trace::Trace;
-use strum::VariantArray;
 
 /// Bounds that the search never draws, because they only leave out executions, or because they belong to a host bug.
 const NEVER_DRAWN: [&str; 3] = ["has_stable_leader", "max_faults", "max_timeouts"];
@@ -75,7 +74,7 @@ fn every_feature_of_the_model_is_drawn() {
     assert_eq!(constant, NEVER_DRAWN);
 
     assert_eq!(values["servers"].len(), 5);
-    assert_eq!(values["network"].len(), NetworkKind::VARIANTS.len());
+    assert_eq!(values["network"].len(), NetworkKind::ALL.len());
     assert!(
         worlds
             .iter()
@@ -120,7 +119,7 @@ fn an_example_has_few_steps_and_only_the_bounds_that_it_needs() {
 /// The search keeps its own copy of the network. A replay on the model fails if that copy allows too much.
 #[test]
 fn the_model_confirms_violations_on_every_network() {
-    for &network in NetworkKind::VARIANTS {
+    for network in NetworkKind::ALL {
         let given = Arc::new(Only(Bounds {
             network,
             max_term: 4,

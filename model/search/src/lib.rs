@@ -37,7 +37,6 @@ use raftlab_engine::{
 };
 use raftlab_traces::execution::{Execution, Violation};
 use serde::Serialize;
-use strum::VariantArray;
 use tracing::{info, info_span};
 
 pub use self::cancellation::Cancellation;
@@ -353,7 +352,7 @@ fn coverage(model: &RaftModel) -> Vec<Coverage> {
             first_depth: None,
         }
     };
-    Kind::VARIANTS.iter().copied().map(of_kind).collect()
+    Kind::ALL.map(of_kind).to_vec()
 }
 
 /// A function that receives the progress of a search.
@@ -499,9 +498,8 @@ impl SearchResult {
 
     /// Returns the counts for all kinds of action that the bounds allow.
     pub fn actions(&self) -> impl Iterator<Item = &Coverage> {
-        let allowed = Kind::VARIANTS
-            .iter()
-            .copied()
+        let allowed = Kind::ALL
+            .into_iter()
             .filter(|kind| kind.is_allowed_by(&self.setup.bounds));
         allowed.map(|kind| &self.report.coverage[kind as usize])
     }

@@ -13,7 +13,6 @@ use raftlab_suites::catalogue::{
 use raftlab_suites::main_checks::MAIN_CHECKS;
 use raftlab_suites::one_server::SHIPPED_FEATURES;
 use raftlab_suites::samples::SAMPLES;
-use strum::VariantArray;
 
 #[test]
 fn bounds_are_valid_and_in_standard_form() {
@@ -45,7 +44,7 @@ fn every_check_has_both_tiers_and_all_kinds_of_worlds_are_covered() {
             .iter()
             .all(|check| !check.quick.is_empty() && !check.deep.is_empty())
     );
-    for &network in NetworkKind::VARIANTS {
+    for network in NetworkKind::ALL {
         assert!(
             scopes().any(|scope| scope.bounds().network == network),
             "{network}"

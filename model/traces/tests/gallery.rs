@@ -10,7 +10,6 @@ use raftlab_traces::execution::Execution;
 use raftlab_traces::gallery::{self, Counterexample, End, Searched, first_violated};
 use raftlab_traces::trace::Trace;
 use raftlab_viewer::draw;
-use strum::VariantArray;
 
 fn directory() -> PathBuf {
     crate::repository().join("counterexamples/rules")
@@ -229,7 +228,7 @@ fn names_are_unique() {
 
 #[test]
 fn every_host_bug_has_an_entry() {
-    for &bug in HostBug::VARIANTS {
+    for bug in HostBug::ALL {
         assert!(
             gallery::all().any(|entry| entry.weakening == Weakening::HostBug(bug)),
             "{bug:?}"

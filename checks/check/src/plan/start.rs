@@ -3,7 +3,6 @@
 use raftlab_actors::{Bounds, Kind, RaftModel, Setup};
 use raftlab_common::Failure;
 use raftlab_traces::execution::Execution;
-use strum::VariantArray;
 
 use crate::cli::BoundsArgs;
 use crate::request::Start;
@@ -41,7 +40,7 @@ impl Start {
     pub(super) fn continued_in(&self, drawn: &Bounds) -> Bounds {
         let mut drawn = drawn.clone();
         let mut bounds = self.setup.bounds.clone();
-        for &kind in Kind::VARIANTS {
+        for kind in Kind::ALL {
             if let Some((limit, more)) = bounds.limit_mut(kind).zip(drawn.limit_mut(kind)) {
                 *limit += *more;
             }

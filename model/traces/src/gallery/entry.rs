@@ -3,7 +3,6 @@
 use raftlab_actors::{Class, HostBug, Property, Weakening};
 use raftlab_common::suggest::unknown;
 use raftlab_core::Rule;
-use strum::VariantNames;
 
 use super::Counterexample;
 use crate::trace::{Trace, TraceError, columns};
@@ -165,10 +164,13 @@ fn weakening(name: &str, way: &str) -> Result<Weakening, String> {
                 .map(Weakening::Rule)
                 .ok_or_else(|| unknown("rule of the core", rule, names))
         }
-        ("host", bug) => bug
-            .parse()
-            .map(Weakening::HostBug)
-            .map_err(|_| unknown("host bug", bug, HostBug::VARIANTS.iter().copied())),
+        ("host", bug) => {
+            let names = HostBug::ALL.map(|bug| format!("{bug:?}"));
+            match names.iter().position(|name| name == bug) {
+                Some(index) => Ok(Weakening::HostBug(HostBug::ALL[index])),
+                None => Err(unknown("host bug", bug, names.iter().map(String::as_str))),
+            }
+        }
         _ => Err(format!(
             "`{way}` is not a way: expected `rule`, `rule  NAME` or `host  NAME`"
         )),

@@ -1,5 +1,7 @@
 //! Requests and their plans. Nothing here searches.
 
+use std::collections::BTreeSet;
+
 use clap::{Arg, CommandFactory, Parser};
 use raftlab_actors::{Bounds, Setup};
 use raftlab_check::cli::Cli;
@@ -51,61 +53,66 @@ fn random_word(argument: &Arg, rng: &mut Rng) -> String {
     }
 }
 
+fn assert_parses_back(words: &[impl AsRef<str>]) {
+    let typed = request(words).unwrap();
+    let printed = request(&typed.words()).unwrap_or_else(|| panic!("{typed} is refused"));
+    let is_same = format!("{printed:?}") == format!("{typed:?}");
+    let words: Vec<_> = words.iter().map(AsRef::as_ref).collect();
+    assert!(is_same, "{words:?} became {typed}");
+}
+
 /// The options come from their definitions, so a new one fails this test until a request prints it.
 #[test]
 fn a_printed_request_parses_back_to_the_same_request() {
-    let program = Cli::command();
-    let is_in_request = |argument: &&Arg| !argument.is_global_set() || argument.get_id() == "seed";
+    let mut program = Cli::command();
     let mut rng = Rng::for_walk(1, 0);
+    let is_in_request = |argument: &Arg| !argument.is_global_set() || argument.get_id() == "seed";
 
-    // Each of `--hosts` and `--process` needs the other, so no single word can add them.
-    let shared = "--hosts=file --process=1";
-    for (name, first_words) in [
-        ("", ""),
-        ("run", shared),
-        ("weaken", &format!("all {shared}")),
-        ("ask", ""),
-        ("explore", ""),
+    for start in [
+        "check",
+        "check run",
+        "check weaken all",
+        "check ask",
+        "check explore",
     ] {
-        let command = program.find_subcommand(name).unwrap_or(&program);
-        let arguments: Vec<_> = command.get_arguments().filter(is_in_request).collect();
-        let mut untried: Vec<_> = arguments.iter().map(|argument| argument.get_id()).collect();
-        untried.retain(|id| !["hosts", "process"].contains(&id.as_str()));
+        let start: Vec<_> = start.split(' ').map(String::from).collect();
+        let command = start.get(1).and_then(|name| program.find_subcommand(name));
+        let arguments = command.unwrap_or(&program).get_arguments().cloned();
+        let arguments: Vec<_> = arguments.filter(is_in_request).collect();
+        let mut untried: BTreeSet<_> = arguments
+            .iter()
+            .map(|argument| argument.get_id().as_str())
+            .collect();
 
-        for round in 0..20 {
-            let start = format!("check {name} {first_words}");
-            let start = start.trim_end_matches(if round == 0 { " " } else { shared });
-
+        for _ in 0..20 {
             // Keep each random word that the command accepts.
-            let mut words: Vec<_> = start.split_whitespace().map(String::from).collect();
+            let mut words = start.clone();
             for _ in 0..3 * arguments.len() {
-                let argument = rng.one_of(&arguments);
-                let mut longer = words.clone();
-                longer
-                    .retain(|word| name != "weaken" || !argument.is_positional() || word != "all");
-                longer.push(random_word(argument, &mut rng));
-                if command
-                    .clone()
-                    .try_get_matches_from(&longer[usize::from(!name.is_empty())..])
-                    .is_ok()
-                {
-                    words = longer;
-                    untried.retain(|id| *id != argument.get_id());
+                let argument = &arguments[rng.below(arguments.len())];
+                words.push(random_word(argument, &mut rng));
+                if program.try_get_matches_from_mut(&words).is_ok() {
+                    untried.remove(argument.get_id().as_str());
+                } else {
+                    words.pop();
                 }
             }
-
-            let typed = request(&words).unwrap();
-            let printed = request(&typed.words()).unwrap_or_else(|| panic!("{typed}"));
-            assert!(
-                format!("{printed:?}") == format!("{typed:?}"),
-                "{words:?} became {typed}"
-            );
+            assert_parses_back(&words);
         }
-        assert!(untried.is_empty(), "{name}: {untried:?}");
+        assert!(
+            untried.is_subset(&["hosts", "process", "rule"].into()),
+            "{untried:?}"
+        );
     }
 
-    let with_dash = ["check", "ask", "--always", "--", "-1 < a.term"];
-    assert_eq!(request(&with_dash).unwrap().words(), with_dash);
+    // No single word can add these.
+    for command in [
+        "check run --hosts file --process 1",
+        "check weaken persist-vote",
+        "check weaken 'Election Safety'",
+        "check ask --always -- '-1 < a.term'",
+    ] {
+        assert_parses_back(&crate::words(command));
+    }
 }
 
 #[test]

@@ -59,7 +59,8 @@ pub enum Engine {
     StaterightSimulation,
 }
 
-/// How to search, and within which limits. The default is our own engine on one thread, with symmetry reduction, whole states and no limits.
+/// How to search, and within which limits. The default is our own engine on one thread, with symmetry reduction, whole
+/// states and no limits.
 #[derive(Clone, Debug, Default)]
 pub struct Method {
     /// Engine.

@@ -43,7 +43,8 @@ pub(crate) fn of_run(run: &Results, trace: Option<&Path>) -> Value {
     })
 }
 
-/// Returns the result of a world as JSON. Field names never change once published. The engine's [`Report`](raftlab_engine::Report) explains the counts.
+/// Returns the result of a world as JSON. Field names never change once published.
+/// The engine's [`Report`](raftlab_engine::Report) explains the counts.
 fn of_world(run: &Results, world: &WorldResult, trace: Option<&Path>) -> Value {
     let mut json = match &world.result {
         Ok(result) => counts(result, &world.job.method),

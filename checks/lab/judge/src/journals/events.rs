@@ -753,7 +753,8 @@ fn replace(text: &mut String) {
 /// Replaces encoded commands of the key-value store by text: `x=1` for `0x0100…`.
 ///
 /// The core does not know what a command means, and prints its bytes. This only translates that notation, wherever it
-/// stands. It does not depend on the words around it.
+/// stands. It does not depend on the words around it. Otherwise the core would need a global setting for its `Display`, or
+/// each property, also a user's own, would have to pass a notation to every entry that it prints.
 pub fn readable(text: String) -> String {
     if !text.contains("0x") {
         return text;

@@ -1,4 +1,4 @@
-//! What all commands share: their options, the console, and the way from a request to its results.
+//! The context of every command: its options, the console, and the way from a request to its results.
 
 use std::path::Path;
 

@@ -21,7 +21,7 @@ use crate::cli::{FormatArgs, ReplayArgs};
 use crate::report::text::{labeled, picture};
 use crate::request::read_trace;
 
-/// A trace, and what has come of its steps.
+/// A trace, with the outcome of its replay.
 struct Replayed {
     trace: Trace,
     outcome: Outcome,

@@ -1,4 +1,4 @@
-//! What is shown while a plan runs: a line of progress, and the rows of the main properties.
+//! The output while a plan runs: a line of progress, and the rows of the main properties.
 
 use raftlab_common::Verdict;
 use raftlab_common::format::{grouped, size};

@@ -1,4 +1,4 @@
-//! What a plan depends on besides its request: the machine, and the files that the request names.
+//! The inputs of a plan besides its request: the machine, and the files that the request names.
 
 use std::path::Path;
 
@@ -13,7 +13,7 @@ use raftlab_traces::trace::Trace;
 
 use super::values::{Request, Task};
 
-/// All that planning would otherwise have to read from the machine.
+/// Facts about the machine, and the contents of the files that a request names.
 #[derive(Clone, Default)]
 pub struct Environment {
     /// Number of threads that can run at once.

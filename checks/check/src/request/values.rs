@@ -12,7 +12,7 @@ use crate::cli::{
     SubjectArgs,
 };
 
-/// What a user has asked for. An option that was not given, or that the command does not have, has its default.
+/// A command with its options. An option that was not given, or that the command does not have, has its default.
 #[derive(Clone, Debug, Default)]
 pub struct Request {
     /// The command, with the options that only it has.

@@ -1,4 +1,4 @@
-//! What a run tells its observer.
+//! The events that a run reports to its observer.
 
 use raftlab_engine::Progress;
 use raftlab_guided::{Covered, Guided};
@@ -22,7 +22,7 @@ pub enum Event<'a> {
     Tried(&'a TrialResult<'a>),
 }
 
-/// What a job is doing.
+/// The current activity of a job.
 #[derive(Clone, Copy)]
 pub enum Activity<'a> {
     /// It tests a single server.

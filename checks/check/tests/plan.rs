@@ -13,9 +13,10 @@ use raftlab_guided::{Aim, DEFAULT_BUDGET};
 
 /// Values for options that list none. Each option refuses most of them.
 #[rustfmt::skip]
-const VALUES: [&str; 24] = [
+const VALUES: [&str; 28] = [
     "0", "1", "2", "7", "90", "1.5", "250ms", "0.25ms", "2h", "1000", "3GB", "8GiB", "1.5MiB", "unlimited", "ordered", "all",
     "election", "Election Safety", "guarantees", "persist-vote", "one-server", "a.leader && b.role == 'leader'", "-1 < a.term", "my dir",
+    "duplicating", "nonduplicating", "up-to-date-log", "commit-own-term",
 ];
 
 fn request(words: &[impl AsRef<str>]) -> Option<Request> {

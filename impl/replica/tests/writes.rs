@@ -31,11 +31,11 @@ fn snapshot_file(bytes: u64) -> Vec<u8> {
 pub fn write<D: Disk>(wal: &mut Wal<D>, batch: &[Write]) -> std::io::Result<()> {
     for write in batch {
         if let Write::Snapshot(snapshot) = write {
-            let mut file = wal.disk().create("new.tmp")?;
+            let mut file = wal.disk().create("taking.tmp")?;
             file.write_at(0, &snapshot_file(snapshot.length - 4))?;
             file.sync()?;
             wal.disk()
-                .rename("new.tmp", &snapshot_name(snapshot.last))?;
+                .rename("taking.tmp", &snapshot_name(snapshot.last))?;
             wal.disk().sync()?;
         }
     }

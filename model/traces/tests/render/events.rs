@@ -9,6 +9,7 @@ use raftlab_traces::gallery;
 use raftlab_traces::trace::Trace;
 use raftlab_viewer::stream::{Event, Kind, Mark, Stream};
 use raftlab_viewer::{BYTES_MAX, draw, page, page_within};
+use serde_json::json;
 
 use super::stories::{WIDE, buffered, execute, long, short, walk};
 use super::{NASTY, deliveries, nasty, plain, sending, violated};
@@ -23,8 +24,12 @@ fn data(page: &str) -> Stream {
 
 /// Checks that the states before each event, changed by `after`, are those of the execution.
 fn assert_follows(stream: &Stream, execution: &Execution, first: usize) {
+    // A page has only what is serialized.
     let mut servers = stream.initial.clone();
-    assert_eq!(servers, execution.states(execution.before(first)));
+    assert_eq!(
+        json!(servers),
+        json!(execution.states(execution.before(first)))
+    );
     assert_eq!(
         stream.events.len(),
         execution.steps.len() - first,
@@ -32,7 +37,12 @@ fn assert_follows(stream: &Stream, execution: &Execution, first: usize) {
     );
     for (event, step) in stream.events.iter().zip(&execution.steps[first..]) {
         servers.extend(event.after.clone());
-        assert_eq!(servers, execution.states(&step.after), "step {}", event.at);
+        assert_eq!(
+            json!(servers),
+            json!(execution.states(&step.after)),
+            "step {}",
+            event.at
+        );
     }
 }
 

@@ -7,7 +7,9 @@ mod method;
 mod names;
 
 pub use self::ask::{ASK_GUIDE, AskArgs, QuestionArgs};
-pub use self::bounds::{BoundsArgs, DISKS, FeatureArgs, LEASE_READS, READS, ReadArgs, Timeouts};
+pub use self::bounds::{
+    BoundsArgs, COUNT_MAX, DISKS, FeatureArgs, LEASE_READS, READS, ReadArgs, Timeouts,
+};
 pub use self::commands::{
     ADDRESS, Cli, Command, ExploreArgs, FormatArgs, GALLERY, Listed, LogsArgs, ProveArgs,
     ReplayArgs, RunArgs, StartArgs, SubjectArgs, TIERS, WeakenArgs,

@@ -9,7 +9,7 @@ use raftlab_core::{Lease, ReadMode, Span};
 use raftlab_terminal::{Choices, SWITCH, one_of};
 
 /// Highest number that a bound can have. No search gets that far, and the model lists an action for each possible index.
-const COUNT_MAX: u64 = 1000;
+pub const COUNT_MAX: u32 = 1000;
 
 /// Bounds of a world. Each one that is omitted keeps the value that it has in the starting world.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
@@ -182,13 +182,13 @@ pub const LEASE_READS: ReadMode = ReadMode::Lease(Lease {
 
 /// Returns the parser of a bound that is at least `min`.
 fn count<T: TryFrom<u64>>(min: u64) -> RangedU64ValueParser<T> {
-    RangedU64ValueParser::new().range(min..=COUNT_MAX)
+    RangedU64ValueParser::new().range(min..=u64::from(COUNT_MAX))
 }
 
 fn timeouts(text: &str) -> Result<Timeouts, String> {
     match text.parse() {
         _ if text == "unlimited" => Ok(Timeouts(None)),
-        Ok(limit) if u64::from(limit) <= COUNT_MAX => Ok(Timeouts(Some(limit))),
+        Ok(limit) if limit <= COUNT_MAX => Ok(Timeouts(Some(limit))),
         _ => Err(format!("write a number up to {COUNT_MAX}, or `unlimited`")),
     }
 }

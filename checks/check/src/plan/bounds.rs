@@ -4,7 +4,7 @@ use raftlab_actors::Bounds;
 use raftlab_common::Failure;
 use raftlab_core::{Lease, ReadMode, Span};
 
-use crate::cli::{BoundsArgs, LEASE_READS, ReadArgs, Timeouts};
+use crate::cli::{BoundsArgs, COUNT_MAX, LEASE_READS, ReadArgs, Timeouts};
 
 /// Gives one more flag, so that another one can take effect in a world.
 type Remedy = fn(&mut BoundsArgs, &Bounds);
@@ -196,7 +196,10 @@ impl ReadArgs {
             ),
             Some(_) if world.max_ticks < promise_ticks(world) => (
                 "the clocks never get to the end of a promise",
-                |given, world| given.reads.max_ticks = Some(promise_ticks(world) + world.max_skew),
+                |given, world| {
+                    let enough = promise_ticks(world) + world.max_skew;
+                    given.reads.max_ticks = Some(enough.min(COUNT_MAX));
+                },
             ),
             Some(_) => return None,
         };

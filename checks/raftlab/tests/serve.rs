@@ -147,7 +147,7 @@ fn a_click_opens_no_file_and_starts_no_process() {
             "{endpoint}"
         );
     }
-    // This request is no click, and does look for a run's `record.jsonl`. It shows that the trace works.
+    // This request is no click, and does look for a run's record and page. It shows that the trace works.
     receive(send(server.port, "GET /api/runs/no-such-run", OWN, ""));
     drop(server);
 
@@ -158,7 +158,10 @@ fn a_click_opens_no_file_and_starts_no_process() {
     strace.wait().expect("strace ends with the server");
     assert!(is_traced, "strace may not attach to a process");
     assert!(
-        !calls.is_empty() && calls.iter().all(|call| call.contains("/record.jsonl")),
+        !calls.is_empty()
+            && calls
+                .iter()
+                .all(|call| call.contains("/record.jsonl") || call.contains("/no-such-run/")),
         "{calls:#?}"
     );
 }

@@ -50,6 +50,10 @@ fn unsealed(cluster: u128, to: ServerId, message: &Message) -> Vec<u8> {
 fn a_forged_datagram_leaves_the_leader_in_place() {
     let cluster = Cluster::start("forged", &[]);
     cluster.request("/v1/kv", PUT);
+    // That needs only a majority, and a datagram to a server that is still starting would be lost.
+    for at in 0..3 {
+        wait_for("a status", || cluster.status(at));
+    }
 
     let number = cluster_id("raftlab");
     let message = Message {

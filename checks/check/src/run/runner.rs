@@ -31,7 +31,7 @@ struct Runner<'a> {
     with_rule: Vec<OnceLock<Result<Arc<SearchResult>, Failure>>>,
 }
 
-/// Carries out a plan, until one job [decides](Outcome::decides) the run, or the `cancellation` stops it.
+/// Carries out a plan, until a job finds a violation or an endless world, or the `cancellation` stops it.
 ///
 /// # Errors
 ///

@@ -18,7 +18,8 @@
 //!
 //! The state machine still receives all entries in order. A follower sends a reply with every commit, so all its
 //! commits wait. A leader's commits do not wait, and it was elected only after its disk had finished everything before.
-//! Later entries can overtake a read that waits for the disk. The read then sees them, which is still linearizable.
+//! Later entries can overtake a read that waits for the disk. The read then sees them, which is still linearizable. A
+//! read never overtakes entries, which matters to a design in which followers answer reads.
 //!
 //! `driver/timers.rs` has the deadlines, `driver/compaction.rs` the decision to take a snapshot, and `driver/output.rs`
 //! what the host gets.
@@ -211,7 +212,8 @@ impl Driver {
             }
         }
 
-        if !effects.waits_for_disk() {
+        let would_overtake = !effects.reads.is_empty() && self.unsynced().any(Effects::applies);
+        if !effects.waits_for_disk() && !would_overtake {
             self.release(effects);
         } else if let Some(waiting) = &mut self.waiting {
             waiting.merge(effects);

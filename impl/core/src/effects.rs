@@ -222,6 +222,11 @@ impl Effects {
         !self.writes.is_empty() || !self.after_writes.is_empty()
     }
 
+    /// Returns whether the state machine gets entries or a snapshot.
+    pub(crate) fn applies(&self) -> bool {
+        !self.committed.is_empty() || self.restored.is_some()
+    }
+
     /// Returns the writes, in order.
     #[inline]
     pub fn writes(&self) -> &[Write] {

@@ -28,7 +28,8 @@ use self::host::Reaction;
 use crate::bounds::Bounds;
 use crate::event::{Event, Tick};
 use crate::host_bug::HostBug;
-use crate::property::{self, Property};
+use crate::meters::Deliveries;
+use crate::property::{self, Check, Property};
 use crate::server::{Server, StepViolation};
 use crate::state::Setup;
 use crate::state_machine::StateMachine;
@@ -46,6 +47,10 @@ pub struct ServerActor {
     weakening: Option<Weakening>,
     /// Properties that are checked when a step is taken.
     step_properties: Vec<&'static Property>,
+    /// True if one of these reads the steps of the core, which must then be copied.
+    checks_core_steps: bool,
+    /// Kinds of message that this server has got, in any execution.
+    delivered: Arc<Deliveries>,
     /// True if an event may wait for the disk, and a request that the core would refuse may be left out.
     skips_inputs: bool,
     /// State in which the server starts. `None` for a new server with an empty disk.
@@ -83,6 +88,10 @@ impl ServerActor {
                 .judged()
                 .filter(|property| property.is_of_a_step())
                 .collect(),
+            checks_core_steps: setup
+                .judged()
+                .any(|property| matches!(property.check, Check::Core(_))),
+            delivered: Arc::default(),
             skips_inputs: setup.tolerated().skipped_inputs,
             start: None,
             known: 1..=bounds.max_index().0,
@@ -128,6 +137,11 @@ impl ServerActor {
     /// Returns the server's configurations: the first one, and the one after a restart.
     pub fn configs(&self) -> [&Arc<Config>; 2] {
         [&self.config, &self.restart_config]
+    }
+
+    /// Returns the kinds of message that this server has got, in any execution so far.
+    pub fn delivered(&self) -> impl Iterator<Item = &'static str> {
+        self.delivered.kinds()
     }
 
     /// Returns the initial state: the one given to [`starting_as`](ServerActor::starting_as), or a new server with an

@@ -90,7 +90,7 @@ pub use dead::{Kept, Lifetime};
 pub use event::{Action, Event, Fault, Label, Reconfiguration, Sent, Tick};
 pub use features::{Evidence, TakenStep};
 pub use host_bug::{HostBug, replaces};
-pub use meters::{Counters, Kind};
+pub use meters::{Counters, Kind, MessageKinds};
 pub use property::{
     COMPACTION, Check, CheckResult, Class, CoreStep, DERIVED_STATE, LIVENESS, Length, LongLogs,
     MEMBERSHIP, NO_PANIC, PROOF_OBLIGATIONS, PROPERTIES, Phase, Property, SESSIONS, Schedule,

@@ -1,9 +1,10 @@
 //! Counters of a search. The threads of a search share the model, so all counters are atomic.
 
 use std::array;
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
-use raftlab_core::Features;
+use raftlab_core::{Body, Features};
 use stateright::actor::ActorModelAction;
 
 use crate::bounds::{Bounds, Disk, NetworkKind};
@@ -77,6 +78,13 @@ pub struct Counters {
     stopped: AtomicBool,
 }
 
+/// The kinds of message that have arrived, with one bit for each of [`Body::NAMES`].
+#[derive(Debug, Default)]
+pub(crate) struct Deliveries(AtomicU64);
+
+/// Names of some kinds of message, from [`Body::NAMES`].
+pub type MessageKinds = BTreeSet<&'static str>;
+
 /// Placeholder for the search depth of a violation or witness that has not been found.
 const NEVER: u32 = u32::MAX;
 
@@ -128,20 +136,12 @@ impl Kind {
         }
     }
 
-    /// Returns whether a client or an operator asks for something new.
-    pub fn is_request(self) -> bool {
-        matches!(
-            self,
-            Kind::Propose | Kind::Read | Kind::Change | Kind::Transfer
-        )
-    }
-
     /// Returns whether the bounds allow actions of this kind, so that a search is expected to take one. If the search
     /// takes none, its result is weaker than the bounds suggest.
     pub fn is_allowed_by(self, bounds: &Bounds) -> bool {
         match self {
             Kind::Deliver => bounds.servers > 1,
-            Kind::Timeout => bounds.max_elections() != Some(0),
+            Kind::Timeout => bounds.max_elections() != Some(0) && bounds.max_timeouts != Some(0),
             Kind::Lose => bounds.network == NetworkKind::Ordered,
             Kind::Heartbeat => bounds.max_heartbeats > 0,
             Kind::Retry => bounds.max_retries > 0,
@@ -170,6 +170,23 @@ impl Kind {
             // and a core that announces each commit at once needs no commit timer.
             Kind::Store | Kind::Announce | Kind::Grant | Kind::Fault => false,
         }
+    }
+}
+
+impl Deliveries {
+    pub fn note(&self, body: &Body) {
+        let position = Body::NAMES.iter().position(|name| *name == body.name());
+        let bit = position.map_or(0, |position| 1 << position);
+        // Threads that only read do not slow each other down.
+        if self.0.load(Ordering::Relaxed) & bit == 0 {
+            self.0.fetch_or(bit, Ordering::Relaxed);
+        }
+    }
+
+    pub fn kinds(&self) -> impl Iterator<Item = &'static str> {
+        let bits = self.0.load(Ordering::Relaxed);
+        let names = Body::NAMES.iter().enumerate();
+        names.filter_map(move |(position, name)| (bits >> position & 1 == 1).then_some(*name))
     }
 }
 

@@ -24,7 +24,7 @@ use crate::bounds::{Bounds, Disk, NetworkKind};
 use crate::budgets::{self, UnreachedBound};
 use crate::dead::Kept;
 use crate::event::{Action, Event, Label, Sent};
-use crate::meters::{Counters, Kind};
+use crate::meters::{Counters, Kind, MessageKinds};
 use crate::property::{COMPACTION, Check, MEMBERSHIP, PROPERTIES, Property, SESSIONS, Tolerates};
 use crate::server::Server;
 use crate::stable;
@@ -321,6 +321,12 @@ impl RaftModel {
     /// allow, are left out.
     pub fn remaining(&self, state: &State) -> Vec<(Kind, u32)> {
         budgets::remaining(&self.limits, &state.spent)
+    }
+
+    /// Returns the kinds of message that have arrived in any execution so far.
+    pub fn delivered(&self) -> MessageKinds {
+        let actors = self.inner.actors.iter();
+        actors.flat_map(ServerActor::delivered).collect()
     }
 
     /// Returns the counted bounds, such as that on crashes, which no execution has reached so far.

@@ -150,6 +150,7 @@ fn conclude(
         violation,
         witnesses,
         unreached_bounds: model.unreached_bounds(),
+        delivered: model.delivered(),
         separate: None,
     })
 }

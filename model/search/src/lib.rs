@@ -27,8 +27,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use raftlab_actors::{
-    Action, Disk, Evidence, FeatureSet, Kind, Property, RaftModel, Seen, Setup, Tolerates,
-    UnreachedBound, Witness, catch_panic, located_panic_message,
+    Action, Disk, Evidence, FeatureSet, Kind, MessageKinds, Property, RaftModel, Seen, Setup,
+    Tolerates, UnreachedBound, Witness, catch_panic, located_panic_message,
 };
 use raftlab_common::{Failure, Verdict};
 use raftlab_core::DiskIo;
@@ -155,6 +155,8 @@ pub struct SearchResult {
     pub witnesses: Vec<(&'static str, Option<usize>)>,
     /// Bounds that no execution has reached. Raising only these would not make the world larger.
     pub unreached_bounds: Vec<UnreachedBound>,
+    /// Kinds of message that have arrived.
+    pub delivered: MessageKinds,
     /// Search for the properties that do not tolerate all reductions, if there was one.
     pub separate: Option<Separate>,
 }
@@ -414,7 +416,14 @@ impl SearchResult {
     /// Returns whether the search has missed a witness, or has never taken a kind of action that the bounds allow. A
     /// world without witnesses, such as a user's own, promises neither.
     fn is_vacuous(&self) -> bool {
-        let has_idle_action = self.actions().any(|kind| kind.taken == 0);
+        // Under a stable leader, nothing is in flight at first, so there may never be a message to deliver or to resend.
+        let may_be_idle = |kind: &Coverage| {
+            let needs_traffic = [Kind::Deliver.name(), Kind::Retry.name()].contains(&kind.kind);
+            needs_traffic && self.setup.bounds.has_stable_leader
+        };
+        let has_idle_action = self
+            .actions()
+            .any(|kind| kind.taken == 0 && !may_be_idle(kind));
         !self.setup.witnesses.is_empty()
             && (self.missed_witnesses().next().is_some() || has_idle_action)
     }

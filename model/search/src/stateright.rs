@@ -144,6 +144,7 @@ fn drive(
         violation: violation(&checker, method).transpose()?,
         witnesses: checker.model().seen(),
         unreached_bounds: checker.model().unreached_bounds(),
+        delivered: checker.model().delivered(),
         separate: None,
     })
 }

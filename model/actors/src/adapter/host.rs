@@ -130,6 +130,7 @@ impl<'a> Reaction<'a> {
 
     /// Passes a message to the core, after a host bug has had its chance to change or postpone it.
     fn deliver(&mut self, from: ServerId, mut message: Message) {
+        self.actor.delivered.note(&message.body);
         if let Some(bug) = self.actor.bug() {
             bug.corrupt_message(self.server.raft(), &mut message);
             if bug.postpones(from, self.server.raft(), &message) {
@@ -270,8 +271,9 @@ impl<'a> Reaction<'a> {
 
         let actor = self.actor;
         let now = self.now();
-        let before = self.server.raft().clone();
-        let input_copy = input.clone();
+        let origin = actor
+            .checks_core_steps
+            .then(|| (self.server.raft().clone(), input.clone()));
 
         // The driver may join or delay the core's effects. Only the closure below sees them as the core returned them,
         // so it checks the step, and saves what is needed afterwards.
@@ -280,8 +282,10 @@ impl<'a> Reaction<'a> {
         self.server
             .driver
             .step_observed(now, input, |raft, effects| {
-                let step = CoreStep::new(Some((&before, &input_copy)), now, raft, effects);
-                if self.violation.is_none() {
+                if let Some((before, input)) = &origin
+                    && self.violation.is_none()
+                {
+                    let step = CoreStep::new(Some((before, input)), now, raft, effects);
                     self.violation = property::broken_interface(
                         &actor.step_properties,
                         &step,

@@ -2,6 +2,7 @@
 //! feature needs only its row.
 
 pub mod draws;
+mod events;
 mod variants;
 
 use std::sync::LazyLock;
@@ -10,6 +11,7 @@ use raftlab_common::random::Rng;
 use raftlab_core::{Body, Role};
 
 use self::Evidence::{Reached, Taken};
+pub use self::events::MixEvent;
 pub use self::variants::Variant;
 use crate::bounds::{Bounds, Disk, NetworkKind};
 use crate::event::{Event, Fault, Reconfiguration, Tick};
@@ -32,6 +34,8 @@ pub(crate) struct Feature {
     draws: &'static [Draw],
     /// The forms in which a suite lets it meet each other feature.
     variants: &'static [Variant],
+    /// The event by which it takes part in the mixes. `None` for a setting, or for what only follows from other events.
+    event: Option<&'static MixEvent>,
 }
 
 /// A way to add a feature to a random world.
@@ -79,6 +83,7 @@ pub(crate) const FEATURES: &[Feature] = &[
         is_used: |step| step.elects_later_leader(),
         draws: &[],
         variants: &[],
+        event: Some(&events::ELECTION),
     },
     Feature {
         name: "split votes",
@@ -87,6 +92,7 @@ pub(crate) const FEATURES: &[Feature] = &[
         is_used: |step| step.meets_rival_candidate(),
         draws: &[],
         variants: &[],
+        event: None,
     },
     Feature {
         name: "commands",
@@ -95,6 +101,7 @@ pub(crate) const FEATURES: &[Feature] = &[
         is_used: |step| step.is(Tick::Propose),
         draws: &[Draw { rank: 0, weight: 3, add: draws::commands }],
         variants: &[],
+        event: Some(&events::WRITE),
     },
     Feature {
         name: "heartbeats",
@@ -103,6 +110,7 @@ pub(crate) const FEATURES: &[Feature] = &[
         is_used: |step| step.is(Tick::Heartbeat),
         draws: &[Draw { rank: 4, weight: 2, add: draws::heartbeats }],
         variants: &[],
+        event: Some(&events::HEARTBEAT),
     },
     Feature {
         name: "crashes",
@@ -111,6 +119,7 @@ pub(crate) const FEATURES: &[Feature] = &[
         is_used: |step| matches!(step.event, Event::Fault(Fault::Crash { .. })),
         draws: &[Draw { rank: 1, weight: 3, add: draws::crashes }, Draw { rank: 15, weight: 1, add: draws::durable_state_machine }],
         variants: &[variants::RESTARTS],
+        event: Some(&events::CRASH),
     },
     Feature {
         name: "unsynced writes",
@@ -119,6 +128,7 @@ pub(crate) const FEATURES: &[Feature] = &[
         is_used: |step| !step.before.is_synced() && !step.is(Tick::Sync),
         draws: &[Draw { rank: 5, weight: 2, add: draws::buffered_disk }],
         variants: &[variants::SLOW_DISK],
+        event: None,
     },
     Feature {
         name: "duplicated messages",
@@ -127,6 +137,7 @@ pub(crate) const FEATURES: &[Feature] = &[
         is_used: |step| step.is_duplicate,
         draws: &[Draw { rank: 17, weight: 1, add: draws::other_network }],
         variants: &[],
+        event: None,
     },
     Feature {
         name: "reordered messages",
@@ -135,6 +146,7 @@ pub(crate) const FEATURES: &[Feature] = &[
         is_used: |step| step.is_late,
         draws: &[],
         variants: &[],
+        event: None,
     },
     Feature {
         name: "retransmissions",
@@ -143,6 +155,7 @@ pub(crate) const FEATURES: &[Feature] = &[
         is_used: |step| matches!(step.event, Event::Tick(Tick::Retry | Tick::RetryOne(_))),
         draws: &[Draw { rank: 12, weight: 1, add: draws::retries }],
         variants: &[],
+        event: Some(&events::RETRY),
     },
     Feature {
         name: "retransmissions to one follower alone",
@@ -151,6 +164,7 @@ pub(crate) const FEATURES: &[Feature] = &[
         is_used: |step| matches!(step.event, Event::Tick(Tick::RetryOne(_))),
         draws: &[],
         variants: &[],
+        event: None,
     },
     Feature {
         name: "batching",
@@ -159,6 +173,7 @@ pub(crate) const FEATURES: &[Feature] = &[
         is_used: |step| matches!(step.message(), Some(Body::AppendEntries { entries, .. }) if entries.len() > 1),
         draws: &[Draw { rank: 10, weight: 2, add: draws::batching }],
         variants: &[],
+        event: None,
     },
     Feature {
         name: "pipelining",
@@ -167,6 +182,7 @@ pub(crate) const FEATURES: &[Feature] = &[
         is_used: |step| step.shows(TWO_ENTRIES_IN_FLIGHT),
         draws: &[Draw { rank: 11, weight: 1, add: draws::pipelining }],
         variants: &[variants::PIPELINING],
+        event: None,
     },
     Feature {
         name: "new servers",
@@ -175,6 +191,7 @@ pub(crate) const FEATURES: &[Feature] = &[
         is_used: |step| step.shows(LEARNER_JOINED),
         draws: &[],
         variants: &[],
+        event: None,
     },
     Feature {
         name: "removals",
@@ -183,6 +200,7 @@ pub(crate) const FEATURES: &[Feature] = &[
         is_used: |step| matches!(step.event, Event::Tick(Tick::Change(Reconfiguration::Remove(_)))),
         draws: &[Draw { rank: 2, weight: 3, add: draws::membership_changes }],
         variants: &[variants::MEMBERSHIP],
+        event: Some(&events::CHANGE),
     },
     Feature {
         name: "removed servers that join again",
@@ -191,6 +209,7 @@ pub(crate) const FEATURES: &[Feature] = &[
         is_used: |step| step.shows(VOTER_RETURNED),
         draws: &[],
         variants: &[],
+        event: None,
     },
     Feature {
         name: "log compaction",
@@ -199,6 +218,7 @@ pub(crate) const FEATURES: &[Feature] = &[
         is_used: |step| step.shows(LOG_COMPACTED),
         draws: &[],
         variants: &[],
+        event: Some(&events::COMPACTION),
     },
     Feature {
         name: "installed snapshots",
@@ -207,6 +227,7 @@ pub(crate) const FEATURES: &[Feature] = &[
         is_used: |step| step.shows(SNAPSHOT_INSTALLED),
         draws: &[Draw { rank: 3, weight: 3, add: draws::snapshots }],
         variants: &[variants::SNAPSHOTS],
+        event: None,
     },
     Feature {
         name: "reads",
@@ -215,6 +236,7 @@ pub(crate) const FEATURES: &[Feature] = &[
         is_used: |step| step.shows(READ_ANSWERED),
         draws: &[Draw { rank: 6, weight: 2, add: draws::reads }],
         variants: &[variants::INDEX_READS, variants::LOG_READS],
+        event: Some(&events::READ),
     },
     Feature {
         name: "leases",
@@ -223,6 +245,7 @@ pub(crate) const FEATURES: &[Feature] = &[
         is_used: |step| step.answers_from_lease(),
         draws: &[Draw { rank: 7, weight: 2, add: draws::leases }, Draw { rank: 16, weight: 1, add: draws::restarts_with_other_reads }],
         variants: &[variants::LEASE_READS],
+        event: None,
     },
     Feature {
         name: "clock skew",
@@ -231,6 +254,7 @@ pub(crate) const FEATURES: &[Feature] = &[
         is_used: |step| step.clocks_differ && step.message().is_some(),
         draws: &[],
         variants: &[],
+        event: None,
     },
     Feature {
         name: "client retries",
@@ -239,6 +263,7 @@ pub(crate) const FEATURES: &[Feature] = &[
         is_used: |step| matches!(step.event, Event::Tick(Tick::Resend(_))),
         draws: &[Draw { rank: 14, weight: 1, add: draws::client_retries }],
         variants: &[variants::RETRIES],
+        event: None,
     },
     Feature {
         name: "leadership transfers",
@@ -247,6 +272,7 @@ pub(crate) const FEATURES: &[Feature] = &[
         is_used: |step| step.message() == Some(&Body::TimeoutNow),
         draws: &[Draw { rank: 9, weight: 2, add: draws::transfers }],
         variants: &[variants::TRANSFERS],
+        event: Some(&events::TRANSFER),
     },
     Feature {
         name: "pre-vote",
@@ -255,6 +281,7 @@ pub(crate) const FEATURES: &[Feature] = &[
         is_used: |step| step.shows(PRE_VOTE_WON),
         draws: &[Draw { rank: 8, weight: 2, add: draws::pre_vote }],
         variants: &[variants::PRE_VOTE],
+        event: None,
     },
     Feature {
         name: "check-quorum",
@@ -263,6 +290,7 @@ pub(crate) const FEATURES: &[Feature] = &[
         is_used: |step| step.is(Tick::Quorum),
         draws: &[Draw { rank: 13, weight: 1, add: draws::check_quorum }],
         variants: &[variants::CHECK_QUORUM],
+        event: None,
     },
 ];
 
@@ -295,6 +323,11 @@ pub static VARIANTS: LazyLock<Vec<&Variant>> = LazyLock::new(|| {
     };
     (0..variants().count()).map(ranked).collect()
 });
+
+/// Returns the events of all features, in the order of the table.
+pub fn mix_events() -> impl Iterator<Item = &'static MixEvent> {
+    FEATURES.iter().filter_map(|row| row.event)
+}
 
 impl TakenStep<'_> {
     fn is(&self, tick: Tick) -> bool {

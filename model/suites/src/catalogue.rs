@@ -11,11 +11,13 @@
 //! A search that never leaves the initial state finds no violation either. Each world therefore lists its **witnesses**:
 //! situations that the search must reach, such as "an entry was truncated". If one is missing, the verdict is VACUOUS.
 //!
-//! A world is here because it catches a known bug that nothing cheaper catches, or because it backs a claim, such as
-//! "five servers elect one leader". If a bug gets through, first ask which
+//! The [`mixes`] have every small execution. A listed world goes beyond them: it has more events, other settings, or a
+//! start without a leader. It is here because it catches a known bug that nothing cheaper catches, or because it backs a
+//! claim, such as "five servers elect one leader". If a bug gets through, first ask which
 //! property of [one server](crate::one_server) it breaks: that check has all features on at once, and no world has.
 
 mod liveness;
+pub mod mixes;
 pub mod replaced;
 
 use std::sync::LazyLock;
@@ -71,9 +73,12 @@ pub enum Tier {
     Deep,
 }
 
-/// All checks: those below, and [`replaced`].
-pub static SUITES: LazyLock<Vec<Suite>> =
-    LazyLock::new(|| [BY_HAND, &[replaced::suite()]].concat());
+/// All checks: those below, [`replaced`] and [`mixes`].
+pub static SUITES: LazyLock<Vec<Suite>> = LazyLock::new(|| {
+    let mut suites = [BY_HAND, &[replaced::suite()]].concat();
+    suites.push(mixes::suite(&suites));
+    suites
+});
 
 /// The world of a search for which no name chooses another one.
 pub const DEFAULT: Scope = world("3 servers · terms <= 2 · commands <= 1", &[]);
@@ -333,7 +338,8 @@ const BY_HAND: &[Suite] = &[
                 &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, REMOVED_SERVER_FALLS_SILENT]),
             world("3 servers · 2 initial voters · from a stable leader · terms <= 2 · timeouts <= 1 · commands <= 1 · changes <= 2 · entries per message <= 8 · additions only",
                 &[LAGGING_LEARNER_PROMOTED, SECOND_LEADER]),
-            world("3 servers · from a stable leader · terms <= 2 · timeouts <= 1 · transfers <= 1 · changes <= 1",
+            // One of the mixes.
+            world("3 servers · from a stable leader · terms <= 3 · timeouts <= 1 · transfers <= 1 · changes <= 1",
                 &[TRANSFER_ABANDONED, CHANGE_COMMITTED, SECOND_LEADER]),
         ],
         deep: &[
@@ -564,16 +570,23 @@ pub struct Place {
 }
 
 impl Place {
-    /// Returns the places of all worlds of a tier.
+    /// Returns the places of all worlds of a tier. A mix that another suite lists, too, comes only among the mixes.
     pub fn all(tier: Tier) -> impl Iterator<Item = Place> {
-        SUITES.iter().flat_map(move |suite| {
+        let places = SUITES.iter().flat_map(move |suite| {
             let numbers = 1..=suite.scopes(tier).len();
             numbers.map(move |number| Place {
                 suite,
                 tier,
                 number,
             })
-        })
+        });
+        let (mixes, mut others): (Vec<_>, Vec<_>) =
+            places.partition(|place| place.suite.name == mixes::NAME);
+        others.retain(|other| {
+            let bounds = other.scope().bounds;
+            mixes.iter().all(|mix| mix.scope().bounds != bounds)
+        });
+        others.into_iter().chain(mixes)
     }
 
     /// Returns the place of a world that exercises `property`, if there is one. A world of `tier` is preferred.

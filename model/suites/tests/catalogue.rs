@@ -8,7 +8,7 @@ use raftlab_common::Verdict;
 use raftlab_core::Index;
 use raftlab_search::{Method, search};
 use raftlab_suites::catalogue::{
-    DEFAULT, Place, SERVER_DEFAULTS, SUITES, Scope, Suite, Tier, named, replaced,
+    DEFAULT, Place, SERVER_DEFAULTS, SUITES, Scope, Suite, Tier, mixes, named, replaced,
 };
 use raftlab_suites::main_checks::MAIN_CHECKS;
 use raftlab_suites::one_server::SHIPPED_FEATURES;
@@ -26,8 +26,9 @@ fn bounds_are_valid_and_in_standard_form() {
                 scope.bounds
             );
             assert_eq!(scope.setup().liveness.len(), scope.liveness.len());
+            // A mix of heartbeats and retries changes nothing that a witness could see.
             assert!(
-                !scope.witnesses.is_empty(),
+                !scope.witnesses.is_empty() || suite.name == mixes::NAME,
                 "{}: {} has no witness",
                 suite.name,
                 scope.bounds
@@ -75,13 +76,13 @@ fn the_checks_use_exactly_the_listed_witnesses() {
 
 /// Otherwise the highest term is never reached.
 #[test]
-fn every_world_allows_as_many_timeouts_as_terms() {
+fn every_world_allows_as_many_elections_as_terms() {
     for bounds in SUITES.iter().flat_map(Suite::worlds).map(Scope::bounds) {
         let elections = bounds.max_term - u64::from(bounds.has_stable_leader);
         assert!(
             bounds
                 .max_timeouts
-                .is_none_or(|timeouts| u64::from(timeouts) >= elections),
+                .is_none_or(|timeouts| u64::from(timeouts + bounds.max_transfers) >= elections),
             "{bounds}"
         );
     }

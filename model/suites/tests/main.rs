@@ -2,6 +2,7 @@
 
 mod catalogue;
 mod engines;
+mod mixes;
 mod one_server;
 mod outcomes;
 mod own_properties;

@@ -1,0 +1,102 @@
+//! Every small execution, without a list: a world for each mix of a few events.
+//!
+//! A listed world finds the bugs that its author has thought of. A bug in new code may need something as plain as one
+//! write and two reads, and no list has every such mix. So these worlds are generated from the
+//! [table of features](raftlab_actors::features). Their events happen in any order, and any of them may stay away.
+//!
+//! To fit, they start from a stable leader. `model/actors/src/stable.rs` says what that leaves out.
+
+use raftlab_actors::features::{MixEvent, mix_events};
+use raftlab_actors::{Bounds, Witness};
+
+use super::{Scope, Suite, Tier};
+
+/// Name of the check.
+pub const NAME: &str = "mixes";
+
+/// A number of servers, and of the events that happen to them.
+#[derive(Clone, Copy, Debug)]
+pub struct Size {
+    /// Number of servers.
+    pub servers: usize,
+    /// Number of events.
+    pub events: usize,
+    /// Maximum number of those that start a term: elections and transfers. Each of them multiplies the states.
+    pub new_terms_max: usize,
+}
+
+/// Returns the sizes of which a tier has every mix.
+#[rustfmt::skip]
+pub fn sizes(tier: Tier) -> &'static [Size] {
+    const THREE: Size = Size { servers: 3, events: 3, new_terms_max: 3 };
+    const FOUR: Size = Size { servers: 3, events: 4, new_terms_max: 1 };
+    const FIVE_SERVERS: Size = Size { servers: 5, events: 2, new_terms_max: 2 };
+    match tier {
+        Tier::Quick => &[THREE],
+        Tier::Deep => &[THREE, FOUR, FIVE_SERVERS],
+    }
+}
+
+/// Returns the check with all its worlds. A mix that one of the `other` suites lists gets the witnesses that it has there.
+pub(super) fn suite(others: &[Suite]) -> Suite {
+    let worlds = |tier| {
+        let listed: Vec<_> = others.iter().flat_map(|suite| suite.scopes(tier)).collect();
+        let of_size = |size: &Size| {
+            let mixes = mixes(&Vec::from_iter(mix_events()), size.events).into_iter();
+            mixes
+                .filter_map(|mix| world(*size, &mix, &listed))
+                .collect::<Vec<_>>()
+        };
+        &*Vec::from_iter(sizes(tier).iter().flat_map(of_size)).leak()
+    };
+
+    Suite {
+        name: NAME,
+        explores: "every mix of a few events, such as writes, reads, crashes and elections",
+        why: "a bug needs a mix of events that nobody has thought of",
+        quick: worlds(Tier::Quick),
+        deep: worlds(Tier::Deep),
+    }
+}
+
+/// Returns every way to choose this `count` of `events`, with repetitions and without regard to their order.
+fn mixes(events: &[&'static MixEvent], count: usize) -> Vec<Vec<&'static MixEvent>> {
+    if count == 0 {
+        return vec![Vec::new()];
+    }
+
+    let mut all = Vec::new();
+    for (position, first) in events.iter().enumerate() {
+        for rest in mixes(&events[position..], count - 1) {
+            all.push([&[*first], &rest[..]].concat());
+        }
+    }
+    all
+}
+
+/// Returns the world of a `mix`, or `None` if it starts more terms than its `size` allows.
+fn world(size: Size, mix: &[&MixEvent], listed: &[&Scope]) -> Option<Scope> {
+    let mut bounds = Bounds {
+        servers: size.servers,
+        has_stable_leader: true,
+        max_timeouts: Some(0),
+        ..Bounds::default()
+    };
+    for event in mix {
+        (event.add)(&mut bounds);
+    }
+    if bounds.max_term > 1 + size.new_terms_max as u64 {
+        return None;
+    }
+
+    let bounds = bounds.to_string();
+    let same = listed.iter().filter(|scope| scope.bounds == bounds);
+    let of_events = mix.iter().flat_map(|event| event.witnesses);
+    let mut witnesses: Vec<&Witness> = of_events
+        .chain(same.flat_map(|scope| scope.witnesses))
+        .copied()
+        .collect();
+    witnesses.sort_by_key(|witness| witness.name);
+    witnesses.dedup_by_key(|witness| witness.name);
+    Some(super::world(bounds.leak(), witnesses.leak()))
+}

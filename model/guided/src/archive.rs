@@ -1,21 +1,20 @@
-//! The positions from which a visit goes on: one for each summary.
+//! The positions from which a visit goes on: those that have shown something new.
 //!
-//! A *summary* describes the cluster without the names of servers and without absolute terms. Many states have
-//! the same one, so the search spends its time on what it has rarely seen. A poor summary makes the search slower to find
-//! a bug, but cannot make it report a false one.
+//! A position is kept if its *summary* is new, which describes the whole cluster. But the summaries of five servers are
+//! too many to try them all. So most tries go to the *novel* positions, which are new for one server alone: for its own
+//! state, or for a message on its way to it (novelty search: Lipovetzky and Geffner, 2012). Their number hardly grows with
+//! the cluster.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
-use raftlab_actors::{Kind, Server};
+use foldhash::fast::FixedState;
+use raftlab_actors::Kind;
 use raftlab_common::random::Rng;
-use raftlab_core::{LeaseState, LogId, Payload, Role};
 
 use crate::cluster::{Cluster, Map, Position};
 use crate::judge::{Clue, hash};
 use crate::question::late_stage;
-
-/// Number of aspects that a summary can have of each server.
-const ASPECTS: usize = 9;
+use crate::traits::{ASPECTS, Overview};
 
 /// Number of steps for which a mistake counts as recent.
 const RECENT_STEPS: usize = 6;
@@ -23,42 +22,14 @@ const RECENT_STEPS: usize = 6;
 /// Number of tries for each new summary above which the summaries are refined.
 const TRIES_PER_DISCOVERY_MAX: usize = 16;
 
-/// The parts of one server's state from which summaries are computed.
-#[derive(PartialEq, Eq)]
-pub(crate) struct Traits {
-    term: u64,
-    /// Last term that the server has led, or 0.
-    led_term: u64,
-    is_leader: bool,
-    has_lease: bool,
-    /// Term of each entry, and whether it is a configuration.
-    log: Vec<(u64, bool)>,
-    commit: u64,
-    is_candidate: bool,
-    /// Last entry that the server has ever applied.
-    last_applied: LogId,
-    /// The other aspects need no comparison with other servers, so their hashes are enough.
-    role: u64,
-    voters: u64,
-    storage: u64,
-    progress: u64,
-    reads: u64,
-}
+/// Share of the tries that go to promising positions as long as none has a clue.
+const CLOSE_CALL_PERCENT: usize = 30;
 
-/// A set of terms, with one bit for each. Terms above 63 share bits.
-#[derive(Clone, Copy, Default)]
-struct Terms(u64);
+/// Share of the other tries that go to novel positions.
+const NOVEL_PERCENT: usize = 70;
 
-impl Terms {
-    fn insert(&mut self, term: u64) {
-        self.0 |= 1 << (term % 64);
-    }
-
-    /// Returns how many of the terms are below `term`.
-    fn rank(self, term: u64) -> u64 {
-        (self.0 & ((1 << (term % 64)) - 1)).count_ones().into()
-    }
-}
+/// Number of random positions of which the least worn is chosen.
+const CANDIDATES: usize = 6;
 
 /// A position, and how often the search has gone on from it.
 struct Entry {
@@ -92,87 +63,20 @@ pub(crate) struct Archive {
     /// Share of the tries that go to promising entries. Some damage needs a long way after the mistake, and some needs
     /// the mistake to be made in a rare state. So visits differ in this.
     promising_percent: usize,
-    /// Number of tries since the summaries were last refined, and of the new summaries that they have found.
+    /// Number of tries since the summaries were last refined, and of the new entries that they have found.
     tries: usize,
     discoveries: usize,
     entries: Vec<Entry>,
     entry_of_summary: Map<u64, usize>,
+    /// Hashes of all that was seen of single servers, each together with the promise of its position.
+    seen: HashSet<u64, FixedState>,
+    /// The entries that have added to these.
+    novel: Vec<usize>,
     /// The entries that are more promising than most, grouped by the reason.
     groups: Vec<(Promise, Vec<usize>)>,
     group_of_promise: Map<Promise, usize>,
     /// The positions in `groups`, by the stage of a sequence. Any other search has only one stage.
     groups_of_stage: BTreeMap<usize, Vec<usize>>,
-}
-
-impl Traits {
-    pub fn of(server: &Server) -> Traits {
-        let raft = server.raft();
-        let id = raft.id();
-        let members = raft.membership();
-
-        let observed = server.observed();
-        let is_config = |payload: &Payload| matches!(payload, Payload::Membership(_));
-        let log = observed
-            .entries()
-            .iter()
-            .map(|entry| (entry.id.term.0, is_config(&entry.payload)))
-            .collect();
-
-        // A follower may wait for its leader, and a leader for its successor.
-        let (role, is_waiting) = match raft.role() {
-            Role::Follower { in_contact, .. } => (0, *in_contact),
-            Role::PreCandidate { .. } => (1, false),
-            Role::Candidate { .. } => (2, false),
-            Role::Leader { transfer, .. } => (3, transfer.is_some()),
-        };
-        let mut matched: Vec<_> = raft
-            .all_progress()
-            .map(|(_, progress)| progress.match_index)
-            .collect();
-        matched.sort_unstable();
-
-        let now = u64::from(server.clock.now);
-        let has_lease = raft
-            .reads()
-            .is_some_and(|reads| matches!(reads.lease, LeaseState::Until(end) if now < end.0));
-        let reads = raft
-            .reads()
-            .map(|reads| (reads.open.is_some(), reads.waiting.is_empty()));
-
-        Traits {
-            term: raft.term().0,
-            led_term: server.ghosts.led_terms.last().map_or(0, |term| term.0),
-            is_leader: raft.is_leader(),
-            has_lease,
-            log,
-            commit: raft.commit().0,
-            is_candidate: matches!(raft.role(), Role::Candidate { .. }),
-            last_applied: server
-                .ghosts
-                .applied
-                .last()
-                .map_or(LogId::ZERO, |entry| entry.id),
-            role: hash((
-                role,
-                raft.voted_for().map(|vote| vote == id),
-                raft.leader().is_some(),
-            )),
-            voters: hash((members.voters().len(), members.standing(id))),
-            storage: hash((
-                raft.log().base().index,
-                raft.incoming().is_some(),
-                server.is_synced(),
-            )),
-            progress: hash(matched),
-            reads: hash((reads, is_waiting)),
-        }
-    }
-
-    /// Returns whether the server has another role, term, log or commitIndex than it had `before`.
-    pub fn is_milestone_after(&self, before: &Traits) -> bool {
-        (self.is_leader, self.term, &self.log, self.commit)
-            != (before.is_leader, before.term, &before.log, before.commit)
-    }
 }
 
 impl Archive {
@@ -182,7 +86,7 @@ impl Archive {
         // Most of Raft's safety is about the logs.
         has_aspect[0] = !rng.one_in(4);
 
-        let promising_percent = rng.one_of(&[20, 50, 80, 90]);
+        let promising_percent = rng.one_of(&[30, 80, 90, 95]);
         let noted_kinds = Kind::ALL.into_iter().filter(|_| rng.below(5) < 3);
         Archive {
             has_aspect,
@@ -192,25 +96,39 @@ impl Archive {
             discoveries: 0,
             entries: Vec::new(),
             entry_of_summary: Map::default(),
+            seen: HashSet::default(),
+            novel: Vec::new(),
             groups: Vec::new(),
             group_of_promise: Map::default(),
             groups_of_stage: BTreeMap::new(),
         }
     }
 
-    /// Keeps `position` if its summary is new. Sometimes it replaces another one with that summary, whose messages
-    /// and budgets may lead nowhere.
+    /// Keeps `position` if it is novel, or if its summary is new. Sometimes it replaces another one with that summary,
+    /// whose messages and budgets may lead nowhere.
     pub fn offer(&mut self, position: &Position, cluster: &Cluster, rng: &mut Rng) {
+        let overview = cluster.overview(position);
         let promise = Promise {
             clue: position.clue,
             is_mistake_recent: position
                 .last_mistake
                 .is_some_and(|step| position.path.len() < step + RECENT_STEPS),
-            close_calls: close_calls(position, cluster),
+            close_calls: overview.close_calls(),
         };
-        let summary = hash((promise, self.summary(position, cluster)));
-        if let Some(index) = self.entry_of_summary.get(&summary) {
-            let known = &mut self.entries[*index].position;
+        let servers = position.servers.iter().map(|id| cluster.local(*id));
+        let latest_clock = servers.map(|local| local.server.clock.now).max();
+        let summary = hash((
+            promise,
+            overview.summary(self.has_aspect),
+            latest_clock,
+            position.kinds & self.noted_kinds,
+        ));
+
+        let is_novel = self.note(hash(promise), position, &overview, cluster);
+        let index = self.entries.len();
+        let known = *self.entry_of_summary.entry(summary).or_insert(index);
+        if known < index && !is_novel {
+            let known = &mut self.entries[known].position;
             let slack = rng.one_of(&[0, 0, 0, 0, 1, 2]);
             if position.path.len() <= known.path.len() + slack && rng.one_in(3) {
                 known.clone_from(position);
@@ -219,13 +137,13 @@ impl Archive {
         }
 
         self.discoveries += 1;
-        let index = self.entries.len();
-        self.entry_of_summary.insert(summary, index);
         self.entries.push(Entry {
             position: position.clone(),
             tries: 0,
         });
-
+        if is_novel {
+            self.novel.push(index);
+        }
         if promise.strength() > 0 {
             let group = *self.group_of_promise.entry(promise).or_insert_with(|| {
                 let of_stage = self.groups_of_stage.entry(promise.clue.stage());
@@ -235,6 +153,37 @@ impl Archive {
             });
             self.groups[group].1.push(index);
         }
+    }
+
+    /// Notes each server of a `position`, and each message that has yet to arrive together with its receiver. Returns
+    /// whether one of them is new for this hash of a `promise`.
+    fn note(
+        &mut self,
+        promise: u64,
+        position: &Position,
+        overview: &Overview,
+        cluster: &Cluster,
+    ) -> bool {
+        let count = self.seen.len();
+        for server in &overview.servers {
+            self.seen.insert(hash((
+                promise,
+                server.past,
+                server.commit,
+                server.shape.coarse,
+            )));
+        }
+        for id in position.undelivered() {
+            let message = cluster.event(id);
+            let receiver = overview.servers[message.at];
+            self.seen.insert(hash((
+                promise,
+                receiver.past,
+                receiver.commit,
+                message.shape.fine,
+            )));
+        }
+        self.seen.len() > count
     }
 
     /// Adds an aspect to the summaries if the latest tries have found few new summaries. Returns false if there is none
@@ -260,14 +209,20 @@ impl Archive {
         true
     }
 
-    /// Chooses the position to continue from. It prefers promising positions, rarely tried ones, and short paths.
+    /// Chooses the position to continue from. It prefers promising ones, novel ones, rarely tried ones, and
+    /// short paths, which have most of their bounds left.
     pub fn choose(&mut self, rng: &mut Rng) -> Position {
-        let mut with_clue = None;
-        if !self.groups.is_empty() && rng.below(100) < self.promising_percent {
-            with_clue = Some(self.promising_group(rng));
-        }
+        let percent = match self.strongest_clue() {
+            0 => CLOSE_CALL_PERCENT,
+            _ => self.promising_percent,
+        };
+        let preferred = if !self.groups.is_empty() && rng.below(100) < percent {
+            Some(self.promising_group(rng))
+        } else {
+            (rng.below(100) < NOVEL_PERCENT).then_some(&self.novel[..])
+        };
 
-        let candidates = (0..3).map(|_| match with_clue {
+        let candidates = (0..CANDIDATES).map(|_| match preferred {
             Some(indexes) => rng.one_of(indexes),
             None => rng.below(self.entries.len()),
         });
@@ -318,98 +273,4 @@ impl Archive {
             .filter(|(promise, _)| promise.clue.strength() > 0);
         with_clue.map(|(_, indexes)| &self.entries[indexes[0]].position)
     }
-
-    fn summary(&self, position: &Position, cluster: &Cluster) -> u64 {
-        let locals = || position.servers.iter().map(|id| cluster.local(*id));
-        let mut highest_term = 0;
-        let mut ever_applied = 0;
-        let mut latest_clock = 0;
-        let mut terms_in_logs = Terms::default();
-        let mut all_terms = Terms::default();
-        for local in locals() {
-            let traits = &local.traits;
-            highest_term = highest_term.max(traits.term).max(traits.led_term);
-            ever_applied = ever_applied.max(traits.last_applied.index.0);
-            latest_clock = latest_clock.max(local.server.clock.now);
-            for (term, _) in &traits.log {
-                terms_in_logs.insert(*term);
-                all_terms.insert(*term);
-            }
-            all_terms.insert(traits.term);
-            all_terms.insert(traits.led_term);
-        }
-
-        // Raft only compares terms, so each is replaced by its rank.
-        let of_server = |traits: &Traits| {
-            let log = traits.log.iter().fold(0, |log, (term, is_config)| {
-                hash((log, terms_in_logs.rank(*term), is_config))
-            });
-            let mut aspects: [u64; ASPECTS] = [
-                log,
-                all_terms.rank(traits.term),
-                all_terms.rank(traits.led_term),
-                traits.commit,
-                traits.role,
-                traits.voters,
-                traits.storage,
-                traits.progress,
-                traits.reads,
-            ];
-            for (aspect, is_included) in aspects.iter_mut().zip(self.has_aspect) {
-                *aspect *= u64::from(is_included);
-            }
-            let is_current_leader = traits.is_leader && traits.term == highest_term;
-            hash((
-                traits.is_leader,
-                is_current_leader,
-                traits.has_lease,
-                aspects,
-            ))
-        };
-
-        // A sum does not depend on the order of the servers.
-        let of_cluster = hash((
-            ever_applied,
-            latest_clock,
-            position.kinds & self.noted_kinds,
-        ));
-        locals().fold(of_cluster, |sum, local| {
-            sum.wrapping_add(of_server(&local.traits))
-        })
-    }
-}
-
-/// Returns which guarantees are only a few steps from a violation, if some rule that protects them is missing. Correct
-/// Raft reaches these states, too.
-fn close_calls(position: &Position, cluster: &Cluster) -> [bool; 4] {
-    let servers = || position.servers.iter().map(|id| &cluster.local(*id).traits);
-    let committed = servers()
-        .map(|server| server.last_applied)
-        .max_by_key(|entry| entry.index);
-    let committed = committed.unwrap_or(LogId::ZERO);
-    let lacks_committed = |server: &Traits| {
-        let place = usize::try_from(committed.index.0)
-            .ok()
-            .and_then(|index| index.checked_sub(1));
-        place.is_some_and(|place| {
-            server.log.get(place).map(|(term, _)| *term) != Some(committed.term.0)
-        })
-    };
-
-    // Election Safety: a candidate campaigns in a term that has had a leader.
-    let has_rival = servers()
-        .any(|server| server.is_candidate && servers().any(|other| other.led_term == server.term));
-    // Leader Completeness: a log lacks a committed entry, but ends with one of a later term.
-    let has_threat = servers().any(|server| {
-        lacks_committed(server)
-            && server
-                .log
-                .last()
-                .is_some_and(|(term, _)| *term > committed.term.0)
-    });
-    // Linearizability of reads: a leader has been replaced, and lacks a committed entry or still holds its lease.
-    let has_stale_leader = servers().any(|server| server.is_leader && lacks_committed(server));
-    let has_stale_lease = servers()
-        .any(|server| server.has_lease && servers().any(|other| other.led_term > server.term));
-    [has_rival, has_threat, has_stale_leader, has_stale_lease]
 }

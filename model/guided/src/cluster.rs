@@ -9,8 +9,8 @@ use std::rc::Rc;
 
 use foldhash::fast::FixedState;
 use raftlab_actors::{
-    Action, Bounds, Event, FeatureSet, Kind, LastStep, NetworkKind, Progress, Property, RaftModel,
-    Server, Setup, TakenStep, action, actor_id, server_id,
+    Action, Bounds, Event, FeatureSet, Kind, LastStep, MessageKinds, NetworkKind, Progress,
+    Property, RaftModel, Server, ServerActor, Setup, TakenStep, action, actor_id, server_id,
 };
 use raftlab_common::Failure;
 use raftlab_engine::System;
@@ -19,10 +19,11 @@ use stateright::Model;
 use stateright::actor::Envelope;
 
 use crate::Work;
-use crate::archive::Traits;
 use crate::judge::{Clue, Judge, Mistakes, hash};
 use crate::question::Moved;
+use crate::shape::Shape;
 use crate::story::Story;
+use crate::traits::{Overview, Traits};
 use raftlab_search::{confirm, failed};
 
 /// Work of a step that the cache does not know.
@@ -47,13 +48,14 @@ pub(crate) struct Addressed {
     /// Sender of the message. For any other event, this equals `at`.
     pub from: usize,
     pub kind: Kind,
+    pub shape: Shape,
     /// The model's code for the bound that the event counts against.
     cause: Option<usize>,
 }
 
 /// A state of one server.
 pub(crate) struct Local {
-    pub server: Rc<Server>,
+    pub server: Box<Server>,
     pub traits: Traits,
     /// Events other than messages that can happen to the server. They are listed when they are first needed.
     causes: Option<Rc<[EventId]>>,
@@ -117,7 +119,8 @@ pub(crate) struct Cluster {
     allowed: FeatureSet,
     pub judge: Judge,
     locals: Vec<Local>,
-    local_ids: Map<Rc<Server>, LocalId>,
+    /// The states by their hashes, which are too costly to compute again whenever the map grows.
+    local_ids: Map<u64, LocalId>,
     events: Vec<Addressed>,
     event_ids: Map<(usize, Event), EventId>,
     reactions: Map<(LocalId, EventId), Reaction>,
@@ -223,6 +226,22 @@ impl Cluster {
 
     pub fn event(&self, id: EventId) -> &Addressed {
         &self.events[id.0 as usize]
+    }
+
+    pub fn overview(&self, position: &Position) -> Overview<'_> {
+        self.overview_of(&position.servers)
+    }
+
+    pub fn overview_of(&self, servers: &[LocalId]) -> Overview<'_> {
+        Overview::of(servers.iter().map(|id| &self.local(*id).traits).collect())
+    }
+
+    /// Returns the kinds of message that have arrived in any execution so far.
+    pub fn delivered(&self) -> MessageKinds {
+        let strict = self.judge.strict_actors.iter();
+        let mut kinds = self.model.delivered();
+        kinds.extend(strict.flat_map(ServerActor::delivered));
+        kinds
     }
 
     /// Returns the position after the prefix, or `None` if that is not possible in this world.
@@ -453,17 +472,20 @@ impl Cluster {
     }
 
     fn local_id(&mut self, server: Server) -> LocalId {
-        *self
-            .local_ids
-            .entry(Rc::new(server))
-            .or_insert_with_key(|server| {
-                self.locals.push(Local {
-                    server: Rc::clone(server),
-                    traits: Traits::of(server),
-                    causes: None,
-                });
-                LocalId(last_number(&self.locals))
-            })
+        let key = hash(&server);
+        let known = self.local_ids.get(&key).copied();
+        if let Some(id) = known.filter(|id| *self.local(*id).server == server) {
+            return id;
+        }
+
+        self.locals.push(Local {
+            traits: Traits::of(&server, self.bounds().max_reads > 0),
+            server: server.into(),
+            causes: None,
+        });
+        let id = LocalId(last_number(&self.locals));
+        self.local_ids.insert(key, id);
+        id
     }
 
     /// Returns the number of an event at the server `at`.
@@ -482,6 +504,7 @@ impl Cluster {
                     at,
                     from,
                     kind: Kind::of(&action),
+                    shape: Shape::of(event),
                     cause: self.model.cause(&action),
                 });
                 EventId(last_number(&self.events))
@@ -564,6 +587,12 @@ impl Position {
             self.clue.mistakes |= mistakes;
             self.last_mistake = Some(self.path.len());
         }
+    }
+
+    /// Returns the messages that have never arrived, in the order in which they were sent.
+    pub fn undelivered(&self) -> impl DoubleEndedIterator<Item = EventId> {
+        let waiting = self.network.iter().filter(|message| !message.was_delivered);
+        waiting.map(|message| message.delivery)
     }
 
     /// Returns the place of a message in the network, if it is in flight.

@@ -65,7 +65,7 @@ enum Scope {
 #[derive(Default)]
 pub(crate) struct Judge {
     /// Actors that also check the internal invariants. There are none if the search needs no such clues.
-    strict_actors: Vec<ServerActor>,
+    pub strict_actors: Vec<ServerActor>,
     /// Work of checking one step against these invariants.
     invariants_work: Work,
     of_one: Vec<Watched>,

@@ -1,11 +1,13 @@
 //! Leads: what a world needs for a clue to appear.
 
-use raftlab_actors::Bounds;
+use raftlab_actors::{Bounds, Setup};
+use raftlab_common::Failure;
+use raftlab_search::failed;
 
 use crate::cluster::{Cluster, Position};
-use crate::judge::{Clue, Mistakes};
+use crate::judge::{Clue, Judge, Mistakes};
 use crate::story::{Story, replay, shortened};
-use crate::{Guided, Work};
+use crate::{Found, Guided, Work};
 
 /// A clue, with a short execution that reaches it, and the bounds that this execution needs.
 pub(crate) struct Lead {
@@ -58,6 +60,26 @@ impl Lead {
             work += 2 * lower.work_of_steps();
         }
         (lead, work)
+    }
+
+    /// Returns the lead's mistake as the violation of an internal invariant. Fails if a replay does not show one.
+    pub fn violation(&self, guided: &Guided) -> Result<Found, Failure> {
+        let setup = Setup {
+            focus: Vec::new(),
+            ..guided.setup(self.bounds.clone())
+        };
+        let judge = Judge::new(&setup);
+        let mut cluster = Cluster::new(setup, judge, &guided.prefix());
+        let path = self.story.path_in(&mut cluster);
+
+        let end = shortened(&mut cluster, &path, &|position| position.violated.is_some());
+        let (property, path) = end
+            .and_then(|end| Some((end.violated?, end.path)))
+            .ok_or_else(|| failed("a replay does not break the invariant"))?;
+        Ok(Found {
+            bounds: self.bounds.clone(),
+            violation: cluster.confirm(&path, property)?,
+        })
     }
 
     pub fn key(&self) -> LeadKey {

@@ -3,14 +3,17 @@
 //! **Problem.** The damage of a bug usually needs several terms and one or two features. No list of worlds that are small
 //! enough for an exhaustive search has every such combination.
 //!
-//! **Idea.** Pay short *visits* to many random worlds, most of which have few features (swarm testing: Groce et al., 2012).
-//! Within a world, keep one state for each *summary* of the cluster, and go on from those that were rarely tried (Go-Explore:
-//! Ecoffet et al., 2021). Prefer the states with a *clue*: an internal invariant was broken on the way there, or parts of a
-//! question are true. The smallest world that shows a clue becomes a *lead*, from which later worlds are derived. Some
-//! of these are searched breadth first.
+//! **Idea.** Pay *visits* to many random worlds, each of which has some of the features (swarm testing: Groce et al.,
+//! 2012). Within a world, keep the states that show something new, and go on from those that were rarely tried
+//! (Go-Explore: Ecoffet et al., 2021). Prefer the states with a *clue*: an internal invariant was broken on the way there,
+//! or parts of a question are true. The smallest world that shows a clue becomes a *lead*, from which later worlds are
+//! derived. Some of these are searched breadth first.
+//!
+//! **Rule.** The search knows the guarantees, and the events of the model. It does not know the design: who takes a
+//! request, how large a quorum is, or which fields and messages there are. All that it observes.
 //!
 //! **Repeatable.** The budget counts work, and not time. Visits have numbers, and each is planned from the results of
-//! those that are `LOOKAHEAD` or more before it. So neither the number of threads nor their timing changes the result.
+//! those that are a fixed distance or more before it. So neither the number of threads nor their timing changes the result.
 //!
 //! | module | subject |
 //! |---|---|
@@ -19,8 +22,9 @@
 //! | `worlds` | drawing a world |
 //! | `visit` | the search within one world |
 //! | `one_world` | the breadth-first search of one world |
-//! | `rounds` | the random choice of steps |
+//! | `rounds`, `causes`, `group` | the random choice of steps |
 //! | `archive` | the states from which a visit goes on |
+//! | `traits`, `shape` | what the search sees of a state |
 //! | `cluster` | the steps of the model's actors, with a cache |
 //! | `judge` | the properties and clues of a state |
 //! | `question` | the evaluation of a question, with a cache |
@@ -28,15 +32,19 @@
 //! | `shrink` | making an example short |
 
 mod archive;
+mod causes;
 mod cluster;
+mod group;
 mod judge;
 mod lead;
 mod one_world;
 mod planner;
 mod question;
 mod rounds;
+mod shape;
 mod shrink;
 mod story;
+mod traits;
 mod visit;
 mod worlds;
 
@@ -44,7 +52,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::{Duration, Instant};
 
-use raftlab_actors::{Bounds, FeaturePairs, Property, Setup, Weakening, Witness};
+use raftlab_actors::{Bounds, FeaturePairs, MessageKinds, Property, Setup, Weakening, Witness};
 use raftlab_common::Failure;
 use raftlab_engine::Limit;
 use raftlab_traces::execution::{Execution, Violation};
@@ -65,8 +73,11 @@ pub type Work = u64;
 /// The work of about a minute on two cores.
 pub const DEFAULT_BUDGET: Work = 400_000_000;
 
-/// Number of visits that are planned before the result of the first one is known. No more threads than this can help.
-const LOOKAHEAD: u64 = 24;
+/// Returns how many visits are planned before the result of the one with this `number` is known. No more threads than
+/// this can help. At first they are few, so that an early clue is soon followed.
+fn lookahead(number: u64) -> u64 {
+    (4 + number / 32).min(24)
+}
 
 /// What a guided search looks for, where, and for how long.
 #[derive(Clone)]
@@ -98,6 +109,8 @@ pub enum Aim {
     /// A violation, until the budget is spent.
     #[default]
     Violation,
+    /// A violation, until the budget is spent, or else any internal invariant that was seen to be broken.
+    ViolationOrMistake,
     /// A violation, until the search is cancelled.
     OpenEnded,
     /// A violation, or else all [`Guided::situations`].
@@ -170,6 +183,8 @@ pub struct Covered {
     pub complete: Vec<(Bounds, u64)>,
     /// Pairs of features that some execution has used together.
     pub pairs: FeaturePairs,
+    /// Kinds of message that have arrived.
+    pub delivered: MessageKinds,
     /// Those of [`Guided::situations`] that were never reached.
     pub unreached: Vec<&'static Witness>,
     /// Highest number of stages of a sequence that an execution has met.
@@ -247,7 +262,7 @@ impl Guided {
 
         // After a cancellation, the visits that are planned end at once, but one of them may have found a violation.
         loop {
-            while next_to_plan < number + LOOKAHEAD && !self.method.is_interrupted() {
+            while next_to_plan < number + lookahead(number) && !self.method.is_interrupted() {
                 to_workers
                     .send(planner.plan(next_to_plan)?)
                     .map_err(failed)?;
@@ -269,18 +284,22 @@ impl Guided {
 
             let found = visited.found.take();
             planner.learn(visited);
-            let is_spent =
-                self.has_done_its_duty(&planner.covered) && !matches!(self.aim, Aim::OpenEnded);
-            if found.is_some() || is_spent {
+            if found.is_some() {
                 return Ok((found, planner.covered));
+            }
+            if self.has_done_its_duty(&planner.covered) && !matches!(self.aim, Aim::OpenEnded) {
+                break;
             }
         }
 
-        let mut covered = planner.covered;
-        if !self.has_done_its_duty(&covered) {
-            covered.stopped_by = Some(self.method.cancellation.limit());
+        if !self.has_done_its_duty(&planner.covered) {
+            planner.covered.stopped_by = Some(self.method.cancellation.limit());
         }
-        Ok((None, covered))
+        let mistake = planner
+            .simplest_lead()
+            .filter(|_| matches!(self.aim, Aim::ViolationOrMistake))
+            .map(|lead| lead.violation(self));
+        Ok((mistake.transpose()?, planner.covered))
     }
 
     fn has_done_its_duty(&self, covered: &Covered) -> bool {

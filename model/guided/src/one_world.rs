@@ -6,7 +6,7 @@
 use std::collections::{HashSet, VecDeque};
 use std::time::Instant;
 
-use raftlab_actors::{Bounds, NetworkKind, Setup, Witness};
+use raftlab_actors::{Bounds, MessageKinds, NetworkKind, Setup, Witness};
 use raftlab_common::Failure;
 use raftlab_engine::Limit;
 use raftlab_traces::execution::Violation;
@@ -36,6 +36,7 @@ pub struct OneWorld {
     pub reached: Vec<&'static str>,
     /// Highest number of stages of a sequence that an execution has met.
     pub stages_met: usize,
+    pub(crate) delivered: MessageKinds,
     pub(crate) work: Work,
 }
 
@@ -56,6 +57,7 @@ impl Guided {
             let mut result = search_plainly(&mut cluster, method)?;
             result.reached = cluster.judge.reached(&self.situations);
             result.stages_met = cluster.judge.stages_met();
+            result.delivered = cluster.delivered();
             result.work = cluster.estimated_work();
             return Ok(result);
         }
@@ -79,6 +81,7 @@ impl Guided {
                 .collect(),
             stages_met: 0,
             work: states * STATE_WORK,
+            delivered: result.delivered,
             violation: result.violation,
         })
     }

@@ -15,25 +15,28 @@ use crate::visit::{RandomSteps, Strategy, Visit, Visited};
 use crate::{Aim, Covered, Guided, Work, worlds};
 
 /// Factor by which a clue makes a visit longer. The mere use of a wanted feature earns less.
-const CLUE_EXTENSION: Work = 24;
+const CLUE_EXTENSION: Work = 8;
 const FEATURE_EXTENSION: Work = 4;
 
 /// Work during which every visit checks all internal invariants.
-const SCOUTING_WORK: Work = 1_000_000;
+const SCOUTING_WORK: Work = 200_000;
 
 /// Number of visits at the start that go to plain worlds, so that an easy search ends with a plain example.
 const PLAIN_VISITS: u64 = 8;
 
 /// Work of the shortest visit, and of the longest.
-pub(crate) const VISIT_WORK_MIN: Work = 10_000;
+pub(crate) const VISIT_WORK_MIN: Work = 6_000;
 const VISIT_WORK_MAX: Work = 1_000_000;
+
+/// Work from which a visit is long enough for a [deep](worlds::deep) world.
+const DEEP_VISIT_WORK: Work = 40_000;
 
 /// Maximum number of states in a short exhaustive search, and in a long one.
 const FEW_STATES: u64 = 100_000;
 const MANY_STATES: u64 = 1_000_000;
 
 /// Exhaustive searches get one part in this many of the work.
-const EXHAUSTIVE_SHARE: Work = 5;
+const EXHAUSTIVE_SHARE: Work = 8;
 
 /// Work after which they begin. Random steps find most violations sooner.
 const EXHAUSTIVE_START: Work = 12_000_000;
@@ -127,6 +130,7 @@ impl<'a> Planner<'a> {
                 .filter(|world| !covered.complete.contains(world)),
         );
         covered.pairs.extend(&visited.pairs);
+        covered.delivered.extend(visited.delivered);
         covered
             .unreached
             .retain(|situation| !visited.reached.contains(&situation.name));
@@ -163,7 +167,7 @@ impl<'a> Planner<'a> {
 
         // The first search is a long one, in the simplest world with a clue.
         let (drawn, max_states) = match self.simplest_lead() {
-            Some(lead) if self.searched.is_empty() => (worlds::deeper(lead), MANY_STATES),
+            Some(lead) if self.searched.is_empty() => (worlds::deeper(&lead.bounds), MANY_STATES),
             _ => {
                 let lead = self.strong_lead(rng).map(|lead| lead.bounds.clone());
                 let is_long = lead.is_some() && rng.one_in(4);
@@ -178,29 +182,31 @@ impl<'a> Planner<'a> {
         Some((bounds, max_states))
     }
 
-    /// Returns the world of the lead with the fewest features, and if possible with three servers.
-    fn simplest_lead(&self) -> Option<&Bounds> {
-        let leads = self.leads.iter();
-        let simplest = leads.min_by_key(|lead| {
+    /// Returns the lead with the fewest features, and if possible with three servers.
+    pub fn simplest_lead(&self) -> Option<&Lead> {
+        self.leads.iter().min_by_key(|lead| {
             (
                 lead.bounds.servers != 3,
                 lead.complexity(),
                 lead.bounds.max_term,
             )
-        });
-        simplest.map(|lead| &lead.bounds)
+        })
     }
 
     /// Draws a world for a random search, and says how to search it.
     fn random_search(&self, number: u64, rng: &mut Rng) -> Result<(Bounds, Strategy), Failure> {
         let mut steps = self.random_steps(rng);
+        let may_be_deep = steps.work_without_clue >= DEEP_VISIT_WORK;
         for attempt in 0..DRAWS_MAX {
-            let lead = self.strong_lead(rng).filter(|_| !rng.one_in(3));
+            // A deep world owes nothing to the leads: the mistakes that are easy to make may all be harmless.
+            let is_deep = may_be_deep && rng.one_in(2);
+            let lead = self.strong_lead(rng).filter(|_| !is_deep && !rng.one_in(3));
             let drawn = match lead {
                 _ if number < PLAIN_VISITS && attempt == 0 => {
                     worlds::plain(usize::from(number > 0), rng)
                 }
                 Some(lead) => worlds::around(&lead.bounds, rng),
+                None if is_deep => worlds::deep(rng),
                 None => worlds::fresh(rng),
             };
             let first_world = self.unfinished_first_world().filter(|_| rng.one_in(2));
@@ -209,8 +215,11 @@ impl<'a> Planner<'a> {
             {
                 // Going on from the lead's execution saves finding it again. A fresh start may find a better one,
                 // but would seldom get as far in a sequence.
-                if let Some(lead) = lead.filter(|lead| lead.clue.stage() > 0 || rng.one_in(2)) {
+                if let Some(lead) = lead.filter(|lead| lead.clue.stage() > 0 || !rng.one_in(4)) {
                     steps.opening = lead.story.clone();
+                }
+                if is_deep && steps.suspected != Mistakes::ALL {
+                    steps.suspected = Mistakes::default();
                 }
                 return Ok((bounds, Strategy::Random(steps)));
             }
@@ -241,9 +250,9 @@ impl<'a> Planner<'a> {
             work *= 2;
         }
 
-        // Once the search has settled on certain invariants, or on none, it checks the others only now and then.
+        // Once the search has settled on certain invariants, it checks the others only now and then.
         let is_early = self.covered.work < SCOUTING_WORK;
-        let checks_all = is_early || rng.one_in(3);
+        let checks_all = is_early || rng.one_in(if self.leads.is_empty() { 2 } else { 4 });
 
         // A clue earns a longer visit if it is as strong as a typical lead.
         let typical_lead = self.leads.get(rng.below(self.leads.len().max(1)));

@@ -2,29 +2,36 @@
 //!
 //! Steps that are drawn one by one rarely finish anything: an election alone needs a timeout and two deliveries to the
 //! right servers. A *round* is one cause, such as a timeout, a request, a crash or an old message. Its consequences are
-//! then delivered within a group of servers, usually a bare majority, until a random moment.
+//! then delivered within a [`Group`] of servers, until a random moment.
 
 use std::collections::VecDeque;
 
 use raftlab_actors::{Event, Kind, Tick};
 use raftlab_common::random::Rng;
 
+use crate::Work;
 use crate::archive::Archive;
+use crate::causes::Causes;
 use crate::cluster::{Cluster, EventId, Position};
-
-/// Number of events of one kind that are tried as a cause, before another kind is chosen.
-const TRIES_MAX: usize = 12;
+use crate::group::Group;
 
 /// Number of consequences after which a round ends.
-const CONSEQUENCES_MAX: usize = 40;
+const CONSEQUENCES_MAX: usize = 60;
+
+/// Number of delayed messages that a round can take up besides its own.
+const RESUMED_MAX: usize = 6;
+
+/// Work of offering a position to the archive, for each of its servers.
+const OFFER_WORK: Work = 1;
 
 /// The random choices of one visit.
 pub(crate) struct Rounds {
     pub cluster: Cluster,
     pub archive: Archive,
     pub rng: Rng,
-    /// Weight of each kind of cause. Each visit has its own, so that some have many crashes, and others many timeouts.
-    weights: [usize; Kind::ALL.len()],
+    causes: Causes,
+    /// Positions of all servers.
+    everyone: Vec<usize>,
     /// Disk work that is left waiting in half of the rounds. Otherwise no disk would ever fall far behind.
     stall: Option<Stall>,
 }
@@ -40,101 +47,66 @@ enum Stall {
 
 impl Rounds {
     pub fn new(cluster: Cluster, mut rng: Rng) -> Rounds {
-        let weights = Kind::ALL.map(|kind| {
-            let usual = match kind {
-                Kind::Deliver | Kind::Timeout => 5,
-                _ => 2,
-            };
-            usual * rng.one_of(&[1, 1, 2])
-        });
-        let slow_disk = Stall::Disk(rng.below(cluster.bounds().servers));
-        let stall = rng.one_of(&[None, Some(slow_disk), Some(slow_disk), Some(Stall::Chunks)]);
+        let servers = cluster.bounds().servers;
+        let slow_disk = Stall::Disk(rng.below(servers));
         Rounds {
-            stall,
+            stall: rng.one_of(&[None, Some(slow_disk), Some(slow_disk), Some(Stall::Chunks)]),
             cluster,
             archive: Archive::new(&mut rng),
+            causes: Causes::new(&mut rng),
+            everyone: (0..servers).collect(),
             rng,
-            weights,
         }
+    }
+
+    /// Offers a position to the archive.
+    pub fn offer(&mut self, position: &Position) {
+        self.cluster
+            .charge(OFFER_WORK * self.everyone.len() as Work);
+        self.archive.offer(position, &self.cluster, &mut self.rng);
     }
 
     /// Plays one round, and offers its milestones to the archive. It ends early at a violation.
     pub fn play(&mut self, position: &mut Position) {
-        let Some((cause, sent)) = self.take_cause(position) else {
+        if position.violated.is_some() {
+            return;
+        }
+
+        // Some rounds aim at the damage: they begin at a server that is behind, and its like hear of it first.
+        let mut behind = Vec::new();
+        if self.rng.one_in(4) {
+            behind = self.cluster.overview(position).behind();
+        }
+        let eligible = if behind.is_empty() {
+            &self.everyone
+        } else {
+            &behind
+        };
+        let servers_before = position.servers.clone();
+        let taken = self
+            .causes
+            .take(eligible, position, &mut self.cluster, &mut self.rng);
+        let Some((cause, sent)) = taken else {
             return;
         };
+
         let cause = self.cluster.event(cause);
         let origin = cause.at;
         if cause.kind == Kind::Clock {
             self.pass_time(position, origin);
         }
+        self.offer(position);
 
-        self.archive.offer(position, &self.cluster, &mut self.rng);
-        self.take_consequences(position, origin, sent);
-    }
-
-    /// Takes a random step that has an effect. Returns its event and the messages that it sends.
-    ///
-    /// The kind is chosen first, so that a hundred messages in flight do not crowd out a crash.
-    fn take_cause(&mut self, position: &mut Position) -> Option<(EventId, VecDeque<EventId>)> {
-        self.cluster.charge(3);
-        let offered = self.offered_causes(position);
-        let mut weights = [0; Kind::ALL.len()];
-        let kinds = offered.iter().map(|id| self.cluster.event(*id).kind);
-        for kind in kinds.chain([Kind::Deliver]) {
-            weights[kind as usize] = self.weights[kind as usize];
+        // A partition outlasts a round. The servers on one side of it tend to have the same log.
+        let mut preferred = behind;
+        let mut is_partitioned = false;
+        if preferred.is_empty() && self.rng.one_in(2) {
+            preferred = self.cluster.overview_of(&servers_before).alike(origin);
+            is_partitioned = preferred.len() > 1 && self.rng.below(5) < 3;
         }
-
-        loop {
-            let kind = Kind::ALL[self.rng.weighted_index(weights.into_iter())?];
-            weights[kind as usize] = 0;
-
-            let mut candidates = offered.clone();
-            candidates.retain(|id| self.cluster.event(*id).kind == kind);
-            if kind == Kind::Deliver {
-                candidates = self.old_messages(position);
-            }
-
-            let mut tries = 0;
-            while tries < TRIES_MAX && !candidates.is_empty() {
-                let id = candidates.swap_remove(self.rng.below(candidates.len()));
-                let steps = position.path.len();
-                let Some(sent) = self.cluster.take(position, id) else {
-                    continue;
-                };
-                if position.path.len() > steps {
-                    return Some((id, sent.iter().copied().collect()));
-                }
-                tries += 1;
-            }
-        }
-    }
-
-    /// Returns the causes other than messages. Requests mostly go only to leaders, because other servers should refuse them.
-    fn offered_causes(&mut self, position: &Position) -> Vec<EventId> {
-        let asks_everyone = self.rng.one_in(16);
-        let mut offered = Vec::new();
-        for at in 0..position.servers.len() {
-            let server = &self.cluster.local(position.servers[at]).server;
-            let gets_requests = asks_everyone || server.raft().is_leader();
-            for id in self.cluster.causes(position, at).iter() {
-                let is_request = self.cluster.event(*id).kind.is_request();
-                if gets_requests || !is_request {
-                    offered.push(*id);
-                }
-            }
-        }
-        offered
-    }
-
-    /// Returns the messages in flight: half of the time, only those that have never arrived.
-    fn old_messages(&mut self, position: &Position) -> Vec<EventId> {
-        let has_duplicates = self.rng.one_in(2);
-        let messages = position.network.iter();
-        messages
-            .filter(|message| has_duplicates || !message.was_delivered)
-            .map(|message| message.delivery)
-            .collect()
+        let group = self.group(origin, &preferred, is_partitioned);
+        let pending = self.pending(position, origin, &sent);
+        self.take_consequences(position, group, pending);
     }
 
     /// Lets the clocks tick in turn after that of `origin`, because none can get far ahead of the others.
@@ -149,14 +121,52 @@ impl Rounds {
         }
     }
 
-    /// Delivers the `pending` messages and their replies, and finishes disk writes, within a group around `origin`.
+    /// Draws the first group of a round. If the cluster `is_partitioned`, only the `preferred` servers can join it.
+    fn group(&mut self, origin: usize, preferred: &[usize], is_partitioned: bool) -> Group {
+        let others = if is_partitioned {
+            preferred
+        } else {
+            &self.everyone
+        };
+        let mut group = Group::new(origin, others, preferred, &mut self.rng);
+        if self.rng.one_in(8) {
+            group.close();
+        } else if !is_partitioned && self.rng.one_in(2) {
+            group.limit(&mut self.rng);
+        }
+        group
+    }
+
+    /// Returns the messages that a round may deliver: those that its cause has `sent`, and sometimes before them the
+    /// latest delayed ones from or to its `origin`.
+    fn pending(
+        &mut self,
+        position: &Position,
+        origin: usize,
+        sent: &[EventId],
+    ) -> VecDeque<EventId> {
+        let mut pending = VecDeque::from(sent.to_vec());
+        if self.rng.one_in(4) {
+            let is_resumed = |id: &EventId| {
+                let message = self.cluster.event(*id);
+                (message.from == origin || message.at == origin) && !sent.contains(id)
+            };
+            let delayed = position.undelivered().rev().filter(is_resumed);
+            for id in delayed.take(RESUMED_MAX) {
+                pending.push_front(id);
+            }
+        }
+        pending
+    }
+
+    /// Delivers the `pending` messages and their replies, and finishes disk writes, within a `group`.
     fn take_consequences(
         &mut self,
         position: &mut Position,
-        origin: usize,
+        mut group: Group,
         mut pending: VecDeque<EventId>,
     ) {
-        let group = self.group(position.servers.len(), origin);
+        let origin = group.members[0];
         let stop_percent = self.rng.one_of(&[0, 0, 15, 40]);
         let loss_percent = self.rng.one_of(&[0, 0, 0, 20]);
         let stall = self.stall.filter(|_| self.rng.one_in(2));
@@ -165,13 +175,16 @@ impl Rounds {
             if position.violated.is_some() {
                 return;
             }
-            let Some(id) = self.next_consequence(position, &group, stall, &mut pending) else {
-                return;
+            let Some(id) = self.next_consequence(position, &group.members, stall, &mut pending)
+            else {
+                if !pending.is_empty() && group.grow() {
+                    continue;
+                }
+                return self.offer(position);
             };
             let event = self.cluster.event(id);
-            let at = event.at;
-            let is_lost = event.kind == Kind::Deliver && self.rng.below(100) < loss_percent;
-            if is_lost || !group.contains(&at) {
+            let (at, is_message) = (event.at, event.kind == Kind::Deliver);
+            if is_message && self.rng.below(100) < loss_percent {
                 continue;
             }
 
@@ -184,41 +197,40 @@ impl Rounds {
 
             let before = &self.cluster.local(before).traits;
             let after = &self.cluster.local(position.servers[at]).traits;
-            if after.is_milestone_after(before) || position.clue != clue_before {
-                self.archive.offer(position, &self.cluster, &mut self.rng);
+            let is_milestone = after.is_milestone_after(before);
+            if is_milestone || position.clue != clue_before {
+                self.offer(position);
                 if self.rng.below(100) < stop_percent {
                     return;
                 }
             }
-        }
-    }
-
-    /// Draws the servers that can reach each other during a round.
-    fn group(&mut self, servers: usize, origin: usize) -> Vec<usize> {
-        let majority = servers / 2 + 1;
-        let size = self
-            .rng
-            .one_of(&[majority, majority, majority, servers, servers.min(2)]);
-
-        let mut group = vec![origin];
-        while group.len() < size {
-            let other = self.rng.below(servers);
-            if !group.contains(&other) {
-                group.push(other);
+            if is_milestone && is_message && at == origin {
+                self.regroup(&mut group);
             }
         }
-        group
     }
 
-    /// Returns the next event of a round. Disks usually come first, and messages usually keep their order.
+    /// Decides who else hears of it, after a `group` has helped its first server to achieve something. Usually nobody does.
+    fn regroup(&mut self, group: &mut Group) {
+        if self.rng.one_in(5) {
+            // For example, the voters of a leader need not be those who get its entries.
+            *group = Group::new(group.members[0], &self.everyone, &[], &mut self.rng);
+            group.limit(&mut self.rng);
+        } else if !self.rng.one_in(5) {
+            group.close();
+        }
+    }
+
+    /// Returns the next event among the `members` of a group. Disks usually come first, and messages usually keep their
+    /// order.
     fn next_consequence(
         &mut self,
         position: &Position,
-        group: &[usize],
+        members: &[usize],
         stall: Option<Stall>,
         pending: &mut VecDeque<EventId>,
     ) -> Option<EventId> {
-        let disk_work = group.iter().find_map(|at| {
+        let disk_work = members.iter().find_map(|at| {
             let server = &self.cluster.local(position.servers[*at]).server;
             let is_stalled = matches!(stall, Some(Stall::Disk(slow)) if slow == *at);
             if is_stalled || server.violation.is_some() {
@@ -231,15 +243,23 @@ impl Rounds {
                 (has_chunks && may_store).then_some((*at, Tick::Store))
             }
         });
+        let can_arrive = |place: &usize| {
+            let message = self.cluster.event(pending[*place]);
+            members.contains(&message.from) && members.contains(&message.at)
+        };
+        let mut places = (0..pending.len()).filter(can_arrive).peekable();
+
         if let Some((at, tick)) = disk_work
-            && (pending.is_empty() || !self.rng.one_in(4))
+            && (places.peek().is_none() || !self.rng.one_in(4))
         {
             return Some(self.cluster.event_id(at, Event::Tick(tick)));
         }
-
-        if !pending.is_empty() && self.rng.one_in(5) {
-            return pending.remove(self.rng.below(pending.len()));
-        }
-        pending.pop_front()
+        let first = *places.peek()?;
+        let place = if self.rng.one_in(5) {
+            self.rng.one_of(&Vec::from_iter(places))
+        } else {
+            first
+        };
+        pending.remove(place)
     }
 }

@@ -129,7 +129,7 @@ fn is_similar(first: &Addressed, second: &Addressed) -> bool {
         (Event::Deliver { message, .. }, Event::Deliver { message: other, .. }) => {
             message.body.name() == other.body.name()
         }
-        _ if first.kind.is_request() && first.kind != Kind::Read => first.event == second.event,
+        _ if matches!(first.kind, Kind::Change | Kind::Transfer) => first.event == second.event,
         _ => true,
     }
 }

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use raftlab_actors::{Bounds, FeaturePairs, FeatureSet, Witness};
+use raftlab_actors::{Bounds, FeaturePairs, FeatureSet, MessageKinds, Witness};
 use raftlab_common::Failure;
 use raftlab_common::random::Rng;
 
@@ -69,6 +69,7 @@ pub(crate) struct Visited {
     pub complete: Option<(Bounds, u64)>,
     pub leads: Vec<Lead>,
     pub pairs: FeaturePairs,
+    pub delivered: MessageKinds,
     /// Names of the situations that were reached.
     pub reached: Vec<&'static str>,
     /// Highest number of stages of a sequence that an execution has met.
@@ -115,6 +116,7 @@ impl Visit {
         visited.reached = cluster.judge.reached(&self.situations);
         visited.stages_met = cluster.judge.stages_met();
         visited.steps = cluster.steps;
+        visited.delivered = cluster.delivered();
         visited.world = (cluster.steps > 0).then(|| self.bounds.clone());
 
         // The use of features is no reason to come back to a world.
@@ -127,7 +129,7 @@ impl Visit {
             }
         }
         // A world in which the prefix is not possible must cost something, too.
-        visited.work += rounds.cluster.work().max(VISIT_WORK_MIN / 10);
+        visited.work += rounds.cluster.work().max(VISIT_WORK_MIN / 6);
         let question = rounds.cluster.judge.question;
         visited.evaluations = question
             .map(|question| question.evaluations)
@@ -154,6 +156,7 @@ impl Visit {
             world: (result.states > 0).then(|| self.bounds.clone()),
             complete: is_complete.then(|| (self.bounds.clone(), result.states)),
             reached: result.reached,
+            delivered: result.delivered,
             stages_met: result.stages_met,
             found: result.violation.map(|violation| Found {
                 bounds: self.bounds.clone(),
@@ -182,7 +185,7 @@ fn worth_a_lead(rounds: &mut Rounds, steps: &RandomSteps) -> Vec<Position> {
     chosen.into_iter().cloned().collect()
 }
 
-/// Plays a few rounds at a time from positions of the archive, and returns the first position with a violation.
+/// Plays a few rounds at a time, and returns the first position with a violation.
 ///
 /// The archive begins with the positions along the `opening`. `goes_on` gets the position at which each attempt has
 /// ended, and returns whether to make another one.
@@ -192,29 +195,45 @@ pub(crate) fn explore(
     mut goes_on: impl FnMut(&Rounds, &Position) -> bool,
 ) -> Option<Position> {
     let mut position = rounds.cluster.start()?;
-    rounds
-        .archive
-        .offer(&position, &rounds.cluster, &mut rounds.rng);
+    rounds.offer(&position);
+    let mut along_opening = Vec::new();
     for id in opening {
+        along_opening.push(position.clone());
         take_similar(&mut rounds.cluster, &mut position, *id);
         if position.violated.is_some() {
             break;
         }
-        rounds
-            .archive
-            .offer(&position, &rounds.cluster, &mut rounds.rng);
+        rounds.offer(&position);
     }
 
     while position.violated.is_none() {
         if !goes_on(rounds, &position) || !rounds.archive.keep_fresh(&mut rounds.rng) {
             return None;
         }
-        position = rounds.archive.choose(&mut rounds.rng);
-        for _ in 0..=rounds.rng.below(4) {
-            if position.violated.is_none() {
-                rounds.play(&mut position);
-            }
+        if opening.is_empty() || rounds.rng.one_in(2) {
+            position = rounds.archive.choose(&mut rounds.rng);
+        } else {
+            let cut = rounds.rng.below(opening.len());
+            position = with_detour(rounds, along_opening[cut].clone(), &opening[cut..]);
+        }
+        for _ in 0..=rounds.rng.below(3) {
+            rounds.play(&mut position);
         }
     }
     Some(position)
+}
+
+/// Plays a round or two from a `position`, and then the `rest` of an opening. That makes the opening's mistake in
+/// another situation, where it may do harm.
+fn with_detour(rounds: &mut Rounds, mut position: Position, rest: &[EventId]) -> Position {
+    for _ in 0..=rounds.rng.below(2) {
+        rounds.play(&mut position);
+    }
+    for id in rest {
+        if position.violated.is_none() {
+            take_similar(&mut rounds.cluster, &mut position, *id);
+        }
+    }
+    rounds.offer(&position);
+    position
 }

@@ -1,4 +1,5 @@
-//! Draws worlds: mostly three servers with one to three features. Many features at once would dilute the search.
+//! Draws worlds. A short visit gets many features, because most mistakes show as soon as their code runs. A long one
+//! often gets few, and five servers: its story has many steps, which other features would dilute.
 
 use raftlab_actors::features::DRAWS;
 use raftlab_actors::features::draws::{add_clocks, commands, crashes, heartbeats, reads};
@@ -26,8 +27,33 @@ pub(crate) fn fresh(rng: &mut Rng) -> Bounds {
         }
     }
 
-    let count = rng.one_of(&[0, 1, 1, 2, 2, 2, 3, 3, 3, 4, 4, 6, 10]);
+    let count = rng.one_of(&[2, 3, 3, 4, 4, 4, 5, 5, 5, 6, 6, 8, 12]);
     add_features(&mut bounds, count, rng);
+    bounds
+}
+
+/// Draws a world for a long story. Five servers are the fewest in which a leader can keep a follower while the others
+/// replace it.
+pub(crate) fn deep(rng: &mut Rng) -> Bounds {
+    let mut bounds = Bounds {
+        servers: rng.one_of(&[3, 3, 4, 5, 5, 5, 5, 5]),
+        max_term: rng.one_of(&[4, 5, 6, 7]),
+        ..Bounds::default()
+    };
+    for add in [commands, heartbeats] {
+        if rng.one_in(2) {
+            add(&mut bounds, rng);
+        }
+    }
+    add_revealing_features(&mut bounds, rng);
+    add_features(&mut bounds, rng.one_of(&[0, 0, 1, 1, 2, 3]), rng);
+
+    // Random steps spend a limit early, which would leave nothing for the end of the story.
+    for kind in Kind::ALL {
+        if let Some(limit) = bounds.limit_mut(kind) {
+            *limit *= 2;
+        }
+    }
     bounds
 }
 
@@ -63,13 +89,7 @@ pub(crate) fn around(lead: &Bounds, rng: &mut Rng) -> Bounds {
         add_clocks(&mut bounds, lease, rng);
     }
 
-    // A mistake about what is on disk does harm only in a crash, and one about who leads may show only in a read.
-    for add in [crashes, reads] {
-        if rng.one_in(4) {
-            add(&mut bounds, rng);
-        }
-    }
-
+    add_revealing_features(&mut bounds, rng);
     let count = rng.one_of(&[0, 0, 1, 1, 1, 2, 2, 3]);
     add_features(&mut bounds, count, rng);
     bounds
@@ -106,6 +126,15 @@ fn servers(rng: &mut Rng) -> usize {
 
 fn terms(rng: &mut Rng) -> u64 {
     rng.one_of(&[2, 3, 3, 4, 4, 5, 6])
+}
+
+/// A mistake about what is on disk does harm only in a crash, and one about who leads may show only in a read.
+fn add_revealing_features(bounds: &mut Bounds, rng: &mut Rng) {
+    for add in [crashes, reads] {
+        if rng.one_in(4) {
+            add(bounds, rng);
+        }
+    }
 }
 
 fn add_features(bounds: &mut Bounds, count: usize, rng: &mut Rng) {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::sync::Arc;
 
-use raftlab_actors::{Bounds, Check, NetworkKind, Property, RaftModel, Setup};
+use raftlab_actors::{Bounds, Check, Class, NetworkKind, Property, RaftModel, Setup};
 use raftlab_core::ReadMode;
 use raftlab_engine::Limit;
 use raftlab_guided::{Aim, Covered, DEFAULT_BUDGET, Found, GivenBounds, Guided, drawn_worlds};
@@ -16,7 +16,7 @@ use raftlab_traces::trace::Trace;
 /// Bounds that the search never draws, because they only leave out executions, or because they belong to a host bug.
 const NEVER_DRAWN: [&str; 3] = ["has_stable_leader", "max_faults", "max_timeouts"];
 
-/// Given bounds that leave a single world.
+/// Given bounds that leave a single world, and lower ones for an example.
 struct Only(Bounds);
 
 impl GivenBounds for Only {
@@ -159,6 +159,37 @@ fn a_property_that_needs_two_features_finds_its_own_world() {
             found.bounds.max_compactions
         ),
         (1, 1)
+    );
+}
+
+#[test]
+fn a_harmless_mistake_is_reported_only_on_request_and_after_the_whole_budget() {
+    for (aim, expected) in [
+        (Aim::Violation, None),
+        (Aim::ViolationOrMistake, Some(Class::Invariant)),
+    ] {
+        let guided = Guided {
+            aim,
+            budget: DEFAULT_BUDGET / 400,
+            ..without("match-never-falls")
+        };
+        let (found, covered) = guided.search(&|_| ()).unwrap();
+        assert_eq!(found.map(|found| found.violation.property.class), expected);
+        assert!(covered.work >= guided.budget);
+    }
+}
+
+#[test]
+fn only_messages_that_were_sent_count_as_delivered() {
+    let guided = Guided {
+        given: Arc::new(Only("3 servers · terms <= 1".parse().unwrap())),
+        budget: 100_000,
+        ..Guided::new(Property::guarantees().collect(), Method::default())
+    };
+    let (_, covered) = guided.search(&|_| ()).unwrap();
+    assert_eq!(
+        Vec::from_iter(covered.delivered),
+        ["AppendEntries", "AppendReply", "RequestVote", "VoteReply"]
     );
 }
 

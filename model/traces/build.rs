@@ -1,30 +1,61 @@
-//! Embeds the traces in `counterexamples/`, so that the programs need no checkout.
+//! Embeds the traces in `counterexamples/` and the source of the core, so that the programs need no checkout.
 
 use std::error::Error;
 use std::path::Path;
 use std::{env, fs};
 
 const GALLERY: &str = "../../counterexamples";
+const CORE: &str = "../../impl/core/src";
+
+/// Files, each with its name and its text.
+type Texts = Vec<(String, String)>;
 
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed={GALLERY}");
-    embed(Path::new(GALLERY), "stories.rs")?;
-    embed(&Path::new(GALLERY).join("rules"), "traces.rs")
+    println!("cargo::rerun-if-changed={CORE}");
+    embed("stories.rs", texts(Path::new(GALLERY), ".trace")?)?;
+    embed(
+        "traces.rs",
+        texts(&Path::new(GALLERY).join("rules"), ".trace")?,
+    )?;
+    embed("core.rs", modules(Path::new(CORE))?)
 }
 
-/// Writes a `file` with the name and the text of each trace in `dir`.
-fn embed(dir: &Path, file: &str) -> Result<(), Box<dyn Error>> {
-    let mut traces = Vec::new();
+/// Reads each file in `dir` whose name has this `ending`. The names lose it, and all lines end alike.
+fn texts(dir: &Path, ending: &str) -> Result<Texts, Box<dyn Error>> {
+    let mut texts = Vec::new();
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
-        if let Some(name) = entry.file_name().to_string_lossy().strip_suffix(".trace") {
+        // Editors keep hidden files beside those that are open.
+        if let Some(name) = entry.file_name().to_string_lossy().strip_suffix(ending)
+            && !name.starts_with('.')
+        {
             let text = fs::read_to_string(entry.path())?;
-            traces.push((name.to_string(), text.replace('\r', "")));
+            texts.push((name.to_string(), text.replace('\r', "")));
         }
     }
-    traces.sort();
+    Ok(texts)
+}
+
+/// Reads the files of Rust in `dir` and below it. Each is named by its path from there, such as `driver/timers`.
+fn modules(dir: &Path) -> Result<Texts, Box<dyn Error>> {
+    let mut all = texts(dir, ".rs")?;
+    for entry in fs::read_dir(dir)? {
+        let entry = entry?;
+        if entry.path().is_dir() {
+            for (name, text) in modules(&entry.path())? {
+                all.push((format!("{}/{name}", entry.file_name().display()), text));
+            }
+        }
+    }
+    Ok(all)
+}
+
+/// Writes a `file` with an expression that lists the `texts`.
+fn embed(file: &str, mut texts: Texts) -> Result<(), Box<dyn Error>> {
+    texts.sort();
     Ok(fs::write(
         Path::new(&env::var("OUT_DIR")?).join(file),
-        format!("&{traces:?}"),
+        format!("&{texts:?}"),
     )?)
 }

@@ -1,6 +1,7 @@
 //! The last stage: results as text, as a page and as JSON. These functions only read values.
 
 pub(crate) mod answer;
+pub(crate) mod changed_core;
 mod coverage;
 pub(crate) mod guided;
 pub(crate) mod json;

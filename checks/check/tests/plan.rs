@@ -249,3 +249,27 @@ fn the_search_for_the_damage_begins_in_the_world_of_the_given_bounds() {
 
     assert!(plan("check --no-damage-search").damage().is_none());
 }
+
+#[test]
+fn only_a_changed_core_gets_the_whole_guided_search_and_gets_it_last() {
+    let whole_search = |command: &str, changed_files: &[&str]| {
+        let environment = Environment {
+            cores: 4,
+            changed_files: changed_files.iter().map(ToString::to_string).collect(),
+            ..Environment::default()
+        };
+        let request = request(&crate::words(command)).expect(command);
+        let plan = Plan::new(&request, &environment).expect(command);
+        match plan.jobs[plan.side_by_side..].last()? {
+            Job::Guided(job) => Some((job.search.budget, job.search.method.threads)),
+            _ => None,
+        }
+    };
+
+    for command in ["check", "check run all", "check run all --tier deep"] {
+        assert_eq!(whole_search(command, &[]), None, "{command}");
+        let of_changed = whole_search(command, &["read.rs"]);
+        assert_eq!(of_changed, Some((DEFAULT_BUDGET, 4)), "{command}");
+    }
+    assert_eq!(whole_search("check run election", &["read.rs"]), None);
+}

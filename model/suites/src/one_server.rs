@@ -23,7 +23,7 @@ mod violation;
 use std::fmt;
 use std::time::{Duration, Instant};
 
-use raftlab_actors::{Class, LongLogs, Property};
+use raftlab_actors::{Class, LongLogs, MessageKinds, Property};
 use raftlab_common::Verdict;
 use raftlab_core::{Features, Lease, Limits, ReadMode, Rule, ServerId, Span};
 use serde::Serialize;
@@ -95,6 +95,8 @@ pub struct ServerResult {
     pub check: ServerCheck,
     /// Number of checked steps in a sample, or of cases with long logs.
     pub count: u64,
+    /// Kinds of message that a sample has drawn.
+    pub drawn: MessageKinds,
     /// Duration of the check.
     pub elapsed: Duration,
     /// The way in which it has ended.
@@ -145,14 +147,16 @@ impl ServerCheck {
         let must_stop =
             |count| method.must_stop(start) || method.max_states.is_some_and(|max| count >= max);
 
+        let mut drawn = MessageKinds::new();
         let (count, ending) = match self {
-            ServerCheck::Sample(campaign) => campaign.run(without, &must_stop),
+            ServerCheck::Sample(campaign) => campaign.run(without, &must_stop, &mut drawn),
             ServerCheck::LongLogs => check_long_logs(without, &must_stop),
             ServerCheck::Sessions => sessions::run(&must_stop),
         };
         ServerResult {
             check: self,
             count,
+            drawn,
             elapsed: start.elapsed(),
             ending,
         }

@@ -2,6 +2,8 @@
 //!
 //! A sample that passes shows little unless it could have failed. So it must reach its witnesses, and it must find a broken
 //! guarantee when it is repeated without its rule.
+//!
+//! Short searches suffice for a core that has had long ones. Any other core also gets the [`WHOLE_SEARCH`].
 
 use std::sync::Arc;
 
@@ -21,7 +23,7 @@ use raftlab_search::Method;
 /// luck would make it vacuous.
 const PATIENCE: Work = DEFAULT_BUDGET / 8;
 
-/// A guided search of certain worlds, for all safety properties.
+/// A guided search of certain worlds.
 #[derive(Debug)]
 pub struct Sample {
     /// Name in reports and files.
@@ -39,6 +41,8 @@ pub struct Sample {
 /// The worlds of a sample.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subject {
+    /// Any worlds. The search aims at a broken guarantee, to which broken invariants lead the way.
+    Damage,
     /// Any worlds. The search aims at using every two features together.
     PairsOfFeatures,
     /// Worlds with the default features of the servers, and with enough terms for the paper's Figure 8.
@@ -47,7 +51,17 @@ pub enum Subject {
     Growth,
 }
 
-/// All samples.
+/// The search with the whole budget.
+pub static WHOLE_SEARCH: Sample = Sample {
+    name: "whole",
+    subject: Subject::Damage,
+    witnesses: &[],
+    rule: None,
+    aim: Aim::ViolationOrMistake,
+    budget: DEFAULT_BUDGET,
+};
+
+/// The short samples, which check all safety properties.
 pub static SAMPLES: [Sample; 3] = [
     Sample {
         name: "pairs",
@@ -93,12 +107,13 @@ pub static SAMPLES: [Sample; 3] = [
 impl Sample {
     /// Returns the search, with the seed, the threads and the cancellation of `method`.
     pub fn guided(&self, method: Method) -> Guided {
+        let focus = Property::guarantees().filter(|_| self.subject == Subject::Damage);
         Guided {
             given: Arc::new(self.subject),
             situations: self.witnesses.to_vec(),
             budget: self.budget,
             aim: self.aim,
-            ..Guided::new(Vec::new(), method)
+            ..Guided::new(focus.collect(), method)
         }
     }
 
@@ -132,7 +147,7 @@ impl GivenBounds for Subject {
     fn applied_to(&self, drawn: &Bounds) -> Option<Bounds> {
         let drawn = drawn.clone();
         Some(match self {
-            Subject::PairsOfFeatures => drawn,
+            Subject::Damage | Subject::PairsOfFeatures => drawn,
             Subject::ServerDefaults => Bounds {
                 servers: drawn.servers.max(3),
                 max_term: drawn.max_term.max(4),

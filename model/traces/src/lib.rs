@@ -9,8 +9,10 @@
 //! | [`browse`] | executions that a person chooses step by step |
 //! | [`explain`], [`stream`] | a step in plain words, and an execution as the events that the viewer draws |
 //! | [`gallery`] | the rules of Raft that can be disabled, and what breaks without each of them |
+//! | [`core_files`] | the files of the core that have changed since its last whole search |
 
 pub mod browse;
+pub mod core_files;
 pub mod execution;
 pub mod explain;
 pub mod gallery;

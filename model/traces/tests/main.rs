@@ -1,5 +1,6 @@
 //! The integration tests of traces, and of the gallery.
 
+mod core_files;
 mod fuzz;
 mod gallery;
 

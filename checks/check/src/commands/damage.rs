@@ -46,9 +46,13 @@ pub(super) fn after(
     let Some((Class::Invariant, invariant)) = results.broken() else {
         return Ok(None);
     };
-    let mut report = match results.plan.damage() {
-        Some(plan) => search(&plan, dir, context)?,
-        None => DamageReport::new("skipped", "The search for the damage was skipped".into()),
+    let mut report = match (results.whole_search(), results.plan.damage()) {
+        // The whole search reports an invariant only after it has looked for the damage.
+        (Some(whole), _) => print_result(whole, None, results.plan, dir, context)?,
+        (None, Some(plan)) => search(&plan, dir, context)?,
+        (None, None) => {
+            DamageReport::new("skipped", "The search for the damage was skipped".into())
+        }
     };
 
     report.explanation = format!(
@@ -111,7 +115,18 @@ fn search(plan: &Plan, dir: &RunDir, context: &Context) -> Result<DamageReport, 
     );
 
     let result = &context.run(plan)?.samples[0];
-    let mut report = match &result.found {
+    print_result(result, result.found.as_ref(), plan, dir, context)
+}
+
+/// Prints the `result` of a search for the damage, which has `found` it or not.
+fn print_result(
+    result: &GuidedResult,
+    found: Option<&Found>,
+    plan: &Plan,
+    dir: &RunDir,
+    context: &Context,
+) -> Result<DamageReport, Failure> {
+    let mut report = match found {
         Some(found) => print_found(found, plan, dir, context)?,
         None => print_not_found(result, plan, context),
     };

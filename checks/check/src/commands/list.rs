@@ -117,7 +117,7 @@ fn checks() -> List {
     let mut list = List::new(&["suite", "what happens", "what could go wrong"]);
     list.push(&[
         ONE_SERVER,
-        "a single server gets any input, with all features on",
+        "a single server gets random inputs, with all features on",
         "a step breaks a rule on which the proof relies",
     ]);
     for suite in SUITES.iter() {

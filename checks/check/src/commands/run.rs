@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use raftlab_common::{Failure, Verdict};
+use raftlab_suites::catalogue::mixes;
 use raftlab_suites::main_checks::MAIN_CHECKS;
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::labeled_command;
@@ -16,14 +17,18 @@ use super::context::Context;
 use super::damage::{self, DamageReport};
 use crate::plan::Plan;
 use crate::report::text::{Detail, overruling_line, verdict_line};
-use crate::report::{guided, json, one_server, page, summary, world};
+use crate::report::{changed_core, guided, json, one_server, page, summary, world};
 use crate::request::Request;
-use crate::run::Results;
+use crate::run::{Results, WorldResult};
 
 /// Runs the plan of plain `check`.
 pub(super) fn plain(plan: &Plan, context: &Context) -> Result<u8, Failure> {
     let console = &context.console;
-    console.note("Checking the Raft core takes about a minute. Ctrl-C shows the results so far.\n");
+    if plan.changed_files().is_empty() {
+        console.note(
+            "Checking the Raft core takes about a minute. Ctrl-C shows the results so far.\n",
+        );
+    }
     let has_hidden_limit = true;
     run_and_report(plan, has_hidden_limit, context)
 }
@@ -38,6 +43,9 @@ pub(super) fn run(plan: &Plan, context: &Context) -> Result<u8, Failure> {
 /// its plan does not show.
 fn run_and_report(plan: &Plan, has_hidden_limit: bool, context: &Context) -> Result<u8, Failure> {
     let dir = RunDir::create(context.common.dir.as_deref(), "run", &[REPORT, PAGE])?;
+    if let Some(text) = changed_core::announcement(plan) {
+        context.console.note(&text);
+    }
     let results = context.run(plan)?;
     let trace = save_violation(&results, &dir)?;
     let trace = trace.as_deref();
@@ -143,13 +151,26 @@ fn print_jobs(results: &Results, trace: Option<&Path>, detail: Detail, context: 
         context.print(WriteOut::Simple, &guided::line(sample));
     }
 
+    // A change of the design can leave dozens of mixes without a witness, so one of them stands for all.
+    let is_vacuous_mix = |result: &&WorldResult| {
+        result.suite().name == mixes::NAME && result.verdict() == Verdict::Vacuous
+    };
+    let mut vacuous_mixes = results.worlds.iter().filter(is_vacuous_mix);
+    let first_vacuous = vacuous_mixes.next().map(|result| result.job.position);
     for result in &results.worlds {
-        if is_shown(result.verdict()) {
+        let is_repeated = is_vacuous_mix(&result) && Some(result.job.position) != first_vacuous;
+        if is_shown(result.verdict()) && !(is_repeated && detail == Detail::Problems) {
             show(&(world::text(result, plan, trace, detail, console) + gap));
         } else if !plan.is_whole() {
             show(&world::brief(result, console));
         }
         context.print(WriteOut::Simple, &world::line(result));
+    }
+    let others = vacuous_mixes.count();
+    if others > 0 && detail == Detail::Problems {
+        show(&format!(
+            "The report has {others} more of the mixes that are VACUOUS.\n\n"
+        ));
     }
 }
 

@@ -119,6 +119,11 @@ impl Plan {
         self.worlds().any(|job| job.refutation.is_some())
     }
 
+    /// Returns the files of the core that have changed since its last whole search.
+    pub fn changed_files(&self) -> &[String] {
+        &self.environment.changed_files
+    }
+
     /// Returns the plan with only this `job`.
     pub(super) fn with_only(&self, job: Job) -> Plan {
         Plan {

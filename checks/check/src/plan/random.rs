@@ -107,12 +107,6 @@ pub fn add_question(plan: &mut Plan, typed: &QuestionArgs) -> Result<(), Refusal
 /// Returns the search for a violation of the properties in `focus`, or of any safety property if there are none.
 pub fn guided(plan: &Plan, focus: Vec<&'static Property>) -> Guided {
     let request = &plan.request;
-    // The search gives the same answer each time, unless the user chooses another seed.
-    let method = Method {
-        threads: plan.workers,
-        seed: request.seed.unwrap_or(0),
-        ..Method::default()
-    };
     Guided {
         weakening: plan.without.map(|rule| rule.weakening),
         // A property that the user has in mind deserves a warning if nothing puts it to the test.
@@ -126,7 +120,16 @@ pub fn guided(plan: &Plan, focus: Vec<&'static Property>) -> Guided {
             (Some(_), None) => Aim::OpenEnded,
             _ => Aim::Violation,
         },
-        ..Guided::new(focus, method)
+        ..Guided::new(focus, method(plan))
+    }
+}
+
+/// Returns the method of a search on all threads. It gives the same answer each time, unless the user chooses another seed.
+pub fn method(plan: &Plan) -> Method {
+    Method {
+        threads: plan.workers,
+        seed: plan.request.seed.unwrap_or(0),
+        ..Method::default()
     }
 }
 

@@ -7,12 +7,12 @@ use raftlab_search::{Engine, Method};
 use raftlab_suites::catalogue::{Place, Tier};
 use raftlab_suites::main_checks::{MAIN_CHECKS, MainCheck};
 use raftlab_suites::one_server::ServerCheck;
-use raftlab_suites::samples::SAMPLES;
+use raftlab_suites::samples::{SAMPLES, WHOLE_SEARCH};
 use raftlab_traces::gallery::Counterexample;
 
 use super::bounds::Refusal;
 use super::jobs::{GuidedJob, Job, Plan, World, WorldJob};
-use super::{method, worlds};
+use super::{method, random, worlds};
 use crate::cli::{Name, ONE_SERVER, StartArgs};
 use crate::request::{Request, Task};
 
@@ -41,6 +41,7 @@ pub fn add_plain(plan: &mut Plan) -> Result<(), Refusal> {
     let [main, extra, others] = all_suites(worlds, Tier::Quick, &method);
     plan.jobs = [main, extra, others].concat();
     plan.side_by_side = plan.jobs.len();
+    add_whole_search(plan);
     Ok(())
 }
 
@@ -87,7 +88,19 @@ pub fn add_worlds(plan: &mut Plan) -> Result<(), Refusal> {
         plan.side_by_side = extra.len();
         plan.jobs = [extra, main, others].concat();
     }
+    add_whole_search(plan);
     Ok(())
+}
+
+/// Ends a run of all suites with the whole guided search, on all threads, if the core has not had that yet.
+fn add_whole_search(plan: &mut Plan) {
+    if plan.is_whole() && !plan.changed_files().is_empty() {
+        let job = GuidedJob {
+            search: WHOLE_SEARCH.guided(random::method(plan)),
+            sample: Some(&WHOLE_SEARCH),
+        };
+        plan.jobs.push(Job::Guided(job.into()));
+    }
 }
 
 /// Adds the tests of a single server, which have neither a world nor a method.

@@ -84,8 +84,13 @@ pub(crate) fn text(
 pub(crate) fn summary(result: &GuidedResult) -> Option<String> {
     let worlds = result.covered.worlds;
     Some(match result.job.sample?.subject {
+        Subject::Damage => format!(
+            "the guarantees in {} more worlds, since the core has changed",
+            grouped(worlds)
+        ),
         Subject::PairsOfFeatures => format!(
-            "safety in {worlds} random worlds of 1 to 5 servers, with {}, such as snapshots, leases and slow disks",
+            "safety in {} random worlds, with {}",
+            grouped(worlds),
             pairs(&result.covered)
         ),
         Subject::ServerDefaults => {

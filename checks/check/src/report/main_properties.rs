@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 
 use raftlab_actors::Bounds;
+use raftlab_actors::features::mix_events;
 use raftlab_common::Verdict;
-use raftlab_common::format::{counted, grouped};
+use raftlab_common::format::{counted, enumerated, grouped};
 use raftlab_proof::OBLIGATIONS;
 use raftlab_search::Engine;
-use raftlab_suites::catalogue::SERVER_DEFAULTS;
+use raftlab_suites::catalogue::{SERVER_DEFAULTS, Tier, mixes};
 use raftlab_suites::main_checks::MainCheck;
 use raftlab_suites::second_opinion::{Answer, Answers, SecondOpinion};
 use raftlab_terminal::console::wrap_list;
@@ -158,7 +159,7 @@ fn largest_clusters(worlds: &[&Bounds]) -> String {
         .map(describe)
         .collect();
     format!(
-        "The largest, of {servers} servers, have up to {}",
+        "Those of {servers} servers have up to {}",
         largest.join("; or ")
     )
 }
@@ -187,23 +188,39 @@ pub(super) fn opinion_json(opinion: &SecondOpinion) -> Value {
     })
 }
 
+/// Says in one sentence what the mixes of a `tier` cover.
+fn mixes_covered(tier: Tier) -> String {
+    let sizes = mixes::sizes(tier).iter().map(|size| {
+        let limit = if size.new_terms_max < size.events {
+            format!(" (up to {} with a new term)", size.new_terms_max)
+        } else {
+            String::new()
+        };
+        format!("{} events{limit} on {} servers", size.events, size.servers)
+    });
+    format!(
+        "safety in every mix of {} with a stable leader, out of {} kinds such as writes, reads, crashes and elections",
+        enumerated(sizes),
+        mix_events().count()
+    )
+}
+
 /// Returns a sentence about each result of a verified run besides the main properties.
 pub(super) fn other_results(run: &Results) -> Vec<(Extent, String)> {
-    let bounds: Vec<_> = run.worlds.iter().map(WorldResult::bounds).collect();
-    let with_defaults = run
-        .worlds
-        .iter()
-        .filter(|world| world.suite().name == SERVER_DEFAULTS);
+    let listed = || {
+        let worlds = run.worlds.iter();
+        worlds.filter(|world| world.suite().name != mixes::NAME)
+    };
+    let bounds: Vec<_> = listed().map(WorldResult::bounds).collect();
+    let with_defaults = listed().filter(|world| world.suite().name == SERVER_DEFAULTS);
     let stateright_states = run.second_opinions.iter().map(SecondOpinion::states).sum();
     let exhaustive = [
+        mixes_covered(run.plan.request.tier()),
         format!(
-            "safety in {} worlds. {}",
+            "safety in {} other worlds, {} with the servers' default settings. {}",
             bounds.len(),
+            with_defaults.count(),
             largest_clusters(&bounds)
-        ),
-        format!(
-            "safety in {} with the servers' default settings (pre-vote, check-quorum), each with a new leader and a crash",
-            counted(with_defaults.count(), "world")
         ),
         format!(
             "stateright agrees on the 4 properties, in {} states",
@@ -214,13 +231,17 @@ pub(super) fn other_results(run: &Results) -> Vec<(Extent, String)> {
     let mut with_liveness = run.searches();
     with_liveness.retain(|result| result.setup.checks_liveness());
     let mut sampled: Vec<_> = run.samples.iter().filter_map(guided::summary).collect();
+    let inputs = match run.undrawn()[..] {
+        [] => "any input",
+        _ => "the known inputs",
+    };
     sampled.extend([
         format!(
             "liveness, on fixed schedules from each state of {} worlds",
             with_liveness.len()
         ),
         format!(
-            "one server with any input meets our {} proof obligations",
+            "one server with {inputs} meets our {} proof obligations",
             OBLIGATIONS.len()
         ),
     ]);

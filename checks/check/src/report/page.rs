@@ -112,7 +112,7 @@ fn steps_part(results: &[ServerResult]) -> Part {
     let verdicts = results.iter().map(ServerResult::verdict);
 
     Part {
-        title: "steps: one server under any input".to_string(),
+        title: "steps: one server under random inputs".to_string(),
         verdict: Some(verdicts.fold(Verdict::Verified, Verdict::worse)),
         text: results.iter().flat_map(one_server::problems).collect(),
         evidence: results.iter().map(summary).collect(),

@@ -3,6 +3,7 @@
 use raftlab_common::Verdict;
 use raftlab_common::format::{grouped, size};
 use raftlab_engine::Progress;
+use raftlab_guided::Aim;
 use raftlab_suites::main_checks::MAIN_CHECKS;
 use raftlab_terminal::console::Console;
 
@@ -52,7 +53,11 @@ pub(crate) fn line(activity: Activity, started: usize, jobs: usize) -> String {
         Activity::SecondOpinion => "stateright's own checker".into(),
         Activity::Refuting(main) => format!("without {}", main.rule),
         Activity::Exploring(name, progress) => format!("{name} · {}", describe(progress)),
-        Activity::Sampling(search, covered) if jobs == 1 => guided::progress(covered, search),
+        Activity::Sampling(search, covered)
+            if jobs == 1 || matches!(search.aim, Aim::ViolationOrMistake) =>
+        {
+            guided::progress(covered, search)
+        }
         Activity::Sampling(..) => "a sample of random worlds".into(),
         Activity::Shrinking => "shrinking the counterexample".into(),
     };

@@ -11,7 +11,7 @@ use super::text::{
     Detail, hints_text, labeled, mark, missing_features, quoted_name, quoted_names, table,
 };
 use super::world::{self, total, worst};
-use super::{guided, one_server, premises};
+use super::{changed_core, guided, one_server, premises};
 use crate::run::{Results, WorldResult};
 
 /// Column in which the text of a result starts, after its mark and its extent.
@@ -204,7 +204,15 @@ fn lines_of_limits(run: &Results, detail: Detail) -> Vec<String> {
         lines.push(text);
     }
 
-    let mut parts = vec!["only the core, without I/O".to_string()];
+    let warnings = changed_core::untested_messages(run).into_iter();
+    lines.extend(warnings.map(|text| labeled("warning", &text).trim_end().into()));
+
+    let subject = match run.plan.changed_files() {
+        _ if !is_whole => "only the core",
+        [] => "our unchanged core",
+        _ => "the changed core",
+    };
+    let mut parts = vec![format!("{subject}, without I/O")];
     if detail == Detail::Verbose {
         lines.extend(premises::lines(&results));
     } else if results
@@ -244,6 +252,7 @@ pub(super) fn limits_in_sentences(run: &Results) -> Vec<String> {
                 .into(),
         );
     }
+    sentences.extend(changed_core::untested_messages(run));
     sentences.extend(risk_of_fingerprints(run).map(|risk| format!("Also, {risk}.")));
     sentences
 }

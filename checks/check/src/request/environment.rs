@@ -1,4 +1,4 @@
-//! The inputs of a plan besides its request: the machine, and the files that the request names.
+//! The inputs of a plan besides its request: the machine, the core, and the files that the request names.
 
 use std::path::Path;
 
@@ -7,13 +7,14 @@ use raftlab_common::os::memory;
 use raftlab_common::{Failure, text};
 use raftlab_engine::Cluster;
 use raftlab_terminal::random_seed;
+use raftlab_traces::core_files;
 use raftlab_traces::execution::Execution;
 use raftlab_traces::gallery::{self, Counterexample};
 use raftlab_traces::trace::Trace;
 
 use super::values::{Request, Task};
 
-/// Facts about the machine, and the contents of the files that a request names.
+/// Facts about the machine and the core, and the contents of the files that a request names.
 #[derive(Clone, Default)]
 pub struct Environment {
     /// Number of threads that can run at once.
@@ -22,6 +23,8 @@ pub struct Environment {
     pub memory: Option<u64>,
     /// Seed for random walks, unless the request has one.
     pub random_seed: u64,
+    /// Files of the core that have changed since its last whole search.
+    pub changed_files: Vec<String>,
     /// The processes of `--hosts`.
     pub processes: Option<Cluster>,
     /// The trace of `--from`.
@@ -48,6 +51,7 @@ impl Environment {
             cores: std::thread::available_parallelism().map_or(1, usize::from),
             memory: memory::sensible_limit(),
             random_seed: random_seed(),
+            changed_files: core_files::changed(),
             processes: hosts.map(|(file, own)| processes(file, own)).transpose()?,
             from: from
                 .map(|file| Start::read(file, request.start.without))

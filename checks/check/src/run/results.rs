@@ -2,13 +2,15 @@
 
 use std::time::Duration;
 
-use raftlab_actors::{Class, Property};
+use raftlab_actors::{Class, MessageKinds, Property};
 use raftlab_ask::{Answer, Question};
 use raftlab_common::Verdict;
+use raftlab_core::Body;
 use raftlab_engine::Limit;
 use raftlab_guided::Covered;
 use raftlab_search::SearchResult;
 use raftlab_suites::one_server::ServerResult;
+use raftlab_suites::samples::Subject;
 use raftlab_suites::second_opinion::SecondOpinion;
 use raftlab_traces::execution::Violation;
 use raftlab_traces::gallery::Counterexample;
@@ -151,6 +153,28 @@ impl<'p> Results<'p> {
         self.worlds.iter().flat_map(|world| &world.result).collect()
     }
 
+    /// Returns the whole guided search of a changed core, if the run has come to it.
+    pub fn whole_search(&self) -> Option<&GuidedResult<'p>> {
+        let is_whole = |result: &&GuidedResult| {
+            let sample = result.job.sample;
+            sample.is_some_and(|sample| sample.subject == Subject::Damage)
+        };
+        self.samples.iter().find(is_whole)
+    }
+
+    /// Returns the kinds of message that no search of a cluster has delivered.
+    pub fn undelivered(&self) -> Vec<&'static str> {
+        let of_worlds = self.searches().into_iter().map(|result| &result.delivered);
+        let of_samples = self.samples.iter().map(|sample| &sample.covered.delivered);
+        missing_messages(&Vec::from_iter(of_worlds.chain(of_samples)))
+    }
+
+    /// Returns the kinds of message that no test of one server has drawn.
+    pub fn undrawn(&self) -> Vec<&'static str> {
+        let drawn = self.servers.iter().map(|result| &result.drawn);
+        missing_messages(&Vec::from_iter(drawn))
+    }
+
     /// Returns the violation that a search of a cluster has found, if there is one.
     pub fn violation(&self) -> Option<&Violation> {
         let of_worlds = self
@@ -206,6 +230,13 @@ impl<'p> Results<'p> {
             .map(|name| self.plan.hint_for_property(name))
             .collect()
     }
+}
+
+/// Returns the kinds of message that are in none of these `sets`.
+fn missing_messages(sets: &[&MessageKinds]) -> Vec<&'static str> {
+    let mut kinds = Body::NAMES.to_vec();
+    kinds.retain(|kind| !sets.iter().any(|set| set.contains(kind)));
+    kinds
 }
 
 /// Returns the verdict of a command from those of its parts. It is a success only if there are parts, all of them have

@@ -22,6 +22,7 @@ mod traits;
 use std::fmt;
 use std::sync::Arc;
 
+use raftlab_actors::MessageKinds;
 use raftlab_common::format::grouped;
 use raftlab_common::random::Rng;
 use raftlab_core::{
@@ -147,9 +148,20 @@ impl Campaign {
         (first_seed..).zip(settings).map(campaign)
     }
 
-    /// Takes the walks, optionally with a disabled rule of the core. Returns the number of checked steps.
-    pub(super) fn run(self, without: Option<Rule>, must_stop: MustStop) -> (u64, Ending) {
-        let (steps, ending) = self.explore(without, DEPTH_MAX, must_stop, &mut |_, _| {});
+    /// Takes the walks, optionally with a disabled rule of the core. Returns the number of checked steps, and adds to
+    /// the kinds of message that were `drawn`.
+    pub(super) fn run(
+        self,
+        without: Option<Rule>,
+        must_stop: MustStop,
+        drawn: &mut MessageKinds,
+    ) -> (u64, Ending) {
+        let mut note = |_: &Host, event: &Event| {
+            if let Event::Input(Input::Receive { message, .. }) = event {
+                drawn.insert(message.body.name());
+            }
+        };
+        let (steps, ending) = self.explore(without, DEPTH_MAX, must_stop, &mut note);
         let Ending::Steps(mut best) = ending else {
             return (steps, ending);
         };

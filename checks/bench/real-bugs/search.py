@@ -126,7 +126,13 @@ def measure_rules(check, seed, _budget):
 
 def measure_unsafe(check, seed, _budget):
     results = search_all(check, planted(r"change-\d+ +Unsafe:"), seed)
-    return f"{found(results)} of {len(results)} found", found(results) == len(results)
+    seconds = statistics.median(result["seconds"] for result in results)
+    return f"{found(results)} of {len(results)} found, median {seconds:.2f} s", found(results) == len(results)
+
+
+def measure_five_servers(check, seed, _budget):
+    results = search_all(check, planted(r"change-\d+ +Unsafe, with five servers:"), seed)
+    return f"{found(results)} of {len(results)} found", found(results) >= len(results) - 1
 
 
 def measure_rarely_found(check, seed, _budget):
@@ -156,6 +162,7 @@ def measure_other_rules(check, seed, budget):
 GROUPS = {
     "rules": measure_rules,
     "unsafe": measure_unsafe,
+    "five-servers": measure_five_servers,
     "rarely-found": measure_rarely_found,
     "questions": measure_questions,
     "safe": measure_safe,

@@ -11,7 +11,7 @@
 //! | [`main_checks`] | the searches behind the four rows of `check` |
 //! | [`second_opinion`] | the same four properties, checked by stateright's own checker |
 //! | [`experiment`] | one world, searched without a rule and with it |
-//! | [`samples`] | the short random searches in every run of `check` |
+//! | [`samples`] | the random searches of `check`: short ones, and the whole one for a changed core |
 //! | [`walk`] | plain random walks, for tests |
 
 pub mod catalogue;

@@ -26,6 +26,7 @@ pub const ADDRESS: &str = "127.0.0.1:3000";
 ///
 /// A world is a cluster with bounds, such as 3 servers, 2 terms and 1 crash. A suite is a group of worlds on one topic,
 /// such as elections. Without a command, `check` runs all suites with small bounds (the quick tier), which takes about a minute.
+/// If you have changed the core, it adds a random search of another minute.
 #[derive(Debug, Parser)]
 #[command(name = "check", version, after_help = EXAMPLES, after_long_help = format!("{EXAMPLES}\n\n{EXIT_CODES}"), max_term_width = 100)]
 pub struct Cli {

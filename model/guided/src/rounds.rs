@@ -256,7 +256,7 @@ impl Rounds {
         }
         let first = *places.peek()?;
         let place = if self.rng.one_in(5) {
-            self.rng.one_of(&Vec::from_iter(places))
+            self.rng.one_of(&places.collect::<Vec<_>>())
         } else {
             first
         };

@@ -36,7 +36,8 @@ fn each_tier_has_every_mix_of_its_sizes_once() {
             assert!(bounds.has_stable_leader);
             bounds.servers == servers && events(bounds.clone()) == count
         });
-        BTreeSet::from_iter(worlds.map(|bounds| bounds.to_string())).len()
+        let distinct: BTreeSet<_> = worlds.map(|bounds| bounds.to_string()).collect();
+        distinct.len()
     };
 
     // Of nine kinds, there are 11 choose 3 mixes of three. Seven kinds start no term: 10 choose 4, plus twice 9 choose 3.

@@ -166,13 +166,12 @@ impl<'p> Results<'p> {
     pub fn undelivered(&self) -> Vec<&'static str> {
         let of_worlds = self.searches().into_iter().map(|result| &result.delivered);
         let of_samples = self.samples.iter().map(|sample| &sample.covered.delivered);
-        missing_messages(&Vec::from_iter(of_worlds.chain(of_samples)))
+        missing_messages(of_worlds.chain(of_samples))
     }
 
     /// Returns the kinds of message that no test of one server has drawn.
     pub fn undrawn(&self) -> Vec<&'static str> {
-        let drawn = self.servers.iter().map(|result| &result.drawn);
-        missing_messages(&Vec::from_iter(drawn))
+        missing_messages(self.servers.iter().map(|result| &result.drawn))
     }
 
     /// Returns the violation that a search of a cluster has found, if there is one.
@@ -233,9 +232,10 @@ impl<'p> Results<'p> {
 }
 
 /// Returns the kinds of message that are in none of these `sets`.
-fn missing_messages(sets: &[&MessageKinds]) -> Vec<&'static str> {
+fn missing_messages<'a>(sets: impl Iterator<Item = &'a MessageKinds>) -> Vec<&'static str> {
+    let present: MessageKinds = sets.flatten().copied().collect();
     let mut kinds = Body::NAMES.to_vec();
-    kinds.retain(|kind| !sets.iter().any(|set| set.contains(kind)));
+    kinds.retain(|kind| !present.contains(kind));
     kinds
 }
 

@@ -39,15 +39,17 @@ pub fn sizes(tier: Tier) -> &'static [Size] {
 
 /// Returns the check with all its worlds. A mix that one of the `other` suites lists gets the witnesses that it has there.
 pub(super) fn suite(others: &[Suite]) -> Suite {
+    let events: Vec<_> = mix_events().collect();
     let worlds = |tier| {
         let listed: Vec<_> = others.iter().flat_map(|suite| suite.scopes(tier)).collect();
         let of_size = |size: &Size| {
-            let mixes = mixes(&Vec::from_iter(mix_events()), size.events).into_iter();
-            mixes
+            mixes(&events, size.events)
+                .into_iter()
                 .filter_map(|mix| world(*size, &mix, &listed))
                 .collect::<Vec<_>>()
         };
-        &*Vec::from_iter(sizes(tier).iter().flat_map(of_size)).leak()
+        let scopes: Vec<_> = sizes(tier).iter().flat_map(of_size).collect();
+        &*scopes.leak()
     };
 
     Suite {

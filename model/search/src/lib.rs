@@ -416,10 +416,12 @@ impl SearchResult {
     /// Returns whether the search has missed a witness, or has never taken a kind of action that the bounds allow. A
     /// world without witnesses, such as a user's own, promises neither.
     fn is_vacuous(&self) -> bool {
-        // Under a stable leader, nothing is in flight at first, so there may never be a message to deliver or to resend.
+        // Under a stable leader, there may be no message to deliver or to resend unless an entry is appended.
+        let bounds = &self.setup.bounds;
+        let appends = bounds.max_term > 1 || bounds.max_proposals + bounds.max_config_changes > 0;
         let may_be_idle = |kind: &Coverage| {
             let needs_traffic = [Kind::Deliver.name(), Kind::Retry.name()].contains(&kind.kind);
-            needs_traffic && self.setup.bounds.has_stable_leader
+            needs_traffic && bounds.has_stable_leader && !appends
         };
         let has_idle_action = self
             .actions()

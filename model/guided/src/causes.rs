@@ -17,11 +17,11 @@ const TRIES_MAX: usize = 12;
 /// A sort of step is always tried if about one in this many has had an effect.
 const TRIES_PER_EFFECT: usize = 3;
 
-/// What is taken to decide whether a step has an effect: the shape of its event, whether its server leads, and how the
+/// A sort of step, by which the search predicts whether a step has an effect: the shape of its event, whether its server leads, and how the
 /// term of a message compares with the server's.
 type Sort = (u64, bool, Option<Ordering>);
 
-/// How often a sort of step was tried, and how often it has had an effect.
+/// The number of tries of one sort of step, and of those that had an effect.
 #[derive(Default)]
 struct Experience {
     tries: usize,

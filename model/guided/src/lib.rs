@@ -10,10 +10,10 @@
 //! derived. Some of these are searched breadth first.
 //!
 //! **Rule.** The search knows the guarantees, and the events of the model. It does not know the design: who takes a
-//! request, how large a quorum is, or which fields and messages there are. All that it observes.
+//! request, how large a quorum is, or which fields and messages there are. It learns these from the steps that it takes.
 //!
 //! **Repeatable.** The budget counts work, and not time. Visits have numbers, and each is planned from the results of
-//! those that are a fixed distance or more before it. So neither the number of threads nor their timing changes the result.
+//! those that are a certain number of visits before it. So neither the number of threads nor their timing changes the result.
 //!
 //! | module | subject |
 //! |---|---|

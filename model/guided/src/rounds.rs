@@ -210,7 +210,7 @@ impl Rounds {
         }
     }
 
-    /// Decides who else hears of it, after a `group` has helped its first server to achieve something. Usually nobody does.
+    /// Changes the `group` after a milestone of its first server, such as an election. Usually no further server may join.
     fn regroup(&mut self, group: &mut Group) {
         if self.rng.one_in(5) {
             // For example, the voters of a leader need not be those who get its entries.

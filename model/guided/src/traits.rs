@@ -1,4 +1,4 @@
-//! What the search sees of a server, and of a cluster.
+//! The traits by which the search compares servers and clusters.
 //!
 //! It reads only what the guarantees speak of: terms, leaders, logs, commits and answered reads. All else enters through
 //! a server's [`Shape`]. Poor traits make the search slower to find a bug, but cannot make it report a false one.

@@ -69,7 +69,7 @@ pub enum Tier {
     /// About a minute on two cores for everything.
     #[default]
     Quick,
-    /// About 25 minutes and 2 GiB.
+    /// Over 20 minutes and 2 GiB.
     Deep,
 }
 

@@ -1,4 +1,4 @@
-//! What a run of all suites says about a core that has changed: why it takes longer, and what it cannot test.
+//! The output about a changed core: the reason for the longer run, and the kinds of message that were not tested.
 
 use raftlab_common::format::{counted, enumerated};
 use raftlab_terminal::console::wrap_words;

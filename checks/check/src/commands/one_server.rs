@@ -1,4 +1,4 @@
-//! `check run one-server`: tests one real server under any input, without a cluster around it.
+//! `check run one-server`: tests one real server under random inputs, without a cluster around it.
 
 use raftlab_common::{Failure, Verdict};
 use raftlab_terminal::WriteOut;
@@ -10,8 +10,8 @@ use super::context::Context;
 use super::damage;
 use crate::cli::ONE_SERVER;
 use crate::plan::Plan;
-use crate::report::one_server;
-use crate::report::text::{overruling_line, verdict_line};
+use crate::report::text::{labeled, overruling_line, verdict_line};
+use crate::report::{changed_core, one_server};
 
 /// Runs the checks that feed inputs to a single server, and prints the verdict. With `--without`, that server lacks a
 /// rule of Raft, so some check should fail.
@@ -22,6 +22,12 @@ pub(super) fn run(plan: &Plan, context: &Context) -> Result<u8, Failure> {
     for result in &results.servers {
         context.print(WriteOut::Table, &one_server::text(result, console));
         context.print(WriteOut::Simple, &one_server::line(result));
+    }
+
+    if results.verdict() == Verdict::Verified {
+        for text in changed_core::untested_messages(&results) {
+            context.print(WriteOut::Table, &labeled("warning", &text));
+        }
     }
 
     let damage = damage::after(&results, &dir, context)?;

@@ -31,7 +31,7 @@ pub(crate) fn announcement(plan: &Plan) -> Option<String> {
 }
 
 /// Returns a sentence for each way in which the checks have missed kinds of message.
-pub(super) fn untested_messages(run: &Results) -> Vec<String> {
+pub(crate) fn untested_messages(run: &Results) -> Vec<String> {
     let mut sentences = Vec::new();
     let undelivered = run.undelivered();
     if run.plan.is_whole() && !undelivered.is_empty() {

@@ -92,9 +92,10 @@ pub use features::{Evidence, TakenStep};
 pub use host_bug::{HostBug, replaces};
 pub use meters::{Counters, Kind, MessageKinds};
 pub use property::{
-    COMPACTION, Check, CheckResult, Class, CoreStep, DERIVED_STATE, LIVENESS, Length, LongLogs,
-    MEMBERSHIP, NO_PANIC, PROOF_OBLIGATIONS, PROPERTIES, Phase, Property, SESSIONS, Schedule,
-    Stopwatch, Timeouts, Tolerates, core_at_crash, restart_meets_obligations, timer_name,
+    CLAIMS, COMPACTION, Check, CheckResult, Class, CoreStep, DERIVED_STATE, LEADER_STAYS, LIVENESS,
+    Length, LongLogs, MEMBERSHIP, NO_PANIC, PROOF_OBLIGATIONS, PROPERTIES, Phase, Property, SERVES,
+    SERVES_DESPITE_FAULTS, SESSIONS, Schedule, Stopwatch, Timeouts, Tolerates, core_at_crash,
+    draw_faults, restart_meets_obligations, stuck, timer_name,
 };
 pub use raftlab_engine::{catch_panic, located_panic_message, panic_message};
 pub use raftlab_proof::{ConfigScan, ProofObligation};

@@ -14,7 +14,10 @@ use raftlab_proof::obligation;
 
 pub(crate) use self::impossible::ignores_impossible_cached;
 pub use self::liveness::timer_name;
-pub use self::liveness::{LIVENESS, Length, LongLogs, Phase, Schedule, Stopwatch, Timeouts};
+pub use self::liveness::{
+    CLAIMS, LEADER_STAYS, LIVENESS, Length, LongLogs, Phase, SERVES, SERVES_DESPITE_FAULTS,
+    Schedule, Stopwatch, Timeouts, draw_faults, stuck,
+};
 pub use self::obligations::{core_at_crash, restart_meets_obligations};
 use crate::condition::{Condition, LastStep};
 use crate::main_properties::{

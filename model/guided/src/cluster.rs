@@ -19,7 +19,7 @@ use stateright::Model;
 use stateright::actor::Envelope;
 
 use crate::Work;
-use crate::judge::{Clue, Judge, Mistakes, hash};
+use crate::judge::{Clue, Judge, Mistakes, hash, servers};
 use crate::question::Moved;
 use crate::shape::Shape;
 use crate::story::Story;
@@ -226,6 +226,22 @@ impl Cluster {
 
     pub fn event(&self, id: EventId) -> &Addressed {
         &self.events[id.0 as usize]
+    }
+
+    pub fn servers(&self, ids: &[LocalId]) -> Vec<&Server> {
+        servers(ids, &self.locals)
+    }
+
+    /// Returns the servers at the start of a `path` that was taken, and after each of its steps. This costs no work.
+    pub fn servers_along(&self, path: &[EventId]) -> Vec<Vec<LocalId>> {
+        let mut along = Vec::from_iter(self.start.iter().map(|start| start.servers.clone()));
+        for (taken, id) in path.iter().enumerate() {
+            let mut servers = along[taken].clone();
+            let moved = &mut servers[self.event(*id).at];
+            *moved = self.reactions[&(*moved, *id)].after;
+            along.push(servers);
+        }
+        along
     }
 
     pub fn overview(&self, position: &Position) -> Overview<'_> {

@@ -14,6 +14,7 @@ use raftlab_proof::OBLIGATIONS;
 
 use crate::Work;
 use crate::cluster::{Local, LocalId, Map, Position};
+use crate::probe::STAYING_WORK;
 use crate::question::{Moved, Questioner};
 
 /// Work of checking one property for one server.
@@ -228,7 +229,8 @@ impl Judge {
                 return;
             }
             let finding = self.findings.entry(hash((scope, ids))).or_insert_with(|| {
-                self.work += PROPERTY_WORK * (properties.len() * ids.len()) as Work;
+                let of_each_server: Work = properties.iter().map(Watched::work).sum();
+                self.work += of_each_server * ids.len() as Work;
                 Finding::of(properties, &servers(ids, locals))
             });
             all.violated = all.violated.or(finding.violated);
@@ -287,6 +289,17 @@ impl Judge {
         let Advance { closeness, next } =
             question.ask(&position.progress, &position.servers, locals, Some(moved));
         closeness.is_met || !next.is_empty()
+    }
+}
+
+impl Watched {
+    /// Returns the work of checking the property, for each server that it reads.
+    fn work(&self) -> Work {
+        if self.property.is_liveness() {
+            STAYING_WORK
+        } else {
+            PROPERTY_WORK
+        }
     }
 }
 

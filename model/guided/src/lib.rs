@@ -27,6 +27,7 @@
 //! | `traits`, `shape` | what the search sees of a state |
 //! | `cluster` | the steps of the model's actors, with a cache |
 //! | `judge` | the properties and clues of a state |
+//! | `probe` | progress from some of the states |
 //! | `question` | the evaluation of a question, with a cache |
 //! | `story` | repeating an execution in another world |
 //! | `shrink` | making an example short |
@@ -39,6 +40,7 @@ mod judge;
 mod lead;
 mod one_world;
 mod planner;
+mod probe;
 mod question;
 mod rounds;
 mod shape;
@@ -61,6 +63,7 @@ use self::cluster::Cluster;
 use self::judge::{Judge, Mistakes};
 pub use self::one_world::OneWorld;
 use self::planner::Planner;
+pub use self::probe::Probing;
 pub use self::shrink::without_needless_steps;
 use self::story::Story;
 use self::visit::{Visit, Visited};
@@ -82,8 +85,10 @@ fn lookahead(number: u64) -> u64 {
 /// What a guided search looks for, where, and for how long.
 #[derive(Clone)]
 pub struct Guided {
-    /// The only properties to check, none of them about liveness. If this is empty, all safety properties are checked.
+    /// The only properties to check in every state. If this is empty, all safety properties are checked.
     pub focus: Vec<&'static Property>,
+    /// The way in which progress is checked.
+    pub probing: Probing,
     /// Disabled rule.
     pub weakening: Option<Weakening>,
     /// Situations of which the result says whether they were reached.
@@ -189,6 +194,8 @@ pub struct Covered {
     pub unreached: Vec<&'static Witness>,
     /// Highest number of stages of a sequence that an execution has met.
     pub stages_met: usize,
+    /// True if a stuck cluster was found.
+    pub is_stuck: bool,
     /// Work so far.
     pub work: Work,
     /// Time so far, without that for shrinking.
@@ -202,6 +209,7 @@ impl Guided {
     pub fn new(focus: Vec<&'static Property>, method: Method) -> Guided {
         Guided {
             focus,
+            probing: Probing::default(),
             weakening: None,
             situations: Vec::new(),
             given: Arc::new(AnyWorld),
@@ -259,6 +267,7 @@ impl Guided {
         let mut early_results = BTreeMap::new();
         let mut next_to_plan = 0;
         let mut number = 0;
+        let mut stuck = None;
 
         // After a cancellation, the visits that are planned end at once, but one of them may have found a violation.
         loop {
@@ -282,7 +291,10 @@ impl Guided {
             };
             number += 1;
 
+            stuck = stuck.or(visited.stuck.take());
+            planner.covered.is_stuck = stuck.is_some();
             let found = visited.found.take();
+            let found = found.or_else(|| stuck.take_if(|_| self.ends_when_stuck()));
             planner.learn(visited);
             if found.is_some() {
                 return Ok((found, planner.covered));
@@ -295,11 +307,19 @@ impl Guided {
         if !self.has_done_its_duty(&planner.covered) {
             planner.covered.stopped_by = Some(self.method.cancellation.limit());
         }
+        if stuck.is_some() {
+            return Ok((stuck, planner.covered));
+        }
         let mistake = planner
             .simplest_lead()
             .filter(|_| matches!(self.aim, Aim::ViolationOrMistake))
             .map(|lead| lead.violation(self));
         Ok((mistake.transpose()?, planner.covered))
+    }
+
+    /// Returns whether a stuck cluster ends the search. One for certain safety properties goes on: they matter more.
+    fn ends_when_stuck(&self) -> bool {
+        self.probing.is_goal || self.focus.is_empty()
     }
 
     fn has_done_its_duty(&self, covered: &Covered) -> bool {

@@ -12,7 +12,7 @@ use crate::one_world::STATE_WORK;
 use crate::question::late_stage;
 use crate::story::Story;
 use crate::visit::{RandomSteps, Strategy, Visit, Visited};
-use crate::{Aim, Covered, Guided, Work, worlds};
+use crate::{Aim, Covered, Guided, Probing, Work, worlds};
 
 /// Factor by which a clue makes a visit longer. The mere use of a wanted feature earns less.
 const CLUE_EXTENSION: Work = 8;
@@ -161,7 +161,8 @@ impl<'a> Planner<'a> {
             return Some((bounds, max_states));
         }
         let due_at = EXHAUSTIVE_START + EXHAUSTIVE_SHARE * self.exhaustive_work;
-        if matches!(self.guided.aim, Aim::Pairs) || self.covered.work < due_at {
+        let has_other_goal = matches!(self.guided.aim, Aim::Pairs) || self.guided.probing.is_goal;
+        if has_other_goal || self.covered.work < due_at {
             return None;
         }
 
@@ -201,7 +202,7 @@ impl<'a> Planner<'a> {
             // A deep world owes nothing to the leads: the mistakes that are easy to make may all be harmless.
             let is_deep = may_be_deep && rng.one_in(2);
             let lead = self.strong_lead(rng).filter(|_| !is_deep && !rng.one_in(3));
-            let drawn = match lead {
+            let mut drawn = match lead {
                 _ if number < PLAIN_VISITS && attempt == 0 => {
                     worlds::plain(usize::from(number > 0), rng)
                 }
@@ -209,6 +210,9 @@ impl<'a> Planner<'a> {
                 None if is_deep => worlds::deep(rng),
                 None => worlds::fresh(rng),
             };
+            if self.guided.probing.is_goal {
+                worlds::aim_at_progress(&mut drawn, rng);
+            }
             let first_world = self.unfinished_first_world().filter(|_| rng.one_in(2));
             if let Some(bounds) = first_world.cloned().or_else(|| self.completed(drawn))
                 && bounds.allowed_features().contains(steps.wanted)
@@ -273,6 +277,11 @@ impl<'a> Planner<'a> {
             wanted: self.missing_pair(rng),
             opening: Story::default(),
             known_leads: self.lead_of_clue.keys().copied().collect(),
+            probing: if self.covered.is_stuck {
+                Probing::default()
+            } else {
+                self.guided.probing.clone()
+            },
         }
     }
 

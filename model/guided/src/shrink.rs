@@ -3,7 +3,7 @@
 //! Removing steps is not enough, because a random execution often takes a detour on which all later steps depend. So
 //! the example's world is lowered to what it needs, and searched again: at random, and at last exhaustively.
 
-use raftlab_actors::{Bounds, Property, RaftModel, Setup};
+use raftlab_actors::{Bounds, LEADER_STAYS, Property, RaftModel, Setup, stuck};
 use raftlab_common::Failure;
 use raftlab_common::random::Rng;
 use raftlab_engine::Reductions;
@@ -31,6 +31,9 @@ const FINAL_SEARCHES: u64 = 16;
 
 /// Maximum number of states of the exhaustive search for a shortest example.
 const STATES_MAX: u64 = 200_000;
+
+/// The same for an example about progress, which runs the cluster from each state.
+const PROGRESS_STATES_MAX: u64 = 10_000;
 
 /// A function that returns whether a violation may replace the one that was found first.
 type IsAcceptable<'a> = &'a dyn Fn(&Violation) -> bool;
@@ -76,7 +79,7 @@ impl Guided {
             }
             shrinker.lower_by_search()?;
         }
-        Ok(shrinker.renamed())
+        Ok(with_fewest_faults(shrinker.renamed()))
     }
 }
 
@@ -93,9 +96,14 @@ impl Shrinker<'_> {
     /// Returns the worlds that differ from the example's by one lower bound.
     fn lower_worlds(&self) -> Vec<Bounds> {
         let servers_min = self.best.bounds.servers.min(SERVERS);
+        // Without these two, even correct Raft does not withstand lasting faults.
+        let defences = |bounds: &Bounds| (bounds.features.pre_vote, bounds.features.check_quorum);
+        let needs_defences = self.best.violation.property.drawn_faults().is_some();
+
         let mut worlds = self.best.bounds.lowered();
         worlds.retain(|bounds| {
             bounds.servers >= servers_min
+                && (!needs_defences || defences(bounds) == defences(&self.best.bounds))
                 && bounds.trivial().is_none()
                 && self.guided.given.allows(bounds)
         });
@@ -207,7 +215,11 @@ impl Shrinker<'_> {
                 .saturating_sub(self.guided.prefix().len())
                 .try_into()
                 .ok(),
-            max_states: Some(STATES_MAX),
+            max_states: Some(if self.best.violation.property.is_liveness() {
+                PROGRESS_STATES_MAX
+            } else {
+                STATES_MAX
+            }),
             cancellation: self.guided.method.cancellation.clone(),
             ..Method::default()
         };
@@ -272,6 +284,20 @@ impl Shrinker<'_> {
             violation: renamed.unwrap_or(violation),
         }
     }
+}
+
+/// Returns an example without those of its lasting faults that it no longer needs.
+fn with_fewest_faults(mut found: Found) -> Found {
+    let violation = &mut found.violation;
+    let must_stay = violation.property.name == LEADER_STAYS.name;
+    if let Some(faults) = violation.property.drawn_faults()
+        && let Some(claim) = stuck(&violation.execution.last().servers(), faults, must_stay)
+        && let Some(why) = violation.execution.violation(claim)
+    {
+        violation.property = claim;
+        violation.why = why;
+    }
+    found
 }
 
 /// Replays a `violation` in the world of `setup`, and removes all steps that it does not need. Returns `None` if the

@@ -11,6 +11,7 @@ use crate::cluster::{EventId, Position};
 use crate::judge::Mistakes;
 use crate::lead::{Lead, LeadKey};
 use crate::planner::VISIT_WORK_MIN;
+use crate::probe::{Prober, Probing};
 use crate::rounds::Rounds;
 use crate::story::{Story, take_similar};
 use crate::{Aim, Found, Guided, Work};
@@ -51,12 +52,16 @@ pub(crate) struct RandomSteps {
     pub opening: Story,
     /// Leads that the search has already.
     pub known_leads: BTreeSet<LeadKey>,
+    /// The way in which progress is checked.
+    pub probing: Probing,
 }
 
 /// The result of a visit.
 #[derive(Default)]
 pub(crate) struct Visited {
     pub found: Option<Found>,
+    /// An execution after which the cluster is stuck.
+    pub stuck: Option<Found>,
     /// Work without the evaluations of a question.
     pub work: Work,
     /// Those evaluations, each with a key and its work. The question caches them, so only the first with a key costs any.
@@ -88,12 +93,18 @@ impl Visit {
         let mut cluster = guided.cluster(self.bounds.clone(), steps.suspected);
         cluster.judge.wanted = steps.wanted;
         cluster.judge.unreached.clone_from(&self.situations);
+        let rng = Rng::for_walk(!guided.method.seed, self.number);
+        let mut prober = Prober::new(&steps.probing, &cluster, rng);
         let mut rounds = Rounds::new(cluster, self.rng.clone());
 
         let mut visited = Visited::default();
         let opening = steps.opening.path_in(&mut rounds.cluster);
         let violating = explore(&mut rounds, &opening, |rounds, position| {
             visited.pairs.insert_all(position.used);
+            prober.probe(&position.path, &rounds.cluster);
+            if prober.stuck.is_some() && guided.ends_when_stuck() {
+                return false;
+            }
             let has_clue = rounds.archive.strongest_clue() >= steps.strength_needed;
             let limit = if has_clue {
                 steps.work
@@ -104,13 +115,17 @@ impl Visit {
         });
 
         let cluster = &rounds.cluster;
-        if let Some(position) = violating
-            && let Some(property) = position.violated
-        {
-            visited.found = Some(Found {
+        let confirmed = |(path, property): (Vec<EventId>, _)| {
+            cluster.confirm(&path, property).map(|violation| Found {
                 bounds: self.bounds.clone(),
-                violation: cluster.confirm(&position.path, property)?,
-            });
+                violation,
+            })
+        };
+        let violating = violating.and_then(|end| Some((end.path, end.violated?)));
+        visited.found = violating.map(confirmed).transpose()?;
+        visited.stuck = prober.stuck.map(confirmed).transpose()?;
+        if steps.probing.is_goal {
+            visited.work += prober.work;
         }
 
         visited.reached = cluster.judge.reached(&self.situations);

@@ -95,6 +95,19 @@ pub(crate) fn around(lead: &Bounds, rng: &mut Rng) -> Bounds {
     bounds
 }
 
+/// Changes a world for the search for a stuck cluster. Only pre-vote and check-quorum together withstand lasting faults.
+/// And many traps need no election, which would free a stuck follower.
+pub(crate) fn aim_at_progress(bounds: &mut Bounds, rng: &mut Rng) {
+    if rng.one_in(2) {
+        bounds.features.pre_vote = true;
+        bounds.features.check_quorum = true;
+    }
+    if rng.one_in(3) {
+        bounds.has_stable_leader = true;
+        bounds.max_term = rng.one_of(&[1, 2]);
+    }
+}
+
 /// Returns the world of a `lead` with three servers or more, and with room for two more elections.
 pub(crate) fn deeper(lead: &Bounds) -> Bounds {
     Bounds {

@@ -86,6 +86,9 @@ pub const DEFAULT: Scope = world("3 servers · terms <= 2 · commands <= 1", &[]
 /// Name of the suite whose worlds have the [`SHIPPED_FEATURES`](crate::one_server::SHIPPED_FEATURES).
 pub const SERVER_DEFAULTS: &str = "server-defaults";
 
+/// Name of the suite about progress. A run of it includes the mixes that check progress, and a guided search.
+pub const LIVENESS: &str = "liveness";
+
 /// Checks whose worlds are picked by hand.
 // A table: the bounds of a world on one line, its witnesses on the next.
 #[rustfmt::skip]
@@ -182,7 +185,7 @@ const BY_HAND: &[Suite] = &[
                 &[MESSAGES_JOINED, REPLY_SUPERSEDED]),
             live_world("3 servers · terms <= 1 · timeouts <= 1 · commands <= 2 · window <= 2",
                 &[TWO_ENTRIES_IN_FLIGHT, PIPELINE_REJECTED],
-                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, MAJORITY_SUFFICES, NO_WINDOW_STAYS_CLOSED, FOLLOWERS_LEARN_OF_COMMIT]),
+                &[SERVES, FOLLOWERS_CATCH_UP, MAJORITY_SUFFICES, NO_WINDOW_STAYS_CLOSED, FOLLOWERS_LEARN_OF_COMMIT]),
         ],
         deep: &[
             world("3 servers · terms <= 2 · timeouts <= 2 · commands <= 3 · window <= 2",
@@ -240,12 +243,12 @@ const BY_HAND: &[Suite] = &[
         quick: &[
             live_world("3 servers · terms <= 1 · pre-vote",
                 &[PRE_VOTE_WON],
-                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, REJOIN_DOES_NOT_DISRUPT, CUT_LINK_CANNOT_DEPOSE]),
+                &[SERVES, FOLLOWERS_CATCH_UP, REJOIN_DOES_NOT_DISRUPT, CUT_LINK_CANNOT_DEPOSE]),
         ],
         deep: &[
             live_world("3 servers · terms <= 2 · timeouts <= 3 · pre-vote",
                 &[PRE_VOTE_WON, PRE_VOTE_ABANDONED, SECOND_LEADER, ENTRY_TRUNCATED],
-                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, MAJORITY_SUFFICES, REJOIN_DOES_NOT_DISRUPT, DEAF_SERVER_CANNOT_DEPOSE,
+                &[SERVES, FOLLOWERS_CATCH_UP, MAJORITY_SUFFICES, REJOIN_DOES_NOT_DISRUPT, DEAF_SERVER_CANNOT_DEPOSE,
                   CUT_LINK_CANNOT_DEPOSE]),
         ],
     },
@@ -258,14 +261,14 @@ const BY_HAND: &[Suite] = &[
                 &[STEPPED_DOWN_IN_TERM, SECOND_LEADER, ENTRY_TRUNCATED]),
             live_world("3 servers · terms <= 1 · commands <= 1 · check-quorum",
                 &[STEPPED_DOWN_IN_TERM, COMMAND_COMMITTED],
-                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, MAJORITY_SUFFICES, STALLED_DISK_REPLACED]),
+                &[SERVES, FOLLOWERS_CATCH_UP, MAJORITY_SUFFICES, STALLED_DISK_REPLACED]),
         ],
         deep: &[
             world("3 servers · terms <= 2 · timeouts <= 3 · crashes <= 1 · pre-vote · check-quorum · disregard-votes",
                 &[PRE_VOTE_WON, LEADER_CONTACT_LOST, SECOND_LEADER, ENTRY_TRUNCATED, COMMIT_SURVIVED_CRASH]),
             live_world("3 servers · terms <= 2 · timeouts <= 2 · commands <= 1 · check-quorum",
                 &[SECOND_LEADER, STEPPED_DOWN_IN_TERM],
-                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, MAJORITY_SUFFICES]),
+                &[SERVES, FOLLOWERS_CATCH_UP, MAJORITY_SUFFICES]),
             live_world("5 servers · terms <= 1 · timeouts <= 1 · pre-vote · check-quorum",
                 &[PRE_VOTE_WON, STEPPED_DOWN_IN_TERM],
                 &[ONE_LINK_LEADER_REPLACED]),
@@ -298,20 +301,20 @@ const BY_HAND: &[Suite] = &[
         quick: &[
             live_world("2 servers · terms <= 2 · timeouts <= 2 · commands <= 1 · transfers <= 1 · pre-vote · disregard-votes",
                 &[TRANSFERRED, TRANSFER_ABANDONED, SECOND_LEADER],
-                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, TRANSFER_SUCCEEDS]),
+                &[SERVES, FOLLOWERS_CATCH_UP, TRANSFER_SUCCEEDS]),
             world("3 servers · terms <= 3 · timeouts <= 3 · transfers <= 2",
                 &[TRANSFER_ABANDONED, SECOND_LEADER]),
             live_world("2 servers · terms <= 1 · timeouts <= 1",
                 &[LEADER_ELECTED],
-                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, TIMEOUT_NOW_RESENT]),
+                &[SERVES, FOLLOWERS_CATCH_UP, TIMEOUT_NOW_RESENT]),
         ],
         deep: &[
             live_world("3 servers · terms <= 2 · timeouts <= 2 · transfers <= 1 · pre-vote · disregard-votes",
                 &[TRANSFERRED, TRANSFER_ABANDONED, SECOND_LEADER],
-                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, TRANSFER_SUCCEEDS]),
+                &[SERVES, FOLLOWERS_CATCH_UP, TRANSFER_SUCCEEDS]),
             live_world("3 servers · terms <= 2 · timeouts <= 2 · heartbeats <= 1 · transfers <= 2",
                 &[TRANSFER_REPLACED, TRANSFER_ABANDONED, SECOND_LEADER],
-                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, TIMEOUT_NOW_RESENT]),
+                &[SERVES, FOLLOWERS_CATCH_UP, TIMEOUT_NOW_RESENT]),
         ],
     },
     Suite {
@@ -327,7 +330,7 @@ const BY_HAND: &[Suite] = &[
                   COMMIT_SURVIVED_CRASH]),
             live_world("3 servers · 2 initial voters · terms <= 1 · timeouts <= 1 · changes <= 2 · disregard-votes",
                 &[LEARNER_PROMOTED, VOTER_LEFT, TWO_CHANGES_COMMITTED],
-                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, MAJORITY_SUFFICES, MAJORITY_SUFFICES_WITHOUT_N1, LEADERSHIP_STABLE, READS_ANSWERED]),
+                &[SERVES, FOLLOWERS_CATCH_UP, MAJORITY_SUFFICES, MAJORITY_SUFFICES_WITHOUT_N1, LEADERSHIP_STABLE, READS_ANSWERED]),
             unreduced_world("3 servers · terms <= 1 · timeouts <= 1 · changes <= 1",
                 &[VOTER_LEFT, CHANGE_COMMITTED]),
             live_world("3 servers · terms <= 1 · timeouts <= 1 · changes <= 1 · disregard-votes",
@@ -335,7 +338,7 @@ const BY_HAND: &[Suite] = &[
                 &[REMOVED_SERVER_FALLS_SILENT, REMOVED_SERVER_CANNOT_DEPOSE]),
             live_world("2 servers · terms <= 2 · timeouts <= 2 · changes <= 1 · disregard-votes",
                 &[SECOND_LEADER],
-                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, REMOVED_SERVER_FALLS_SILENT]),
+                &[SERVES, FOLLOWERS_CATCH_UP, REMOVED_SERVER_FALLS_SILENT]),
             world("3 servers · 2 initial voters · from a stable leader · terms <= 2 · timeouts <= 1 · commands <= 1 · changes <= 2 · entries per message <= 8 · additions only",
                 &[LAGGING_LEARNER_PROMOTED, SECOND_LEADER]),
             // One of the mixes.
@@ -396,7 +399,7 @@ const BY_HAND: &[Suite] = &[
                 &[LOG_COMPACTED, SNAPSHOT_INSTALLED, CHANGE_COMPACTED, CONFIGURATION_IN_SNAPSHOT, LEARNER_PROMOTED]),
             live_world("2 servers · 1 initial voters · terms <= 1 · timeouts <= 1 · commands <= 1 · retries <= 1 · crashes <= 1 · changes <= 1 · compactions <= 1 · window <= 2",
                 &[TWO_CHUNKS_IN_FLIGHT, CHUNK_REFUSED, SNAPSHOT_INSTALLED],
-                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP]),
+                &[SERVES, FOLLOWERS_CATCH_UP]),
             world("3 servers · terms <= 1 · timeouts <= 1 · commands <= 2 · retries <= 1 · compactions <= 2 · kept entries <= 2",
                 &[KEPT_ENTRY_SENT, SNAPSHOT_INSTALLED]),
             world("3 servers · terms <= 1 · timeouts <= 1 · commands <= 1 · retries <= 1 · compactions <= 2 · failed snapshots <= 1 · automatic compaction",
@@ -405,10 +408,10 @@ const BY_HAND: &[Suite] = &[
                 &[APPLIED_WHILE_SAVING, RESTARTED_FROM_SNAPSHOT, COMPACTED_SERVER_ELECTED]),
             live_world("3 servers · terms <= 1 · timeouts <= 1 · retries <= 1 · compactions <= 1 · automatic compaction",
                 &[LOG_COMPACTED, SNAPSHOT_INSTALLED],
-                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, SNAPSHOT_ARRIVES_UNDER_LOAD]),
+                &[SERVES, FOLLOWERS_CATCH_UP, SNAPSHOT_ARRIVES_UNDER_LOAD]),
             live_world("2 servers · 1 initial voters · terms <= 1 · timeouts <= 1 · retries <= 1 · changes <= 1 · compactions <= 1 · failed snapshots <= 1 · buffered disk",
                 &[SNAPSHOT_INSTALLED],
-                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP]),
+                &[SERVES, FOLLOWERS_CATCH_UP]),
             world("3 servers · terms <= 1 · timeouts <= 1 · heartbeats <= 1 · retries <= 1 · compactions <= 1",
                 &[SNAPSHOT_INSTALLED]),
         ],
@@ -451,7 +454,7 @@ const BY_HAND: &[Suite] = &[
                 &[READ_WITHOUT_ROUND, LEASE_EXPIRED, READ_AT_REPLACED_LEADER, SECOND_LEADER]),
             live_world("3 servers · terms <= 1 · timeouts <= 1 · reads <= 1 · lease reads (promise 3, drift 2)",
                 &[READ_WITHOUT_ROUND],
-                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, TRANSFER_SUCCEEDS, READS_ANSWERED, LEASE_ANSWERS_READS, DEAF_SERVER_CANNOT_DEPOSE]),
+                &[SERVES, FOLLOWERS_CATCH_UP, TRANSFER_SUCCEEDS, READS_ANSWERED, LEASE_ANSWERS_READS, DEAF_SERVER_CANNOT_DEPOSE]),
             world("2 servers · terms <= 2 · timeouts <= 2 · heartbeats <= 2 · transfers <= 1 · reads <= 1 · clock ticks <= 1 · skew <= 1 · lease reads (promise 3, drift 2)",
                 &[READ_WITHOUT_ROUND, LEASE_RENEWED, LEASE_GIVEN_UP, SECOND_LEADER]),
         ],
@@ -487,30 +490,30 @@ const BY_HAND: &[Suite] = &[
         ],
     },
     Suite {
-        name: "liveness",
-        explores: "faults stop, and the cluster recovers (bounded liveness)",
-        why: "no leader is elected, although no more faults happen",
+        name: LIVENESS,
+        explores: "faults stop or last, and the cluster serves (bounded liveness)",
+        why: "the cluster or a follower is stuck for ever",
         quick: &[
             live_world("3 servers · terms <= 2 · timeouts <= 2",
                 &[SECOND_LEADER, ENTRY_TRUNCATED],
-                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, MAJORITY_SUFFICES, CUT_OFF_SERVER_CATCHES_UP,
+                &[CONVERGES, FOLLOWERS_CATCH_UP, MAJORITY_SUFFICES, CUT_OFF_SERVER_CATCHES_UP,
                   HASTY_SERVER_DOES_NOT_BLOCK, LOST_ENTRIES_RESENT]),
             // With pre-vote, a leader outlasts the absence of a follower, and so does what it has measured.
             live_world("3 servers · terms <= 1 · timeouts <= 1 · automatic compaction · pre-vote · check-quorum",
                 &[PRE_VOTE_WON, STEPPED_DOWN_IN_TERM],
-                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, TIMERS_FIRE_IN_TIME, BACKOFF_ENDS, SILENT_FOLLOWER_DOES_NOT_BLOCK]),
+                &[SERVES, FOLLOWERS_CATCH_UP, TIMERS_FIRE_IN_TIME, BACKOFF_ENDS, SILENT_FOLLOWER_DOES_NOT_BLOCK]),
             // Schedules count microseconds, so this promise lasts three election timeouts.
             live_world("2 servers · terms <= 1 · timeouts <= 1 · crashes <= 1 · lease reads (promise 3000000, drift 2) · restarts with index reads",
                 &[LONGER_PROMISE_KEPT],
-                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, TIMERS_FIRE_IN_TIME]),
+                &[SERVES, FOLLOWERS_CATCH_UP, TIMERS_FIRE_IN_TIME]),
         ],
         deep: &[
             live_world("3 servers · terms <= 2 · commands <= 1",
                 &[SECOND_LEADER, COMMAND_COMMITTED, ENTRY_TRUNCATED],
-                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, MAJORITY_SUFFICES]),
+                &[SERVES, FOLLOWERS_CATCH_UP, MAJORITY_SUFFICES]),
             live_world("3 servers · terms <= 2 · timeouts <= 2 · disregard-votes",
                 &[SECOND_LEADER, LEADER_CONTACT_LOST],
-                &[LEADER_EMERGES, FOLLOWERS_CATCH_UP, MAJORITY_SUFFICES, DEAF_SERVER_CANNOT_DEPOSE, LOST_ENTRIES_RESENT]),
+                &[SERVES, FOLLOWERS_CATCH_UP, MAJORITY_SUFFICES, DEAF_SERVER_CANNOT_DEPOSE, LOST_ENTRIES_RESENT]),
         ],
     },
 ];

@@ -1,7 +1,7 @@
 //! The short random searches in every run of all suites. They reach worlds that are too large to search completely.
 //!
-//! A sample that passes shows little unless it could have failed. So it must reach its witnesses, and it must find a broken
-//! guarantee when it is repeated without its rule.
+//! A sample that passes shows little unless it could have failed. So it must reach its witnesses, and it must find the
+//! damage when it is repeated without its rule.
 //!
 //! Short searches suffice for a core that has had long ones. Any other core also gets the [`WHOLE_SEARCH`].
 
@@ -16,7 +16,7 @@ use raftlab_common::{Failure, Verdict};
 use raftlab_traces::gallery;
 
 use crate::one_server::SHIPPED_FEATURES;
-use raftlab_guided::{Aim, DEFAULT_BUDGET, GivenBounds, Guided, Work};
+use raftlab_guided::{Aim, DEFAULT_BUDGET, GivenBounds, Guided, Probing, Work};
 use raftlab_search::Method;
 
 /// Further work that a sample may do until it has reached its witnesses, or has failed without its rule. Otherwise bad
@@ -32,7 +32,7 @@ pub struct Sample {
     pub subject: Subject,
     /// Situations that it must reach.
     pub witnesses: &'static [&'static Witness],
-    /// Name of a rule without which it must find a broken guarantee.
+    /// Name of a rule without which it must find a broken guarantee, or a stuck cluster.
     pub rule: Option<&'static str>,
     aim: Aim,
     budget: Work,
@@ -41,8 +41,10 @@ pub struct Sample {
 /// The worlds of a sample.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subject {
-    /// Any worlds. The search aims at a broken guarantee, to which broken invariants lead the way.
+    /// Any worlds. The search aims at a broken guarantee or a stuck cluster, to which broken invariants lead the way.
     Damage,
+    /// Any worlds. The search aims at a stuck cluster.
+    Progress,
     /// Any worlds. The search aims at using every two features together.
     PairsOfFeatures,
     /// Worlds with the default features of the servers, and with enough terms for the paper's Figure 8.
@@ -61,8 +63,19 @@ pub static WHOLE_SEARCH: Sample = Sample {
     budget: DEFAULT_BUDGET,
 };
 
-/// The short samples, which check all safety properties.
-pub static SAMPLES: [Sample; 3] = [
+/// The search for a stuck cluster.
+pub const PROGRESS: Sample = Sample {
+    name: "progress",
+    subject: Subject::Progress,
+    witnesses: &[],
+    rule: Some("leader-hears-majority"),
+    aim: Aim::Violation,
+    budget: DEFAULT_BUDGET / 12,
+};
+
+/// The short samples. All but the first check every safety property.
+pub static SAMPLES: [Sample; 4] = [
+    PROGRESS,
     Sample {
         name: "pairs",
         subject: Subject::PairsOfFeatures,
@@ -107,8 +120,18 @@ pub static SAMPLES: [Sample; 3] = [
 impl Sample {
     /// Returns the search, with the seed, the threads and the cancellation of `method`.
     pub fn guided(&self, method: Method) -> Guided {
-        let focus = Property::guarantees().filter(|_| self.subject == Subject::Damage);
+        let is_for_damage = matches!(self.subject, Subject::Damage | Subject::Progress);
+        let focus = Property::guarantees().filter(|_| is_for_damage);
+        let probing = Probing {
+            is_goal: self.subject == Subject::Progress,
+            ..Probing::of_all_claims()
+        };
         Guided {
+            probing: if is_for_damage {
+                probing
+            } else {
+                Probing::default()
+            },
             given: Arc::new(self.subject),
             situations: self.witnesses.to_vec(),
             budget: self.budget,
@@ -117,7 +140,7 @@ impl Sample {
         }
     }
 
-    /// Repeats the search without its rule, for the guarantees. Returns VERIFIED if one fails, or if there is no rule.
+    /// Repeats the search without its rule, for the damage. Returns VERIFIED if it finds some, or if there is no rule.
     ///
     /// # Errors
     ///
@@ -147,7 +170,7 @@ impl GivenBounds for Subject {
     fn applied_to(&self, drawn: &Bounds) -> Option<Bounds> {
         let drawn = drawn.clone();
         Some(match self {
-            Subject::Damage | Subject::PairsOfFeatures => drawn,
+            Subject::Damage | Subject::Progress | Subject::PairsOfFeatures => drawn,
             Subject::ServerDefaults => Bounds {
                 servers: drawn.servers.max(3),
                 max_term: drawn.max_term.max(4),

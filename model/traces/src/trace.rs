@@ -3,7 +3,7 @@
 //! A trace begins with facts, such as the disabled rule and the bounds. Below, a line with `>` is a step, and the indented
 //! lines show what the servers did.
 //!
-//! Only the steps and the facts `format`, `rule`, `violates` and `bounds` count. The rest is commentary, which may be
+//! Only the steps and the facts `format`, `rule`, `violates`, `lasting` and `bounds` count. The rest is commentary, which may be
 //! reworded or left out.
 
 mod parse;
@@ -12,6 +12,7 @@ mod replay;
 use std::fmt;
 
 use raftlab_actors::{Bounds, NO_PANIC, Property, Setup};
+use raftlab_common::faults::Faults;
 use raftlab_common::{Failure, suggest};
 
 pub use self::replay::{Outcome, Replay};
@@ -111,17 +112,22 @@ impl Trace {
         TraceError::new(line, reason)
     }
 
-    /// Looks up the violated property.
+    /// Looks up the violated property, with its lasting faults.
     ///
     /// # Errors
     ///
-    /// Fails if it is unknown.
+    /// Fails if one of them is unknown.
     pub fn property(&self) -> Result<&'static Property, TraceError> {
         let (name, _) = columns(self.required("violates")?);
-        Property::named(name).ok_or_else(|| {
+        let property = Property::named(name).ok_or_else(|| {
             let names = Property::all().map(|property| property.name);
             self.error("violates", suggest::unknown("property", name, names))
-        })
+        })?;
+        let Some(faults) = self.fact(LASTING) else {
+            return Ok(property);
+        };
+        let faults = parse::single_spaced(faults).parse::<Faults>();
+        Ok(property.despite(faults.map_err(|why| self.error(LASTING, why))?))
     }
 
     /// Returns the violated property, or `None` for a trace that only shows how something comes about.
@@ -273,10 +279,14 @@ impl Trace {
                 format!("{found} · {} steps", violation.execution.steps.len()),
             ),
         ];
+        let faults = property
+            .drawn_faults()
+            .filter(|faults| *faults != Faults::NONE);
         let trace = Trace {
             title: format!("The property “{}” is violated.", property.name),
             facts: facts
                 .into_iter()
+                .chain(faults.map(|faults| (LASTING, faults.to_string())))
                 .map(|(key, value)| (key.to_string(), value))
                 .collect(),
             steps: record(&violation.execution),
@@ -319,6 +329,9 @@ pub const QUESTION: &str = "question";
 
 /// Key of a fact that has the number of a step, and a sentence to show below it.
 pub const REMARK: &str = "remark";
+
+/// Key of the fact that has the faults which last after the last step.
+const LASTING: &str = "lasting";
 
 /// Key of a fact that marks a step as faulty, and says why.
 const MISTAKE: &str = "mistake";

@@ -33,7 +33,7 @@ pub struct Cli {
     /// Command to run.
     #[command(subcommand)]
     pub command: Option<Command>,
-    /// Stop at a broken internal invariant, and do not search for a guarantee that it breaks
+    /// Stop at the first violation, and do not search for a broken guarantee or a stuck cluster
     #[arg(long)]
     pub no_damage_search: bool,
     /// Threads of plain `check`.
@@ -109,8 +109,8 @@ pub enum Command {
     /// The suite `one-server` tests a single server with a sample of arbitrary inputs. It checks that server's properties, and the
     /// per-step rules (proof obligations) that `check prove` assumes.
     ///
-    /// If only an internal invariant is broken, a second search looks for the damage: a broken guarantee. It works
-    /// like --random.
+    /// If no guarantee is violated, but something else is, a second search looks for the damage: a broken guarantee, or else a
+    /// stuck cluster. It works like --random.
     #[command(after_help = RUN_EXAMPLES, after_long_help = RUN_DETAILS)]
     Run(Box<RunArgs>),
     /// Disable a rule of Raft, and show a short counterexample
@@ -177,7 +177,7 @@ pub struct RunArgs {
     /// Exit with 0 instead of 3 if the check is incomplete and finds no violation
     #[arg(long, hide_short_help = true)]
     pub allow_incomplete: bool,
-    /// Stop at a broken internal invariant, and do not search for a guarantee that it breaks
+    /// Stop at the first violation, and do not search for a broken guarantee or a stuck cluster
     #[arg(long, hide_short_help = true)]
     pub no_damage_search: bool,
     /// Properties and bounds.
@@ -213,8 +213,8 @@ pub struct StartArgs {
 pub struct SubjectArgs {
     /// Check only this property, in the same world; can be repeated
     ///
-    /// `check list properties` shows all names, and `guarantees` stands for all that clients rely on. Case does not matter, and
-    /// a dash can stand for a space. If the search never reaches a situation that puts the property to the test, its verdict is VACUOUS.
+    /// `check list properties` shows all names. `guarantees` stands for all that clients rely on, and with --random, `progress` for
+    /// those that a stuck cluster breaks. Case does not matter, and a dash can stand for a space. If the search never reaches a situation that puts the property to the test, its verdict is VACUOUS.
     #[arg(long = "property", value_name = "NAME")]
     pub properties: Vec<PropertyName>,
     /// Bounds.

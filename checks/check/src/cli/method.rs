@@ -73,6 +73,9 @@ pub struct RandomArgs {
     /// --for says. The same --seed (0 by default) gives the same result with any number of threads.
     #[arg(long)]
     pub random: bool,
+    /// Let --random draw lasting faults even without pre-vote or check-quorum, and search for those that stop the cluster
+    #[arg(long, requires = "random", hide_short_help = true)]
+    pub lasting_faults: bool,
     /// Work of --random, or of the search for the damage, in percent of the default
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u32).range(1..), hide_short_help = true)]
     pub budget: Option<u32>,

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use raftlab_actors::Property;
+use raftlab_actors::{CLAIMS, Property};
 use raftlab_common::Failure;
 use raftlab_common::suggest::unknown;
 use raftlab_proof::ProofObligation;
@@ -19,6 +19,9 @@ pub const ONE_SERVER: &str = "one-server";
 
 /// Name of all properties that clients rely on.
 const GUARANTEES: &str = "guarantees";
+
+/// Name of all claims that a stuck cluster breaks.
+const PROGRESS: &str = "progress";
 
 /// The name that chooses the worlds of `check run`.
 #[derive(Clone, Debug)]
@@ -70,9 +73,17 @@ impl PropertyName {
         }
     }
 
+    /// Returns the name of all claims that a stuck cluster breaks.
+    pub fn progress() -> PropertyName {
+        PropertyName {
+            slug: PROGRESS.into(),
+            properties: CLAIMS.to_vec(),
+        }
+    }
+
     fn all() -> impl Iterator<Item = PropertyName> {
         let single = Property::all().map(PropertyName::of);
-        single.chain([PropertyName::guarantees()])
+        single.chain([PropertyName::guarantees(), PropertyName::progress()])
     }
 }
 

@@ -1,14 +1,16 @@
-//! The second search of `check run`: after a broken internal invariant, it looks for a guarantee that breaks, too. See
-//! [`Plan::damage`].
+//! The second search of `check run`: after a broken internal invariant or liveness property, it looks for a broken
+//! guarantee, or else for a stuck cluster. See [`Plan::damage`].
 
 use std::path::PathBuf;
 
 use raftlab_actors::{Class, Property};
 use raftlab_common::{Failure, Verdict};
 use raftlab_guided::Found;
+use raftlab_suites::samples::Subject;
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::{labeled_command, wrap_words};
 use raftlab_terminal::rundir::RunDir;
+use raftlab_traces::execution::Violation;
 use raftlab_traces::gallery;
 use raftlab_traces::trace::{NO_RULE, Trace};
 use raftlab_viewer::overview::Part;
@@ -18,48 +20,75 @@ use serde_json::{Value, json};
 use super::context::Context;
 use crate::plan::Plan;
 use crate::report::guided;
-use crate::report::text::{labeled, link, listed, picture, places, quoted_name, replay_command};
+use crate::report::text::{
+    labeled, link, listed, noun, picture, places, quoted_name, replay_command,
+};
 use crate::run::{GuidedResult, Results};
 
-/// Name of the files with the execution that breaks a guarantee, without their extension.
+/// Name of the files with the execution that shows the damage, without their extension.
 const FILE_STEM: &str = "damage";
 
 /// The result of the second search.
 pub(super) struct DamageReport {
-    /// Explanation of the verdict, in one sentence.
+    /// Explanation of the verdict, in a few sentences.
     pub explanation: String,
     /// Field `damage` of the JSON report.
     pub json: Value,
     /// Name of the guarantee that breaks, if one does.
     guarantee: Option<&'static str>,
-    /// Path of the execution that breaks it.
+    /// Path of the execution in which the second search has found damage.
     trace: Option<PathBuf>,
 }
 
-/// Searches for a broken guarantee, which clients would notice, if the `results` have only a broken internal invariant.
+/// Searches for the damage, which clients would notice, if the `results` have a violation, but none of a guarantee.
 /// Prints what it finds.
 pub(super) fn after(
     results: &Results,
     dir: &RunDir,
     context: &Context,
 ) -> Result<Option<DamageReport>, Failure> {
-    let Some((Class::Invariant, invariant)) = results.broken() else {
+    let Some((class, name)) = results
+        .broken()
+        .filter(|(class, _)| *class != Class::Guarantee)
+    else {
         return Ok(None);
     };
-    let mut report = match (results.whole_search(), results.plan.damage()) {
-        // The whole search reports an invariant only after it has looked for the damage.
-        (Some(whole), _) => print_result(whole, None, results.plan, dir, context)?,
-        (None, Some(plan)) => search(&plan, dir, context)?,
+    let stuck = results
+        .violation()
+        .filter(|found| found.property.is_about_stuck_cluster());
+    let mut report = match (
+        results.sample_of(Subject::Damage),
+        results.plan.damage(stuck.is_some()),
+    ) {
+        // The whole search reports anything else only after it has looked for a broken guarantee.
+        (Some(whole), _) => print_result(whole, None, results.plan, stuck, dir, context)?,
+        (None, Some(plan)) => {
+            announce(class, stuck.is_some(), context);
+            let result = &context.run(&plan)?.samples[0];
+            print_result(result, result.found.as_ref(), &plan, stuck, dir, context)?
+        }
         (None, None) => {
             DamageReport::new("skipped", "The search for the damage was skipped".into())
         }
     };
 
-    report.explanation = format!(
-        "the internal invariant “{invariant}” is broken. {}",
-        report.explanation
-    );
-    report.json["invariant"] = invariant.into();
+    let found = &report.explanation;
+    report.explanation = match (stuck, report.guarantee) {
+        (Some(Violation { why, .. }), Some(guarantee)) => {
+            format!(
+                "{} is violated. In another execution, {why}",
+                quoted_name(guarantee)
+            )
+        }
+        (Some(Violation { why, .. }), None) => format!("{why}. {found}"),
+        (None, _) => format!("the {} “{name}” is broken. {found}", noun(class)),
+    };
+    let key = if class == Class::Invariant {
+        "invariant"
+    } else {
+        "liveness"
+    };
+    report.json[key] = name.into();
     context.print(
         WriteOut::Simple,
         &format!("{}\tdamage\t{}\n", Verdict::Violated, report.explanation),
@@ -96,7 +125,11 @@ impl DamageReport {
             verdict: Some(Verdict::Violated),
             text: vec![format!("In this core, {}.", self.explanation)],
             links: Vec::from_iter(link(
-                "the broken guarantee, step by step",
+                if self.guarantee.is_some() {
+                    "the broken guarantee, step by step"
+                } else {
+                    "the stuck cluster, step by step"
+                },
                 self.trace.as_deref(),
             )),
             ..Part::default()
@@ -104,37 +137,73 @@ impl DamageReport {
     }
 }
 
-/// Runs the `plan` of the second search, and prints the result.
-fn search(plan: &Plan, dir: &RunDir, context: &Context) -> Result<DamageReport, Failure> {
-    let intention = "An internal invariant only describes how our Raft works. Now searching for the damage: a broken \
-                     guarantee, which clients would notice. That takes about a minute, or as long as --for says. \
-                     Ctrl-C keeps the result above.";
+/// Says why a second search follows the violation of a property of this `class`.
+fn announce(class: Class, is_stuck: bool, context: &Context) {
+    let either =
+        "the damage, which clients would notice: a broken guarantee, or else a stuck cluster";
+    let (reason, aim) = match class {
+        _ if is_stuck => (
+            "A stuck cluster may hide worse damage",
+            "a broken guarantee",
+        ),
+        Class::Invariant => (
+            "An internal invariant only describes how our Raft works",
+            either,
+        ),
+        Class::Progress | Class::Guarantee => ("This may only cost time", either),
+    };
+    let intention = format!(
+        "{reason}. Now searching for {aim}. That takes about a minute, or as long as --for says. Ctrl-C keeps the results so far."
+    );
     context.print(
         WriteOut::Table,
-        &format!("\n{}\n\n", wrap_words(intention, 0)),
+        &format!("\n{}\n\n", wrap_words(&intention, 0)),
     );
-
-    let result = &context.run(plan)?.samples[0];
-    print_result(result, result.found.as_ref(), plan, dir, context)
 }
 
-/// Prints the `result` of a search for the damage, which has `found` it or not.
+/// Prints the `result` of a search for the damage, which has `found` some or not. `stuck` is a stuck cluster that was
+/// known before.
 fn print_result(
     result: &GuidedResult,
     found: Option<&Found>,
     plan: &Plan,
+    stuck: Option<&Violation>,
     dir: &RunDir,
     context: &Context,
 ) -> Result<DamageReport, Failure> {
-    let mut report = match found {
-        Some(found) => print_found(found, plan, dir, context)?,
-        None => print_not_found(result, plan, context),
+    let no_guarantee = match guided::undecided(&result.covered) {
+        Some(why) => DamageReport::new(
+            "undecided",
+            format!("Whether a guarantee fails is undecided: {why}"),
+        ),
+        None => DamageReport::new("none found", "No guarantee fails in this sample".into()),
     };
+
+    let mut report = match found {
+        Some(found) if found.violation.property.is_liveness() => DamageReport {
+            explanation: format!("{}. But {}", no_guarantee.explanation, found.violation.why),
+            ..print_found(found, plan, dir, context)?
+        },
+        Some(found) => print_found(found, plan, dir, context)?,
+        None => print_not_found(no_guarantee, result, plan, stuck.is_some(), context),
+    };
+
+    let of_search = found.map(|found| &found.violation);
+    if let Some(stuck) = stuck.or(of_search.filter(|found| found.property.is_liveness())) {
+        report.json["stuck"] = json!({
+            "property": stuck.property.name,
+            "why": stuck.why,
+            "lasting": stuck.property.drawn_faults().map(|faults| faults.to_string()),
+        });
+        if report.guarantee.is_none() {
+            report.json["ending"] = "cluster stuck".into();
+        }
+    }
     report.json["search"] = guided::json(&result.covered, result.seed());
     Ok(report)
 }
 
-/// Saves and prints an execution that breaks a guarantee.
+/// Saves and prints an execution that shows damage.
 fn print_found(
     found: &Found,
     plan: &Plan,
@@ -142,7 +211,7 @@ fn print_found(
     context: &Context,
 ) -> Result<DamageReport, Failure> {
     let Found { bounds, violation } = found;
-    let guarantee = violation.property;
+    let property = violation.property;
     let rule = plan.without.map_or(NO_RULE, |rule| rule.name);
     let trace = Trace::new(rule, violation, bounds, "the search for the damage")?;
 
@@ -153,35 +222,37 @@ fn print_found(
     let page = page_within(trace.stream(&execution), BYTES_MAX);
     let path = dir.write_together(FILE_STEM, &[("trace", &trace.to_string()), ("html", &page)])?;
 
-    let conclusion = format!("This breaks {}", quoted_name(guarantee.name));
-    let title = format!("{conclusion}: {}.", guarantee.statement);
+    let conclusion = format!("This breaks {}", quoted_name(property.name));
+    let title = format!("{conclusion}: {}.", property.statement);
     let text = [
-        picture(&execution.stream(&title, Some(guarantee)), &context.console),
+        picture(&execution.stream(&title, Some(property)), &context.console),
         format!("\n{}\n", listed("world", &[bounds.to_string()])),
-        places(&gallery::suspects(&execution, guarantee)),
+        places(&gallery::suspects(&execution, property)),
         replay_command(&path),
     ];
     context.print(WriteOut::Table, &text.concat());
 
     let mut report = DamageReport::new("guarantee broken", conclusion);
-    report.json["guarantee"] = guarantee.name.into();
+    report.guarantee = (!property.is_liveness()).then_some(property.name);
+    report.json["guarantee"] = report.guarantee.into();
     report.json["bounds"] = json!(bounds);
     report.json["trace"] = json!(path);
-    report.guarantee = Some(guarantee.name);
     report.trace = Some(path);
     Ok(report)
 }
 
-/// Prints what was searched in vain, what that leaves open, and how to search further.
-fn print_not_found(result: &GuidedResult, plan: &Plan, context: &Context) -> DamageReport {
+/// Prints what was searched in vain, what that leaves open, and how to search further. Completes the `report`.
+fn print_not_found(
+    mut report: DamageReport,
+    result: &GuidedResult,
+    plan: &Plan,
+    is_stuck: bool,
+    context: &Context,
+) -> DamageReport {
     let covered = &result.covered;
-    let mut report = match guided::undecided(covered) {
-        Some(why) => DamageReport::new(
-            "undecided",
-            format!("Whether a guarantee fails is undecided: {why}"),
-        ),
-        None => DamageReport::new("none found", "No guarantee fails in this sample".into()),
-    };
+    if !is_stuck && covered.stopped_by.is_none() {
+        report.explanation += ", and no cluster gets stuck";
+    }
 
     let guarantees: Vec<_> = Property::guarantees().collect();
     let longer = plan.longer_for_damage(covered.elapsed);
@@ -191,7 +262,7 @@ fn print_not_found(result: &GuidedResult, plan: &Plan, context: &Context) -> Dam
         guided::unexercised_warning(covered, &guarantees),
         labeled(
             "limits",
-            "A guarantee may still fail in another execution. Our proof may no longer cover this core, and progress was not checked.",
+            "Another execution may still show damage, and our proof may no longer cover this core.",
         ),
         labeled_command("longer", &longer.to_string()),
     ];

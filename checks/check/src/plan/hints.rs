@@ -63,7 +63,7 @@ impl Plan {
     pub fn hints_for_rule(&self, rule: &'static Counterexample) -> Vec<Hint> {
         let mut hints = vec![Hint::new("try", Request::weaken(rule))];
 
-        // The random search checks only safety.
+        // The random search runs no fixed schedule.
         let mut properties = self
             .request
             .properties()
@@ -131,7 +131,11 @@ impl Plan {
         let longer = self.longer(elapsed);
         Request {
             time: longer.time,
-            ..random(&longer, self.without, vec![PropertyName::guarantees()])
+            ..random(
+                &longer,
+                self.without,
+                vec![PropertyName::guarantees(), PropertyName::progress()],
+            )
         }
     }
 

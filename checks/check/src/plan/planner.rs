@@ -5,6 +5,7 @@ use std::time::Duration;
 use raftlab_actors::{Property, Setup};
 use raftlab_ask::Question;
 use raftlab_common::Failure;
+use raftlab_guided::Probing;
 use raftlab_search::Method;
 use raftlab_terminal::console::labeled_command;
 use raftlab_traces::execution::Execution;
@@ -43,17 +44,21 @@ impl Plan {
         )))
     }
 
-    /// Returns the search for the damage, which follows if only an internal invariant is broken, unless the user skips it.
+    /// Returns the search for the damage, which follows any violation but that of a guarantee, unless the user skips it.
     ///
     /// An internal invariant describes how our Raft works, so any change of the design breaks one. This search checks
-    /// only what clients rely on. It takes nothing from the first search, whose jobs race each other.
-    pub fn damage(&self) -> Option<Plan> {
+    /// only what clients rely on: the guarantees, and progress unless the cluster `is_stuck` already. It takes nothing
+    /// else from the first search, whose jobs race each other.
+    pub fn damage(&self, is_stuck: bool) -> Option<Plan> {
         if self.request.skips_damage {
             return None;
         }
+        let mut search = random::guided(self, Property::guarantees().collect());
+        if !is_stuck {
+            search.probing = Probing::of_all_claims();
+        }
 
         // It begins with the world that the user's bounds describe, if there is only one.
-        let mut search = random::guided(self, Property::guarantees().collect());
         let worlds: Vec<_> = self.worlds().collect();
         if let [only] = worlds[..]
             && self.request.has_own_bounds()

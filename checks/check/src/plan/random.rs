@@ -3,11 +3,11 @@
 
 use std::sync::Arc;
 
-use raftlab_actors::{Bounds, Property};
+use raftlab_actors::{Bounds, CLAIMS, Property};
 use raftlab_ask::{Quantifier, Question};
 use raftlab_common::Failure;
 use raftlab_common::format::counted;
-use raftlab_guided::{Aim, DEFAULT_BUDGET, GivenBounds, Guided, Only, Work, drawn_worlds};
+use raftlab_guided::{Aim, DEFAULT_BUDGET, GivenBounds, Guided, Only, Probing, Work, drawn_worlds};
 use raftlab_search::Method;
 use raftlab_suites::catalogue::DEFAULT;
 use raftlab_traces::execution::Execution;
@@ -39,23 +39,43 @@ pub fn add_random(plan: &mut Plan) -> Result<(), Refusal> {
     let refuse = |reason: String| Err(Failure::usage(reason).into());
     let start = &request.start;
     let names_suite = !matches!(start.name, None | Some(Name::Properties(_)));
-    if names_suite || start.tier.is_some() || start.world.is_some() {
+    if (names_suite && !request.names_liveness()) || start.tier.is_some() || start.world.is_some() {
         return refuse(
             "--random draws its own worlds, so it takes no suite, --tier or --world: give bounds instead".into(),
         );
     }
-    if let Some(property) = request
+    let (claims, safety): (Vec<_>, Vec<_>) = request
         .properties()
-        .iter()
-        .find(|property| property.is_liveness())
-    {
+        .into_iter()
+        .partition(|property| property.is_liveness());
+    let is_fixed = |property: &&&Property| CLAIMS.iter().all(|claim| claim.name != property.name);
+    if let Some(property) = claims.iter().find(is_fixed) {
         return refuse(format!(
-            "--random checks only safety, and “{}” is about liveness: remove one of them",
+            "“{}” has a fixed schedule, which --random does not run: remove one of them, or name `progress`",
             property.name
         ));
     }
 
-    let search = guided(plan, worlds::focus(request));
+    let names_progress =
+        !claims.is_empty() || request.names_liveness() || request.always_draws_faults;
+    let is_goal = names_progress && safety.is_empty();
+    let mut focus = worlds::focus(request);
+    focus.retain(|property| !property.is_liveness());
+    if is_goal {
+        focus = Property::guarantees().collect();
+    }
+    let mut search = guided(plan, focus);
+    if names_progress || safety.is_empty() {
+        search.probing = Probing {
+            claims: if claims.is_empty() {
+                CLAIMS.to_vec()
+            } else {
+                claims
+            },
+            is_goal,
+            always_draws_faults: request.always_draws_faults,
+        };
+    }
     check_drawn(&search, &request.subject.bounds)?;
     if let Some(option) = request.exhaustive.flags().first {
         return refuse(format!(

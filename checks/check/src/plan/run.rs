@@ -3,11 +3,12 @@
 use raftlab_actors::Setup;
 use raftlab_common::Failure;
 use raftlab_core::Rule;
+use raftlab_guided::Guided;
 use raftlab_search::{Engine, Method};
 use raftlab_suites::catalogue::{Place, Tier};
 use raftlab_suites::main_checks::{MAIN_CHECKS, MainCheck};
 use raftlab_suites::one_server::ServerCheck;
-use raftlab_suites::samples::{SAMPLES, WHOLE_SEARCH};
+use raftlab_suites::samples::{PROGRESS, SAMPLES, WHOLE_SEARCH};
 use raftlab_traces::gallery::Counterexample;
 
 use super::bounds::Refusal;
@@ -48,6 +49,17 @@ pub fn add_plain(plan: &mut Plan) -> Result<(), Refusal> {
 /// Adds a job for each world of the request. A run of all suites as they are gets some more.
 pub fn add_worlds(plan: &mut Plan) -> Result<(), Refusal> {
     let request = &plan.request;
+    let named = request.properties();
+    if let Some(claim) = named
+        .iter()
+        .find(|property| property.drawn_faults().is_some())
+    {
+        let reason = format!(
+            "“{}” needs lasting faults, which only a random search draws: add --random",
+            claim.name
+        );
+        return Err(Failure::usage(reason).into());
+    }
     let worlds = worlds::of(request, plan.without)?;
     method::check(request, worlds.len())?;
 
@@ -77,7 +89,7 @@ pub fn add_worlds(plan: &mut Plan) -> Result<(), Refusal> {
         Some(Name::All) if is_standard => all_suites(worlds, request.tier(), &method),
         _ => [
             Vec::new(),
-            Vec::new(),
+            Vec::from_iter(worlds::is_all_of_liveness(request).then(|| progress_job(plan))),
             worlds.into_iter().map(Job::World).collect(),
         ],
     };
@@ -90,6 +102,20 @@ pub fn add_worlds(plan: &mut Plan) -> Result<(), Refusal> {
     }
     add_whole_search(plan);
     Ok(())
+}
+
+/// Returns the search for a stuck cluster of `check run liveness`.
+fn progress_job(plan: &Plan) -> Job {
+    let method = Method {
+        threads: 1,
+        ..random::method(plan)
+    };
+    let search = Guided {
+        weakening: plan.without.map(|rule| rule.weakening),
+        ..PROGRESS.guided(method)
+    };
+    let sample = Some(&PROGRESS);
+    Job::Guided(GuidedJob { search, sample }.into())
 }
 
 /// Ends a run of all suites with the whole guided search, on all threads, if the core has not had that yet.

@@ -6,7 +6,8 @@
 
 use raftlab_actors::{Bounds, NO_PANIC, Property, Setup};
 use raftlab_common::Failure;
-use raftlab_suites::catalogue::{DEFAULT, Place};
+use raftlab_search::Engine;
+use raftlab_suites::catalogue::{DEFAULT, Place, mixes};
 use raftlab_traces::gallery::Counterexample;
 
 use super::bounds::Refusal;
@@ -50,7 +51,12 @@ fn places(request: &Request) -> Result<Vec<Place>, Failure> {
         (Some(Name::Suite(suite)), wanted) => {
             let all = 1..=suite.scopes(tier).len().max(1);
             let numbers = wanted.map_or(all, |number| number..=number);
-            return numbers.map(|number| suite.place(tier, number)).collect();
+            let listed = numbers.map(|number| suite.place(tier, number));
+            let mixes = Place::all(tier).filter(|place| {
+                let is_mix = place.suite.name == mixes::NAME;
+                is_mix && !place.scope().liveness.is_empty() && is_all_of_liveness(request)
+            });
+            return listed.chain(mixes.map(Ok)).collect();
         }
         (Some(Name::All), None) => Place::all(tier).collect(),
         (Some(Name::All), Some(_)) => {
@@ -77,6 +83,13 @@ fn places(request: &Request) -> Result<Vec<Place>, Failure> {
     refuse(&format!(
         "{option} chooses among the worlds of a suite: name one (see `check list`), or remove {option}"
     ))
+}
+
+/// Returns whether a request is for all that checks progress: the worlds of that suite, the mixes, and a guided search.
+/// The latter two would not honor the user's bounds, properties or engine.
+pub fn is_all_of_liveness(request: &Request) -> bool {
+    let is_changed = request.has_own_bounds() || !request.properties().is_empty();
+    request.names_liveness() && !is_changed && request.exhaustive.engine == Engine::Raftlab
 }
 
 /// Applies the bounds and the properties of a request to a `start`ing world, and disables the rule `without`.

@@ -37,6 +37,9 @@ fn why_vacuous(result: &GuidedResult) -> Option<String> {
 /// Explains the verdict in one sentence.
 pub(crate) fn explanation(result: &GuidedResult) -> String {
     match (&result.found, undecided(&result.covered)) {
+        (Some(Found { violation, .. }), _) if violation.property.is_liveness() => {
+            violation.why.clone()
+        }
         (Some(Found { violation, .. }), _) => format!(
             "“{}” is violated in step {}",
             violation
@@ -85,9 +88,11 @@ pub(crate) fn summary(result: &GuidedResult) -> Option<String> {
     let worlds = result.covered.worlds;
     Some(match result.job.sample?.subject {
         Subject::Damage => format!(
-            "the guarantees in {} more worlds, since the core has changed",
+            "guarantees and progress in {} more worlds of the changed core",
             grouped(worlds)
         ),
+        // It shares a line with the worlds that check progress.
+        Subject::Progress => return None,
         Subject::PairsOfFeatures => format!(
             "safety in {} random worlds, with {}",
             grouped(worlds),
@@ -160,7 +165,7 @@ pub(crate) fn result_json(result: &GuidedResult, trace: Option<&Path>) -> Value 
 /// Says how far a search has come.
 pub(crate) fn progress(covered: &Covered, guided: &Guided) -> String {
     format!(
-        "{} s · {} % of the {}budget · {} random steps in {} worlds",
+        "{} s · {} % of the {}budget · {}",
         covered.elapsed.as_secs(),
         covered.work * 100 / guided.budget,
         if matches!(guided.aim, Aim::OpenEnded) {
@@ -168,8 +173,15 @@ pub(crate) fn progress(covered: &Covered, guided: &Guided) -> String {
         } else {
             ""
         },
-        grouped(covered.steps),
-        grouped(covered.worlds)
+        if covered.is_stuck {
+            "a cluster is stuck; is a guarantee broken, too?".into()
+        } else {
+            format!(
+                "{} random steps in {} worlds",
+                grouped(covered.steps),
+                grouped(covered.worlds)
+            )
+        }
     )
 }
 

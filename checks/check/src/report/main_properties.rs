@@ -10,6 +10,7 @@ use raftlab_proof::OBLIGATIONS;
 use raftlab_search::Engine;
 use raftlab_suites::catalogue::{SERVER_DEFAULTS, Tier, mixes};
 use raftlab_suites::main_checks::MainCheck;
+use raftlab_suites::samples::Subject;
 use raftlab_suites::second_opinion::{Answer, Answers, SecondOpinion};
 use raftlab_terminal::console::wrap_list;
 use serde_json::{Value, json};
@@ -231,13 +232,16 @@ pub(super) fn other_results(run: &Results) -> Vec<(Extent, String)> {
     let mut with_liveness = run.searches();
     with_liveness.retain(|result| result.setup.checks_liveness());
     let mut sampled: Vec<_> = run.samples.iter().filter_map(guided::summary).collect();
+    let random = run
+        .sample_of(Subject::Progress)
+        .map_or(0, |sample| sample.covered.worlds);
     let inputs = match run.undrawn()[..] {
         [] => "any input",
         _ => "the known inputs",
     };
     sampled.extend([
         format!(
-            "liveness, on fixed schedules from each state of {} worlds",
+            "progress on fair schedules, no proof: {} worlds, {random} random ones",
             with_liveness.len()
         ),
         format!(

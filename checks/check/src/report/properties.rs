@@ -92,7 +92,7 @@ fn property_lines(
         let (mark, outcome) = match result.has_exercised(property) {
             Some(false) => ("–", "not exercised in this world"),
             _ if !result.has_verified(property) => ("…", "not decided in this world"),
-            _ if property.is_liveness() => (&*tick, "holds on one fixed schedule"),
+            _ if property.is_liveness() => (&*tick, "holds on one fair schedule"),
             Some(true) => (&*tick, "exercised, and holds"),
             // A property without a witness cannot tell whether it was exercised.
             None => (&*tick, "holds"),

@@ -4,6 +4,7 @@ use raftlab_actors::FeatureSet;
 use raftlab_common::Verdict;
 use raftlab_common::format::{counted, grouped};
 use raftlab_search::SearchResult;
+use raftlab_suites::samples::Subject;
 use raftlab_terminal::console::{Console, fit, rerun, wrap_words};
 
 use super::main_properties::{Extent, finder_of_failures, other_results};
@@ -207,6 +208,14 @@ fn lines_of_limits(run: &Results, detail: Detail) -> Vec<String> {
     let warnings = changed_core::untested_messages(run).into_iter();
     lines.extend(warnings.map(|text| labeled("warning", &text).trim_end().into()));
 
+    if let Some(sample) = run.sample_of(Subject::Progress).filter(|_| !is_whole) {
+        let text = format!(
+            "also {} random worlds, some with lasting faults. Progress is tested on fair schedules, which is no proof",
+            sample.covered.worlds
+        );
+        lines.push(labeled("sample", &text).trim_end().into());
+    }
+
     let subject = match run.plan.changed_files() {
         _ if !is_whole => "only the core",
         [] => "our unchanged core",
@@ -230,8 +239,8 @@ fn lines_of_limits(run: &Results, detail: Detail) -> Vec<String> {
 /// Returns the limits of a verdict of VERIFIED as whole sentences, for the page.
 pub(super) fn limits_in_sentences(run: &Results) -> Vec<String> {
     let mut sentences = vec![
-        "Limits: an exhaustive search says nothing beyond its bounds, and a sample can miss a violation. Only the Raft core \
-         was checked, without threads, files or sockets."
+        "Limits: an exhaustive search says nothing beyond its bounds, and a sample can miss a violation. Progress is tested \
+         on fair schedules, which is no proof. Only the Raft core was checked, without threads, files or sockets."
             .to_string(),
     ];
     let unused: Vec<_> = FeatureSet::ALL.without(features(run)).names().collect();

@@ -165,6 +165,7 @@ impl Request {
     pub fn flags(&self) -> Flags {
         let mut flags = Flags::default();
         flags.plain("random", self.is_random);
+        flags.plain("lasting-faults", self.always_draws_faults);
         flags.of_task(&self.task);
         flags.value("tier", self.start.tier.map(|tier| name_among(TIERS, &tier)));
         flags.value("world", self.start.world);

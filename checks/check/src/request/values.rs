@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use raftlab_actors::Property;
-use raftlab_suites::catalogue::Tier;
+use raftlab_suites::catalogue::{LIVENESS, Tier};
 use raftlab_traces::gallery::Counterexample;
 
 use crate::cli::{
@@ -14,6 +14,7 @@ use crate::cli::{
 
 /// A command with its options. An option that was not given, or that the command does not have, has its default.
 #[derive(Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "one for each flag")]
 pub struct Request {
     /// The command, with the options that only it has.
     pub task: Task,
@@ -27,6 +28,8 @@ pub struct Request {
     pub skips_damage: bool,
     /// `--random`.
     pub is_random: bool,
+    /// `--lasting-faults`.
+    pub always_draws_faults: bool,
     /// `--budget`.
     pub budget_percent: Option<u32>,
     /// `--for`.
@@ -83,6 +86,7 @@ impl Request {
                 allows_incomplete: args.allow_incomplete,
                 skips_damage: args.no_damage_search,
                 is_random: args.random.random,
+                always_draws_faults: args.random.lasting_faults,
                 budget_percent: args.random.budget,
                 time: args.method.timeout,
                 threads: args.method.threads,
@@ -175,6 +179,13 @@ impl Request {
             }
         }
         properties
+    }
+
+    /// Returns whether the request names the whole suite about progress.
+    pub fn names_liveness(&self) -> bool {
+        let is_liveness =
+            matches!(self.start.name, Some(Name::Suite(suite)) if suite.name == LIVENESS);
+        is_liveness && self.start.world.is_none()
     }
 
     /// Returns the size of the worlds that a name chooses.

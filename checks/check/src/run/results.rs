@@ -153,13 +153,13 @@ impl<'p> Results<'p> {
         self.worlds.iter().flat_map(|world| &world.result).collect()
     }
 
-    /// Returns the whole guided search of a changed core, if the run has come to it.
-    pub fn whole_search(&self) -> Option<&GuidedResult<'p>> {
-        let is_whole = |result: &&GuidedResult| {
+    /// Returns the result of the sample with this `subject`, if the run has come to it.
+    pub fn sample_of(&self, subject: Subject) -> Option<&GuidedResult<'p>> {
+        let has_subject = |result: &&GuidedResult| {
             let sample = result.job.sample;
-            sample.is_some_and(|sample| sample.subject == Subject::Damage)
+            sample.is_some_and(|sample| sample.subject == subject)
         };
-        self.samples.iter().find(is_whole)
+        self.samples.iter().find(has_subject)
     }
 
     /// Returns the kinds of message that no search of a cluster has delivered.

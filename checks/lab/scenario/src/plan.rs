@@ -105,16 +105,16 @@ impl Plan {
         let settings = Settings::draw(&mut random, is_large, duration);
         let servers = settings.servers.into();
 
-        // Draw the check from those that a correct cluster with these settings must pass. `OneLink` needs five servers,
-        // pre-vote and check-quorum, so it would rarely be drawn if it were not preferred where it is possible.
+        // Draw the check from those that a correct cluster with these settings must pass. `LastingFaults` stands for
+        // many cases, so it is preferred where it is possible.
         let possible = Check::guaranteed(&settings);
-        let prefers_one_link = possible.contains(&Check::OneLink) && random.one_in(2);
+        let prefers_lasting = possible.contains(&Check::LastingFaults) && random.one_in(2);
         let check = if is_large {
             // Successive large runs take the large checks in turn.
             let turn = seed / LARGE_EVERY % Check::LARGE.len() as u64;
             Check::LARGE[usize::try_from(turn).unwrap_or_default()]
-        } else if prefers_one_link {
-            Check::OneLink
+        } else if prefers_lasting {
+            Check::LastingFaults
         } else {
             random.choose(&possible)
         };
@@ -132,7 +132,7 @@ impl Plan {
 
         // A check is skipped if too few servers remain. So that this never happens to the rare checks, drop the faults
         // that may cost the cluster a server.
-        if is_large || matches!(check, Check::OneLink | Check::UnsafeRemoval) {
+        if is_large || matches!(check, Check::LastingFaults | Check::UnsafeRemoval) {
             faults.retain(|(_, fault)| lost_by(fault).is_none());
         }
 

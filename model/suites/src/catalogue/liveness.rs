@@ -1,6 +1,7 @@
 //! Names of the liveness properties, for the tables of worlds.
 
-pub const LEADER_EMERGES: &str = "the cluster converges";
+pub const SERVES: &str = raftlab_actors::SERVES.name;
+pub const CONVERGES: &str = "the cluster converges";
 pub const FOLLOWERS_CATCH_UP: &str = "each follower catches up";
 pub const MAJORITY_SUFFICES: &str = "a majority suffices";
 pub const MAJORITY_SUFFICES_WITHOUT_N1: &str = "a majority suffices without n1";

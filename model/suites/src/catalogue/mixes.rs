@@ -4,11 +4,14 @@
 //! write and two reads, and no list has every such mix. So these worlds are generated from the
 //! [table of features](raftlab_actors::features). Their events happen in any order, and any of them may stay away.
 //!
+//! From each state, the cluster must serve once all faults stop. The quick tier checks that only in mixes without an election.
+//!
 //! To fit, they start from a stable leader. `model/actors/src/stable.rs` says what that leaves out.
 
 use raftlab_actors::features::{MixEvent, mix_events};
 use raftlab_actors::{Bounds, Witness};
 
+use super::liveness::SERVES;
 use super::{Scope, Suite, Tier};
 
 /// Name of the check.
@@ -45,7 +48,7 @@ pub(super) fn suite(others: &[Suite]) -> Suite {
         let of_size = |size: &Size| {
             mixes(&events, size.events)
                 .into_iter()
-                .filter_map(|mix| world(*size, &mix, &listed))
+                .filter_map(|mix| world(tier, *size, &mix, &listed))
                 .collect::<Vec<_>>()
         };
         let scopes: Vec<_> = sizes(tier).iter().flat_map(of_size).collect();
@@ -77,7 +80,7 @@ fn mixes(events: &[&'static MixEvent], count: usize) -> Vec<Vec<&'static MixEven
 }
 
 /// Returns the world of a `mix`, or `None` if it starts more terms than its `size` allows.
-fn world(size: Size, mix: &[&MixEvent], listed: &[&Scope]) -> Option<Scope> {
+fn world(tier: Tier, size: Size, mix: &[&MixEvent], listed: &[&Scope]) -> Option<Scope> {
     let mut bounds = Bounds {
         servers: size.servers,
         has_stable_leader: true,
@@ -91,6 +94,8 @@ fn world(size: Size, mix: &[&MixEvent], listed: &[&Scope]) -> Option<Scope> {
         return None;
     }
 
+    let checks_progress = bounds.max_term == 1 || tier == Tier::Deep;
+    let liveness: &[_] = if checks_progress { &[SERVES] } else { &[] };
     let bounds = bounds.to_string();
     let same = listed.iter().filter(|scope| scope.bounds == bounds);
     let of_events = mix.iter().flat_map(|event| event.witnesses);
@@ -100,5 +105,5 @@ fn world(size: Size, mix: &[&MixEvent], listed: &[&Scope]) -> Option<Scope> {
         .collect();
     witnesses.sort_by_key(|witness| witness.name);
     witnesses.dedup_by_key(|witness| witness.name);
-    Some(super::world(bounds.leak(), witnesses.leak()))
+    Some(super::live_world(bounds.leak(), witnesses.leak(), liveness))
 }

@@ -4,6 +4,8 @@
 //! removed, or may have lost its log, as an operator would. It also promotes those that may have been
 //! demoted. Then the members are known, and lines can name them.
 
+use raftlab_common::faults::{Fault as Lasting, Faults};
+use raftlab_common::random::Rng;
 use raftlab_core::ServerId;
 
 use super::settings::Settings;
@@ -30,8 +32,8 @@ const STOP_LOAD: &str = "stop-load\nwait 1s\n";
 const LARGE_LOAD: &str =
     "stop-load\nload 64 clients reads 0:1 keys 500 rate 300 values 4KB\nwait 3s\n";
 
-/// A liveness check after the recovery. Most are one fault that must not disturb the leader, or after which another server
-/// must become leader; the model checks the same properties. The others need time and sizes, which only the simulator has.
+/// A liveness check after the recovery. Most are faults that must not disturb the leader, or that the cluster must
+/// withstand; the model checks the same properties. The others need time and sizes, which only the simulator has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Check {
     /// A follower is cut off and rejoins. The leader must stay leader (dissertation 9.6).
@@ -40,10 +42,8 @@ pub enum Check {
     CutLink,
     /// A follower receives nothing, but can send. The leader must stay leader (D 4.2.3, 9.6).
     DeafFollower,
-    /// The leader's disk stalls. Another server must become leader (D 6.2, 10.2.1).
-    StalledDisk,
-    /// One of five servers fails, and the leader reaches one other. Another server must become leader (D 6.2, 9.6).
-    OneLink,
+    /// Faults last, but spare a connected majority. The cluster must serve, and its leader must stay (D 6.2, 9.6).
+    LastingFaults,
     /// The leader's `TimeoutNow` is lost. The transfer must succeed all the same (D 3.10).
     LostTimeoutNow,
     /// A transfer to a server that is cut off is replaced by another one.
@@ -105,8 +105,7 @@ impl Check {
             (Check::RejoiningFollower, pre_vote),
             (Check::CutLink, pre_vote),
             (Check::DeafFollower, pre_vote || disregards),
-            (Check::StalledDisk, check_quorum),
-            (Check::OneLink, check_quorum && pre_vote && servers == 5),
+            (Check::LastingFaults, check_quorum && pre_vote),
             (Check::LostTimeoutNow, true),
             (Check::SecondTransfer, true),
             (Check::RemovedServer, true),
@@ -234,12 +233,7 @@ impl Plan {
     /// Returns the lines of a check, for at least three `members`. No server has the name `unused` yet.
     fn withstand(&self, check: Check, members: &[ServerId], unused: ServerId) -> Vec<Part> {
         // With an even number of voters, the removal of one does not change the number that may fail.
-        let is_impossible = match check {
-            Check::OneLink => members.len() < 5,
-            Check::UnsafeRemoval => members.len().is_multiple_of(2),
-            _ => false,
-        };
-        if is_impossible {
+        if check == Check::UnsafeRemoval && members.len().is_multiple_of(2) {
             return Vec::new();
         }
         let Part { property, lines } = self.check_part(check, members, unused);
@@ -274,8 +268,8 @@ impl Plan {
         let follower = members[1];
         let other = members[2];
 
-        // Several checks share these lines. `quiet` brings the cluster to rest, `stays_leader_for` expects the same
-        // leader for a number of election timeouts, and `is_replaced` expects a new leader that accepts writes.
+        // Several checks share these lines. `quiet` brings the cluster to rest, and `stays_leader_for` expects the same
+        // leader for a number of election timeouts.
         let quiet = format!("{STOP_LOAD}expect all caught up within 20s\n");
         let stays_leader_for = |timeouts| {
             format!(
@@ -283,10 +277,6 @@ impl Plan {
                 self.timeouts(timeouts)
             )
         };
-        let is_replaced = format!(
-            "expect 1 leader change within 20s\nexpect a request succeeds within 20s\n{STOP_LOAD}\
-             put next yes to leader\nexpect next done within 20s\n"
-        );
 
         match check {
             Check::RejoiningFollower => Part::new(
@@ -309,19 +299,7 @@ impl Plan {
                     stays_leader_for(8)
                 ),
             ),
-            // Send a write, because a leader that has nothing to write cannot notice the stall.
-            Check::StalledDisk => Part::new(
-                "a leader with a stalled disk is replaced",
-                format!("stall-disk {leader}\nput stalled yes\n{is_replaced}"),
-            ),
-            // Afterwards the leader reaches only `other`, while the remaining followers still reach each other.
-            Check::OneLink => Part::new(
-                "a leader with one working link is replaced",
-                format!(
-                    "kill {follower}\npartition {leader} | {}\n{is_replaced}",
-                    list(&members[3..])
-                ),
-            ),
+            Check::LastingFaults => self.lasting_faults(members),
             Check::LostTimeoutNow => Part::new(
                 "a transfer survives a lost message",
                 format!(
@@ -374,6 +352,32 @@ impl Plan {
             Check::NarrowPath => narrow_path(members),
             Check::Large(check) => check.part(members, unused),
         }
+    }
+
+    /// Returns the lines of [`Check::LastingFaults`]. Each of the `members` is a voter, and the first one leads.
+    fn lasting_faults(&self, members: &[ServerId]) -> Part {
+        let is_majority = |group: &[u64]| 2 * group.len() > members.len();
+        let mut rng = Rng::for_walk(self.seed, 0);
+        let faults = Faults::draw(members.len() as u64, is_majority, &mut rng);
+
+        let name = |number: u64| members[usize::try_from(number - 1).unwrap_or_default()];
+        let line = |fault| match fault {
+            Lasting::Cut(from, to) => format!("partition {} | {} one-way\n", name(from), name(to)),
+            Lasting::Stopped(server) => format!("kill {}\n", name(server)),
+            Lasting::Stalled(server) => format!("stall-disk {}\n", name(server)),
+        };
+        let lines: String = faults.iter().map(line).collect();
+
+        // The write lets a leader notice that its disk is stalled.
+        Part::new(
+            "the cluster serves despite faults",
+            format!(
+                "{lines}put stalled yes\nwait {}\nexpect a request succeeds within 20s\n{STOP_LOAD}\
+                 put next yes to leader\nexpect next done within 20s\nexpect same leader for {}\n",
+                self.timeouts(20),
+                self.timeouts(8)
+            ),
+        )
     }
 
     /// Returns the lines of [`Check::RottenSnapshots`].

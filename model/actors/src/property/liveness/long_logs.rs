@@ -7,17 +7,16 @@
 use std::fmt;
 use std::sync::Arc;
 
+use raftlab_common::faults::{Faults, Links};
 use raftlab_core::{
     Command, Config, Driver, Durable, Entry, Features, Index, Input, Limits, LogId, Options,
     Payload, Raft, Rule, ServerId, Snapshot, Term, Time, Timer, Voters, Write,
 };
 use raftlab_engine::{catch_panic, located_panic_message};
 
+use super::goals::{followers_have_caught_up, last_phase};
 use super::run::Run;
-use super::{
-    ELECTION, Length, Phase, UNDER_ONE_LEADER, followers_have_caught_up, is_one_of, last_phase,
-    leader,
-};
+use super::{ELECTION, Length, Phase, UNDER_ONE_LEADER, leader};
 use crate::property::{CheckResult, NO_PANIC};
 use crate::server::Server;
 use crate::snapshot;
@@ -249,23 +248,23 @@ impl Link {
             length: Length::Exactly(3 * ELECTION),
             ..UNDER_ONE_LEADER
         };
-        let is_of_follower = |from, to| is_one_of(from, to, FOLLOWER);
+        let of_follower = Links::of(FOLLOWER.0);
         match self {
             Link::Working => Phase {
                 length: Length::Exactly(0),
                 ..working
             },
             Link::Cut => Phase {
-                is_cut: is_of_follower,
+                faults: Faults::cutting(of_follower),
                 ..working
             },
             Link::CutForLong => Phase {
-                is_cut: is_of_follower,
+                faults: Faults::cutting(of_follower),
                 length: Length::Exactly(LONG_OUTAGE),
                 ..working
             },
             Link::Lossy => Phase {
-                is_lossy: is_of_follower,
+                lossy: of_follower,
                 ..working
             },
         }

@@ -12,28 +12,23 @@ use raftlab_core::{
 };
 use siphasher::sip128::{Hasher128, SipHasher13};
 
+use super::claims::must_serve;
+use super::client::{Client, Member, Next};
+use super::repeats::Repeats;
 use super::stopwatch::Stopwatch;
 use super::timeline::Timeline;
-use super::{ELECTION, FIRST_PROPOSAL, HEARTBEAT, Length, PROPOSAL, Phase, Request, Timeouts};
+use super::{
+    ELECTION, FIRST_PROPOSAL, HEARTBEAT, Length, PATIENCE, PROPOSAL, Phase, Request, Timeouts,
+    WATCH,
+};
 use crate::property::CheckResult;
 use crate::server::Server;
 use crate::snapshot::{self, Received};
-use crate::spec::membership::Electable;
 
 /// Number of deliveries at one moment after which the schedule reports an endless exchange of messages.
 const DELIVERIES_MAX: u32 = 10_000;
-/// Number of messages of an endless exchange that the timeline shows.
-const DELIVERIES_SHOWN: u32 = 4;
 /// Number of times that servers may wake up in one phase. More than that means that timers fire without end.
 const WAKEUPS_MAX: u32 = 50_000;
-
-/// Time after which a phase that runs until the cluster is settled first looks for a leader. By then, every server has
-/// timed out, and a leader that cannot work has stepped down.
-const WAIT_MIN: u64 = 6 * ELECTION;
-/// Time after which such a phase stops waiting for a leader.
-const WAIT_MAX: u64 = 200 * ELECTION;
-/// Time for which such a phase continues after the wait.
-const CATCH_UP: u64 = 2 * ELECTION;
 
 /// Maximum number of moments from which a thread remembers the end of the phase.
 const REMEMBERED_MAX: usize = 1 << 15;
@@ -44,8 +39,8 @@ const LOOKUPS: usize = 4;
 type Moment = u128;
 
 thread_local! {
-    /// Cache from a moment of a phase to the run at the end of that phase. It pays off because most states of a search
-    /// become equal after one round of heartbeats or one election.
+    /// Cache from a moment of a phase to the run at the end of that phase. It pays off for schedules of several phases,
+    /// because most states of a search become equal after one round of heartbeats or one election.
     static REMEMBERED: RefCell<HashMap<Moment, Rc<Run>>> = RefCell::default();
 }
 
@@ -64,46 +59,8 @@ pub(super) struct Run {
     arrived: Vec<(ServerId, Index)>,
     /// Number of messages that were sent on lossy links.
     at_risk: u32,
-}
-
-/// The end of a phase, as far as it is known.
-#[derive(Clone, Copy, Hash)]
-struct End {
-    time: u64,
-    /// Time up to which the end is postponed for an election. `None` if the end is final.
-    waits_until: Option<u64>,
-}
-
-impl End {
-    /// Returns the end of a phase that starts at the time `now`.
-    fn of(length: Length, now: u64) -> End {
-        match length {
-            Length::Exactly(duration) => End {
-                time: now + duration,
-                waits_until: None,
-            },
-            Length::UntilSettled => End {
-                time: now + WAIT_MIN,
-                waits_until: Some(now + WAIT_MAX),
-            },
-        }
-    }
-
-    /// Returns the next end after this one is reached, or `None` if the phase is over.
-    fn postponed(self, needs_election: impl FnOnce() -> bool) -> Option<End> {
-        let limit = self.waits_until?;
-        if self.time < limit && needs_election() {
-            Some(End {
-                time: self.time + ELECTION,
-                ..self
-            })
-        } else {
-            Some(End {
-                time: self.time + CATCH_UP,
-                waits_until: None,
-            })
-        }
-    }
+    /// The client for which the phase waits, if it has no fixed length.
+    client: Option<Client>,
 }
 
 /// A server without its ghost variables, which would keep two runs from ever being equal.
@@ -113,6 +70,8 @@ struct Host {
     /// Batch that the disk is writing. Only a stalled disk does not finish at once.
     writing: Option<Batch>,
     received: Received,
+    /// Last index that the state machine has applied.
+    applied: Index,
     /// Inputs that follow from earlier outputs.
     inputs: VecDeque<Input>,
     /// Retry timers that have fired in this phase, if it allows each of them only once.
@@ -143,12 +102,17 @@ impl Host {
             driver,
             writing: server.writing.clone(),
             received: server.received.clone(),
+            applied: server.applied,
             inputs: compaction.into_iter().collect(),
             retried: Vec::new(),
             stopwatch: first
                 .checks_timers
                 .then(|| Stopwatch::start(timing(ELECTION), now, raft)),
         }
+    }
+
+    fn runs_in(&self, phase: &Phase) -> bool {
+        !phase.faults.is_stopped(self.driver.raft().id().0)
     }
 
     /// Returns whether a timer that is due may fire in this phase, and counts it if it is a retry.
@@ -215,7 +179,9 @@ impl Run {
                 let servers: Vec<_> = self.hosts.iter().map(|host| host.driver.raft()).collect();
                 timeline.begin_phase(self.now, phase, &servers);
             }
-            self.run_phase(phase)?;
+            // A run with a timeline must record every event, so it cannot skip ahead.
+            let uses_cache = phases.len() > 1 && self.timeline.is_none();
+            self.run_phase(phase, if uses_cache { LOOKUPS } else { 0 })?;
             ends.push(self.rafts().cloned().collect());
         }
         Ok(ends)
@@ -225,10 +191,15 @@ impl Run {
         self.hosts.iter().map(|host| host.driver.raft())
     }
 
-    /// Runs a phase. A run without a timeline skips the rest of it if another run has been at the same moment.
-    fn run_phase(&mut self, phase: &Phase) -> CheckResult {
+    fn members(hosts: &[Host]) -> Vec<Member<'_>> {
+        let members = hosts.iter().map(|host| (host.driver.raft(), host.applied));
+        members.collect()
+    }
+
+    /// Runs a phase, but skips the rest of it if another run has been at one of its first `lookups` moments.
+    fn run_phase(&mut self, phase: &Phase, lookups: usize) -> CheckResult {
         let mut moments = Vec::new();
-        let end = self.run_until_remembered(phase, &mut moments)?;
+        let end = self.run_until_remembered(phase, lookups, &mut moments)?;
         if let Some(end) = &end {
             self.clone_from(end);
         }
@@ -255,16 +226,16 @@ impl Run {
     fn run_until_remembered(
         &mut self,
         phase: &Phase,
+        lookups: usize,
         moments: &mut Vec<Moment>,
     ) -> Result<Option<Rc<Run>>, String> {
-        let mut end = End::of(phase.length, self.now);
+        let end = self.now + self.begin_phase(phase)?;
         // In a phase without proposals, the next one is never due.
         let mut next_proposal = if phase.proposes {
             self.now + FIRST_PROPOSAL
         } else {
             u64::MAX
         };
-        self.begin_phase(phase)?;
 
         for _ in 0..WAKEUPS_MAX {
             // A timer that fires can send messages, so repeat until no message and no timer is due now.
@@ -273,9 +244,20 @@ impl Run {
                 continue;
             }
 
-            // Before time advances, ask the cache how the phase ends from here, but only the first `LOOKUPS` times. A
-            // run with a timeline must record every event, so it cannot skip ahead.
-            if self.timeline.is_none() && moments.len() < LOOKUPS && self.now < end.time {
+            let client = self.client.as_mut();
+            match client.map(|client| client.next(self.now, &Run::members(&self.hosts))) {
+                None | Some(Next::Wait) => {}
+                Some(Next::Leave) => return Ok(None),
+                Some(Next::Ask(leader, requests)) => {
+                    for request in requests {
+                        self.deliver(leader, request, phase);
+                    }
+                    continue;
+                }
+            }
+
+            // Before time advances, ask the cache how the phase ends from here.
+            if moments.len() < lookups && self.now < end {
                 let moment = self.moment(phase, end, next_proposal);
                 if let Some(finished_run) = self.remembered_end(moment) {
                     return Ok(Some(finished_run));
@@ -285,16 +267,19 @@ impl Run {
 
             // Advance to the next timeout, proposal or arrival over a slow link, or else to the end of the phase.
             let arrival = self.next_arrival();
-            let next = self.next_timeout().min(arrival).min(next_proposal);
-            self.advance_to(next.min(end.time))?;
-            if next > end.time {
-                // A phase of fixed length is over now. A phase that runs until the cluster is settled is extended:
-                // first while it lacks a leader, and then once more so that the followers can catch up.
-                let Some(later) = end.postponed(|| self.needs_election(phase)) else {
-                    return Ok(None);
-                };
-                end = later;
-                continue;
+            let of_client = self.client.as_ref().map_or(u64::MAX, Client::wakes_at);
+            let next = self
+                .next_timeout(phase)
+                .min(arrival)
+                .min(next_proposal)
+                .min(of_client);
+            // What happens in the second half of a wait is what goes on for ever.
+            if self.now + PATIENCE / 2 < end {
+                self.forget_repeats();
+            }
+            self.advance_to(next.min(end))?;
+            if next > end {
+                return self.complaint().map_or(Ok(None), Err);
             }
 
             // Handle what is due at the new time. All delayed messages arrive at once. Timers fire in the next round.
@@ -312,8 +297,9 @@ impl Run {
     }
 
     /// Returns the time at which the next timer of any server is due, or `u64::MAX` if none runs.
-    fn next_timeout(&self) -> u64 {
-        let deadlines = self.hosts.iter().filter_map(|host| host.driver.next_due());
+    fn next_timeout(&self, phase: &Phase) -> u64 {
+        let running = self.hosts.iter().filter(|host| host.runs_in(phase));
+        let deadlines = running.filter_map(|host| host.driver.next_due());
         deadlines.min().map_or(u64::MAX, |due| due.0)
     }
 
@@ -326,8 +312,9 @@ impl Run {
         }
     }
 
-    /// Lets the disks that are no longer stalled finish, and makes the request of the phase.
-    fn begin_phase(&mut self, phase: &Phase) -> CheckResult {
+    /// Lets the disks that are no longer stalled finish, and makes the request of the phase. Returns how long it may last.
+    fn begin_phase(&mut self, phase: &Phase) -> Result<u64, String> {
+        self.client = None;
         for position in 0..self.hosts.len() {
             self.hosts[position].retried.clear();
             self.carry_out(position, phase);
@@ -336,30 +323,32 @@ impl Run {
             self.deliver_all(phase)?;
             self.ask_leaders(request, phase);
         }
-        Ok(())
+
+        if let Length::Exactly(duration) = phase.length {
+            return Ok(duration);
+        }
+        if !must_serve(phase.faults, &self.rafts().collect::<Vec<_>>()) {
+            return Ok(WATCH);
+        }
+        let must_stay = phase.length == Length::UntilStable;
+        self.client = Some(Client::new(phase.faults, must_stay, self.now));
+        Ok(PATIENCE)
     }
 
-    /// Returns whether some servers could be elected despite the faults of the phase, but none of them leads.
-    fn needs_election(&self, phase: &Phase) -> bool {
-        let can_talk =
-            |a: ServerId, b: ServerId| a == b || !((phase.is_cut)(a, b) || (phase.is_cut)(b, a));
-        let working: Vec<&Raft> = self
-            .rafts()
-            .filter(|raft| !(phase.is_stalled)(raft.id()))
-            .collect();
-
-        let mut is_possible = false;
-        for candidate in &working {
-            let mut reachable = working.clone();
-            reachable.retain(|voter| can_talk(candidate.id(), voter.id()));
-            if Electable::of(candidate, &reachable).is_some() {
-                if candidate.is_leader() {
-                    return false;
-                }
-                is_possible = true;
-            }
+    /// Says why the client still waits at the end of its phase. Returns `None` if there is no client.
+    fn complaint(&mut self) -> Option<String> {
+        let client = self.client.as_ref()?;
+        let (why, pair) = client.complaint(self.now, &Run::members(&self.hosts));
+        if let Some(timeline) = &mut self.timeline {
+            timeline.note_trap(pair);
         }
-        is_possible
+        Some(why)
+    }
+
+    fn forget_repeats(&mut self) {
+        if let Some(timeline) = &mut self.timeline {
+            timeline.repeats = Repeats::default();
+        }
     }
 
     /// Moves the clock forward. Fails if a timer has a wrong deadline.
@@ -380,7 +369,7 @@ impl Run {
         let mut was_any_due = false;
         for position in 0..self.hosts.len() {
             let host = &mut self.hosts[position];
-            let Some(timer) = host.driver.due(now) else {
+            let Some(timer) = host.driver.due(now).filter(|_| host.runs_in(phase)) else {
                 continue;
             };
             was_any_due = true;
@@ -398,25 +387,9 @@ impl Run {
         Ok(was_any_due)
     }
 
-    fn moment(&self, phase: &Phase, end: End, proposal: u64) -> Moment {
-        let &Phase {
-            is_cut,
-            is_slow,
-            is_lossy,
-            is_stalled,
-            timeouts,
-            ..
-        } = phase;
-        // The faults are functions, so their addresses stand for them.
-        let faults = [
-            is_cut as usize,
-            is_slow as usize,
-            is_lossy as usize,
-            is_stalled as usize,
-        ];
-
+    fn moment(&self, phase: &Phase, end: u64, proposal: u64) -> Moment {
         let mut hasher = SipHasher13::new();
-        (faults, timeouts, end, proposal, self).hash(&mut hasher);
+        (phase, end, proposal, self).hash(&mut hasher);
         hasher.finish128().as_u128()
     }
 
@@ -459,19 +432,19 @@ impl Run {
             if self.loses(from, to, phase) {
                 continue;
             }
+            if remaining == DELIVERIES_MAX / 2 {
+                self.forget_repeats();
+            }
             if remaining == 0 {
+                if let Some(timeline) = &mut self.timeline {
+                    timeline.note_trap(Some([from, to]));
+                }
                 return Err(format!(
-                    "{from} and {to} exchange messages without end, and get no further"
+                    "{from} and {to} are stuck: they exchange messages without end, and get no further"
                 ));
             }
-            // The last few messages show what keeps repeating.
-            if remaining <= DELIVERIES_SHOWN
-                && let Some(timeline) = &mut self.timeline
-            {
-                timeline.note_delivery(self.now, from, to, &message.body);
-            }
             remaining -= 1;
-            if (phase.is_slow)(from, to) {
+            if phase.slow.contains(from.0, to.0) {
                 self.delayed.push((from, to, message));
             } else {
                 self.deliver(to, Input::Receive { from, message }, phase);
@@ -482,27 +455,39 @@ impl Run {
 
     /// Returns whether the next message on a link is lost.
     fn loses(&mut self, from: ServerId, to: ServerId, phase: &Phase) -> bool {
-        if !(phase.is_lossy)(from, to) {
-            return (phase.is_cut)(from, to);
+        if !phase.lossy.contains(from.0, to.0) {
+            return !phase.faults.reaches(from.0, to.0);
         }
         self.at_risk += 1;
         self.at_risk.is_multiple_of(3)
     }
 
     fn deliver(&mut self, id: ServerId, input: Input, phase: &Phase) {
-        if self.timeline.is_some()
-            && let Input::Receive { message, .. } = &input
-            && let Body::AppendEntries { entries, .. } = &message.body
-        {
-            let arrivals = entries.iter().map(|entry| (id, entry.id.index));
-            self.arrived.extend(arrivals);
-        }
-
         let Some(position) = self.rafts().position(|raft| raft.id() == id) else {
             return;
         };
+        let recorded = self.timeline.is_some().then(|| input.clone());
+        let sent_before = self.in_flight.len();
         self.hosts[position].inputs.push_back(input);
         self.carry_out(position, phase);
+
+        if let (Some(timeline), Some(Input::Receive { from, message })) =
+            (&mut self.timeline, recorded)
+            && !message.body.is_reply()
+        {
+            if let Body::AppendEntries { entries, .. } = &message.body {
+                let arrivals = entries.iter().map(|entry| (id, entry.id.index));
+                self.arrived.extend(arrivals);
+            }
+            let mut sent = self.in_flight.range(sent_before..);
+            let answer = sent
+                .find(|(_, to, _)| *to == from)
+                .map(|(.., answer)| &answer.body);
+            let is_lost = !phase.faults.reaches(id.0, from.0);
+            timeline
+                .repeats
+                .note([from, id], &message.body, answer, is_lost);
+        }
     }
 
     /// Passes a server its inputs and carries out its outputs, until it has nothing to do or waits for a stalled disk.
@@ -516,6 +501,7 @@ impl Run {
                 driver,
                 writing,
                 received,
+                applied,
                 inputs,
                 ..
             } = &mut self.hosts[position];
@@ -539,7 +525,7 @@ impl Run {
             // Work for the disk is done at once, and each result becomes an input. A stalled disk holds up the batch of
             // writes, but still stores chunks and snapshots.
             *writing = writing.take().or(batch);
-            if let Some(batch) = writing.take_if(|_| !(phase.is_stalled)(id)) {
+            if let Some(batch) = writing.take_if(|_| !phase.faults.is_stalled(id.0)) {
                 let Ok(confirmation) = batch.write(|_| Ok::<(), Infallible>(()));
                 inputs.push_back(confirmation);
             }
@@ -548,8 +534,16 @@ impl Run {
                 inputs.push_back(report);
             }
             for work in apply {
-                if let Apply::TakeSnapshot(through) = work {
-                    inputs.push_back(snapshot::take(raft, through));
+                match &work {
+                    Apply::Entry(entry) => *applied = entry.id.index,
+                    Apply::Restore(snapshot) => *applied = snapshot.last.index,
+                    Apply::TakeSnapshot(through) => {
+                        inputs.push_back(snapshot::take(raft, *through))
+                    }
+                    Apply::Read(_) => {}
+                }
+                if let Some(client) = &mut self.client {
+                    client.note(id, &work);
                 }
             }
 

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_core::{AppendResult, Body, Raft, Role, ServerId, Term};
+use raftlab_common::faults::Links;
+use raftlab_core::{Raft, Role, ServerId, Term};
 
+use super::repeats::Repeats;
 use super::{MS, Phase, Timeouts};
 
 /// The events of a run. Each kind of event at a server gets one line per phase, which counts its repetitions.
@@ -14,6 +16,10 @@ pub(super) struct Timeline {
     conditions: String,
     /// Position of the line for each server and kind of event in the current phase.
     told: BTreeMap<(ServerId, &'static str), usize>,
+    /// Exchanges of messages since the run has come to rest.
+    pub repeats: Repeats,
+    /// Those of them that explain a failure, in words.
+    for_ever: Vec<String>,
 }
 
 #[derive(Clone, Hash)]
@@ -77,22 +83,9 @@ impl Timeline {
         }
     }
 
-    pub fn note_delivery(&mut self, at_us: u64, from: ServerId, to: ServerId, body: &Body) {
-        let text = match body {
-            Body::AppendEntries { prev, .. } => format!(
-                "{from} sends {to} AppendEntries with prevLogIndex {} and prevLogTerm {}",
-                prev.index, prev.term
-            ),
-            Body::AppendReply {
-                answer: AppendResult::Rejected { hint, .. },
-                ..
-            } => format!(
-                "{from} rejects the request of {to}, and says that its log may match up to index {}",
-                hint.index
-            ),
-            _ => format!("{from} sends {to} {}", body.name()),
-        };
-        self.push(at_us, text);
+    /// Records that the run would go on like this for ever. If a `pair` of servers is to blame, only their messages count.
+    pub fn note_trap(&mut self, pair: Option<[ServerId; 2]>) {
+        self.for_ever = self.repeats.sentences(pair);
     }
 
     pub fn push(&mut self, at_us: u64, text: String) {
@@ -128,7 +121,8 @@ impl Timeline {
                 millis % 1000
             )
         };
-        self.lines.iter().map(describe).collect()
+        let for_ever = self.for_ever.iter().map(|text| format!("for ever: {text}"));
+        self.lines.iter().map(describe).chain(for_ever).collect()
     }
 }
 
@@ -136,14 +130,16 @@ impl Timeline {
 fn conditions(phase: &Phase, servers: &[&Raft]) -> String {
     let ids: Vec<_> = servers.iter().map(|raft| raft.id()).collect();
     let mut parts = Vec::new();
-    for (is_affected, fault) in [
-        (phase.is_cut, "are lost"),
-        (phase.is_slow, "are slow"),
-        (phase.is_lossy, "are sometimes lost"),
+    for (affected, fault) in [
+        (phase.faults.cut, "are lost"),
+        (phase.slow, "are slow"),
+        (phase.lossy, "are sometimes lost"),
     ] {
-        parts.extend(links(&ids, is_affected).map(|messages| format!("{messages} {fault}")));
+        parts.extend(links(&ids, affected).map(|messages| format!("{messages} {fault}")));
     }
-    let stalled = ids.iter().filter(|id| (phase.is_stalled)(**id));
+    let stopped = ids.iter().filter(|id| phase.faults.is_stopped(id.0));
+    parts.extend(stopped.map(|id| format!("{id} is stopped")));
+    let stalled = ids.iter().filter(|id| phase.faults.is_stalled(id.0));
     parts.extend(stalled.map(|id| format!("the disk of {id} is stalled")));
     parts.extend(
         phase
@@ -168,7 +164,8 @@ fn conditions(phase: &Phase, servers: &[&Raft]) -> String {
 }
 
 /// Names the messages on the links that a fault affects, if there are any.
-fn links(ids: &[ServerId], is_affected: fn(ServerId, ServerId) -> bool) -> Option<String> {
+fn links(ids: &[ServerId], affected: Links) -> Option<String> {
+    let is_affected = |from: ServerId, to: ServerId| affected.contains(from.0, to.0);
     let mut links = Vec::new();
     let mut affects_all = true;
     for (position, &a) in ids.iter().enumerate() {
